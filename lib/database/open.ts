@@ -2,10 +2,10 @@
 // the options.
 
 import native from '#native'
-import { startArchiver } from '../backup/archiving.ts'
 import { invalid } from '../base/errors.ts'
 import type { EncodingsFor, KeyEncoding, KeyOf, OptionsFor, ValueEncoding, ValueOf } from '../bytes/encodings.ts'
 import { ExpiryLogger } from '../changes/expiry-logger.ts'
+import { startArchiver } from '../components/archiving.ts'
 import { closeComponents } from '../components/closing.ts'
 import { Components } from '../components/components.ts'
 import { type Role, recover } from '../components/recovery.ts'

@@ -43,15 +43,14 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/repair/files': lib('base disk options engine/log engine/tree backup/copies'),
   'lib/components': [
     ...lib('base disk options engine/log engine/tree engine/compaction engine/read engine/write changes'),
-    ...lib('collections/calls backup/archive')
+    ...lib('collections/calls backup/buckets backup/copies backup/archive')
   ],
   'lib/collections/calls/read-waits.ts': lib('base collections/api engine/write collections/calls components'),
   'lib/collections/calls/backends.ts': [
     ...lib('base collections/api engine/read engine/write collections/calls components'),
     ...lib('collections/calls/read-waits.ts')
   ],
-  'lib/backup': lib('base bytes disk options engine/write backup/buckets backup/copies backup/archive components'),
-  'lib/repair/inspect.ts': lib('base bytes disk engine/tree backup/copies'),
+  'lib/backup': lib('bytes engine/write backup/copies backup/archive'),
   'lib/sharing/readers': lib('base disk options engine/log engine/tree engine/read indexes changes components'),
   'lib/sharing/rpc': [
     ...lib('base bytes disk options collections/api engine/log engine/tree engine/read engine/write changes'),
@@ -62,22 +61,20 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ),
   'lib/sharing/processes': [
     ...lib('base disk options engine/log engine/tree engine/read engine/write indexes backup/copies components'),
-    ...lib('backup sharing/rpc')
+    ...lib('sharing/rpc')
   ],
   'lib/database': [
     ...lib('base bytes disk options collections/structures engine/log engine/compaction engine/read engine/write'),
     ...lib('indexes changes collections/waits collections/calls backup/copies components'),
-    ...lib('collections/calls/backends.ts backup repair/inspect.ts sharing/readers sharing/rpc sharing/threads'),
+    ...lib('collections/calls/backends.ts engine/tree sharing/readers sharing/rpc sharing/threads'),
     ...lib('sharing/processes engine/write/workspace/stored-source.ts')
   ],
   'lib/engine/write/workspace/stored-source.ts': lib(
     'base bytes collections/structures engine/log engine/tree engine/read engine/write changes'
   ),
-  'lib/backup/checkpoint-copies.ts': lib('base options backup/copies components backup database'),
-  'lib/sharing/readers/inspector.ts': lib('bytes options engine/tree indexes components sharing/readers database'),
   'lib/repair': [
     ...lib('base disk options collections/structures engine/log engine/tree engine/read engine/write'),
-    ...lib('collections/calls backup/copies repair/files components repair/inspect.ts database')
+    ...lib('collections/calls backup/copies repair/files components database')
   ],
   'lib/member': [
     ...lib('base bytes disk options engine/log engine/tree engine/read engine/write backup/copies backup/archive'),
@@ -170,11 +167,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...server('protocol net topology store auth services commands/base commands/keys commands/cluster commands'),
     ...server('execute http')
   ],
-  'server/console/directory': [
-    'lib',
-    ...lib('bytes sharing/readers/inspector.ts'),
-    ...server('net store auth services http console')
-  ],
+  'server/console/directory': ['lib', ...lib('bytes database'), ...server('net store auth services http console')],
   'server/shards/links': [...lib('base'), ...server('net topology peers store logging cluster/transport')],
   'server/shards': server('net topology shards/moves config logging shards/links shards/controller cluster/member'),
   'server/shards/etcd': [...lib('base'), ...server('net peers config')],
@@ -207,7 +200,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/cli/terminal': ['lib', ...lib('base'), ...server('net start')],
   'server/cli/local': [
     'lib',
-    ...lib('base database backup/checkpoint-copies.ts'),
+    ...lib('base database'),
     ...server('topology backup shards/copies config store cluster/member start cli/terminal')
   ],
   'server/cli/connection': [
@@ -224,7 +217,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/cli': [
     'lib',
     'server',
-    ...lib('base collections/structures backup/buckets backup repair/inspect.ts member'),
+    ...lib('base collections/structures backup/buckets backup repair member'),
     ...server('protocol net topology backup shards/copies config store auth client commands logging'),
     ...server('console/directory shards/etcd cluster/member simulation start cli/terminal cli/local cli/connection'),
     ...server('transfer')

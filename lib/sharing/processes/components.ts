@@ -3,12 +3,12 @@
 
 import native from '#native'
 import type { CopySource } from '../../backup/copies/source.ts'
-import { runCopy } from '../../backup/copying.ts'
 import { noop } from '../../base/empty.ts'
 import type { HealthState, Ownership } from '../../base/events.ts'
 import { textOf } from '../../base/key-text.ts'
 import { timers } from '../../base/timers.ts'
 import { closeComponents } from '../../components/closing.ts'
+import { runCopy } from '../../components/copying.ts'
 import { createEngine } from '../../components/memory-budget.ts'
 import { enter } from '../../components/recovery.ts'
 import { type Stats, statsOf } from '../../components/stats.ts'

@@ -1,11 +1,11 @@
 // Owner: serves an ordinary open database to all processes that share its directory, its own process among them.
 
-import { flushVisible } from '../../backup/copying.ts'
 import { noBytes, noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { bytesOf } from '../../base/key-text.ts'
 import { closeComponents } from '../../components/closing.ts'
 import type { Components } from '../../components/components.ts'
+import { flushVisible } from '../../components/copying.ts'
 import { statsOf } from '../../components/stats.ts'
 import { currentName, positionName, socketName } from '../../disk/files.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'

@@ -1,15 +1,15 @@
 // Copies a checkpoint without opening it for writing. That could start compactions, whose new tables an incremental
 // backup would have to copy although it has their entries already.
 
+import { backup } from '../backup/copies/backup.ts'
+import { checkpoint } from '../backup/copies/checkpoint.ts'
+import type { CopySource } from '../backup/copies/source.ts'
 import { assert } from '../base/assert.ts'
 import { closeComponents } from '../components/closing.ts'
-import type { Database } from '../database/database.ts'
-import { openComponents } from '../database/open.ts'
+import { copySourceOf } from '../components/copying.ts'
 import { realEnvironment } from '../options/options.ts'
-import { backup } from './copies/backup.ts'
-import { checkpoint } from './copies/checkpoint.ts'
-import type { CopySource } from './copies/source.ts'
-import { copySourceOf } from './copying.ts'
+import type { Database } from './database.ts'
+import { openComponents } from './open.ts'
 
 export type Copies = Pick<Database, 'backup' | 'checkpoint'>
 

@@ -2,16 +2,16 @@
 // indexes. It takes no lock and writes nothing. Unlike `readOnly`, it also follows a cluster member, whose log may end
 // with writes that the cluster has not committed.
 
-import { encodingsOf } from '../../bytes/encodings.ts'
-import type { Components } from '../../components/components.ts'
-import { Database } from '../../database/database.ts'
-import { openComponents } from '../../database/open.ts'
-import { Space } from '../../database/space.ts'
-import type { Version } from '../../engine/tree/version.ts'
-import { hasMark, type IndexRecord, recordsNow } from '../../indexes/records.ts'
-import { IndexStore } from '../../indexes/store.ts'
-import { realEnvironment } from '../../options/options.ts'
-import { FollowedSource } from './followed-source.ts'
+import { encodingsOf } from '../bytes/encodings.ts'
+import type { Components } from '../components/components.ts'
+import type { Version } from '../engine/tree/version.ts'
+import { hasMark, type IndexRecord, recordsNow } from '../indexes/records.ts'
+import { IndexStore } from '../indexes/store.ts'
+import { realEnvironment } from '../options/options.ts'
+import { FollowedSource } from '../sharing/readers/followed-source.ts'
+import { Database } from './database.ts'
+import { openComponents } from './open.ts'
+import { Space } from './space.ts'
 
 export interface StoredIndex extends Readonly<IndexRecord> {
   /** False during its build, and after writes of a program that has not declared it. */

@@ -1,12 +1,12 @@
 // Connects an open database with its archive.
 
+import { Archiver } from '../backup/archive/archiver.ts'
+import { LocalLog } from '../backup/archive/local-log.ts'
+import { openBucket } from '../backup/buckets/bucket.ts'
 import { type Emit, warnIfUnheard } from '../base/events.ts'
-import type { Components } from '../components/components.ts'
 import type { ArchiveSettings } from '../options/archive.ts'
 import type { Environment } from '../options/options.ts'
-import { Archiver } from './archive/archiver.ts'
-import { LocalLog } from './archive/local-log.ts'
-import { openBucket } from './buckets/bucket.ts'
+import type { Components } from './components.ts'
 import { copySourceOf } from './copying.ts'
 
 export function startArchiver(

@@ -1,8 +1,8 @@
 // Runs the checkpoints and backups of an open database.
 
-import type { Components } from '../components/components.ts'
+import type { CopySource } from '../backup/copies/source.ts'
 import { Disk } from '../disk/fs.ts'
-import type { CopySource } from './copies/source.ts'
+import type { Components } from './components.ts'
 
 export function copySourceOf(components: Components): CopySource {
   const { directory, recovered, engine, tree, environment, settings, fileGc, closing } = components
