@@ -37,11 +37,12 @@ test('the picture shows these results', () => {
 
 test('the README repeats ratios of the page on performance', () => {
   const performance = textOf('docs/internals/performance.md')
-  const rows = [...textOf('README.md').matchAll(/^\| (library|server|cluster): .* \| \**([\d.]+)\** \|$/gm)]
-  expect(rows.length).toBeGreaterThanOrEqual(4)
+  const rows = [...textOf('README.md').matchAll(/^\| (library|server|queue|cluster): .* \| \**([\d.]+)\** \|$/gm)]
+  expect(rows.length).toBeGreaterThanOrEqual(10)
   const sections = {
     library: /## Bytes\n.*?## Real keys/s,
-    server: /## The server\n.*?\n## /s,
+    server: /## The server\n.*?## Collections\n.*?\n## /s,
+    queue: /## Jobs in a second\n.*?\n## /s,
     cluster: /## The cluster\n.*?\n## /s
   }
   for (const [, part, ratio] of rows) {
