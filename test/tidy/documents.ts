@@ -1,5 +1,5 @@
-// Checks the documents: they list every error code, command and page, their links have a target, their tables are
-// readable, and they name versions.
+// Checks the documents: they list every error code, command and page, their links have a target, their pages and
+// tables are readable, and they name versions.
 import { posix } from 'node:path'
 import type { SourceFile } from './files.ts'
 import { lineAt } from './files.ts'
@@ -77,6 +77,16 @@ export function longCells({ path, text }: SourceFile): string[] {
           `${path}:${lineAt(text, row.index)} has a cell of ${length} characters; move the details below the table`
       )
   )
+}
+
+export const pageWordsMax = 2_500
+
+/** Returns the pages that are too long, counting words as `wc -w` does. The page that has all measurements is exempt. */
+export function longPages(pages: readonly SourceFile[]): string[] {
+  return pages
+    .map(({ path, text }) => ({ path, words: text.match(/\S+/g)?.length ?? 0 }))
+    .filter(({ path, words }) => words > pageWordsMax && path !== 'docs/internals/performance.md')
+    .map(({ path, words }) => `${path} has ${words} words; shorten it, or split it by topic`)
 }
 
 /** Returns the pages that no list of the index links to. */
