@@ -1,12 +1,12 @@
 // BullMQ on Redis, in one process with varve, and on a cluster of three members. Each measurement has new processes, so the
 // figures include the time that they need to warm up. The medians of three rounds count. Needs Debian's redis-server.
 
-import { execFile, spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
+import { execFile, spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { steadyPorts } from '../scripts/support/ports.mjs'
+import { startRedisProcess } from '../scripts/support/servers.mjs'
 import { withNodes } from './support/nodes.mjs'
 import { floor, hundredths, limit, median, printRows } from './support/report.mjs'
 import { sized } from './support/trial.mjs'
@@ -22,13 +22,11 @@ async function runJobs(setup) {
 async function onRedis(directory, count) {
   const [port] = await steadyPorts(1)
   const files = ['--dir', directory, '--save', '', '--appendonly', 'yes']
-  const server = spawn('redis-server', ['--port', String(port), '--bind', '127.0.0.1', ...files], { stdio: 'ignore' })
-  const ended = once(server, 'exit')
+  const server = await startRedisProcess(['--port', String(port), '--bind', '127.0.0.1', ...files])
   try {
     return await runJobs({ count, ports: [port] })
   } finally {
-    server.kill()
-    await ended
+    await server.end('SIGTERM')
   }
 }
 

@@ -1,13 +1,12 @@
 // `varve import` of an RDB file, compared with the time in which Redis loads that file when it starts. The time of the
 // import is that of the whole process, with its check of the file. Needs Debian's redis-server.
 
-import { execFile, spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
+import { execFile, spawnSync } from 'node:child_process'
 import { rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
 import { steadyPorts } from '../scripts/support/ports.mjs'
+import { startRedisProcess } from '../scripts/support/servers.mjs'
 import { fill, kinds } from './support/redis-data.mjs'
 import { hundredths, limit, median, printRows } from './support/report.mjs'
 import { sized } from './support/trial.mjs'
@@ -20,19 +19,12 @@ const printUsage = 'process.on("exit", () => console.error(JSON.stringify(proces
 export async function withRedis(directory, use, further = []) {
   const [port] = await steadyPorts(1)
   const options = ['--port', String(port), '--bind', '127.0.0.1', '--dir', directory, '--save', '', ...further]
-  const server = spawn('redis-server', options, { stdio: ['ignore', 'pipe', 'inherit'] })
-  const ended = once(server, 'exit')
+  const server = await startRedisProcess(options)
   try {
-    let seconds
-    for await (const line of createInterface({ input: server.stdout })) {
-      seconds ??= /DB loaded from (?:disk|append only file): ([\d.]+)/.exec(line)?.[1]
-      if (/ready to accept/i.test(line)) break
-    }
-    server.stdout.resume()
+    const seconds = /DB loaded from (?:disk|append only file): ([\d.]+)/.exec(server.output)?.[1]
     return await use(port, Number(seconds))
   } finally {
-    server.kill('SIGKILL')
-    await ended
+    await server.end()
   }
 }
 

@@ -1,16 +1,12 @@
 // The server's processor time for a script that gets its five keys in KEYS, and for one that derives them from an
 // argument. The two are measured in turn, and the median of 30 rounds counts.
 
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
-import { steadyPorts } from '../scripts/support/ports.mjs'
+import { serving, spawnVarve } from '../scripts/support/servers.mjs'
 import { hundredths, limit, median, printRows } from './support/report.mjs'
 import { sized } from './support/trial.mjs'
 
-const cli = new URL('../dist/server/cli.js', import.meta.url).pathname
 const inFlight = 50
 const fields = ['a', 'b', 'c', 'd', 'e']
 const scriptOf = (keys) => keys.map((key) => `redis.call('incr', ${key})`).join(' ')
@@ -44,22 +40,15 @@ async function measure(redis, { script, argumentsOf }, count) {
 }
 
 export async function run({ entries, directory }) {
-  const [port] = await steadyPorts(1)
-  const config = join(directory, 'varve.yaml')
-  writeFileSync(config, JSON.stringify({ server: { port }, storage: { data_dir: join(directory, 'data') } }))
-  const server = spawn(process.execPath, [cli, 'serve', '-f', config], { stdio: 'ignore' })
-  const ended = once(server, 'exit')
-  // The client connects again until the server listens.
-  const redis = new Redis(port, '127.0.0.1', { retryStrategy: () => 100, maxRetriesPerRequest: 600 })
-  redis.on('error', () => {})
+  const server = await serving(spawnVarve(['--port', '0', '--data-dir', join(directory, 'data')]))
+  const redis = new Redis(server.port, '127.0.0.1')
   const rounds = workloads.map(() => [])
   try {
     for (let round = 0; round < sized(30, 1); round++)
       for (const i of round % 2 === 0 ? [0, 1] : [1, 0]) rounds[i].push(await measure(redis, workloads[i], entries))
   } finally {
     redis.disconnect()
-    server.kill()
-    await ended
+    await server.end('SIGTERM')
   }
   const [declared, derived] = rounds.map(median)
   const results = workloads.map(({ name }, i) => ({ name, 'µs for each script': hundredths(median(rounds[i])) }))

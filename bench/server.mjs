@@ -10,17 +10,16 @@
 //
 // Needs Debian's redis-server and redis-tools.
 
-import { spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
+import { spawnSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { steadyPorts } from '../scripts/support/ports.mjs'
+import { ServerProcess, serving, spawnVarve, startRedisProcess } from '../scripts/support/servers.mjs'
 import { consoleEffect } from './support/console-effect.mjs'
 import { floor as atLeast, hundredths, median } from './support/report.mjs'
 import { sized } from './support/trial.mjs'
 
 const rounds = sized(5, 1)
-const cli = new URL('../dist/server/cli.js', import.meta.url).pathname
 
 /** The workloads, with the arguments of redis-benchmark, and the lowest accepted ratio to Redis. */
 const workloads = [
@@ -38,30 +37,14 @@ const durable = [
 
 const freePort = async () => (await steadyPorts(1))[0]
 
-/** Starts a server, and waits until it answers. */
-async function start(command, args, port) {
-  const child = spawn(command, args, { stdio: 'ignore' })
-  const ended = once(child, 'exit')
-  for (let tries = 0; tries < 1200; tries++) {
-    const { status } = spawnSync('redis-cli', ['-p', String(port), 'ping'], { stdio: 'ignore' })
-    if (status === 0) return { port, stop: () => stop(child, ended) }
-    await new Promise((resolve) => setTimeout(resolve, 50))
-  }
-  child.kill('SIGKILL')
-  throw new Error(`${command} did not begin to answer within a minute.`)
-}
-
-function stop(child, ended) {
-  child.kill('SIGTERM')
-  return ended
-}
+const stoppable = (server, port) => ({ port, stop: () => server.end('SIGTERM') })
 
 async function varve(directory, durability, ...flags) {
   const port = await freePort()
   const config = join(directory, `varve-${durability}.yaml`)
   const data = join(directory, `varve-${durability}`)
   writeFileSync(config, `server: { port: ${port} }\nstorage: { data_dir: ${data}, durability: ${durability} }\n`)
-  return start(process.execPath, [cli, 'serve', '-f', config, ...flags], port)
+  return stoppable(await serving(spawnVarve(['-f', config, ...flags], { logFile: `${data}.log` })), port)
 }
 
 async function redis(directory, fsync) {
@@ -69,7 +52,8 @@ async function redis(directory, fsync) {
   const data = join(directory, `redis-${fsync}`)
   mkdirSync(data)
   const files = ['--dir', data, '--save', '', '--appendonly', 'yes', '--appendfsync', fsync]
-  return start('redis-server', ['--port', String(port), ...files], port)
+  const args = ['--port', String(port), '--bind', '127.0.0.1', ...files]
+  return stoppable(await startRedisProcess(args, { logFile: `${data}.log` }), port)
 }
 
 /**
@@ -86,8 +70,10 @@ async function echo() {
       for (let at = chunk.indexOf('*'); at !== -1; at = chunk.indexOf('*', at + 1)) requests++
       socket.write('+OK\\r\\n'.repeat(requests || 1))
     })
-  }).listen(${port}, '127.0.0.1')`
-  return start(process.execPath, ['-e', script], port)
+  }).listen(${port}, '127.0.0.1', () => console.log('listening'))`
+  const server = new ServerProcess([process.execPath, '-e', script])
+  await server.printed(/listening/)
+  return stoppable(server, port)
 }
 
 /** Runs redis-benchmark, and returns the requests per second. */

@@ -10,19 +10,17 @@
 //                                       traffic of each node, and two for etcd
 //
 // If a node ends, a message is printed, and the node is not restarted. So you can try how the others react.
-import { spawn } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { hasEtcd, startEtcd } from './support/etcd.mjs'
 import { helpIfAsked } from './support/help.mjs'
 import { joinShards, shardNodes } from './support/local-shards.mjs'
 import { inRoot } from './support/project.mjs'
+import { hasEtcd, spawnVarve, startEtcd } from './support/servers.mjs'
 
 helpIfAsked(import.meta.url)
 
 const options = parseOptions()
-const cli = inRoot('dist', 'server', 'cli.js')
 const isSharded = options.shards !== undefined
 const groups = Number(options.shards ?? 1)
 if (!Number.isInteger(groups) || groups < 1 || groups > 16) refuse('--shards takes a number from 1 to 16.')
@@ -109,13 +107,10 @@ function plainNode(id) {
 }
 
 function start(node) {
-  const child = spawn(process.execPath, [cli, 'serve', ...node.args], {
-    stdio: ['ignore', 'pipe', 'pipe'],
-    cwd: inRoot()
-  })
+  const { child } = spawnVarve(node.args, { cwd: inRoot() })
   for (const stream of [child.stdout, child.stderr]) {
     let rest = ''
-    stream.setEncoding('utf8').on('data', (text) => {
+    stream.on('data', (text) => {
       const lines = (rest + text).split('\n')
       rest = lines.pop()
       for (const line of lines) show(node, line)

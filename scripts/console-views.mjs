@@ -20,6 +20,7 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { helpIfAsked } from './support/help.mjs'
 import { steadyPorts } from './support/ports.mjs'
+import { ServerProcess, serving, spawnVarve } from './support/servers.mjs'
 
 helpIfAsked(import.meta.url)
 
@@ -88,23 +89,15 @@ async function skipHalf(page) {
 }
 
 async function startServer(directory) {
-  const [port, httpPort] = await steadyPorts(2)
-  const args = [cli, 'serve', '--data-dir', directory, '--port', String(port), '--http-port', String(httpPort)]
-  const child = spawn(process.execPath, args, { stdio: 'ignore' })
-  const url = `http://127.0.0.1:${httpPort}/`
-  while (!(await fetch(`${url}readyz`).catch(() => undefined))?.ok) {
-    if (child.exitCode !== null) throw new Error(`The server has ended. Try varve serve --data-dir ${directory}.`)
-    await sleep(100)
-  }
-  return { url, pid: child.pid, stop: () => child.kill() && once(child, 'exit') }
+  const [httpPort] = await steadyPorts(1)
+  const server = await serving(spawnVarve(['--data-dir', directory, '--port', '0', '--http-port', String(httpPort)]))
+  return { url: `http://127.0.0.1:${httpPort}/`, pid: server.child.pid, stop: () => server.end('SIGTERM') }
 }
 
 async function startConsole(directory) {
   for (const name of Object.keys(views)) if (/edit|new-|command/.test(name)) delete views[name]
-  const child = spawn(process.execPath, [cli, 'console', directory], { stdio: ['ignore', 'pipe', 'inherit'] })
-  const [url] = await Promise.race([once(child.stdout, 'data'), once(child, 'exit')])
-  if (child.exitCode !== null) throw new Error('The console has ended.')
-  return { url: String(url).trim(), pid: child.pid, stop: () => child.kill() && once(child, 'exit') }
+  const server = new ServerProcess([process.execPath, cli, 'console', directory])
+  return { url: (await server.printed(/\n/)).trim(), pid: server.child.pid, stop: () => server.end('SIGTERM') }
 }
 
 async function startShards(directory) {

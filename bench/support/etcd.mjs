@@ -12,7 +12,7 @@ import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { connect } from 'node:http2'
 import { join } from 'node:path'
-import { hasEtcd, startEtcd } from '../../scripts/support/etcd.mjs'
+import { hasEtcd, startEtcd } from '../../scripts/support/servers.mjs'
 
 const lengthDelimited = 2
 const varintWire = 0

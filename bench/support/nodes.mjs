@@ -1,13 +1,13 @@
 // Nodes: processes of `varve serve` on this machine. Nodes 1 to 3, or fewer, found a cluster, and node 4 may join it.
 
-import { execFile, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs'
+import { execFile } from 'node:child_process'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { Redis } from 'ioredis'
 import { steadyPorts } from '../../scripts/support/ports.mjs'
+import { memberConfig, spawnVarve } from '../../scripts/support/servers.mjs'
 import { sized } from './trial.mjs'
 
 const cli = new URL('../../dist/server/cli.js', import.meta.url).pathname
@@ -96,29 +96,24 @@ class Nodes {
   }
 
   start(id, joinToken) {
-    const peerOf = (other) => ({ host: '127.0.0.1', port: this.#ports[other + 3] })
-    const config = {
+    const peers = this.founders
+      .filter((other) => other !== id || this.founders.length === 1)
+      .map((other) => this.#ports[other + 3])
+    const member = { id, port: this.port(id), peerPort: this.#ports[id + 3], peers, directory: this.directory(id) }
+    const sections = {
       ...this.#options.config,
-      node: { id, role: id === 1 ? 'leader' : 'follower' },
-      server: { port: this.port(id) },
-      replication: { port: peerOf(id).port },
-      peers: this.founders.filter((other) => other !== id || this.founders.length === 1).map(peerOf),
-      storage: { data_dir: this.directory(id) },
+      node: { role: id === 1 ? 'leader' : 'follower' },
       // A trial shares its machine with other tests, which must not cause an election.
       cluster: {
         join_token: joinToken,
         election_timeout_ms: this.#options.mayElect ? undefined : sized(undefined, 2500)
       }
     }
-    writeFileSync(this.#fileOf(id, '.yaml'), JSON.stringify(config))
+    writeFileSync(this.#fileOf(id, '.yaml'), memberConfig(member, sections))
     // VARVE_BENCH_NODE has options of Node.js for the nodes, for example to profile them.
     const options = (process.env.VARVE_BENCH_NODE ?? '').split(' ').filter((option) => option !== '')
-    const log = openSync(this.#fileOf(id, '.log'), 'a')
-    const child = spawn(process.execPath, [...options, cli, 'serve', '-f', this.#fileOf(id, '.yaml')], {
-      stdio: ['ignore', log, log]
-    })
-    closeSync(log)
-    this.#running.set(id, { child, ended: once(child, 'exit') })
+    const node = [process.execPath, ...options]
+    this.#running.set(id, spawnVarve(['-f', this.#fileOf(id, '.yaml')], { node, logFile: this.#fileOf(id, '.log') }))
   }
 
   startAll() {
@@ -130,10 +125,9 @@ class Nodes {
   }
 
   async kill(id, signal = 'SIGKILL') {
-    const { child, ended } = this.#running.get(id)
+    const server = this.#running.get(id)
     this.#running.delete(id)
-    child.kill(signal)
-    await ended
+    await server.end(signal)
   }
 
   /** Runs the work with a new connection, which does not reconnect. */

@@ -1,12 +1,11 @@
 // Redis with Sentinel on this machine: three machines in all, each with a redis-server and a Sentinel. Server 1 begins as the
 // primary.
 
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { steadyPorts } from '../../scripts/support/ports.mjs'
+import { ServerProcess } from '../../scripts/support/servers.mjs'
 import { waitFor } from './nodes.mjs'
 
 const ids = [1, 2, 3]
@@ -78,10 +77,9 @@ class Machines {
 
   start(id, program = 'server') {
     const file = this.#fileOf(id, program)
+    const command = ['redis-server', file, ...(program === 'sentinel' ? ['--sentinel'] : [])]
     // A process group of its own includes the children that write its files.
-    const options = { stdio: 'ignore', detached: true }
-    const child = spawn('redis-server', [file, ...(program === 'sentinel' ? ['--sentinel'] : [])], options)
-    this.#running.set(file, { child, ended: once(child, 'exit') })
+    this.#running.set(file, new ServerProcess(command, { detached: true }))
   }
 
   startAll() {
@@ -129,9 +127,8 @@ class Machines {
   }
 
   async #kill(file) {
-    const { child, ended } = this.#running.get(file)
+    const server = this.#running.get(file)
     this.#running.delete(file)
-    if (child.exitCode === null && child.signalCode === null) process.kill(-child.pid, 'SIGKILL')
-    await ended
+    await server.end()
   }
 }

@@ -2,7 +2,7 @@
 
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { hasEtcd, startEtcd } from '../../scripts/support/etcd.mjs'
+import { hasEtcd, startEtcd } from '../../scripts/support/servers.mjs'
 import { varve, withNodes } from './nodes.mjs'
 import { UsageError } from './request.mjs'
 

@@ -1,18 +1,17 @@
 // The server that a unit runs against: varve of this checkout or redis-server, on a loopback port.
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { closeSync, openSync, readFileSync, rmSync } from 'node:fs'
+
+import { rmSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { inRoot } from '../support/project.mjs'
+import { ServerProcess, spawnVarve } from '../support/servers.mjs'
 
 const startMsMax = 60_000
 
 export class TestedServer {
   #kind
   #directory
-  #child
+  #process
 
   /**
    * @param {'varve' | 'redis'} kind
@@ -28,9 +27,6 @@ export class TestedServer {
   /** Kills the server if it runs, and starts it on the same data. */
   async start() {
     await this.stop()
-    const logPath = join(this.#directory, 'server.log')
-    const log = openSync(logPath, 'a')
-    const [command, ...args] = this.#commandLine()
     // The user's own configuration must not apply.
     const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('VARVE_'))
     const env = {
@@ -39,11 +35,10 @@ export class TestedServer {
       XDG_STATE_HOME: this.#directory,
       LC_ALL: 'C'
     }
-    this.#child = spawn(command, args, { cwd: this.#directory, env, stdio: ['ignore', log, log] })
-    closeSync(log)
+    this.#process = this.#spawn({ cwd: this.#directory, env, logFile: join(this.#directory, 'server.log') })
     for (const endMs = Date.now() + startMsMax; !/^(\+PONG|-NOAUTH)/.test(await this.ask('PING')); await sleep(20)) {
       if (!this.isRunning || Date.now() > endMs)
-        throw new Error(`The server did not start. Its log:\n${readFileSync(logPath, 'utf8')}`)
+        throw new Error(`The server did not start. Its log:\n${this.#process.output}`)
     }
     if (this.#kind === 'redis') return
     // Redis does not limit the time of a script.
@@ -60,17 +55,15 @@ export class TestedServer {
   }
 
   get isRunning() {
-    return this.#child !== undefined && this.#child.exitCode === null && this.#child.signalCode === null
+    return this.#process?.isRunning === true
   }
 
   kill() {
-    this.#child?.kill('SIGKILL')
+    this.#process?.signal('SIGKILL')
   }
 
   async stop() {
-    if (!this.isRunning) return
-    this.kill()
-    await once(this.#child, 'exit')
+    await this.#process?.end()
   }
 
   /** The beginning of the reply; undefined if the connection fails. */
@@ -86,11 +79,13 @@ export class TestedServer {
     })
   }
 
-  #commandLine() {
+  #spawn(options) {
     const port = ['--port', String(this.port)]
-    if (this.#kind === 'redis')
-      return ['redis-server', ...port, '--bind', '127.0.0.1', '--save', '', '--enable-debug-command', 'local']
-    const options = ['--host', '127.0.0.1', ...port, '--http-port', '0', '--data-dir', join(this.#directory, 'data')]
-    return [process.execPath, inRoot('dist', 'server', 'cli.js'), 'serve', ...options]
+    if (this.#kind === 'redis') {
+      const flags = ['--bind', '127.0.0.1', '--save', '', '--enable-debug-command', 'local']
+      return new ServerProcess(['redis-server', ...port, ...flags], options)
+    }
+    const flags = ['--host', '127.0.0.1', '--http-port', '0', '--data-dir', join(this.#directory, 'data')]
+    return spawnVarve([...port, ...flags], options)
   }
 }

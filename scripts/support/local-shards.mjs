@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { inRoot } from './project.mjs'
+import { memberConfig } from './servers.mjs'
 
 const host = '127.0.0.1'
 
@@ -12,20 +13,12 @@ export function shardNodes(directory, ports, endpoints) {
   const peerPorts = ports.slice(ports.length / 2)
   return peerPorts.map((peerPort, i) => {
     const [shard, id] = [`shard${Math.floor(i / 3) + 1}`, (i % 3) + 1]
-    const peers = peerPorts.slice(i - id + 1, i - id + 4).map((port) => `{ host: ${host}, port: ${port} }`)
+    const peers = peerPorts.slice(i - id + 1, i - id + 4)
     const file = join(directory, shard, `node${id}.yaml`)
-    const lines = [
-      '# npm run cluster writes this file at each start.',
-      `node: { id: ${id} }`,
-      `server: { host: ${host}, port: ${ports[i]} }`,
-      `replication: { port: ${peerPort} }`,
-      `peers: [${peers.join(', ')}]`,
-      `storage: { data_dir: ${JSON.stringify(join(directory, shard, `node${id}`))} }`,
-      'http: { port: 0 }',
-      `shards: { etcd_endpoints: ${JSON.stringify(endpoints)} }`
-    ]
+    const member = { id, port: ports[i], peerPort, peers, directory: join(directory, shard, `node${id}`) }
+    const config = memberConfig(member, { server: { host }, http: { port: 0 }, shards: { etcd_endpoints: endpoints } })
     mkdirSync(join(directory, shard), { recursive: true })
-    writeFileSync(file, `${lines.join('\n')}\n`)
+    writeFileSync(file, `# npm run cluster writes this file at each start.\n${config}`)
     return { name: `${shard} node ${id}`, shard, id, port: ports[i], args: ['-f', file] }
   })
 }

@@ -1,9 +1,7 @@
 // A real S3 server on loopback, for tests and benchmarks. SeaweedFS is installed from conda-forge into .cache/ at its first
 // use, unless SEAWEEDFS is the path of its program `weed`.
 
-import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
-import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -11,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { AwsClient } from 'aws4fetch'
 import { CondaEnvironment } from '../deploy-check/conda.mjs'
 import { steadyPorts } from './ports.mjs'
+import { ServerProcess } from './servers.mjs'
 
 const parts = ['s3', 'master', 'volume', 'filer']
 let found = process.env.SEAWEEDFS || undefined
@@ -36,21 +35,15 @@ export async function launch(credentials) {
   ]
   // SeaweedFS also reads settings from the home directory and from variables. One volume suffices for a bucket.
   const env = { HOME: directory, TMPDIR: directory, WEED_MASTER_VOLUME_GROWTH_COPY_1: '1' }
-  const child = spawn(program(), ['server', ...flags], { cwd: directory, env, stdio: ['ignore', 'ignore', 'pipe'] })
-  let log = ''
-  child.stderr.on('data', (text) => {
-    log = (log + text).slice(-8000)
-  })
-  const ended = once(child, 'close').then(() => {
-    if (!child.killed) console.error(`SeaweedFS has ended:\n${log}`)
+  const server = new ServerProcess([program(), 'server', ...flags], { cwd: directory, env })
+  const { child } = server
+  const ended = server.exited.then(() => {
+    if (!child.killed) console.error(`SeaweedFS has ended:\n${server.output.slice(-8000)}`)
     // No flag moves these sockets.
     for (const [i, part] of parts.entries()) rmSync(`/tmp/seaweedfs-${part}-grpc-${ports[i + 4]}.sock`, { force: true })
     rmSync(directory, { recursive: true, force: true })
   })
-  const stop = () => {
-    child.kill('SIGKILL')
-    return ended
-  }
+  const stop = () => server.end().then(() => ended)
   return { endpoint: `http://127.0.0.1:${ports[0]}`, pid: child.pid, stop }
 }
 

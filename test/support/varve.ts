@@ -7,6 +7,7 @@ import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { type ServerProcess, serving, spawnVarve } from '../../scripts/support/servers.mjs'
 import { atEndOfFile } from './cleanup.ts'
 
 export const root = fileURLToPath(new URL('../../', import.meta.url))
@@ -69,71 +70,18 @@ export async function talk(port: number, session: string): Promise<string> {
   return reply
 }
 
-/** A running `varve serve`. `start` resolves when it is listening. */
-export class ServerProcess {
-  /** 0 if there is only a Unix socket. */
-  readonly port: number
-  readonly #child: ChildProcess
-  readonly #exited: Promise<[number | null, NodeJS.Signals | null]>
-  readonly #output: { text: string }
+export type RunningServer = Awaited<ReturnType<typeof serving>>
 
-  private constructor(child: ChildProcess, port: number, exited: ServerProcess['exited'], output: { text: string }) {
-    this.#child = child
-    this.port = port
-    this.#exited = exited
-    this.#output = output
-  }
-
-  static async start(
-    args: readonly string[],
-    env: Readonly<Record<string, string>> = {},
-    cwd?: string
-  ): Promise<ServerProcess> {
-    const child = tracked(
-      spawn(process.execPath, [program, 'serve', ...args], {
-        cwd,
-        stdio: ['ignore', 'pipe', 'pipe'],
-        env: { ...process.env, ...env }
-      })
-    )
-    const exited = once(child, 'close') as Promise<[number | null, NodeJS.Signals | null]>
-    const output = { text: '' }
-    const port = await new Promise<number>((resolve, reject) => {
-      // Only stdout is searched: log lines come from another pipe and could interrupt the banner.
-      let banner = ''
-      child.stdout?.on('data', (chunk: Buffer) => {
-        output.text += chunk
-        banner += chunk
-        if (banner.includes('Ctrl-C\n')) resolve(Number(/listening on \S+:(\d+)\b/.exec(banner)?.[1] ?? 0))
-      })
-      child.stderr?.on('data', (chunk: Buffer) => {
-        output.text += chunk
-      })
-      void exited.then(([code]) => reject(new Error(`varve serve ended with ${code}:\n${output.text}`)))
-    })
-    return new ServerProcess(child, port, exited, output)
-  }
-
-  /** The output so far. */
-  get output(): string {
-    return this.#output.text
-  }
-
-  get exited(): Promise<[number | null, NodeJS.Signals | null]> {
-    return this.#exited
-  }
-
-  signal(signal: NodeJS.Signals): void {
-    this.#child.kill(signal)
-  }
-
-  /** Sends a signal and waits until the process ends. */
-  end(signal: NodeJS.Signals): Promise<[number | null, NodeJS.Signals | null]> {
-    this.#child.kill(signal)
-    return this.#exited
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    if (this.#child.exitCode === null && this.#child.signalCode === null) await this.end('SIGKILL')
-  }
+/** Runs `varve serve`, at most until the end of the file. */
+export function spawnServer(...args: Parameters<typeof spawnVarve>): ServerProcess {
+  const server = spawnVarve(...args)
+  atEndOfFile(() => server.end())
+  return server
 }
+
+/** Resolves when the server is listening. `env` is added to the variables of this process. */
+export const startServerProcess = (
+  args: readonly string[],
+  env: RunOptions['env'] = {},
+  cwd?: string
+): Promise<RunningServer> => serving(spawnServer(args, { cwd, env: { ...process.env, ...env } }))

@@ -5,10 +5,18 @@ import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
+import { steadyPorts } from '../../scripts/support/ports.mjs'
 import { Client } from '../../server/client/index.ts'
 import { pageAt, tutorialPath } from '../support/pages.ts'
-import { type Ended, program, root, runNode, ServerProcess, temporaryDirectory } from '../support/varve.ts'
-import { steadyPorts } from './cluster/support/ports.ts'
+import {
+  type Ended,
+  program,
+  type RunningServer,
+  root,
+  runNode,
+  startServerProcess,
+  temporaryDirectory
+} from '../support/varve.ts'
 
 const portsOfPage = [9000, 9001, 9002, 9100, 9101, 9102]
 const noLeader = /code: 'NO_LEADER'|The leader has not answered|This member lags/
@@ -17,7 +25,7 @@ const noLeader = /code: 'NO_LEADER'|The leader has not answered|This member lags
 class Reader {
   readonly #folder: string
   /** By the names of their configuration files. */
-  readonly #servers = new Map<string, ServerProcess>()
+  readonly #servers = new Map<string, RunningServer>()
 
   constructor(folder: string) {
     this.#folder = folder
@@ -38,7 +46,7 @@ class Reader {
       lines.map(async (line) => {
         const file = /^npx varve serve -f (\S+)$/.exec(line)?.[1]
         if (file === undefined) throw new Error(`This line starts no server: ${line}`)
-        this.#servers.set(file, await ServerProcess.start(['-f', file], {}, this.#folder))
+        this.#servers.set(file, await startServerProcess(['-f', file], {}, this.#folder))
       })
     )
     await this.#settle()

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { afterAll, describe, expect, test } from 'vitest'
 import { Client } from '../../server/client/index.ts'
 import { skipUnless } from '../support/skip.ts'
-import { program, ServerProcess, temporaryDirectory, tracked, varve } from '../support/varve.ts'
+import { program, startServerProcess, temporaryDirectory, tracked, varve } from '../support/varve.ts'
 
 const directory = temporaryDirectory()
 afterAll(() => directory[Symbol.dispose]())
@@ -35,7 +35,7 @@ describe.runIf(skipUnless('windows', process.platform === 'win32', 'needs Window
   test('acknowledged writes survive a kill of the process', async () => {
     const args = ['--port', '0', '--data-dir', `${directory.path}\\hard`]
     for (let round = 0; round < 3; round++) {
-      await using server = await ServerProcess.start(args)
+      await using server = await startServerProcess(args)
       const client = await Client.connect({ host: '127.0.0.1', port: server.port })
       for (let earlier = 0; earlier < round; earlier++)
         expect(await client.get(`round ${earlier}`)).toBe('v'.repeat(5_000))
@@ -46,7 +46,7 @@ describe.runIf(skipUnless('windows', process.platform === 'win32', 'needs Window
 
   test('commands reach the server, and a second server is refused', async () => {
     const dataDir = `${directory.path}\\commands`
-    await using server = await ServerProcess.start(['--port', '0', '--data-dir', dataDir])
+    await using server = await startServerProcess(['--port', '0', '--data-dir', dataDir])
     const port = ['--port', String(server.port)]
     expect(await varve(['set', 'schlüssel', 'wert', ...port])).toMatchObject({ code: 0 })
     expect(await varve(['get', 'schlüssel', ...port])).toMatchObject({ code: 0, stdout: 'wert\n' })

@@ -2,7 +2,7 @@
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { steadyPorts } from '../../system/cluster/support/ports.ts'
+import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { run as varve } from './support/in-process.ts'
 import { type LocalServer, startServer } from './support/local-server.ts'
 

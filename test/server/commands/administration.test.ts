@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { isLong } from '../../support/campaign.ts'
 import { noiseBytes } from '../../support/layouts.ts'
-import { ServerProcess, temporaryDirectory } from '../../support/varve.ts'
+import { startServerProcess, temporaryDirectory } from '../../support/varve.ts'
 import { eventually, start } from '../scripts/support.ts'
 import { connectTo } from '../support/ask.ts'
 import { databaseStore, FakeClock } from '../support/served.ts'
@@ -158,7 +158,7 @@ describe('MIGRATE', () => {
 
 test('SHUTDOWN ends the server with 0 and without a reply', async () => {
   using directory = temporaryDirectory()
-  await using server = await ServerProcess.start(['--port', '0', '--data-dir', directory.path])
+  await using server = await startServerProcess(['--port', '0', '--data-dir', directory.path])
   const ask = await connectTo({ port: server.port })
   expect(await ask('SHUTDOWN LATER')).toBe('-ERR syntax error')
   await expect(ask('SHUTDOWN NOSAVE')).rejects.toThrow()

@@ -1,12 +1,11 @@
 // Starts redis-server without persistence, on a Unix socket in a temporary directory, to compare its replies with
 // varve's.
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
+
 import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
-import { steadyPorts } from '../../system/cluster/support/ports.ts'
+import { steadyPorts } from '../../../scripts/support/ports.mjs'
+import { startRedisProcess } from '../../../scripts/support/servers.mjs'
 
 export interface RedisServer {
   readonly path: string
@@ -64,30 +63,19 @@ export async function startSentinel(name: string, port: number): Promise<RedisSe
 const syncAtOnce = ['--repl-diskless-sync-delay', '0']
 const withoutPersistence = ['--save', '', '--appendonly', 'no']
 
-async function start({ program = 'redis-server', options = [], loads }: Launch): Promise<RedisServer> {
+async function start({ program, options = [], loads }: Launch): Promise<RedisServer> {
   const directory = await mkdtemp(join(tmpdir(), 'varve-redis-'))
   const path = join(directory, 'socket')
   if (loads !== undefined) await copyFile(loads, join(directory, 'dump.rdb'))
   // The locale decides the order of SORT ALPHA.
-  const child = spawn(program, [...options, '--unixsocket', path, '--dir', directory], {
-    env: { ...process.env, LC_ALL: 'C' },
-    stdio: ['ignore', 'pipe', 'inherit']
-  })
-  const ended = once(child, 'exit')
-  const stop = async (): Promise<void> => {
-    child.kill('SIGKILL')
-    await ended
-    await rm(directory, { recursive: true, force: true })
+  const env = { ...process.env, LC_ALL: 'C' }
+  const remove = (): Promise<void> => rm(directory, { recursive: true, force: true })
+  try {
+    const server = await startRedisProcess([...options, '--unixsocket', path, '--dir', directory], { program, env })
+    const stop = (): Promise<void> => server.end().then(remove)
+    return { path, directory, stop, [Symbol.asyncDispose]: stop }
+  } catch (error) {
+    await remove()
+    throw error
   }
-  const log: string[] = []
-  let isReady = false
-  for await (const line of createInterface({ input: child.stdout })) {
-    log.push(line)
-    isReady = /ready to accept|\+monitor/i.test(line)
-    if (isReady) break
-  }
-  child.stdout.resume()
-  if (isReady) return { path, directory, stop, [Symbol.asyncDispose]: stop }
-  await stop()
-  throw new Error(`${program} ended while it started:\n${log.join('\n')}`)
 }

@@ -1,7 +1,8 @@
 // Three servers on three members in memory.
+
+import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import type { ServerOptions } from '../../../server/server.ts'
 import { Server } from '../../../server/server.ts'
-import { steadyPorts } from '../../system/cluster/support/ports.ts'
 import { type Group, type MemberClock, MemberStore } from './member-store.ts'
 import { atEnd } from './served.ts'
 import { ThreeMembers } from './three-members.ts'

@@ -9,6 +9,7 @@ import { gzipSync } from 'node:zlib'
 import { ClassicLevel } from 'classic-level'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
+import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { Users } from '../../../server/auth/users.ts'
 import { completionScript } from '../../../server/cli/completion.ts'
 import { createProgram } from '../../../server/cli/program.ts'
@@ -20,8 +21,15 @@ import { ServedShards } from '../../server/shards/support/served-shards.ts'
 import { type ServedGroup, serveGroup } from '../../server/support/served-group.ts'
 import { blocksOf, pages } from '../../support/pages.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
-import { type Ended, program, root, ServerProcess, temporaryDirectory, tracked } from '../../support/varve.ts'
-import { steadyPorts } from '../cluster/support/ports.ts'
+import {
+  type Ended,
+  program,
+  type RunningServer,
+  root,
+  startServerProcess,
+  temporaryDirectory,
+  tracked
+} from '../../support/varve.ts'
 import { needsEtcd } from '../shards/support/shards.ts'
 import { etcdOfTest } from '../shards/support/with-etcd.ts'
 
@@ -293,13 +301,13 @@ describe('the examples of --help', () => {
 })
 
 /** Runs an example of `varve serve` with a free port, a new data directory and existing secrets. */
-async function startsBy(line: string, dataDir: string): Promise<ServerProcess> {
+async function startsBy(line: string, dataDir: string): Promise<RunningServer> {
   const [, variable = '', flags = ''] = /^(\S+=\S+ )?varve serve ?(.*)$/.exec(line) ?? []
   const args = flags.split(' ').filter(Boolean)
   const [name = '', value = ''] = variable.trim().split('=')
   const secret = { VARVE_AUTH_PASSWORD_FILE: join(work, 'root.txt'), ...(name === '' ? {} : { [name]: value }) }
   const more = ['--port', '0', '--data-dir', dataDir, '--http-port', '0']
-  const started = await ServerProcess.start([...args, ...more], secret)
+  const started = await startServerProcess([...args, ...more], secret)
   expect([line, started.output]).toEqual([line, expect.stringMatching(/listening on \S+:\d+\n/)])
   return started
 }

@@ -8,7 +8,7 @@ import { VarveLevel } from '../../../lib/adapters/level/index.ts'
 import { open } from '../../../lib/index.ts'
 import { closedDatabase, scratch } from '../../lib/support/databases.ts'
 import { levelIn, lmdbAt, rocksIn, stateOf } from '../../support/other-stores.ts'
-import { ServerProcess, varve } from '../../support/varve.ts'
+import { startServerProcess, varve } from '../../support/varve.ts'
 
 const bytes = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
 const binary = { keyEncoding: 'binary', encoding: 'binary' } as const
@@ -138,7 +138,7 @@ describe('from lmdb', () => {
     const source = openLmdb({ path, encoding: 'string' })
     await source.put('a', '1')
     await source.openDB({ name: 'lakes' }).put('Baikal', 'deep')
-    await using server = await ServerProcess.start(['--port', '0', '--data-dir', scratch()])
+    await using server = await startServerProcess(['--port', '0', '--data-dir', scratch()])
     const flags = ['--port', `${server.port}`, '--db', '2']
     const { stderr } = await varve(['import', '--from', 'lmdb', path, ...flags])
     await source.close()

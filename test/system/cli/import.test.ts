@@ -8,13 +8,13 @@ import { gzipSync } from 'node:zlib'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Progress, progressLine } from '../../../server/cli/terminal/progress.ts'
 import { LineClient } from '../../support/line-client.ts'
-import { program, ServerProcess, temporaryDirectory, varve } from '../../support/varve.ts'
+import { program, type RunningServer, startServerProcess, temporaryDirectory, varve } from '../../support/varve.ts'
 
 const directory = temporaryDirectory()
-let server: ServerProcess
+let server: RunningServer
 
 beforeAll(async () => {
-  server = await ServerProcess.start(['--port', '0', '--data-dir', join(directory.path, 'data')])
+  server = await startServerProcess(['--port', '0', '--data-dir', join(directory.path, 'data')])
 })
 
 afterAll(async () => {
@@ -128,7 +128,7 @@ describe('the command', () => {
   })
 
   test('the loss of the server ends the import', async () => {
-    const own = await ServerProcess.start(['--port', '0', '--data-dir', join(directory.path, 'gone')])
+    const own = await startServerProcess(['--port', '0', '--data-dir', join(directory.path, 'gone')])
     const args = [program, 'import', '-', '--format', 'jsonl', '--port', String(own.port)]
     const child = spawn(process.execPath, args, { stdio: ['pipe', 'ignore', 'pipe'] })
     let said = ''

@@ -1,16 +1,15 @@
 // Tests `varve serve` as operators meet it: file modes, warnings, SIGHUP, probes during the start, and a restored cluster.
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
+
 import { chmodSync, copyFileSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
+import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { CertificateFiles } from '../../../server/net/certificates.ts'
 import { expiryWarning } from '../../../server/start/warnings.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { makeCertificates } from '../../server/support/certificates.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
-import { program, ServerProcess, temporaryDirectory, tracked } from '../../support/varve.ts'
-import { steadyPorts } from '../cluster/support/ports.ts'
+import { type RunningServer, spawnServer, startServerProcess, temporaryDirectory } from '../../support/varve.ts'
 
 const directory = temporaryDirectory()
 afterAll(() => directory[Symbol.dispose]())
@@ -25,7 +24,7 @@ const hasOpenssl = hasCommand('openssl')
 describe.runIf(skipUnless('openssl', hasOpenssl, 'openssl makes the certificates; Debian has it as openssl'))(
   'a server with TLS and a password',
   () => {
-    let server: ServerProcess
+    let server: RunningServer
     const tls = { VARVE_TLS_CERT: at('first.pem'), VARVE_TLS_KEY: at('first-key.pem') }
     const configure = (more: string): void =>
       writeFileSync(at('alone.yaml'), `auth: { password_file: ${at('password')} }\n${more}`)
@@ -43,7 +42,7 @@ describe.runIf(skipUnless('openssl', hasOpenssl, 'openssl makes the certificates
       mkdirSync(at('alone'))
       for (const name of ['password', 'alone']) chmodSync(at(name), 0o755)
       configure('logging: { level: warn }')
-      server = await ServerProcess.start(
+      server = await startServerProcess(
         ['-f', at('alone.yaml'), '--port', '0', '--http-port', '0', '--data-dir', at('alone')],
         tls
       )
@@ -125,7 +124,7 @@ describe('a cluster', () => {
     VARVE_CLUSTER_WRITES: 'forward',
     VARVE_STORAGE_DATA_DIR: at(`${name}${id}`)
   })
-  const start = (name: string) => Promise.all([0, 1].map((id) => ServerProcess.start([], envOf(id, name))))
+  const start = (name: string) => Promise.all([0, 1].map((id) => startServerProcess([], envOf(id, name))))
   const ask = async (id: number, ...args: string[]) => (await varve([...args, '--port', `${ports[id]}`])).stdout
 
   beforeAll(async () => {
@@ -148,16 +147,15 @@ describe('a cluster', () => {
     'a member of an %s cluster answers probes and signals while it waits for its peer',
     async (name) => {
       const env = { ...process.env, ...envOf(0, name), VARVE_HTTP_PORT: `${ports[4]}` }
-      const child = tracked(spawn(process.execPath, [program, 'serve'], { env, stdio: 'ignore' }))
+      const server = spawnServer([], { env })
       await expect
         .poll(() => textAt(ports[4], '/readyz'), patiently)
         .toContain(name === 'old' ? 'no connection to member 2' : 'waiting')
-      child.kill('SIGHUP')
+      server.signal('SIGHUP')
       expect(await textAt(ports[4], '/readyz')).toContain(`127.0.0.1:${ports[3]}`)
       expect(await textAt(ports[4], '/livez')).toBe('ok\n')
       expect(await textAt(ports[4], '/metrics')).toContain('\nvarve_starting 1\n')
-      child.kill('SIGTERM')
-      expect(await once(child, 'close')).toEqual([0, null])
+      expect(await server.end('SIGTERM')).toEqual([0, null])
     }
   )
 })

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { open, restore } from '../../../lib/index.ts'
 import { run } from '../../server/cli/support/in-process.ts'
-import { ServerProcess, temporaryDirectory, varve } from '../../support/varve.ts'
+import { startServerProcess, temporaryDirectory, varve } from '../../support/varve.ts'
 import { ClusterProcesses, withoutElections } from '../cluster/support/nodes.ts'
 
 async function expectCopies(data: string, into: string): Promise<void> {
@@ -32,7 +32,7 @@ test('backup and checkpoint copy a stopped member', async () => {
 test('backup and checkpoint copy the directory of a running server', async () => {
   using directory = temporaryDirectory()
   const data = join(directory.path, 'data')
-  await using server = await ServerProcess.start(['--port', '0', '--data-dir', data])
+  await using server = await startServerProcess(['--port', '0', '--data-dir', data])
   expect(await run(['set', 'a', '1', '--port', String(server.port)])).toMatchObject({ code: 0 })
   await expectCopies(data, directory.path)
 })

@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
-import { program, ServerProcess, talk, temporaryDirectory, tracked, varve } from '../../support/varve.ts'
+import { program, startServerProcess, talk, temporaryDirectory, tracked, varve } from '../../support/varve.ts'
 
 const directory = temporaryDirectory()
 const dataDir = (name: string) => join(directory.path, name)
@@ -31,7 +31,7 @@ test('keeps serving after its stdout and stderr are closed', async () => {
 })
 
 test('the banner shows the addresses, the data directory and example commands', async () => {
-  await using server = await ServerProcess.start(['--port', '0', '--data-dir', dataDir('banner'), '--http-port', '0'])
+  await using server = await startServerProcess(['--port', '0', '--data-dir', dataDir('banner'), '--http-port', '0'])
   const { port } = server
   const [, http = ''] = /^ {2}http {3}(\S+)\/readyz/m.exec(server.output) ?? []
   const [first, ...others] = server.output.split('\n').filter((line) => !line.startsWith('{'))
@@ -59,17 +59,17 @@ describe('stopping', () => {
     'exits with 0 after %s, and keeps all acknowledged writes',
     async (signal) => {
       const args = ['--port', '0', '--data-dir', dataDir(`stop-${signal}`)]
-      const server = await ServerProcess.start(args)
+      const server = await startServerProcess(args)
       expect(await talk(server.port, 'PUT a 1\nPUT b 2\nDELETE a\nQUIT\n')).toBe('+OK\n+OK\n+OK\n+OK\n')
       expect(await server.end(signal)).toEqual([0, null])
       expect(server.output).toContain('varve has stopped\n')
-      await using again = await ServerProcess.start(args)
+      await using again = await startServerProcess(args)
       expect(await talk(again.port, 'GET a\nGET b\nQUIT\n')).toBe('-NOT_FOUND\n2\n+OK\n')
     }
   )
 
   test('clients that read no replies do not prevent it', async () => {
-    await using server = await ServerProcess.start(['--port', '0', '--data-dir', dataDir('deaf')])
+    await using server = await startServerProcess(['--port', '0', '--data-dir', dataDir('deaf')])
     const value = 'v'.repeat(900_000)
     expect(await talk(server.port, `PUT long ${value}\nQUIT\n`)).toBe('+OK\n+OK\n')
     const deaf = Array.from({ length: 3 }, () => connect({ host: '127.0.0.1', port: server.port }))
@@ -86,7 +86,7 @@ describe('stopping', () => {
   })
 
   test('idle connections do not delay it', async () => {
-    await using server = await ServerProcess.start(['--port', '0', '--data-dir', dataDir('idle')])
+    await using server = await startServerProcess(['--port', '0', '--data-dir', dataDir('idle')])
     const idle = connect({ host: '127.0.0.1', port: server.port })
     await once(idle, 'connect')
     const ended = once(idle.resume(), 'close')
@@ -114,7 +114,7 @@ describe('configuration', () => {
       file,
       `node:\n  id: 7\nserver:\n  port: 1\nstorage:\n  data_dir: ${dataDir('file')}\n  cache_size: 1000\n`
     )
-    await using server = await ServerProcess.start(['-f', file, '--port', '0'])
+    await using server = await startServerProcess(['-f', file, '--port', '0'])
     expect(server.output).toContain(`  data   ${dataDir('file')}\n`)
     expect(server.output).toContain(':7: storage.cache_size: 1000 entries are taken as 4 KiB each, 4096000 bytes."}\n')
     expect(await talk(server.port, 'STATUS\nQUIT\n')).toBe(
@@ -147,7 +147,7 @@ describe('configuration', () => {
 
 describe('not starting', () => {
   test('the port is in use', async () => {
-    await using server = await ServerProcess.start(['--port', '0', '--data-dir', dataDir('taken')])
+    await using server = await startServerProcess(['--port', '0', '--data-dir', dataDir('taken')])
     const { code, stderr } = await varve(['serve', '--port', `${server.port}`, '--data-dir', dataDir('taken-2')])
     expect(code).toBe(3)
     expect(stderr).toBe(
@@ -170,7 +170,7 @@ describe('not starting', () => {
   })
 
   test('the data directory is in use', async () => {
-    await using server = await ServerProcess.start(['--port', '0', '--data-dir', dataDir('locked')])
+    await using server = await startServerProcess(['--port', '0', '--data-dir', dataDir('locked')])
     const { code, stderr } = await varve(['serve', '--port', '0', '--data-dir', dataDir('locked')])
     expect(server.port).toBeGreaterThan(0)
     expect(code).toBe(3)

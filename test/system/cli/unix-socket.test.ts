@@ -5,7 +5,7 @@ import { afterAll, describe, expect, test } from 'vitest'
 import { connectTo } from '../../server/support/ask.ts'
 import { fieldsOf } from '../../server/support/hits.ts'
 import { isWindows, skipUnless } from '../../support/skip.ts'
-import { ServerProcess, temporaryDirectory, varve } from '../../support/varve.ts'
+import { startServerProcess, temporaryDirectory, varve } from '../../support/varve.ts'
 import { ClusterProcesses, withoutElections } from '../cluster/support/nodes.ts'
 
 const directory = temporaryDirectory()
@@ -17,7 +17,7 @@ describe.runIf(skipUnless('Unix sockets', !isWindows, 'Windows has named pipes i
   test('is the only way into a server, also after a crash', async () => {
     const socket = inside('only')
     const args = ['--socket', socket, '--no-tcp', '--socket-mode', '660', '--data-dir', inside('data')]
-    await using first = await ServerProcess.start(args)
+    await using first = await startServerProcess(args)
     expect(first.output).toContain(`listening on ${socket}\n`)
     expect(statSync(socket).mode & 0o777).toBe(0o660)
     expect(await varve(['--socket', socket, 'set', 'a', '1'])).toMatchObject({ code: 0 })
@@ -26,7 +26,7 @@ describe.runIf(skipUnless('Unix sockets', !isWindows, 'Windows has named pipes i
       code: 3,
       stderr: expect.stringContaining(`Nothing listens at ${socket}`)
     })
-    await using second = await ServerProcess.start(args)
+    await using second = await startServerProcess(args)
     expect(await varve(['get', 'a', '--socket', 'only'], { cwd: directory.path })).toMatchObject({
       code: 0,
       stdout: '1\n'
@@ -56,7 +56,7 @@ describe.runIf(skipUnless('Unix sockets', !isWindows, 'Windows has named pipes i
   test('of a follower forwards writes, and each member counts its own work', async () => {
     await using cluster = await ClusterProcesses.start({
       ...withoutElections,
-      server: (id) => `socket: ${inside(`m${id}`)}`
+      server: (id) => ({ socket: inside(`m${id}`) })
     })
     const members = await Promise.all(cluster.nodes.map(({ id }) => connectTo({ path: inside(`m${id}`) })))
     for (const member of members) {

@@ -16,12 +16,12 @@ import {
 } from 'bullmq'
 import express from 'express'
 import { describe, expect, test } from 'vitest'
+import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { serve } from '../../../server/start/index.ts'
 import { eventually } from '../../server/scripts/support.ts'
 import { atEnd, temporaryDirectory } from '../../server/support/served.ts'
-import { runNode, ServerProcess } from '../../support/varve.ts'
+import { runNode, startServerProcess } from '../../support/varve.ts'
 import { ClusterProcesses, withoutElections } from '../cluster/support/nodes.ts'
-import { steadyPorts } from '../cluster/support/ports.ts'
 
 const hourMs = 3_600_000
 const addressOf = ({ port }: { port: number }) => ({ host: '127.0.0.1', port, connectTimeout: hourMs })
@@ -229,11 +229,11 @@ async function expectNoLoss(jobs: Jobs, fail: () => Promise<void>): Promise<void
 test('jobs survive a kill of the server', async () => {
   const [port = 0] = await steadyPorts(1)
   const args = ['--port', String(port), '--data-dir', temporaryDirectory()]
-  let server = await ServerProcess.start(args)
+  let server = await startServerProcess(args)
   atEnd(() => server[Symbol.asyncDispose]())
   await expectNoLoss(new Jobs(addressOf({ port })), async () => {
     await server.end('SIGKILL')
-    server = await ServerProcess.start(args)
+    server = await startServerProcess(args)
   })
 })
 

@@ -4,8 +4,8 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { expect, test } from 'vitest'
+import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { root, temporaryDirectory, tracked } from '../../support/varve.ts'
-import { steadyPorts } from './support/ports.ts'
 
 async function call(child: ChildProcess, ...words: string[]): Promise<unknown> {
   child.send(words)

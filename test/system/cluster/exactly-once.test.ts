@@ -17,7 +17,7 @@ const numbers = (count: number): number[] => Array.from({ length: count }, (_, i
 async function start(options: { program?: string } = {}) {
   const proxies = await Promise.all(numbers(3).map(() => LossyProxy.listen()))
   const addresses = proxies.map(({ port }) => `127.0.0.1:${port}`)
-  const cluster = await ClusterProcesses.start({ ...options, server: (id) => `advertise: "${addresses[id - 1]}"` })
+  const cluster = await ClusterProcesses.start({ ...options, server: (id) => ({ advertise: addresses[id - 1] }) })
   onTestFinished(async () => {
     await Promise.all([cluster[Symbol.asyncDispose](), ...proxies.map((proxy) => proxy.close())])
   })

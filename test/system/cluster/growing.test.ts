@@ -3,12 +3,12 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
+import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { run } from '../../server/cli/support/in-process.ts'
 import { connectTo } from '../../server/support/ask.ts'
 import { pageAt } from '../../support/pages.ts'
-import { ServerProcess, temporaryDirectory } from '../../support/varve.ts'
+import { type RunningServer, startServerProcess, temporaryDirectory } from '../../support/varve.ts'
 import { calmElectionMs } from './support/nodes.ts'
-import { steadyPorts } from './support/ports.ts'
 
 const [founder = '', second = ''] = pageAt('docs/cluster/members.md').match(/(?<=```yaml\n)[^`]+/g) ?? []
 const third = second
@@ -20,10 +20,10 @@ const third = second
 test('one server grows into three while it serves', async () => {
   using directory = temporaryDirectory()
   const ports = await steadyPorts(6)
-  const start = (name: string, yaml: string): Promise<ServerProcess> => {
+  const start = (name: string, yaml: string): Promise<RunningServer> => {
     const text = yaml.replace(/9([01])0([012])/g, (_, kind, node) => String(ports[3 * Number(kind) + Number(node)]))
     writeFileSync(join(directory.path, name), text)
-    return ServerProcess.start(['-f', name], { VARVE_CLUSTER_ELECTION_TIMEOUT_MS: `${calmElectionMs}` }, directory.path)
+    return startServerProcess(['-f', name], { VARVE_CLUSTER_ELECTION_TIMEOUT_MS: `${calmElectionMs}` }, directory.path)
   }
   const cluster = async (...args: string[]): Promise<string> =>
     (await run(['cluster', ...args, '--port', String(ports[0])])).stdout

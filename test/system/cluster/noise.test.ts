@@ -1,16 +1,13 @@
 // Puts three member processes under heavy load: overwrites that cause flushes and compactions, values of 8 MiB, and
 // listings of a million keys, all at once. The leader must not change, and no event loop may be blocked for long.
-import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { afterAll, expect, test } from 'vitest'
+
+import { expect, test } from 'vitest'
+import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
+import { atEnd } from '../../support/cleanup.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
-import { program, tracked } from '../../support/varve.ts'
+import { ClusterProcesses } from './support/nodes.ts'
 import { Counting } from './support/noisy.ts'
-import { steadyPorts } from './support/ports.ts'
 
 const { keys, seconds } = campaign('noise', {
   short: { keys: 2_000, seconds: 1 },
@@ -20,38 +17,18 @@ const delayMsMax = 100
 const longBytes = 8 << 20
 const { below } = drawsOf(randomOf(seedOf('noise')))
 
-const directory = mkdtempSync(join(tmpdir(), 'varve-noise-'))
-const children: ChildProcess[] = []
-afterAll(async () => {
-  for (const child of children) child.kill('SIGKILL')
-  await Promise.all(children.map((child) => child.exitCode ?? child.signalCode ?? once(child, 'exit')))
-  rmSync(directory, { recursive: true, force: true })
-})
-
 interface Node {
   readonly port: number
   readonly http: number
 }
 
 async function start(): Promise<Node[]> {
-  const ports = await steadyPorts(9)
-  return [0, 1, 2].map((i) => {
-    const peers = [3, 4, 5].filter((at) => at !== i + 3).map((at) => ({ host: '127.0.0.1', port: ports[at] }))
-    const content = {
-      node: { id: i + 1, role: i === 0 ? 'leader' : 'follower' },
-      server: { port: ports[i] },
-      replication: { port: ports[i + 3] },
-      http: { port: ports[i + 6] },
-      peers,
-      storage: { data_dir: join(directory, `node${i}`) },
-      logging: { level: 'error' }
-    }
-    const config = join(directory, `${i}.yaml`)
-    // JSON is valid YAML.
-    writeFileSync(config, JSON.stringify(content))
-    children.push(tracked(spawn(process.execPath, [program, 'serve', '-f', config], { stdio: 'ignore' })))
-    return { port: ports[i] as number, http: ports[i + 6] as number }
+  const ports = await steadyPorts(3)
+  const cluster = await ClusterProcesses.start({
+    yaml: (id) => `http: { port: ${ports[id - 1]} }\nlogging: { level: error }`
   })
+  atEnd(() => cluster[Symbol.asyncDispose]())
+  return cluster.nodes.map(({ port }, i) => ({ port, http: ports[i] as number }))
 }
 
 interface Metrics {

@@ -4,10 +4,10 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
+import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { isLong, report } from '../../support/campaign.ts'
 import { root, runNode, temporaryDirectory, tracked, varve } from '../../support/varve.ts'
 import { calmElectionMs } from './support/nodes.ts'
-import { steadyPorts } from './support/ports.ts'
 
 const script = join(root, 'scripts', 'cluster.mjs')
 const directory = temporaryDirectory()

@@ -25,7 +25,7 @@ async function restart(cluster: ClusterProcesses, node: Node): Promise<void> {
 }
 
 async function reloaded(node: Node, change: () => void): Promise<void> {
-  node.said = ''
+  node.process.clearOutput()
   change()
   while (!node.said.includes('new certificates are in force')) await sleep(20)
 }

@@ -30,10 +30,10 @@ const faults: Readonly<Record<string, Fault>> = {
     await work()
     network.heal()
   },
-  async pauses(_, { child }, work) {
-    child.kill('SIGSTOP')
+  async pauses(_, member, work) {
+    member.process.signal('SIGSTOP')
     await work()
-    child.kill('SIGCONT')
+    member.process.signal('SIGCONT')
   },
   async kills(cluster, victim, work) {
     await cluster.kill(victim)

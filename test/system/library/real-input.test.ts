@@ -10,7 +10,7 @@ import { afterAll, describe, expect, test } from 'vitest'
 import { cityEntries } from '../../../examples/city-entries.mjs'
 import { open } from '../../../lib/index.ts'
 import { LineClient } from '../../support/line-client.ts'
-import { ServerProcess, temporaryDirectory, varve } from '../../support/varve.ts'
+import { startServerProcess, temporaryDirectory, varve } from '../../support/varve.ts'
 
 interface Entry {
   readonly key: string
@@ -86,7 +86,7 @@ describe('through the server', () => {
     await pipeline(function* () {
       for (const entry of entries) yield `${JSON.stringify(entry)}\n`
     }, createWriteStream(file))
-    await using server = await ServerProcess.start(args)
+    await using server = await startServerProcess(args)
     const { code, stdout, stderr } = await varve(['import', file, '--json', '--port', String(server.port)])
     expect([code, JSON.parse(stdout).entries]).toEqual([0, entries.length])
     expect(stderr).toContain(`100 %  ${entries.length} entries`)
@@ -94,7 +94,7 @@ describe('through the server', () => {
     expect(await differencesAt(server.port)).toEqual([])
     expect(await server.end('SIGKILL')).toEqual([null, 'SIGKILL'])
 
-    await using again = await ServerProcess.start(args)
+    await using again = await startServerProcess(args)
     expect(await differencesAt(again.port)).toEqual([])
     // On Windows this call ends the process without a signal that it could handle.
     expect(await again.end('SIGTERM')).toEqual(process.platform === 'win32' ? [null, 'SIGTERM'] : [0, null])
@@ -108,7 +108,7 @@ describe('through the server', () => {
       yield 'value,key\n'
       for (const { key, value } of entries) yield `${quoted(value)},${key}\n`
     }, createWriteStream(file))
-    await using server = await ServerProcess.start(['--port', '0', '--data-dir', join(directory.path, 'csv')])
+    await using server = await startServerProcess(['--port', '0', '--data-dir', join(directory.path, 'csv')])
     const { code, stdout } = await varve(['import', file, '--json', '--port', String(server.port)])
     expect([code, JSON.parse(stdout).entries]).toEqual([0, entries.length])
     expect(await differencesAt(server.port)).toEqual([])

@@ -10,7 +10,7 @@ import { startMockS3 } from '../../support/buckets/mock-s3.ts'
 import { isLong, report } from '../../support/campaign.ts'
 import { blocksOf, pageAt } from '../../support/pages.ts'
 import { needsShell, skipUnless } from '../../support/skip.ts'
-import { program, ServerProcess } from '../../support/varve.ts'
+import { program, startServerProcess } from '../../support/varve.ts'
 import { sh } from '../project/support/shell.ts'
 import { connect, scratch, startAlone, startCluster, succeeds } from './support/operated.ts'
 import { needsPrometheus, Prometheus, patiently } from './support/prometheus.ts'
@@ -32,7 +32,7 @@ test.runIf(skipUnless(...needsShell))('the steps of the page undo a FLUSHALL', a
     expect(
       await sh(`set -e; varve() { "${process.execPath}" "${program}" "$@"; }\n${block}`, s3.env, work)
     ).toMatchObject({ code: 0 })
-  const start = () => ServerProcess.start(['-f', 'varve.yaml', '--port', '0', '--http-port', '0'], s3.env, work)
+  const start = () => startServerProcess(['-f', 'varve.yaml', '--port', '0', '--http-port', '0'], s3.env, work)
   writeFileSync(join(work, 'varve.yaml'), blocksOf(page, 'yaml').join(''))
   await follow(prepare)
   await using first = await start()

@@ -5,10 +5,10 @@ import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import type { Page } from '../../support/pages.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
-import { root, ServerProcess, temporaryDirectory } from '../../support/varve.ts'
-import { steadyPorts } from '../cluster/support/ports.ts'
+import { type RunningServer, root, startServerProcess, temporaryDirectory } from '../../support/varve.ts'
 import { faultOf } from './support/command-faults.ts'
 import { documentedIn, scriptsOf } from './support/documented.ts'
 import { sh, textOf } from './support/shell.ts'
@@ -60,12 +60,12 @@ test.each([
 describe('a server answers', () => {
   const directory = temporaryDirectory()
   const using = (program: string) => commands.filter(({ words }) => words[0] === program)
-  let server: ServerProcess
+  let server: RunningServer
   let httpPort = 0
 
   beforeAll(async () => {
     httpPort = (await steadyPorts(1))[0] as number
-    server = await ServerProcess.start(['--port', '0', '--http-port', String(httpPort), '--data-dir', directory.path])
+    server = await startServerProcess(['--port', '0', '--http-port', String(httpPort), '--data-dir', directory.path])
   })
   afterAll(async () => {
     await server[Symbol.asyncDispose]()

@@ -3,8 +3,8 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { root, temporaryDirectory, tracked } from '../../support/varve.ts'
-import { steadyPorts } from '../cluster/support/ports.ts'
 
 const directory = temporaryDirectory()
 let port = 0

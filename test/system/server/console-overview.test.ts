@@ -7,7 +7,7 @@ import { consoleOf } from '../../server/console/support/directory.ts'
 import { archiveVariables } from '../../server/support/archive.ts'
 import { errorReply, startMockS3 } from '../../support/buckets/mock-s3.ts'
 import { commandPath, hasCommand, skipUnless } from '../../support/skip.ts'
-import { ServerProcess, temporaryDirectory } from '../../support/varve.ts'
+import { startServerProcess, temporaryDirectory } from '../../support/varve.ts'
 
 const patiently = { timeout: 90_000, interval: 50 }
 
@@ -43,7 +43,7 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
 
     test('draws the history of a server, and does not call it healthy while it hangs or is gone', async () => {
       using work = temporaryDirectory()
-      await using server = await ServerProcess.start(['--port', '0', '--http-port', '0', '--data-dir', work.path])
+      await using server = await startServerProcess(['--port', '0', '--http-port', '0', '--data-dir', work.path])
       await visit(/(http:\S+\/)readyz/.exec(server.output)?.[1] ?? '')
       await shows('#tile-health', 'Healthy')
       await shows('#charts', /Resident\s*[\d.]+ MiB/)
@@ -63,7 +63,7 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
       await using s3 = await startMockS3()
       s3.fault = errorReply(403, 'AccessDenied')
       const env = { ...archiveVariables(s3), VARVE_ARCHIVE_RESTORE_IF_MISSING: 'false' }
-      await using server = await ServerProcess.start(['--port', '0', '--http-port', '0', '--data-dir', work.path], env)
+      await using server = await startServerProcess(['--port', '0', '--http-port', '0', '--data-dir', work.path], env)
       await visit(/(http:\S+\/)readyz/.exec(server.output)?.[1] ?? '')
       await shows('#tile-health', 'Not archived')
       await shows('#archive-state', /Uploads to the archive fail.*AccessDenied/)

@@ -1,6 +1,6 @@
 // Tests the built server with hostile clients, each kind in its own process, while a normal client sends requests. The
 // server has to keep running, keep its memory bounded and answer the normal client.
-import { type ChildProcess, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -9,32 +9,9 @@ import { RawClient } from '../../server/support/raw-client.ts'
 import { atEnd, respOf, temporaryDirectory } from '../../server/support/served.ts'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { isLinux, skipUnless } from '../../support/skip.ts'
-import { program, tracked } from '../../support/varve.ts'
+import { type RunningServer, startServerProcess, tracked } from '../../support/varve.ts'
 
 const attackPath = fileURLToPath(new URL('../../server/support/attack.mjs', import.meta.url))
-
-interface Serving {
-  readonly child: ChildProcess
-  readonly port: number
-}
-
-async function serve(env: Readonly<Record<string, string>>): Promise<Serving> {
-  const args = [program, 'serve', '--port', '0', '--data-dir', temporaryDirectory()]
-  const child = tracked(
-    spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, ...env } })
-  )
-  atEnd(() => void child.kill('SIGKILL'))
-  child.stderr.resume()
-  let output = ''
-  return new Promise((resolve, reject) => {
-    child.stdout.on('data', (chunk: Buffer) => {
-      output += chunk
-      const port = /listening on \S+:(\d+)\n/.exec(output)?.[1]
-      if (port !== undefined) resolve({ child, port: Number(port) })
-    })
-    child.once('close', () => reject(new Error(`the server does not start: ${output}`)))
-  })
-}
 
 async function attack(kind: string, port: number, count: number): Promise<() => Promise<void>> {
   const args = [attackPath, kind, String(port), String(count), String(seedOf(`attack ${kind}`))]
@@ -48,7 +25,7 @@ async function attack(kind: string, port: number, count: number): Promise<() => 
 }
 
 /** The process's memory in KiB: at present, and its maximum so far. */
-function memoryOf({ child }: Serving): { readonly now: number; readonly most: number } {
+function memoryOf({ child }: RunningServer): { readonly now: number; readonly most: number } {
   const status = readFileSync(`/proc/${child.pid}/status`, 'latin1')
   const figure = (name: string) => Number(new RegExp(`${name}:\\s+(\\d+) kB`).exec(status)?.[1])
   return { now: figure('VmRSS'), most: figure('VmHWM') }
@@ -102,7 +79,8 @@ test.runIf(skipUnless('hostile clients', isLinux, 'reads the memory of the serve
   ['fuzz', { short: 3_000, long: 100_000 }, 6_000]
 ] as const)('%s', async (kind, sizes, connections) => {
   const count = campaign(`attack ${kind}`, sizes)
-  const serving = await serve({ VARVE_LIMITS_CONNECTIONS: String(connections) })
+  const args = ['--port', '0', '--data-dir', temporaryDirectory()]
+  await using serving = await startServerProcess(args, { VARVE_LIMITS_CONNECTIONS: String(connections) })
   const client = await RawClient.connect({ host: '127.0.0.1', port: serving.port })
   atEnd(() => client[Symbol.dispose]())
   await client.ask(respOf('SET', 'short', 'v').toString(), '+OK\r\n')
@@ -126,6 +104,5 @@ test.runIf(skipUnless('hostile clients', isLinux, 'reads the memory of the serve
   const after = await RawClient.connect({ host: '127.0.0.1', port: serving.port })
   atEnd(() => after[Symbol.dispose]())
   expect(await client.ask(respOf('PING').toString(), '+PONG\r\n')).toBe('+PONG\r\n')
-  serving.child.kill('SIGTERM')
-  expect(await once(serving.child, 'close')).toEqual([0, null])
+  expect(await serving.end('SIGTERM')).toEqual([0, null])
 })

@@ -1,7 +1,8 @@
 // Controllers on real etcd and on shards in memory. The test appoints and deposes them, and repeats their calls.
+
 import { describe, expect, test } from 'vitest'
 import type { Clock } from '../../../lib/base/clock.ts'
-import { startEtcd } from '../../../scripts/support/etcd.mjs'
+import { startEtcd } from '../../../scripts/support/servers.mjs'
 import { logToLogger } from '../../../server/logging/log.ts'
 import { systemClock } from '../../../server/net/clock.ts'
 import { Agent } from '../../../server/shards/controller/agent.ts'

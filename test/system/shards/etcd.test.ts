@@ -90,7 +90,7 @@ describe.runIf(skipUnless(...needsEtcd))('the client of etcd', () => {
       .poll(async () => (await (await fetch(`${pair.endpoints[1]}/metrics`)).text()).includes('has_leader 0'))
       .toBe(true)
     await expect(alone.put('a', 0)).rejects.toThrow(/no leader.*majority/)
-    hanging.first.child?.kill('SIGSTOP')
+    hanging.first.process?.signal('SIGSTOP')
     const { put, etcd, clock } = clientOf([...hanging.endpoints, ...pair.endpoints, ...good.endpoints])
     await Promise.all([put('a', 1), clock.fire(answerMsMax)])
     expect(await etcd.get('a')).toMatchObject({ value: 1 })

@@ -19,7 +19,7 @@ const partitionMs = 2_500
 function atStep<Result>({ nodes }: ShardProcesses, step: string, act: () => Result): () => Result | undefined {
   const outputs = nodes.flatMap(({ child }) => [child.stdout, child.stderr])
   let result: Result | undefined
-  const hear = (text: Buffer): void => {
+  const hear = (text: string): void => {
     if (text.includes(`"step":"${step}"`)) result ??= act()
   }
   for (const output of outputs) output?.on('data', hear)

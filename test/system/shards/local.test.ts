@@ -5,12 +5,12 @@ import { mkdirSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { run } from '../../server/cli/support/in-process.ts'
 import { isLong } from '../../support/campaign.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { root, runNode, temporaryDirectory } from '../../support/varve.ts'
 import { calmElectionMs } from '../cluster/support/nodes.ts'
-import { steadyPorts } from '../cluster/support/ports.ts'
 import { askNode, needsEtcd } from './support/shards.ts'
 
 const script = join(root, 'scripts', 'cluster.mjs')

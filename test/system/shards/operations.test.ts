@@ -143,13 +143,13 @@ describe.runIf(skipUnless(...needsEtcd))('operations', () => {
         expect(site.members.flatMap(({ logged }) => logged).join()).not.toContain('token')
         await changeAt(site.member('c', 2), 'remove', 'c')
 
-        etcd.first.child?.kill('SIGSTOP')
+        etcd.first.process?.signal('SIGSTOP')
         await addAt(a, c)
         await compact()
         await changeAt(a, 'rebalance')
         expect(await slotCounts(site)).toEqual([5462, 5461, 5461])
 
-        etcd.first.child?.kill('SIGCONT')
+        etcd.first.process?.signal('SIGCONT')
         await etcd.members[1]?.stop()
         await changeAt(c, 'remove', 'a')
         expect(await slotCounts(site)).toEqual([8192, 8192])

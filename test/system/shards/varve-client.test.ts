@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { connect as dial } from 'node:net'
 import { expect, test } from 'vitest'
+import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { certify } from '../../../server/cli/certificates/directory.ts'
 import { realEnvironment } from '../../../server/client/environment.ts'
 import { type Change, type ChangeFeed, Client, type ClientOptions, ClientStore } from '../../../server/client/index.ts'
@@ -11,7 +12,6 @@ import { run } from '../../server/cli/support/in-process.ts'
 import { ServedShards, until } from '../../server/shards/support/served-shards.ts'
 import { directory } from '../../server/start/support.ts'
 import { atEnd } from '../../support/cleanup.ts'
-import { steadyPorts } from '../cluster/support/ports.ts'
 
 /** The tag {b} is in the low half, and {a} in the high one. */
 const low: Slots = [[0, 8191]]

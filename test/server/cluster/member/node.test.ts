@@ -6,10 +6,10 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, expect, test } from 'vitest'
 import { open } from '../../../../lib/index.ts'
+import { steadyPorts } from '../../../../scripts/support/ports.mjs'
 import { type ClusterNode, type NodeOptions, startNode } from '../../../../server/cluster/member/node.ts'
 import { systemClock } from '../../../../server/net/clock.ts'
 import { type Operation, type Store, StoreError } from '../../../../server/store/store.ts'
-import { steadyPorts } from '../../../system/cluster/support/ports.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'varve-nodes-'))
 let running: ClusterNode[] = []

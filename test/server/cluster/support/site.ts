@@ -5,12 +5,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { onTestFinished } from 'vitest'
+import { steadyPorts } from '../../../../scripts/support/ports.mjs'
 import { Excluded } from '../../../../server/cluster/member/membership/exclusion.ts'
 import { type ClusterNode, type NodeOptions, startNode } from '../../../../server/cluster/member/node.ts'
 import { systemClock } from '../../../../server/net/clock.ts'
 import { StoreError } from '../../../../server/store/store.ts'
 import type { InvitationRequest, MembershipControl } from '../../../../server/topology/membership.ts'
-import { steadyPorts } from '../../../system/cluster/support/ports.ts'
 
 /** Shorter than the time limit of a test, so that the failure can name the condition and what the nodes said. */
 const untilMsMax = 240_000

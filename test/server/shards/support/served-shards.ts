@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { steadyPorts } from '../../../../scripts/support/ports.mjs'
 import { aloneMs } from '../../../../server/cluster/member/membership/join.ts'
 import { logToLogger } from '../../../../server/logging/log.ts'
 import { systemClock } from '../../../../server/net/clock.ts'
@@ -16,7 +17,6 @@ import { type Slots, without } from '../../../../server/topology/shards/slot-set
 import type { ShardsView } from '../../../../server/topology/shards/view.ts'
 import { type ClusterView, leaderOf, leads } from '../../../../server/topology/view.ts'
 import { atEnd } from '../../../support/cleanup.ts'
-import { steadyPorts } from '../../../system/cluster/support/ports.ts'
 import { directory } from '../../start/support.ts'
 
 export async function until(condition: () => unknown): Promise<void> {

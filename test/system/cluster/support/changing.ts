@@ -1,25 +1,23 @@
 // ChangingCluster: member processes in network namespaces, which can be partitioned, paused, killed and replaced. There
 // are four machines for three members, so that a new member can join before an old one leaves.
-import type { ChildProcess } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+
+import { mkdtempSync, rmSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import type { ServerProcess } from '../../../../scripts/support/servers.mjs'
 import { ReplyParser, type ReplyValue } from '../../../../server/protocol/resp-replies.ts'
 import { encodeRequest } from '../../../../server/protocol/resp-requests.ts'
 import type { ClientConnection, Request } from '../../../../server/simulation/transactions.ts'
-import { program } from '../../../support/varve.ts'
 import { Network } from './network.ts'
 
 export interface Member {
   readonly id: number
   readonly machine: number
-  child: ChildProcess
-  /** The end of its output, for error messages. */
-  said: string
+  readonly spawn: () => ServerProcess
+  process: ServerProcess
 }
 
 const machines = [1, 2, 3, 4]
@@ -85,7 +83,7 @@ export class ChangingCluster {
       const found = await look()
       if (found !== undefined && found !== false) return found
     }
-    throw new Error(`Waited in vain for ${what}.\n${this.members.map(({ id, said }) => `${id}: ${said}`).join('\n')}`)
+    throw new Error(`Waited in vain for ${what}.\n${this.members.map(lastOutput).join('\n')}`)
   }
 
   leader(): Promise<Member> {
@@ -95,15 +93,13 @@ export class ChangingCluster {
     })
   }
 
-  async kill({ child }: Member): Promise<void> {
-    if (child.exitCode !== null || child.signalCode !== null) return
-    child.kill('SIGKILL')
-    await once(child, 'exit')
+  async kill(member: Member): Promise<void> {
+    await member.process.end()
   }
 
   restart(member: Member): void {
-    member.child = this.#spawn(member)
-    this.#listen(member)
+    member.process = member.spawn()
+    this.#watch(member)
   }
 
   /** Adds a member on the free machine, and removes `old` once the new one votes. */
@@ -154,38 +150,15 @@ export class ChangingCluster {
   }
 
   #create(id: number, machine: number, known: readonly number[], token?: string): Member {
-    const { network } = this
-    const config = {
-      node: { id },
-      server: { host: network.addressOf(machine), port: 9000, insecure: true },
-      replication: { port: 9100 },
-      peers: known
-        .filter((other) => other !== machine)
-        .map((other) => ({ host: network.addressOf(other), port: 9100 })),
-      storage: { data_dir: join(this.#directory, `data${id}`) },
-      ...(token === undefined ? {} : { cluster: { join_token: token } })
-    }
-    // JSON is valid YAML.
-    writeFileSync(join(this.#directory, `${id}.yaml`), JSON.stringify(config))
-    return this.#listen({ id, machine, child: this.#spawn({ id, machine }), said: '' })
+    const sections = token === undefined ? {} : { cluster: { join_token: token } }
+    const directory = join(this.#directory, `data${id}`)
+    const spawn = (): ServerProcess => this.network.serve(machine, { id, directory, peers: known, sections })
+    return this.#watch({ id, machine, spawn, process: spawn() })
   }
 
-  #spawn({ id, machine }: Pick<Member, 'id' | 'machine'>): ChildProcess {
-    return this.network.spawn(
-      machine,
-      [process.execPath, program, 'serve', '-f', join(this.#directory, `${id}.yaml`)],
-      'pipe'
-    )
-  }
-
-  #listen(member: Member): Member {
-    const hear = (text: unknown): void => {
-      member.said = (member.said + String(text)).slice(-4_000)
-    }
-    member.child.stdout?.on('data', hear)
-    member.child.stderr?.on('data', hear)
-    member.child.once('exit', (_, signal) => {
-      if (signal !== 'SIGKILL' && member !== this.#leaving) this.crashes.push(`${member.id}: ${member.said}`)
+  #watch(member: Member): Member {
+    member.process.child.once('exit', (_, signal) => {
+      if (signal !== 'SIGKILL' && member !== this.#leaving) this.crashes.push(lastOutput(member))
     })
     return member
   }
@@ -194,6 +167,8 @@ export class ChangingCluster {
     return join(this.#directory, `${machine}.sock`)
   }
 }
+
+const lastOutput = (member: Member): string => `${member.id}: ${member.process.output.slice(-4_000)}`
 
 /** A map of RESP2 is a list of names and values. */
 function fieldsOf(reply: ReplyValue | undefined): Map<string, ReplyValue | undefined> {

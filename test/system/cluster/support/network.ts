@@ -3,10 +3,12 @@
 //
 //   10.77.0.1, .2, .3 (e0 of varve-<pid>-1, …)  ─veth─  bridge of varve-<pid>-0, 10.77.0.254
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
+import { memberConfig, type ServerProcess } from '../../../../scripts/support/servers.mjs'
 import { hasCommand, isRoot } from '../../../support/skip.ts'
-import { tracked } from '../../../support/varve.ts'
+import { spawnServer, tracked } from '../../../support/varve.ts'
 
 /** Member `at` does not receive packets from member `from`. */
 export interface Cut {
@@ -35,6 +37,14 @@ export function canPart(): boolean {
   } finally {
     run('ip', 'netns', 'del', name)
   }
+}
+
+interface NetworkMember {
+  readonly id: number
+  readonly directory: string
+  /** The machines on which it looks for the cluster. */
+  readonly peers: readonly number[]
+  readonly sections: Record<string, object>
 }
 
 export class Network {
@@ -72,8 +82,18 @@ export class Network {
   }
 
   /** Starts a process in the namespace of a member, or with 0 in that of the bridge. */
-  spawn(member: number, command: readonly string[], stderr: 'inherit' | 'pipe' = 'inherit'): ChildProcess {
-    return this.#spawn(this.#nameOf(member), command, stderr)
+  spawn(member: number, command: readonly string[]): ChildProcess {
+    return this.#spawn(this.#nameOf(member), command)
+  }
+
+  /** Writes the configuration of a member whose data is in `directory`, and starts it in the namespace of `machine`. */
+  serve(machine: number, { id, directory, peers, sections }: NetworkMember): ServerProcess {
+    const others = peers.filter((peer) => peer !== machine).map((peer) => ({ host: this.addressOf(peer), port: 9100 }))
+    const member = { id, directory, port: 9000, peerPort: 9100, peers: others }
+    const server = { host: this.addressOf(machine), insecure: true }
+    writeFileSync(`${directory}.yaml`, memberConfig(member, { ...sections, server }))
+    const node = ['ip', 'netns', 'exec', this.#nameOf(machine), process.execPath]
+    return spawnServer(['-f', `${directory}.yaml`], { node })
   }
 
   /** Sends a request as a client. Returns everything that arrived within the time limit; '' if nothing did. */
@@ -108,7 +128,7 @@ export class Network {
     return this.#names[member] ?? ''
   }
 
-  #spawn(name: string, command: readonly string[], stderr: 'inherit' | 'pipe' = 'inherit'): ChildProcess {
-    return tracked(spawn('ip', ['netns', 'exec', name, ...command], { stdio: ['pipe', 'pipe', stderr] }))
+  #spawn(name: string, command: readonly string[]): ChildProcess {
+    return tracked(spawn('ip', ['netns', 'exec', name, ...command], { stdio: ['pipe', 'pipe', 'inherit'] }))
   }
 }

@@ -1,23 +1,40 @@
 // ClusterProcesses: processes of `varve serve` that form a cluster with production timeouts. They can be killed,
 // paused, resumed and restarted.
-import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
+import type { ChildProcess } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import type { Socket } from 'node:net'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect as connectTls } from 'node:tls'
-import { program, tracked } from '../../../support/varve.ts'
-import { steadyPorts } from './ports.ts'
+import { steadyPorts } from '../../../../scripts/support/ports.mjs'
+import { memberConfig, type ServerProcess, serving } from '../../../../scripts/support/servers.mjs'
+import { spawnServer } from '../../../support/varve.ts'
 
-export interface Node {
+export class Node {
   readonly id: number
   readonly port: number
   readonly directory: string
-  child: ChildProcess
+  readonly configFile: string
+  process: ServerProcess
+
+  constructor(member: Parameters<typeof memberConfig>[0], configFile: string, config: string, program?: string) {
+    this.id = member.id
+    this.port = member.port
+    this.directory = member.directory
+    this.configFile = configFile
+    writeFileSync(configFile, config)
+    this.process = spawnServer(['-f', configFile], { program })
+  }
+
+  get child(): ChildProcess {
+    return this.process.child
+  }
+
   /** The end of its output, for error messages. */
-  said: string
+  get said(): string {
+    return this.process.output.slice(-saidMax)
+  }
 }
 
 /** Login and TLS for the STATUS requests of the test. */
@@ -34,8 +51,8 @@ export interface ClusterOptions extends Access {
   /** Additional lines for the configuration of each node. */
   readonly yaml?: string | ((id: number) => string)
   /** Additional keys of the sections `server` and `storage`. */
-  readonly server?: (id: number) => string
-  readonly storage?: string
+  readonly server?: (id: number) => object
+  readonly storage?: object
   /** The command line program with which the nodes start. Default: that of this project. */
   readonly program?: string
   /** The data directory of each node. Default: a temporary directory. */
@@ -52,8 +69,11 @@ export class ClusterProcesses {
   nodes: readonly Node[]
   readonly #directory: string
   readonly #access: Access
+  /** The ports at which a further node finds the cluster. */
+  readonly #peers: readonly number[]
 
-  private constructor(directory: string, nodes: readonly Node[], access: Access) {
+  private constructor(directory: string, nodes: readonly Node[], access: Access, peers: readonly number[]) {
+    this.#peers = peers
     this.#directory = directory
     this.nodes = nodes
     this.#access = access
@@ -69,30 +89,28 @@ export class ClusterProcesses {
     tls,
     program,
     server,
-    storage = ''
+    storage
   }: ClusterOptions = {}): Promise<ClusterProcesses> {
     const directory = mkdtempSync(join(tmpdir(), 'varve-cluster-'))
     const ports = await steadyPorts(2 * size)
     const [client, peer] = [ports.slice(0, size), ports.slice(size)]
     const dialled = await Promise.all(peer.map((port, i) => relay?.(port, i + 1) ?? port))
+    const peersOf = (id: number): number[] => dialled.filter((_, i) => i + 1 !== id || size === 1)
     const nodes = client.map((port, i): Node => {
       const id = i + 1
       const data = directoryOf?.(id) ?? join(directory, `data${id}`)
-      const others = dialled
-        .filter((_, other) => other !== i || size === 1)
-        .map((each) => `{ host: 127.0.0.1, port: ${each} }`)
-      const text = `node: { id: ${id}, role: ${id === 1 ? 'leader' : 'follower'} }
-server: { port: ${port}, ${server?.(id) ?? ''} }
-replication: { port: ${peer[i]}${relay ? `, advertise: "127.0.0.1:${dialled[i]}"` : ''} }
-peers: [${others.join(', ')}]
-storage: { data_dir: ${data}, ${storage} }
-${typeof yaml === 'string' ? yaml : yaml(id)}`
-      writeFileSync(configOf(directory, id), text)
-      return { id, port, directory: data, child: spawnNode(directory, id, program), said: '' }
+      const member = { id, port, peerPort: peer[i] as number, peers: peersOf(id), directory: data }
+      const config = memberConfig(member, {
+        node: { role: id === 1 ? 'leader' : 'follower' },
+        server: server?.(id),
+        replication: relay && { advertise: `127.0.0.1:${dialled[i]}` },
+        storage
+      })
+      return new Node(member, configOf(directory, id), config + (typeof yaml === 'string' ? yaml : yaml(id)), program)
     })
-    const cluster = new ClusterProcesses(directory, nodes, { login, tls })
+    const cluster = new ClusterProcesses(directory, nodes, { login, tls }, peersOf(1))
     try {
-      await Promise.all(nodes.map(serves))
+      await Promise.all(nodes.map((node) => serving(node.process)))
     } catch (error) {
       await cluster[Symbol.asyncDispose]()
       throw error
@@ -102,25 +120,21 @@ ${typeof yaml === 'string' ? yaml : yaml(id)}`
 
   /** Starts a further node with the peers of the first one, and resolves when it is serving. */
   async add(id: number, token: string): Promise<Node> {
-    const [port = 0, peerPort] = await steadyPorts(2)
-    const directory = join(this.#directory, `data${id}`)
-    const text = `node: { id: ${id} }
-server: { port: ${port} }
-replication: { port: ${peerPort} }
-${/^peers: .*/m.exec(readFileSync(configOf(this.#directory, 1), 'utf8'))}
-storage: { data_dir: ${directory} }
-cluster: { join_token: ${token} }`
-    writeFileSync(configOf(this.#directory, id), text)
-    const node = { id, port, directory, child: spawnNode(this.#directory, id), said: '' }
+    const [port = 0, peerPort = 0] = await steadyPorts(2)
+    const member = { id, port, peerPort, peers: this.#peers, directory: join(this.#directory, `data${id}`) }
+    const node = new Node(
+      member,
+      configOf(this.#directory, id),
+      memberConfig(member, { cluster: { join_token: token.trim() } })
+    )
     this.nodes = [...this.nodes, node]
-    await serves(node)
+    await serving(node.process)
     return node
   }
 
   /** Changes the configuration file of a node, for its next start. */
-  configure({ id }: Node, change: (text: string) => string): void {
-    const file = configOf(this.#directory, id)
-    writeFileSync(file, change(readFileSync(file, 'utf8')))
+  configure({ configFile }: Node, change: (text: string) => string): void {
+    writeFileSync(configFile, change(readFileSync(configFile, 'utf8')))
   }
 
   /** Kills a node immediately, and resolves when its process has ended. */
@@ -130,27 +144,22 @@ cluster: { join_token: ${token} }`
 
   /** Ends a node with a signal. Returns its exit code, or null if the signal ended it. */
   async end(node: Node, signal: 'SIGKILL' | 'SIGTERM'): Promise<number | null> {
-    const { child } = node
-    if (!isRunning(child)) return child.exitCode
-    const exited = once(child, 'exit')
-    child.kill(signal)
-    const [code] = await exited
-    return code as number | null
+    const [code] = await node.process.end(signal)
+    return code
   }
 
   stop(node: Node): void {
-    node.child.kill('SIGSTOP')
+    node.process.signal('SIGSTOP')
   }
 
   resume(node: Node): void {
-    node.child.kill('SIGCONT')
+    node.process.signal('SIGCONT')
   }
 
   /** Resolves when the node is serving. It may still be catching up. */
   async restart(node: Node, program?: string): Promise<void> {
-    node.child = spawnNode(this.#directory, node.id, program)
-    node.said = ''
-    await serves(node)
+    node.process = spawnServer(['-f', node.configFile], { program })
+    await serving(node.process)
   }
 
   /** The STATUS of a node by name. Rejects if the node cannot be reached. */
@@ -192,23 +201,3 @@ cluster: { join_token: ${token} }`
 }
 
 const configOf = (directory: string, id: number): string => join(directory, `node${id}.yaml`)
-
-const isRunning = ({ exitCode, signalCode }: ChildProcess): boolean => exitCode === null && signalCode === null
-
-function spawnNode(directory: string, id: number, cli = program): ChildProcess {
-  const args = [cli, 'serve', '-f', configOf(directory, id)]
-  return tracked(spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] }))
-}
-
-function serves(node: Node): Promise<void> {
-  const { child } = node
-  return new Promise((resolve, reject) => {
-    const hear = (text: unknown) => {
-      node.said = (node.said + String(text)).slice(-saidMax)
-      if (node.said.includes('Ctrl-C\n')) resolve()
-    }
-    child.stdout?.on('data', hear)
-    child.stderr?.on('data', hear)
-    child.once('close', (code, signal) => reject(new Error(`node ${node.id} ended by ${code ?? signal}: ${node.said}`)))
-  })
-}

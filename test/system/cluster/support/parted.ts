@@ -1,10 +1,10 @@
 // PartedCluster: three member processes whose network can be partitioned, and their status.
-import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { program } from '../../../support/varve.ts'
+import type { ServerProcess } from '../../../../scripts/support/servers.mjs'
 import { Network } from './network.ts'
 
 export interface Said {
@@ -21,12 +21,11 @@ const lookEveryMs = 25
 export class PartedCluster {
   readonly network = new Network(members.length)
   readonly #directory = mkdtempSync(join(tmpdir(), 'varve-parted-'))
-  readonly #children = members.map((id) => this.#start(id))
+  readonly #servers = members.map((id) => this.#start(id))
   #writes = 0
 
   async close(): Promise<void> {
-    for (const child of this.#children) child.kill('SIGKILL')
-    await Promise.all(this.#children.map((child) => child.exitCode ?? child.signalCode ?? once(child, 'exit')))
+    await Promise.all(this.#servers.map((server) => server.end()))
     this.network.close()
     rmSync(this.#directory, { recursive: true, force: true })
   }
@@ -91,24 +90,15 @@ export class PartedCluster {
     }
   }
 
-  #start(id: number) {
-    const { network } = this
-    const peers = members
-      .filter((other) => other !== id)
-      .map((other) => ({ host: network.addressOf(other), port: 9100 }))
-    const config = join(this.#directory, `${id}.yaml`)
-    const content = {
-      node: { id, role: id === 1 ? 'leader' : 'follower' },
-      server: { host: network.addressOf(id), port: 9000, insecure: true },
-      replication: { port: 9100 },
-      peers,
-      storage: { data_dir: join(this.#directory, `node${id}`) },
-      logging: { level: 'error' }
-    }
-    // JSON is valid YAML.
-    writeFileSync(config, JSON.stringify(content))
-    const child = network.spawn(id, [process.execPath, program, 'serve', '-f', config])
-    child.stdout?.resume()
-    return child
+  #start(id: number): ServerProcess {
+    const sections = { node: { role: id === 1 ? 'leader' : 'follower' }, logging: { level: 'error' } }
+    const server = this.network.serve(id, {
+      id,
+      directory: join(this.#directory, `node${id}`),
+      peers: members,
+      sections
+    })
+    server.child.stderr?.on('data', console.error)
+    return server
   }
 }

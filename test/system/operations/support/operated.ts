@@ -3,12 +3,12 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, onTestFinished } from 'vitest'
 import { open } from '../../../../lib/index.ts'
+import { steadyPorts } from '../../../../scripts/support/ports.mjs'
 import { Wire } from '../../../../server/cli/connection/wire.ts'
 import { run } from '../../../server/cli/support/in-process.ts'
 import { blocksOf, pageAt } from '../../../support/pages.ts'
-import { type Ended, ServerProcess, temporaryDirectory } from '../../../support/varve.ts'
+import { type Ended, type RunningServer, startServerProcess, temporaryDirectory } from '../../../support/varve.ts'
 import { ClusterProcesses, type Node } from '../../cluster/support/nodes.ts'
-import { steadyPorts } from '../../cluster/support/ports.ts'
 import { patiently } from './prometheus.ts'
 
 export const page = pageAt('docs/cluster/alerts.md')
@@ -61,11 +61,11 @@ export async function startCluster(): Promise<OperatedCluster> {
 export async function startAlone(
   env: Readonly<Record<string, string>> = {},
   path = scratch()
-): Promise<Place & { readonly server: ServerProcess }> {
+): Promise<Place & { readonly server: RunningServer }> {
   const [httpPort = 0] = await steadyPorts(1)
   const [directory, backups] = [join(path, 'data'), join(path, 'backups')]
   const args = ['--port', '0', '--http-port', String(httpPort), '--data-dir', directory]
-  const server = await ServerProcess.start(args, { VARVE_BACKUP_DIR: backups, ...env })
+  const server = await startServerProcess(args, { VARVE_BACKUP_DIR: backups, ...env })
   onTestFinished(() => server[Symbol.asyncDispose]())
   return { server, port: server.port, httpPort, directory, backups }
 }

@@ -5,9 +5,9 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished } from 'vitest'
 import { parse, stringify } from 'yaml'
+import { steadyPorts } from '../../../../scripts/support/ports.mjs'
 import { hasCommand } from '../../../support/skip.ts'
 import { root, temporaryDirectory, tracked } from '../../../support/varve.ts'
-import { steadyPorts } from '../../cluster/support/ports.ts'
 
 export const needsPrometheus = ['promtool', hasCommand('prometheus'), 'needs the Debian package prometheus'] as const
 export const patiently = { timeout: 120_000, interval: 100 }

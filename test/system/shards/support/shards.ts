@@ -1,5 +1,5 @@
 // ShardProcesses: etcd, and groups of `varve serve` processes that `varve shards` turns into a sharded cluster.
-import { hasEtcd, startEtcd } from '../../../../scripts/support/etcd.mjs'
+import { hasEtcd, startEtcd } from '../../../../scripts/support/servers.mjs'
 import type { ShardMap } from '../../../../server/topology/shards/map.ts'
 import type { ShardsStatus } from '../../../../server/topology/shards/status.ts'
 import { temporaryDirectory, varve } from '../../../support/varve.ts'

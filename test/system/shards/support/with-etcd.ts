@@ -1,6 +1,6 @@
 // Groups of servers in this process, with real etcd and the command line.
 import { expect } from 'vitest'
-import { startEtcd } from '../../../../scripts/support/etcd.mjs'
+import { startEtcd } from '../../../../scripts/support/servers.mjs'
 import { run } from '../../../server/cli/support/in-process.ts'
 import type { ServedMember, ServedShards } from '../../../server/shards/support/served-shards.ts'
 import { directory } from '../../../server/start/support.ts'
