@@ -2,7 +2,6 @@
 
 import type { Clock } from '../../lib/base/clock.ts'
 import { defaultThresholds, type Thresholds } from '../../lib/collections/structures/store.ts'
-import type { Deliveries } from '../peers/deliveries.ts'
 import type { DatabaseSummary, Store } from '../store/store.ts'
 import { CrossSlots } from './cross-slots.ts'
 import { KeyUsage } from './key-usage.ts'
@@ -12,6 +11,7 @@ import { Expiries } from './notifications/expiries.ts'
 import { Notifications } from './notifications/notifications.ts'
 import { Pause } from './pause.ts'
 import type { Broker } from './pubsub/broker.ts'
+import type { Deliveries } from './pubsub/deliveries.ts'
 import { Quota } from './quota.ts'
 
 export class Activity {

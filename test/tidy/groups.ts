@@ -89,7 +89,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/transfer/rdb': lib('base collections/structures'),
   'server/net': lib('base'),
   'server/topology': server('peers'),
-  'server/peers': server('topology'),
+  'server/peers': lib('base'),
   'server/backup': ['lib'],
   'server/shards/copies': ['lib', ...lib('base backup/buckets database'), ...server('topology store')],
   'server/shards/moves': [

@@ -5,7 +5,6 @@
 // tells the others every second which classes of events it wants, and the leader sends it these events.
 
 import { canObserveKey } from '../../auth/access.ts'
-import type { Deliveries } from '../../peers/deliveries.ts'
 import { decodePeerMessage, encodePeerMessage, peerMessageKindOf } from '../../peers/messages.ts'
 import type { CommandDescription } from '../../protocol/description.ts'
 import type { Change, Changes } from '../../store/changes.ts'
@@ -13,6 +12,7 @@ import type { Key } from '../../store/store.ts'
 import { type ClusterView, othersOf } from '../../topology/view.ts'
 import type { ObservedClient, ObservedKeyspace, Observer } from '../observers.ts'
 import type { Broker, Subscriber } from '../pubsub/broker.ts'
+import type { Deliveries } from '../pubsub/deliveries.ts'
 import type { Expiries } from './expiries.ts'
 
 export interface KeyEvent {

@@ -2,10 +2,10 @@
 // subscribers. Delivery stays at most once: a member that is unreachable or has a full queue does not get the message.
 // It learns of the loss from `Deliveries`.
 
-import type { Deliveries } from '../../peers/deliveries.ts'
 import { decodePeerMessage, encodePeerMessage, peerMessageKindOf } from '../../peers/messages.ts'
 import { type ClusterView, othersOf } from '../../topology/view.ts'
 import type { Broker, ChannelKind, RelayCounts } from './broker.ts'
+import type { Deliveries } from './deliveries.ts'
 
 /** A message has either `channel` or `shardChannel`, so a version without shard channels drops their messages. */
 interface Published {

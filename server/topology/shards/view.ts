@@ -1,5 +1,5 @@
 // ShardsView: the sharded cluster as one member sees it. The members of unsharded clusters have it too, without a map.
-import type { ClusterPorts } from '../../peers/cluster-ports.ts'
+import type { ClusterPorts } from '../cluster-ports.ts'
 import type { ShardCalls } from './calls.ts'
 import type { ShardFigures } from './figures.ts'
 import type { ShardMap } from './map.ts'

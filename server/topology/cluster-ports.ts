@@ -2,9 +2,9 @@
 // with each start, so it is not stored: every server announces its own in a peer message, { port, asks }. The receiver of
 // `asks` answers with its port. For a member that has announced none, its ordinary port is used.
 
-import { type ClusterMember, type ClusterView, endpointOf, leaderOf, memberOf, othersOf } from '../topology/view.ts'
-import { fieldsOf } from './calls.ts'
-import { decodePeerMessage, encodePeerMessage, peerMessageKindOf } from './messages.ts'
+import { fieldsOf } from '../peers/calls.ts'
+import { decodePeerMessage, encodePeerMessage, peerMessageKindOf } from '../peers/messages.ts'
+import { type ClusterMember, type ClusterView, endpointOf, leaderOf, memberOf, othersOf } from './view.ts'
 
 const queuedBytesMax = 32 << 20
 

@@ -7,9 +7,9 @@
 //
 // The peer messages of the kind `deliveries` are { run: incarnation, sent }, { tell: member } and { isLost: true }.
 
-import { type ClusterView, othersOf } from '../topology/view.ts'
-import { fieldsOf } from './calls.ts'
-import { decodePeerMessage, encodePeerMessage, peerMessageKindOf } from './messages.ts'
+import { fieldsOf } from '../../peers/calls.ts'
+import { decodePeerMessage, encodePeerMessage, peerMessageKindOf } from '../../peers/messages.ts'
+import { type ClusterView, othersOf } from '../../topology/view.ts'
 
 export interface DeliveriesContext {
   readonly view: ClusterView
