@@ -59,7 +59,7 @@ const rules = [
   ['common', /^server\/(store\/(store|decisions)|start\/(errors|mode)|config\/version)$/],
   ['common', /^server\/net\/(addresses|keep-alive|loopback|pem|tls-causes)$/],
   ['cli', /^server\/cli\/(program|terminal\/(exit|help-flags|leading-flags|output|paths))$/],
-  ['slots', /^server\/(peers\/calls|topology\/(slots|shards\/(map|map-parser|operation|slot-set|status)))$/],
+  ['slots', /^server\/topology\/(slots|shards\/(map|map-parser|operation|slot-set|status))$/],
   ['client-shards', /^server\/client\/shards\//],
   ['cli-server', /^server\/cli\/serve\/(?!serve$|signals$)/],
   ['cli-support', /^server\/cli\/(connection|local|terminal|serve)\//],

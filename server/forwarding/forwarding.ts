@@ -17,7 +17,7 @@ import { accept } from '../execute/accept.ts'
 import { dispatchAll } from '../execute/dispatch.ts'
 import { isRefused, repeatable, replaced } from '../execute/errors.ts'
 import { aborted, transact } from '../execute/transaction.ts'
-import { encodePeerMessage, peerMessageKindOf } from '../peers/messages.ts'
+import { encodePeerMessage } from '../peers/messages.ts'
 import type { CommandRequest } from '../protocol/description.ts'
 import { missingArray, type Reply, unknownOutcome } from '../protocol/reply.ts'
 import { endAll, isTouched, type Watched } from '../services/watched-keys.ts'
@@ -26,14 +26,14 @@ import { leaderWaitMs } from '../store/waiting-list.ts'
 import { leaderOf, leads } from '../topology/view.ts'
 import type { ForwarderContext } from './context.ts'
 import {
-  decodeForwardRequest,
-  decodeForwardResponse,
   encodeForwardRequest,
   encodeLongArrays,
   type ForwardPayload,
   type ForwardRequest,
   type ForwardResponse,
   hasLongArray,
+  parseForwardRequest,
+  parseForwardResponse,
   plain,
   queuedBytesMax,
   refused,
@@ -65,7 +65,7 @@ export class Forwarder implements Forwarding {
   readonly #leaderQueue: LeaderQueue
   readonly #waits: ClusterWaits
   readonly #pending = new Map<number, PendingRequest>()
-  readonly #stops: (() => void)[]
+  readonly #stops: readonly ((() => void) | undefined)[]
   /** Functions that end the current pauses between attempts. */
   readonly #wakeSignal = new WakeSignal()
   #lastId = 0
@@ -78,8 +78,13 @@ export class Forwarder implements Forwarding {
     this.#leads = leads(view)
     this.#leaderQueue = new LeaderQueue({ isReady: () => leaderOf(view) !== undefined, nowMs, after })
     this.#waits = new ClusterWaits(context)
-    const stopMessages = view.peerMessages?.onMessage((from, message) => this.#receive(from, message)) ?? (() => {})
-    this.#stops = [stopMessages, view.onChange(() => this.#leaderChanged())]
+    this.#stops = [
+      view.peerMessages?.on('forward', parseForwardRequest, (from, request) => {
+        this.#respond(from, request).catch(() => undefined)
+      }),
+      view.peerMessages?.on('forwarded', parseForwardResponse, (from, response) => this.#receive(from, response)),
+      view.onChange(() => this.#leaderChanged())
+    ]
   }
 
   /** Whether the writes of this connection are forwarded while another member leads. */
@@ -131,7 +136,7 @@ export class Forwarder implements Forwarding {
   /** Settles all requests: sent ones with an unknown outcome, others as refused. Nothing is sent afterwards. */
   close(): void {
     this.#isClosed = true
-    for (const stop of this.#stops) stop()
+    for (const stop of this.#stops) stop?.()
     this.#leaderQueue.close()
     this.#waits.close()
     this.#abandon(() => true)
@@ -179,22 +184,9 @@ export class Forwarder implements Forwarding {
     })
   }
 
-  #receive(from: string, message: Buffer): void {
-    const kind = peerMessageKindOf(message)
-    if (kind === 'forward') this.#receiveRequest(from, message)
-    else if (kind === 'forwarded') this.#receiveResponse(from, message)
-    else this.#waits.receive(from, message)
-  }
-
-  #receiveRequest(from: string, message: Buffer): void {
-    const request = decodeForwardRequest(message)
-    if (request !== undefined) void this.#respond(from, request).catch(() => undefined)
-  }
-
-  #receiveResponse(from: string, message: Buffer): void {
-    const response = decodeForwardResponse(message)
-    const pending = response && this.#pending.get(response.id)
-    if (pending === undefined || pending.to !== from || response?.run !== this.#context.server().runId) return
+  #receive(from: string, response: ForwardResponse): void {
+    const pending = this.#pending.get(response.id)
+    if (pending === undefined || pending.to !== from || response.run !== this.#context.server().runId) return
     this.#pending.delete(response.id)
     const { replies } = response
     if (replies === 'refused') pending.resolve(repeated(refused, pending.count))

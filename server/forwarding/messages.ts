@@ -2,7 +2,8 @@
 // message of another shape is dropped, and the sender reports an unknown outcome after its timeout.
 
 import { setImmediate } from 'node:timers/promises'
-import { decodePeerMessage, encodePeerMessage } from '../peers/messages.ts'
+import { fieldsOf, isCount, isObject } from '../../lib/base/fields.ts'
+import { encodePeerMessage } from '../peers/messages.ts'
 import { encodeInChunks, splitReplies } from '../protocol/chunks.ts'
 import type { CommandRequest } from '../protocol/description.ts'
 import { errorReply, type Reply } from '../protocol/reply.ts'
@@ -106,66 +107,43 @@ export function encodeForwardRequest(request: ForwardRequest): Buffer {
   return encodePeerMessage('forward', isNested ? { id, run, selected: request } : request)
 }
 
-export function decodeForwardRequest(message: Buffer): ForwardRequest | undefined {
-  const outer = bodyOf(message)
-  const body = isObject(outer.selected) ? outer.selected : outer
-  const { id, run, user, language, version, requests, watched } = body
+export function parseForwardRequest(outer: unknown): ForwardRequest | undefined {
+  const { selected } = fieldsOf(outer)
+  const body = isObject(selected) ? selected : outer
+  const { id, run, user, language, version, database, requests, watched, watchedUpTo } = fieldsOf(body)
   const isRequestBody =
     typeof id === 'number' &&
     typeof run === 'string' &&
     typeof user === 'string' &&
     (language === 'line' || language === 'resp') &&
     (version === 2 || version === 3) &&
-    isDatabase(body.database) &&
+    isDatabase(database) &&
     isListOf(requests, isRequest) &&
     (watched === undefined || isListOf(watched, isWatched)) &&
-    (body.watchedUpTo === undefined || (Number.isSafeInteger(body.watchedUpTo) && (body.watchedUpTo as number) >= 0))
-  return isRequestBody ? (body as unknown as ForwardRequest) : undefined
+    (watchedUpTo === undefined || isCount(watchedUpTo))
+  return isRequestBody ? (body as ForwardRequest) : undefined
 }
 
-export function decodeForwardResponse(message: Buffer): ForwardResponse | undefined {
-  const body = bodyOf(message)
-  const { id, run, replies } = body
+export function parseForwardResponse(body: unknown): ForwardResponse | undefined {
+  const { id, run, replies } = fieldsOf(body)
   const isResponseBody =
     typeof id === 'number' && typeof run === 'string' && (replies === 'refused' || isListOf(replies, isReply))
-  return isResponseBody ? (body as unknown as ForwardResponse) : undefined
-}
-
-/** The fields that a received body may have, unchecked. */
-type Fields = {
-  readonly [Name in
-    | keyof ForwardRequest
-    | 'clientName'
-    | keyof ForwardResponse
-    | 'selected'
-    | 'name'
-    | 'args'
-    | 'key'
-    | 'sequence'
-    | 'epoch'
-    | 'kind']?: unknown
-}
-
-export const isObject = (value: unknown): value is Fields => typeof value === 'object' && value !== null
-
-export function bodyOf(message: Buffer): Fields {
-  const body = decodePeerMessage(message)?.body
-  return isObject(body) ? body : {}
+  return isResponseBody ? (body as ForwardResponse) : undefined
 }
 
 export const isListOf = (value: unknown, is: (item: unknown) => boolean): boolean =>
   Array.isArray(value) && value.every(is)
 export const isDatabase = (value: unknown = 0): boolean => databaseIndexes.includes(value as number)
 const isBytes = (value: unknown): boolean => Buffer.isBuffer(value)
-export const isRequest = (value: unknown): boolean =>
-  isObject(value) &&
-  typeof value.name === 'string' &&
-  isListOf(value.args, isBytes) &&
-  typeof (value.clientName ?? '') === 'string'
-const isWatched = (value: unknown): boolean =>
-  isObject(value) &&
-  isDatabase(value.database) &&
-  isBytes(value.key) &&
-  typeof (value.epoch ?? 0) === 'number' &&
-  (value.sequence === null || typeof value.sequence === 'number')
-export const isReply = (value: unknown): boolean => isObject(value) && typeof value.kind === 'string'
+export const isReply = (value: unknown): boolean => typeof fieldsOf(value)['kind'] === 'string'
+
+export function isRequest(value: unknown): boolean {
+  const { name, args, clientName } = fieldsOf(value)
+  return typeof name === 'string' && isListOf(args, isBytes) && typeof (clientName ?? '') === 'string'
+}
+
+function isWatched(value: unknown): boolean {
+  const { database, key, epoch, sequence } = fieldsOf(value)
+  const isSequence = sequence === null || typeof sequence === 'number'
+  return isDatabase(database) && isBytes(key) && typeof (epoch ?? 0) === 'number' && isSequence
+}

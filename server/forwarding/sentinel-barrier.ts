@@ -4,9 +4,9 @@
 // and repeats the calls that were unanswered. A write that was being forwarded would run twice. The reply to SENTINEL
 // MASTER therefore waits, on whichever member. The peer messages are { asked: id } and { answered: id }.
 
+import { type Fields, fieldsOf } from '../../lib/base/fields.ts'
 import type { ClientConnection } from '../connection/client-connection.ts'
-import { fieldsOf } from '../peers/calls.ts'
-import { decodePeerMessage, encodePeerMessage, peerMessageKindOf } from '../peers/messages.ts'
+import { encodePeerMessage } from '../peers/messages.ts'
 import { type ClusterView, memberOf } from '../topology/view.ts'
 
 interface SentinelBarrierContext {
@@ -27,7 +27,7 @@ export class SentinelBarrier {
 
   constructor(context: SentinelBarrierContext) {
     this.#context = context
-    this.#stop = context.view.peerMessages?.onMessage((from, message) => this.#receive(from, message))
+    this.#stop = context.view.peerMessages?.on('sentinel-barrier', fieldsOf, (from, body) => this.#receive(from, body))
   }
 
   wait(formerLeader: string): Promise<void> {
@@ -70,12 +70,12 @@ export class SentinelBarrier {
   }
 
   #send(to: string, body: object): boolean {
-    return this.#context.view.peerMessages?.send(to, encodePeerMessage('settling', body), queuedBytesMax) === true
+    return (
+      this.#context.view.peerMessages?.send(to, encodePeerMessage('sentinel-barrier', body), queuedBytesMax) === true
+    )
   }
 
-  #receive(from: string, message: Buffer): void {
-    if (peerMessageKindOf(message) !== 'settling') return
-    const { asked, answered } = fieldsOf(decodePeerMessage(message)?.body)
+  #receive(from: string, { asked, answered }: Fields): void {
     if (asked === undefined) this.#waiting.get(answered)?.()
     else void this.#served().then(() => this.#send(from, { answered: asked }))
   }

@@ -5,8 +5,8 @@
 // it gets the event when the writes pause or the former leader is lost. The former leader confirms that it forwards with
 // the peer message { term }.
 
-import { fieldsOf } from '../peers/calls.ts'
-import { decodePeerMessage, encodePeerMessage, peerMessageKindOf } from '../peers/messages.ts'
+import { fieldsOf } from '../../lib/base/fields.ts'
+import { encodePeerMessage } from '../peers/messages.ts'
 import type { Subscriber } from '../services/pubsub/broker.ts'
 import type { LeaderSwitch } from '../topology/leader-watch.ts'
 import { type ClusterView, leaderOf, othersOf } from '../topology/view.ts'
@@ -40,9 +40,7 @@ export class SentinelNotices {
 
   constructor(context: NoticesContext) {
     this.#context = context
-    this.#stop = context.view.peerMessages?.onMessage((_, message) => {
-      if (peerMessageKindOf(message) === 'handover') this.#confirm(fieldsOf(decodePeerMessage(message)?.body)['term'])
-    })
+    this.#stop = context.view.peerMessages?.on('handover', fieldsOf, (_, { term }) => this.#confirm(term))
   }
 
   /** The members that node-redis may still take for the leader. */

@@ -2,10 +2,13 @@
 //
 //   request  { id, name, argument }
 //   answer   { id, result } or { id, error }
-import { decodePeerMessage, encodePeerMessage } from './messages.ts'
+import { type Fields, fieldsOf, isCount } from '../../lib/base/fields.ts'
+import type { PeerDispatcher } from './dispatcher.ts'
+import { encodePeerMessage } from './messages.ts'
 
 export interface PeerCallsContext {
   readonly ownId: number
+  readonly dispatcher: PeerDispatcher<number>
   /** An id must not repeat after a restart, because an answer may arrive then. */
   readonly newId: () => string
   /** Returns false if the message was dropped. */
@@ -15,7 +18,6 @@ export interface PeerCallsContext {
   readonly after: (ms: number, call: () => void) => () => void
 }
 
-export type Fields = Readonly<Record<string, unknown>>
 type Handler = (argument: Fields, from: number) => object | Promise<object>
 
 const answerMsMax = 5_000
@@ -27,6 +29,7 @@ export class PeerCalls {
 
   constructor(context: PeerCallsContext) {
     this.#context = context
+    context.dispatcher.on('call', fieldsOf, (from, body) => this.#receive(from, body))
   }
 
   /** The caller receives the result of the handler, or the message of its error. */
@@ -53,8 +56,7 @@ export class PeerCalls {
     })
   }
 
-  receive(from: number, message: Buffer): void {
-    const body = fieldsOf(decodePeerMessage(message)?.body)
+  #receive(from: number, body: Fields): void {
     const { id, name, argument } = body
     if (name === undefined) {
       this.#pending.get(id)?.(body)
@@ -80,11 +82,8 @@ export class PeerCalls {
   }
 }
 
-export const fieldsOf = (value: unknown): Fields =>
-  typeof value === 'object' && value !== null ? (value as Fields) : {}
-
 /** Returns a field that must be a whole number from 0 on. */
 export function countOf(value: unknown): number {
-  if (Number.isSafeInteger(value) && (value as number) >= 0) return value as number
+  if (isCount(value)) return value
   throw new Error('A member has sent an invalid number.')
 }

@@ -6,6 +6,9 @@
 // In the JSON, {"$bytes":[from,length]} refers to bytes in the parts, {"$int":"…"} is a big integer and {"$number":"…"}
 // is a number that JSON cannot express, such as Infinity. Only members send these messages; invalid ones are dropped
 // all the same.
+import { fieldsOf, isCount } from '../../lib/base/fields.ts'
+
+/** A message stores the position of its kind in this list, so a new kind goes at the end. */
 const peerMessageKinds = [
   'published',
   'forward',
@@ -17,13 +20,13 @@ const peerMessageKinds = [
   'acknowledged',
   'keyspace',
   'cluster-port',
-  'settling',
+  'sentinel-barrier',
   'handover',
   'deliveries',
   'waits',
   'waited'
 ] as const
-type PeerMessageKind = (typeof peerMessageKinds)[number]
+export type PeerMessageKind = (typeof peerMessageKinds)[number]
 
 interface PeerMessage {
   readonly kind: PeerMessageKind
@@ -61,10 +64,7 @@ export function encodePeerMessage(kind: PeerMessageKind, body: unknown): Buffer 
   return Buffer.concat([head, json, ...parts])
 }
 
-/**
- * The kind of an encoded message. It reads only the first byte, so that receivers can skip messages of other kinds
- * without decoding them.
- */
+/** Reads only the first byte of the message. */
 export const peerMessageKindOf = (message: Buffer): PeerMessageKind | undefined => peerMessageKinds[message[0] ?? -1]
 
 /**
@@ -89,7 +89,7 @@ export function decodePeerMessage(message: Buffer): PeerMessage | undefined {
  */
 export function refusalTo(message: Buffer): Buffer | undefined {
   if (peerMessageKindOf(message) !== 'forward') return undefined
-  const { id, run } = (decodePeerMessage(message)?.body ?? {}) as { id?: unknown; run?: unknown }
+  const { id, run } = fieldsOf(decodePeerMessage(message)?.body)
   return encodePeerMessage('forwarded', { id, run, replies: 'refused' })
 }
 
@@ -124,5 +124,3 @@ function partOf(parts: Buffer, place: unknown): Buffer {
   if (!isCount(from) || !isCount(length) || from + length > parts.length) throw new Error('there are no such bytes')
   return parts.subarray(from, from + length)
 }
-
-const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0

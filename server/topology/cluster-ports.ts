@@ -2,8 +2,8 @@
 // with each start, so it is not stored: every server announces its own in a peer message, { port, asks }. The receiver of
 // `asks` answers with its port. For a member that has announced none, its ordinary port is used.
 
-import { fieldsOf } from '../peers/calls.ts'
-import { decodePeerMessage, encodePeerMessage, peerMessageKindOf } from '../peers/messages.ts'
+import { type Fields, fieldsOf } from '../../lib/base/fields.ts'
+import { encodePeerMessage } from '../peers/messages.ts'
 import { type ClusterMember, type ClusterView, endpointOf, leaderOf, memberOf, othersOf } from './view.ts'
 
 const queuedBytesMax = 32 << 20
@@ -25,7 +25,7 @@ export class ClusterPorts {
     const { ownId, peerMessages } = this.#view
     this.#ports.set(ownId, own)
     if (peerMessages !== undefined)
-      this.#stops.push(peerMessages.onMessage((from, message) => this.#receive(from, message)))
+      this.#stops.push(peerMessages.on('cluster-port', fieldsOf, (from, body) => this.#receive(from, body)))
     this.announce()
   }
 
@@ -66,9 +66,7 @@ export class ClusterPorts {
     this.#view.peerMessages?.send(to, encodePeerMessage('cluster-port', { port: this.own, asks }), queuedBytesMax)
   }
 
-  #receive(from: string, message: Buffer): void {
-    if (peerMessageKindOf(message) !== 'cluster-port') return
-    const { port, asks } = fieldsOf(decodePeerMessage(message)?.body)
+  #receive(from: string, { port, asks }: Fields): void {
     this.#ports.set(from, isPort(port) ? port : undefined)
     if (asks === true) this.#send(from, false)
   }

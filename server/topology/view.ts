@@ -7,6 +7,7 @@
 //    the term of that leadership.
 // 3. Listeners are called in the same turn of the event loop as the change, before any later answer of the store.
 
+import type { PeerDispatcher } from '../peers/dispatcher.ts'
 import type { MembershipControl, OpenInvitation, Recovery } from './membership.ts'
 import type { Verification } from './verification.ts'
 
@@ -44,17 +45,12 @@ export interface PeerProgress {
 }
 
 /** Messages between the servers of the members, outside of the Raft log. Each arrives at most once. */
-export interface PeerMessages {
+export interface PeerMessages extends Pick<PeerDispatcher<string>, 'on'> {
   /**
    * Returns false if the message was not sent: there is no connection, or other bytes are queued and the total would
    * exceed `queuedBytesMax`.
    */
   send(to: string, message: Uint8Array, queuedBytesMax: number): boolean
-  /**
-   * Calls the listener for every message from another member, until the returned function is called. The bytes do not
-   * change afterwards.
-   */
-  onMessage(listener: (from: string, message: Buffer) => void): () => void
 }
 
 /** The time by which entries expire. */

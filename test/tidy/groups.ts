@@ -88,7 +88,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/protocol': lib('base'),
   'server/transfer/rdb': lib('base collections/structures'),
   'server/net': lib('base'),
-  'server/topology': server('peers'),
+  'server/topology': [...lib('base'), ...server('peers')],
   'server/peers': lib('base'),
   'server/backup': ['lib'],
   'server/shards/copies': ['lib', ...lib('base backup/buckets database'), ...server('topology store')],
@@ -115,7 +115,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/commands/base': [
     'lib',
     ...lib('base collections/structures engine/write'),
-    ...server('protocol topology peers backup store auth lua services')
+    ...server('protocol topology backup store auth lua services')
   ],
   'server/commands/strings': server('protocol commands/base'),
   'server/commands/bitmaps': [...lib('collections/structures'), ...server('protocol commands/base')],
@@ -132,7 +132,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   'server/commands/sessions': server('protocol store services commands/base'),
   'server/commands/pubsub': server('protocol topology store auth services commands/base'),
-  'server/commands/cluster': server('protocol topology peers auth services commands/base'),
+  'server/commands/cluster': [...lib('base'), ...server('protocol topology auth services commands/base')],
   'server/commands/transactions': server('protocol store commands/base commands/keys'),
   'server/commands/scripting': [...lib('base'), ...server('protocol auth lua commands/base commands/keys')],
   'server/commands/server': [
@@ -170,8 +170,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/console/directory': ['lib', ...lib('bytes database'), ...server('net store auth services http console')],
   'server/shards/links': [...lib('base'), ...server('net topology peers store logging cluster/transport')],
   'server/shards': server('net topology shards/moves config logging shards/links shards/controller cluster/member'),
-  'server/shards/etcd': [...lib('base'), ...server('net peers config')],
-  'server/shards/controller': [...lib('base'), ...server('net topology peers config store logging shards/etcd')],
+  'server/shards/etcd': [...lib('base'), ...server('net config')],
+  'server/shards/controller': [...lib('base'), ...server('net topology config store logging shards/etcd')],
   'server/cluster/raft': [],
   'server/cluster/transport': [...lib('base'), ...server('net cluster/raft')],
   'server/cluster/snapshots': [...lib('base member'), ...server('net peers cluster/raft cluster/transport')],
@@ -204,8 +204,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...server('topology backup shards/copies config store cluster/member start cli/terminal')
   ],
   'server/cli/connection': [
-    ...lib('collections/structures'),
-    ...server('protocol transfer/rdb net topology peers config store client cli/terminal cli/local')
+    ...lib('base collections/structures'),
+    ...server('protocol transfer/rdb net topology config store client cli/terminal cli/local')
   ],
   'server/transfer': [
     'lib',

@@ -16,6 +16,7 @@
 import native from '#native'
 import { assert } from '../../base/assert.ts'
 import { VarveError } from '../../base/errors.ts'
+import { isCount } from '../../base/fields.ts'
 import { checkedLine, contentOf } from '../../disk/checked-line.ts'
 import type { Lineage } from '../../engine/tree/version.ts'
 
@@ -115,7 +116,6 @@ function parsed(json: Buffer): Partial<LogObjectHeader> & { readonly format?: un
   }
 }
 
-const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0
 const isId = (value: unknown): boolean => typeof value === 'string' && /^[\w-]{1,32}$/.test(value)
 /** The latest time that a Date can have. */
 const timeMsMax = 8.64e15

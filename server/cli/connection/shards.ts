@@ -1,6 +1,6 @@
 // Connections to all shards of a cluster, with the login and the TLS options of the first one.
+import { fieldsOf } from '../../../lib/base/fields.ts'
 import { endpointText } from '../../net/addresses.ts'
-import { fieldsOf } from '../../peers/calls.ts'
 import type { OwnedRange, Shard, ShardMap, ShardMember } from '../../topology/shards/map.ts'
 import { parseMap, parseRanges } from '../../topology/shards/map-parser.ts'
 import { connectionExit, type Exit, exit, exitCodes } from '../terminal/exit.ts'

@@ -19,7 +19,7 @@ export interface ClusterMemberOptions {
   readonly send: (messages: readonly RaftMessage[]) => void
   /** Resolves once the peer has installed the snapshot, and rejects if it has not. */
   readonly sendSnapshot: (message: InstallSnapshot) => Promise<void>
-  /** The peer passes the message to `receivePeerMessage`, unless it is lost. */
+  /** The peer passes the message to its `peerDispatcher`, unless it is lost. */
   readonly sendPeerMessage: (to: NodeId, message: Buffer) => void
   /** Whether a peer runs a version of varve that ignores these messages. */
   readonly isOutdated?: (id: NodeId) => boolean

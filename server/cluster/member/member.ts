@@ -4,10 +4,11 @@
 //   write, decide ─▶ LeaderWrites ─▶ Driver (RawNode) ─▶ log and peers ─▶ applied ─▶ answered
 //   reads         ─▶ MemberReads ─▶ ReadIndex (the leader's commit index) ─▶ applied ─▶ database
 
+import { fieldsOf } from '../../../lib/base/fields.ts'
 import type { Spans } from '../../../lib/base/spans.ts'
 import type { Stats } from '../../../lib/index.ts'
 import { emptyBody, type IncomingSnapshot, type Member } from '../../../lib/member/member.ts'
-import { decodePeerMessage, peerMessageKindOf } from '../../peers/messages.ts'
+import { PeerDispatcher } from '../../peers/dispatcher.ts'
 import { ChangeLog } from '../../store/change-log.ts'
 import type { Changes } from '../../store/changes.ts'
 import { writeDecision } from '../../store/decisions.ts'
@@ -76,6 +77,7 @@ export class ClusterMember implements Store {
   readonly watches: Watches
   readonly time: LogTime
   readonly handover: Handover
+  readonly peerDispatcher = new PeerDispatcher<NodeId>()
   readonly participation: Participation | undefined
   readonly #options: ClusterMemberOptions
   readonly #member: Member
@@ -157,6 +159,7 @@ export class ClusterMember implements Store {
       isDamaged: () => repair.isDamaged
     })
     this.participation = this.#makeParticipation()
+    this.#handlePeerMessages()
     this.reads = this.#makeReads()
     this.changes = databases.changes
     const { history, dispatcher } = member.database
@@ -164,6 +167,13 @@ export class ClusterMember implements Store {
     this.#expiries = member.logsExpiries ? new LeaderExpiries(this) : undefined
     // With an empty entry, all members can remove expired data although nothing is written.
     member.database.on('time-wanted', () => time.advance(time.nowMs()))
+  }
+
+  #handlePeerMessages(): void {
+    const { peerDispatcher, time, participation } = this
+    peerDispatcher.on('clock', fieldsOf, (from, body) => time.receive(from, body))
+    peerDispatcher.on('disk', fieldsOf, (from, body) => this.#disks.receive(from, body))
+    peerDispatcher.on('acknowledged', fieldsOf, (from, body) => participation?.acknowledgements.receive(from, body))
   }
 
   #makeDriver(): Driver {
@@ -311,17 +321,6 @@ export class ClusterMember implements Store {
     // The operation that logs an expiry is new in cluster version 2.
     if (this.cluster?.version !== 1) this.#expiries?.tick()
     this.#orphanGc.tick()
-  }
-
-  /** Returns false if the message is not of a kind that members handle. */
-  receivePeerMessage(from: NodeId, message: Buffer): boolean {
-    const kind = peerMessageKindOf(message)
-    if (kind === 'clock') this.time.receive(from, message)
-    else if (kind === 'disk') this.#disks.receive(from, message)
-    else if (kind === 'acknowledged')
-      this.participation?.acknowledgements.receive(from, decodePeerMessage(message)?.body)
-    else return false
-    return true
   }
 
   receive(messages: readonly RaftMessage[]): void {

@@ -156,7 +156,7 @@ class NodeParts {
       onMessage: (message) => this.#store?.receive([message]),
       onSnapshot: (message, chunks) => this.#receiveSnapshot(message, chunks),
       onPeerMessage: (peer, message) => {
-        if (this.#services?.receive(peer, message) !== true) this.#view?.peerMessageReceived(peer, message)
+        if (this.#store?.peerDispatcher.dispatch(peer, message) !== true) this.#view?.peerMessageReceived(peer, message)
       },
       onLost: (peer) => this.#store?.lost(peer),
       onUnreachable: (peer) => this.#store?.unreachable(peer),

@@ -1,8 +1,8 @@
 // PeerServices: the work that members do for each other outside of the log, over the transport of a node: snapshots,
 // digests and drains.
+import { fieldsOf } from '../../../lib/base/fields.ts'
 import type { Member } from '../../../lib/member/member.ts'
 import { PeerCalls } from '../../peers/calls.ts'
-import { peerMessageKindOf } from '../../peers/messages.ts'
 import type { ClusterView } from '../../topology/view.ts'
 import type { NodeId } from '../raft/types.ts'
 import type { SnapshotContext } from '../snapshots/context.ts'
@@ -40,7 +40,6 @@ export class PeerServices {
   readonly verifier: Verifier
   readonly drains: Drains
   readonly #calls: PeerCalls
-  readonly #store: ClusterMember
 
   constructor({ member, store, transport, view, members, newId }: PeerServicesContext, options: PeerServiceOptions) {
     const { directory, clock, snapshotBytesPerSecond = defaultSnapshotBytesPerSecond, onSnapshot = () => {} } = options
@@ -48,12 +47,12 @@ export class PeerServices {
     const calls = new PeerCalls({
       ownId: member.identity.memberId,
       newId,
+      dispatcher: store.peerDispatcher,
       send: sendPeerMessage,
       isConnected: (id) => transport.isConnected(id),
       after: (ms, call) => clock.after(ms, call)
     })
     this.#calls = calls
-    this.#store = store
     this.snapshots = new Snapshots({
       member,
       directory,
@@ -66,6 +65,7 @@ export class PeerServices {
       send: (message, bytes) => transport.sendSnapshot(message, bytes),
       onEvent: onSnapshot
     })
+    store.peerDispatcher.on('tables', fieldsOf, (from, request) => this.snapshots.sendTables(from, request))
     this.drains = new Drains({ view, store, calls, clock, isOutdated, incarnation: newId() })
     this.verifier = new Verifier({
       member,
@@ -77,15 +77,6 @@ export class PeerServices {
       commitMarker: (key) => store.records.del(key),
       atMarker: (key, call) => store.atMarker(key, call)
     })
-  }
-
-  /** Returns false if the message is neither for a service nor for the member. */
-  receive(from: NodeId, message: Buffer): boolean {
-    const kind = peerMessageKindOf(message)
-    if (kind === 'call') this.#calls.receive(from, message)
-    else if (kind === 'tables') this.snapshots.sendTables(from, message)
-    else return this.#store.receivePeerMessage(from, message)
-    return true
   }
 
   close(): void {

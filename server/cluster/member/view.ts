@@ -1,6 +1,7 @@
 // MemberView: the state of the cluster as this member sees it, for its server and clients (cluster/view.ts).
 
 import type { Clock } from '../../../lib/base/clock.ts'
+import { PeerDispatcher } from '../../peers/dispatcher.ts'
 import { refusalTo } from '../../peers/messages.ts'
 import { StoreError } from '../../store/store.ts'
 import type { MembershipControl, OpenInvitation, Recovery } from '../../topology/membership.ts'
@@ -46,7 +47,7 @@ export class MemberView implements ClusterView {
   readonly ownId: string
   readonly #context: MemberViewContext
   readonly #listeners = new Set<() => void>()
-  readonly #messageListeners = new Set<(from: string, message: Buffer) => void>()
+  readonly #dispatcher = new PeerDispatcher<string>()
   /** The term of the last known leader. */
   #epoch = 0
   #transfers = 0
@@ -150,10 +151,7 @@ export class MemberView implements ClusterView {
 
   readonly peerMessages: PeerMessages = {
     send: (to, message, queueBytesMax) => this.#context.sendPeerMessage(Number(to), message, queueBytesMax),
-    onMessage: (listener) => {
-      this.#messageListeners.add(listener)
-      return () => this.#messageListeners.delete(listener)
-    }
+    on: (kind, parse, handle) => this.#dispatcher.on(kind, parse, handle)
   }
 
   /**
@@ -161,9 +159,9 @@ export class MemberView implements ClusterView {
    * wait for a timeout.
    */
   peerMessageReceived(from: NodeId, message: Buffer): void {
-    const refusal = this.#messageListeners.size === 0 ? refusalTo(message) : undefined
+    if (this.#dispatcher.dispatch(String(from), message)) return
+    const refusal = refusalTo(message)
     if (refusal !== undefined) this.#context.sendPeerMessage(from, refusal, refusalQueueBytesMax)
-    for (const listener of [...this.#messageListeners]) listener(String(from), message)
   }
 
   /** Called when the leader, a role or the members have changed. */

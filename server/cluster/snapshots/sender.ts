@@ -2,8 +2,9 @@
 // failure it keeps the same tables for a while, so that the next attempt has only their rest to send.
 
 import { sleep } from '../../../lib/base/clock.ts'
+import type { Fields } from '../../../lib/base/fields.ts'
 import type { Version } from '../../../lib/member/member.ts'
-import { countOf, type Fields } from '../../peers/calls.ts'
+import { countOf } from '../../peers/calls.ts'
 import type { LogIndex, Membership, NodeId, Term } from '../raft/types.ts'
 import { TransportFault } from '../transport/fault.ts'
 import { resumableMs, type SnapshotContext, transfersMax } from './context.ts'

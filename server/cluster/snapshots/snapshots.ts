@@ -8,8 +8,7 @@
 // A transfer from a follower continues if the leader fails, and the next leader turns to the same follower.
 
 import { sleep } from '../../../lib/base/clock.ts'
-import { fieldsOf } from '../../peers/calls.ts'
-import { decodePeerMessage } from '../../peers/messages.ts'
+import type { Fields } from '../../../lib/base/fields.ts'
 import type { InstallSnapshot, NodeId } from '../raft/types.ts'
 import { resumableMs, type SnapshotContext, transfersMax } from './context.ts'
 import { Receiver } from './receiver.ts'
@@ -51,8 +50,7 @@ export class Snapshots {
   }
 
   /** On the leader: answers a member that has to replace its tables. If this fails, that member asks again. */
-  sendTables(to: NodeId, request: Buffer): void {
-    const { index } = fieldsOf(decodePeerMessage(request)?.body)
+  sendTables(to: NodeId, { index }: Fields): void {
     const { id, term } = this.#context.store.raftStatus
     if (typeof index !== 'number') return
     this.#sender.send({ to, leader: id, term, index, resumedIndex: index }).catch(() => undefined)

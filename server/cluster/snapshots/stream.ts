@@ -4,9 +4,11 @@
 //
 // The version is encoded as in a manifest. The tables follow level by level, in its order, each from the offset that
 // the preamble gives. Members with varve 0.1.0 neither send nor accept a preamble.
+
 import { open } from 'node:fs/promises'
+import { fieldsOf } from '../../../lib/base/fields.ts'
 import { decodeVersion, encodeVersion, type Member, type Version } from '../../../lib/member/member.ts'
-import { countOf, fieldsOf } from '../../peers/calls.ts'
+import { countOf } from '../../peers/calls.ts'
 import type { NodeId } from '../raft/types.ts'
 import { badBytes } from '../transport/fault.ts'
 

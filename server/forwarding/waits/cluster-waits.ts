@@ -4,19 +4,20 @@
 //   dispatch ─▶ MemberWaits ─▶ MemberLink ─▶ message ─▶ LeaderWaits ─▶ Job, under the session of the member
 import type { Caller } from '../../commands/base/caller.ts'
 import type { AdmittedRequest } from '../../commands/base/command.ts'
-import { encodePeerMessage, peerMessageKindOf } from '../../peers/messages.ts'
+import { encodePeerMessage } from '../../peers/messages.ts'
 import type { Reply } from '../../protocol/reply.ts'
 import type { ForwarderContext } from '../context.ts'
 import { queuedBytesMax } from '../messages.ts'
 import { AppliedWrites } from './applied-writes.ts'
 import { LeaderWaits } from './leader-waits.ts'
 import { MemberWaits } from './member-waits.ts'
-import { decodeAnswers, decodeCalls } from './messages.ts'
+import { parseAnswers, parseCalls } from './messages.ts'
 
 export class ClusterWaits {
   readonly #member: MemberWaits
   readonly #leader: LeaderWaits
   readonly #applied: AppliedWrites
+  readonly #stops: readonly ((() => void) | undefined)[]
 
   constructor(context: ForwarderContext) {
     const { ownId, peerMessages } = context.view
@@ -34,19 +35,15 @@ export class ClusterWaits {
       queueMicrotask(() => this.#member.link.receive(to, answers))
       return true
     })
+    this.#stops = [
+      peerMessages?.on('waits', parseCalls, (from, calls) => this.#leader.receive(from, calls)),
+      peerMessages?.on('waited', parseAnswers, (from, answers) => this.#member.link.receive(from, answers))
+    ]
   }
 
   /** @see MemberWaits.run */
   run(request: AdmittedRequest, caller: Caller, mayFollow: boolean): Promise<Reply> {
     return this.#member.run(request, caller, mayFollow)
-  }
-
-  receive(from: string, message: Buffer): void {
-    const kind = peerMessageKindOf(message)
-    const calls = kind === 'waits' ? decodeCalls(message) : undefined
-    const answers = kind === 'waited' ? decodeAnswers(message) : undefined
-    if (calls !== undefined) this.#leader.receive(from, calls)
-    if (answers !== undefined) this.#member.link.receive(from, answers)
   }
 
   leaderChanged(): void {
@@ -62,6 +59,7 @@ export class ClusterWaits {
   }
 
   close(): void {
+    for (const stop of this.#stops) stop?.()
     this.#member.close()
     this.#leader.close()
     this.#applied.close()

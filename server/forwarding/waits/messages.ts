@@ -1,8 +1,11 @@
 // The messages for waits. They belong to a *link*: the numbered messages between one process of a member and the leader
 // of one term. A link ends as soon as a message is missing, and the member sends its waits again on the next one.
+
+import { fieldsOf, isCount } from '../../../lib/base/fields.ts'
+import { decodePeerMessage } from '../../peers/messages.ts'
 import type { CommandRequest } from '../../protocol/description.ts'
 import type { Reply } from '../../protocol/reply.ts'
-import { bodyOf, isDatabase, isListOf, isObject, isReply, isRequest } from '../messages.ts'
+import { isDatabase, isListOf, isReply, isRequest } from '../messages.ts'
 
 export interface SentWait {
   readonly number: number
@@ -56,11 +59,10 @@ export interface Answers extends OnLink {
 export const itemsMax = 128
 export const itemBytesMax = 2 ** 20
 
-const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0
 const isIncarnation = (value: unknown): value is string => typeof value === 'string' && /^[0-9a-f]{1,40}$/.test(value)
-const fieldsOf = (value: unknown): Record<string, unknown> => (isObject(value) ? value : {})
 
-function isOnLink({ run, link, sequence }: Record<string, unknown>): boolean {
+function isOnLink(body: unknown): boolean {
+  const { run, link, sequence } = fieldsOf(body)
   return isIncarnation(run) && isCount(link) && isCount(sequence)
 }
 
@@ -75,22 +77,20 @@ function isOutcome(value: unknown): boolean {
   return isCount(number) && isReply(reply)
 }
 
-export function decodeCalls(message: Buffer): Calls | undefined {
-  const body = fieldsOf(bodyOf(message))
-  const { waits, cancelled, received } = body
+export function parseCalls(body: unknown): Calls | undefined {
+  const { waits, cancelled, received } = fieldsOf(body)
   const isValid =
     isOnLink(body) && isListOf(waits, isWait) && isListOf(cancelled, isCount) && isListOf(received, isCount)
-  return isValid ? (body as unknown as Calls) : undefined
+  return isValid ? (body as Calls) : undefined
 }
 
-export function decodeAnswers(message: Buffer): Answers | undefined {
-  const body = fieldsOf(bodyOf(message))
-  const { outcomes } = body
-  return isOnLink(body) && isListOf(outcomes, isOutcome) ? (body as unknown as Answers) : undefined
+export function parseAnswers(body: unknown): Answers | undefined {
+  const { outcomes } = fieldsOf(body)
+  return isOnLink(body) && isListOf(outcomes, isOutcome) ? (body as Answers) : undefined
 }
 
 /** @see PutBackRelay */
 export function decodeRelayed(message: Buffer): { readonly run: string; readonly wait: SentWait } | undefined {
-  const { run, wait } = fieldsOf(bodyOf(message))
+  const { run, wait } = fieldsOf(decodePeerMessage(message)?.body)
   return isIncarnation(run) && isWait(wait) ? { run, wait: wait as SentWait } : undefined
 }

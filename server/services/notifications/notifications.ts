@@ -4,8 +4,9 @@
 // Each member of a cluster has its own setting, but only the leader knows which command made a write. So a member
 // tells the others every second which classes of events it wants, and the leader sends it these events.
 
+import { type Fields, fieldsOf } from '../../../lib/base/fields.ts'
 import { canObserveKey } from '../../auth/access.ts'
-import { decodePeerMessage, encodePeerMessage, peerMessageKindOf } from '../../peers/messages.ts'
+import { encodePeerMessage } from '../../peers/messages.ts'
 import type { CommandDescription } from '../../protocol/description.ts'
 import type { Change, Changes } from '../../store/changes.ts'
 import type { Key } from '../../store/store.ts'
@@ -75,7 +76,7 @@ export class Notifications implements Observer {
     this.#expiries = expiries
     this.#cluster = cluster
     this.#deliveries = deliveries
-    this.#stopMessages = cluster?.peerMessages?.onMessage((from, bytes) => this.#receive(from, bytes))
+    this.#stopMessages = cluster?.peerMessages?.on('keyspace', fieldsOf, (from, body) => this.#receive(from, body))
   }
 
   /** The value of `notify-keyspace-events`. */
@@ -198,9 +199,7 @@ export class Notifications implements Observer {
     for (const { id } of othersOf(this.#cluster)) this.#cluster.peerMessages?.send(id, message, queuedBytesMax)
   }
 
-  #receive(from: string, bytes: Buffer): void {
-    if (peerMessageKindOf(bytes) !== 'keyspace') return
-    const { flags, events } = (decodePeerMessage(bytes)?.body ?? {}) as { flags?: unknown; events?: unknown }
+  #receive(from: string, { flags, events }: Fields): void {
     if (flags === '') this.#members.delete(from)
     else if (typeof flags === 'string') this.#members.set(from, { flags, ticksLeft: wantedTicks })
     if (!Array.isArray(events)) return

@@ -7,8 +7,8 @@
 //
 // The peer messages of the kind `deliveries` are { run: incarnation, sent }, { tell: member } and { isLost: true }.
 
-import { fieldsOf } from '../../peers/calls.ts'
-import { decodePeerMessage, encodePeerMessage, peerMessageKindOf } from '../../peers/messages.ts'
+import { type Fields, fieldsOf } from '../../../lib/base/fields.ts'
+import { encodePeerMessage } from '../../peers/messages.ts'
 import { type ClusterView, othersOf } from '../../topology/view.ts'
 
 export interface DeliveriesContext {
@@ -45,7 +45,7 @@ export class Deliveries {
 
   constructor(context: DeliveriesContext) {
     this.#context = context
-    this.#stop = context.view.peerMessages?.onMessage((from, message) => this.#receive(from, message))
+    this.#stop = context.view.peerMessages?.on('deliveries', fieldsOf, (from, body) => this.#receive(from, body))
   }
 
   /** Returns false if the message is dropped. The receiver has to call `received` for it. */
@@ -97,9 +97,7 @@ export class Deliveries {
     return this.#context.view.peerMessages?.send(to, message, countQueuedBytesMax) === true
   }
 
-  #receive(from: string, message: Buffer): void {
-    if (peerMessageKindOf(message) !== 'deliveries') return
-    const { run: incarnation, sent, tell, isLost } = fieldsOf(decodePeerMessage(message)?.body)
+  #receive(from: string, { run: incarnation, sent, tell, isLost }: Fields): void {
     if (typeof incarnation === 'string' && typeof sent === 'number') this.#compare(from, incarnation, sent)
     else if (typeof tell === 'string') this.#tell(tell, { isLost: true })
     else if (isLost === true) this.#context.onLoss()

@@ -2,17 +2,11 @@
 // subscribers. Delivery stays at most once: a member that is unreachable or has a full queue does not get the message.
 // It learns of the loss from `Deliveries`.
 
-import { decodePeerMessage, encodePeerMessage, peerMessageKindOf } from '../../peers/messages.ts'
+import { fieldsOf } from '../../../lib/base/fields.ts'
+import { encodePeerMessage } from '../../peers/messages.ts'
 import { type ClusterView, othersOf } from '../../topology/view.ts'
 import type { Broker, ChannelKind, RelayCounts } from './broker.ts'
 import type { Deliveries } from './deliveries.ts'
-
-/** A message has either `channel` or `shardChannel`, so a version without shard channels drops their messages. */
-interface Published {
-  readonly channel: Buffer
-  readonly shardChannel: Buffer
-  readonly message: Buffer
-}
 
 export class Relay {
   readonly counts: RelayCounts = { relayed: 0, dropped: 0 }
@@ -23,10 +17,8 @@ export class Relay {
   constructor(view: ClusterView, broker: Pick<Broker, 'publish'>, deliveries: Deliveries) {
     this.#view = view
     this.#deliveries = deliveries
-    const stop = view.peerMessages?.onMessage((from, bytes) => {
-      if (peerMessageKindOf(bytes) !== 'published') return
+    const stop = view.peerMessages?.on('published', fieldsOf, (from, { channel, shardChannel, message }) => {
       deliveries.received(from)
-      const { channel, shardChannel, message } = (decodePeerMessage(bytes)?.body ?? {}) as Partial<Published>
       if (!Buffer.isBuffer(message)) return
       if (Buffer.isBuffer(channel)) broker.publish(channel, message)
       else if (Buffer.isBuffer(shardChannel)) broker.publish(shardChannel, message, 'shardChannels')
@@ -38,6 +30,7 @@ export class Relay {
     const { peerMessages } = this.#view
     const others = othersOf(this.#view)
     if (peerMessages === undefined || others.length === 0) return
+    // The name of the field differs, so that a version without shard channels drops their messages.
     const body = kind === 'channels' ? { channel, message } : { shardChannel: channel, message }
     const encoded = encodePeerMessage('published', body)
     for (const { id } of others) {

@@ -1,7 +1,8 @@
 // Agent: the leader of a shard answers the controller. It begins only moves of the operation in its own record, and only
 // while it has their slots at the planned epoch. So a deposed controller can order only what its successor would.
+
 import { randomBytes } from 'node:crypto'
-import type { Fields } from '../../peers/calls.ts'
+import type { Fields } from '../../../lib/base/fields.ts'
 import { dataBytesOf } from '../../store/store.ts'
 import { mergeMaps } from '../../topology/shards/map.ts'
 import { plannedIdOf, type ShardOperation } from '../../topology/shards/operation.ts'

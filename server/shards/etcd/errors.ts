@@ -1,6 +1,6 @@
 // The failures of requests to etcd, with messages that say what to do.
+import { fieldsOf } from '../../../lib/base/fields.ts'
 import { certificateCause, handshakeCause } from '../../net/tls-causes.ts'
-import { fieldsOf } from '../../peers/calls.ts'
 
 export interface EtcdError extends Error {
   /** `member`: another member, or a later attempt, may succeed. `token`: a new login may. `request`: neither helps. */

@@ -1,12 +1,13 @@
 // Gateway: sends requests to the JSON gateway of etcd. It logs in, and stays with one member until that fails. A request
 // that is sent to the next member may have been executed by the previous one, so every request must be repeatable.
+
 import { readFile } from 'node:fs/promises'
 import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:http'
 import { Agent as TlsAgent } from 'node:https'
 import { createSecureContext, type SecureContext } from 'node:tls'
 import type { Clock } from '../../../lib/base/clock.ts'
+import { type Fields, fieldsOf } from '../../../lib/base/fields.ts'
 import type { EtcdConfig } from '../../config/config.ts'
-import { type Fields, fieldsOf } from '../../peers/calls.ts'
 import { answerError, blameOf, connectionError, etcdError } from './errors.ts'
 
 export interface GatewayRequest {

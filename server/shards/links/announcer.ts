@@ -4,8 +4,9 @@
 //
 //   request  { digest, map }, where the map is missing, has only the part of the caller, or is whole
 //   answer   { digest, map, unreachable }
+
 import { isDeepStrictEqual } from 'node:util'
-import type { Fields } from '../../peers/calls.ts'
+import type { Fields } from '../../../lib/base/fields.ts'
 import type { ShardCalls } from '../../topology/shards/calls.ts'
 import type { Shard, ShardMap } from '../../topology/shards/map.ts'
 import { parseMap } from '../../topology/shards/map-parser.ts'

@@ -6,11 +6,13 @@
 //    second until it answers, with the age of the loss: its subscribers have missed nothing from before its start.
 //
 //   request  { name: 'publish', member, run: incarnation, after, lostAgoMs } with the bytes (channel bytes · message bytes)*
+
 import { randomBytes } from 'node:crypto'
 import { withinMs } from '../../../lib/base/clock.ts'
+import { fieldsOf } from '../../../lib/base/fields.ts'
 import { ByteReader, ByteWriter } from '../../cluster/transport/bytes.ts'
 import type { CallMessage } from '../../cluster/transport/shards/call-frames.ts'
-import { countOf, fieldsOf } from '../../peers/calls.ts'
+import { countOf } from '../../peers/calls.ts'
 import type { ShardClients } from '../../topology/shards/view.ts'
 import type { Recipient, ShardConnections } from './connections.ts'
 import type { LinksContext } from './context.ts'

@@ -5,9 +5,9 @@
 //   answer   { fields } or { error }; from a member that does not lead { isFollower: true, leader }
 
 import { withinMs } from '../../../lib/base/clock.ts'
+import { fieldsOf } from '../../../lib/base/fields.ts'
 import { faultOf } from '../../cluster/transport/fault.ts'
 import type { CallMessage } from '../../cluster/transport/shards/call-frames.ts'
-import { fieldsOf } from '../../peers/calls.ts'
 import type { ShardCalls, ShardMessage } from '../../topology/shards/calls.ts'
 import type { Shard, ShardMember } from '../../topology/shards/map.ts'
 import { parseMember } from '../../topology/shards/map-parser.ts'

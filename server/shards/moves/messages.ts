@@ -5,7 +5,8 @@
 //                     move.piece     { name, piece?, fence? } and bytes    Answer
 //                     move.abort     { name, reason }                      Answer
 //   target → source   move.ask       { name }                              SourceState
-import { countOf, fieldsOf } from '../../peers/calls.ts'
+import { fieldsOf } from '../../../lib/base/fields.ts'
+import { countOf } from '../../peers/calls.ts'
 import type { Move, MoveOrder, MoveProgress } from '../../topology/shards/moves.ts'
 import { type SlotRange, unionOf } from '../../topology/shards/slot-set.ts'
 import { slotCount } from '../../topology/slots.ts'

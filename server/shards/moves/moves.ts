@@ -5,7 +5,7 @@
 //               │ begin, batches        │ batches, fence       ▲ done
 //   target      └─▶ receiving ─────────┴─────────────────▶ owned
 //                       └─▶ aborted, cleaning ─▶ cleaned
-import type { Fields } from '../../peers/calls.ts'
+import type { Fields } from '../../../lib/base/fields.ts'
 import type { ShardMessage } from '../../topology/shards/calls.ts'
 import { slotsIn } from '../../topology/shards/map.ts'
 import type { Move, MoveControl, MoveOrder, MoveProgress } from '../../topology/shards/moves.ts'

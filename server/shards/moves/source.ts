@@ -2,8 +2,8 @@
 // It always continues at the position of the target's last answer.
 
 import { noop } from '../../../lib/base/empty.ts'
+import type { Fields } from '../../../lib/base/fields.ts'
 import { allSubEntries } from '../../../lib/collections/structures/sub-entries.ts'
-import type { Fields } from '../../peers/calls.ts'
 import { putMarker } from '../../store/shard-state.ts'
 import { slotsIn } from '../../topology/shards/map.ts'
 import { abortedIn, completedIn } from '../../topology/shards/move-steps.ts'

@@ -1,8 +1,9 @@
 // MoveTarget: the leader of the target stores the batches in their order, and decides the outcome of a fenced move.
 
 import { noBytes } from '../../../lib/base/empty.ts'
+import { type Fields, fieldsOf } from '../../../lib/base/fields.ts'
 import { VarveError } from '../../../lib/index.ts'
-import { countOf, type Fields, fieldsOf } from '../../peers/calls.ts'
+import { countOf } from '../../peers/calls.ts'
 import { putMarker } from '../../store/shard-state.ts'
 import { type DecisionView, systemDatabase } from '../../store/store.ts'
 import type { ShardMessage } from '../../topology/shards/calls.ts'

@@ -199,7 +199,7 @@ export class ProductionNode {
 
   receivePeerMessage(from: NodeId, message: Buffer): void {
     this.operate((store) => {
-      if (!store.receivePeerMessage(from, message)) this.#server?.view.peerMessageReceived(from, message)
+      if (!store.peerDispatcher.dispatch(from, message)) this.#server?.view.peerMessageReceived(from, message)
     })
   }
 

@@ -1,6 +1,6 @@
 // Tests that messages published at one member reach the subscribers of all members exactly once.
 import { expect, test } from 'vitest'
-import { decodeForwardRequest, decodeForwardResponse } from '../../../server/forwarding/messages.ts'
+import { parseForwardRequest, parseForwardResponse } from '../../../server/forwarding/messages.ts'
 import { decodePeerMessage, encodePeerMessage } from '../../../server/peers/messages.ts'
 import { seedOf } from '../../support/campaign.ts'
 import { randomOf } from '../support/random.ts'
@@ -95,9 +95,13 @@ test('invalid peer messages are dropped', async () => {
     { kind: 'forwarded', body: { id: 1, run: 'r', replies: [{ kind: 'integer', value: 1n }] } },
     { kind: 'published', body: { channel: Buffer.from('news'), message: Buffer.from('x') } }
   ] as const
-  expect(decodeForwardRequest(encodePeerMessage('forward', asked))).toMatchObject({ requests: [request] })
+  expect(parseForwardRequest(decodePeerMessage(encodePeerMessage('forward', asked))?.body)).toMatchObject({
+    requests: [request]
+  })
   const [, answered] = bodies
-  expect(decodeForwardResponse(encodePeerMessage('forwarded', answered.body))).toEqual(answered.body)
+  expect(parseForwardResponse(decodePeerMessage(encodePeerMessage('forwarded', answered.body))?.body)).toEqual(
+    answered.body
+  )
   const say = async (note: Buffer) => {
     expect(group.stores[0]?.peerMessages.send('member-2', note, 2 ** 20)).toBe(true)
     await group.members.quiet()

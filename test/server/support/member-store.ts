@@ -2,6 +2,7 @@
 // and otherwise names the leader, it reads committed entries on every member, and calls wait while no leader is known.
 // Other members learn of a new leader a few turns later.
 
+import { PeerDispatcher } from '../../../server/peers/dispatcher.ts'
 import { LeaderQueue } from '../../../server/store/leader-queue.ts'
 import { type Decision, type Snapshot, StoreError, type StoreStatus } from '../../../server/store/store.ts'
 import type {
@@ -27,7 +28,7 @@ export interface Group {
   readonly members: ThreeMembers
   readonly endpoints: Endpoint[]
   /** The listeners for messages between members, by the id of the receiver. */
-  readonly messageListeners: Map<string, Set<(from: string, note: Buffer) => void>>
+  readonly messageListeners: Map<string, PeerDispatcher<string>>
   /** Connections that lose all messages, as "from to". */
   readonly cutMessages: Set<string>
 }
@@ -122,15 +123,15 @@ export class MemberStore extends MockStore implements ClusterView {
       if (cutMessages.has(`${this.ownId} ${to}`)) return false
       const bytes = Buffer.from(note)
       members.later(() => {
-        for (const listener of messageListeners.get(to) ?? []) listener(this.ownId, bytes)
+        messageListeners.get(to)?.dispatch(this.ownId, bytes)
       })
       return true
     },
-    onMessage: (listener) => {
+    on: (kind, parse, handle) => {
       const { messageListeners } = this.#group
-      const listeners = messageListeners.get(this.ownId) ?? new Set()
-      messageListeners.set(this.ownId, listeners.add(listener))
-      return () => listeners.delete(listener)
+      const dispatcher = messageListeners.get(this.ownId) ?? new PeerDispatcher<string>()
+      messageListeners.set(this.ownId, dispatcher)
+      return dispatcher.on(kind, parse, handle)
     }
   }
 

@@ -1,8 +1,9 @@
 // Operations of whole servers: parallel moves, a controller that is cut off, and an etcd as it runs in production.
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { fieldsOf } from '../../../lib/base/fields.ts'
 import { systemClock } from '../../../server/net/clock.ts'
-import { fieldsOf } from '../../../server/peers/calls.ts'
 import { etcdError } from '../../../server/shards/etcd/errors.ts'
 import { Etcd } from '../../../server/shards/etcd/etcd.ts'
 import { Gateway } from '../../../server/shards/etcd/gateway.ts'

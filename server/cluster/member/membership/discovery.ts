@@ -2,6 +2,7 @@
 // statement (transport/exchange.ts), so the two nodes need not know each other.
 //
 //   request, response := byte 0, with which no statement of a bootstrap begins · JSON
+import { type Fields, fieldsOf } from '../../../../lib/base/fields.ts'
 import type { NodeId } from '../../raft/types.ts'
 import { parseAddress } from '../../transport/address.ts'
 import { badBytes, TransportFault } from '../../transport/fault.ts'
@@ -33,22 +34,22 @@ export const isDiscoveryRequest = (statement: Buffer): boolean => statement[0] =
 export const encodeDiscovery = (body: DiscoveryRequest | DiscoveryResponse): Buffer =>
   Buffer.from(`\0${JSON.stringify(body)}`)
 
-function fieldsOf(statement: Buffer): Record<string, unknown> {
+function decodeBody(statement: Buffer): Fields {
   try {
-    return { ...(JSON.parse(statement.toString('utf8', 1)) as object) }
+    return fieldsOf(JSON.parse(statement.toString('utf8', 1)))
   } catch {
     throw badBytes('an inquiry or its answer is not JSON')
   }
 }
 
 export function decodeDiscoveryRequest(statement: Buffer): DiscoveryRequest {
-  const { joins, token } = fieldsOf(statement)
+  const { joins, token } = decodeBody(statement)
   return { joins: typeof joins === 'string' ? joins : undefined, token: typeof token === 'string' ? token : undefined }
 }
 
 function decodeDiscoveryResponse(statement: Buffer): DiscoveryResponse {
   if (statement.length === 0) return {}
-  const { roster: memberList, reached, verdict } = fieldsOf(statement) as DiscoveryResponse
+  const { roster: memberList, reached, verdict } = decodeBody(statement) as DiscoveryResponse
   if (!isMemberList(memberList) || !Array.isArray(reached)) return {}
   return { roster: memberList, reached, verdict: typeof verdict?.sentence === 'string' ? verdict : undefined }
 }

@@ -4,7 +4,8 @@
 //   request  { askedMs, untilMs? }         with `untilMs`, the leader also commits an empty record up to that time
 //   answer   { askedMs, wallMs, logMs? }   the sender's wall clock and, from the leader, its log time
 
-import { decodePeerMessage, encodePeerMessage } from '../../../peers/messages.ts'
+import type { Fields } from '../../../../lib/base/fields.ts'
+import { encodePeerMessage } from '../../../peers/messages.ts'
 import { StoreError } from '../../../store/store.ts'
 import type { Halves } from '../../raft/quorum.ts'
 import { type NodeId, none } from '../../raft/types.ts'
@@ -135,8 +136,7 @@ export class LogTime {
     })
   }
 
-  receive(from: NodeId, message: Buffer): void {
-    const { askedMs, untilMs, wallMs, logMs } = (decodePeerMessage(message)?.body ?? {}) as Record<string, unknown>
+  receive(from: NodeId, { askedMs, untilMs, wallMs, logMs }: Fields): void {
     if (typeof askedMs !== 'number' || this.#closed !== undefined) return
     if (wallMs === undefined) this.#answer(from, askedMs, untilMs)
     else if (isTime(wallMs)) this.#answered(from, askedMs, wallMs, logMs)

@@ -9,6 +9,7 @@ import { open } from '../../../../lib/index.ts'
 import { steadyPorts } from '../../../../scripts/support/ports.mjs'
 import { type ClusterNode, type NodeOptions, startNode } from '../../../../server/cluster/member/node.ts'
 import { systemClock } from '../../../../server/net/clock.ts'
+import { encodePeerMessage } from '../../../../server/peers/messages.ts'
 import { type Operation, type Store, StoreError } from '../../../../server/store/store.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'varve-nodes-'))
@@ -86,13 +87,13 @@ async function sayNotes(nodes: readonly ClusterNode[]): Promise<void> {
   while (!nodes.every(({ view }) => view.peers.every(({ isConnected }) => isConnected))) await pause()
   const heard: string[] = []
   for (const { view } of nodes) {
-    view.peerMessages.onMessage((from, note) => void heard.push(`${from} to ${view.ownId}: ${note.toString()}`))
+    view.peerMessages.on('published', String, (from, note) => void heard.push(`${from} to ${view.ownId}: ${note}`))
   }
   const ids = nodes.map(({ view }) => view.ownId)
   const said: string[] = []
   for (const { view } of nodes) {
     for (const to of ids.filter((id) => id !== view.ownId)) {
-      expect(view.peerMessages.send(to, Buffer.from('hello'), 1_000)).toBe(true)
+      expect(view.peerMessages.send(to, encodePeerMessage('published', 'hello'), 1_000)).toBe(true)
       said.push(`${view.ownId} to ${to}: hello`)
     }
   }

@@ -1,9 +1,11 @@
 // Tests the reply of a member to peer messages while no server listens, and its list of join tokens.
+
 import { expect, test } from 'vitest'
+import { fieldsOf } from '../../../../lib/base/fields.ts'
 import { memberListOf } from '../../../../server/cluster/member/membership/member-list.ts'
 import { MemberView, type MemberViewContext } from '../../../../server/cluster/member/view.ts'
-import { decodeForwardResponse } from '../../../../server/forwarding/messages.ts'
-import { encodePeerMessage } from '../../../../server/peers/messages.ts'
+import { parseForwardResponse } from '../../../../server/forwarding/messages.ts'
+import { decodePeerMessage, encodePeerMessage } from '../../../../server/peers/messages.ts'
 
 test('without a listener, a forwarded write is refused and other peer messages are lost', () => {
   const said: [number, Buffer][] = []
@@ -18,11 +20,11 @@ test('without a listener, a forwarded write is refused and other peer messages a
   view.peerMessageReceived(2, Buffer.alloc(0))
   expect(said).toEqual([])
   view.peerMessageReceived(2, asked)
-  expect(said.map(([to, bytes]) => [to, decodeForwardResponse(bytes)])).toEqual([
+  expect(said.map(([to, bytes]) => [to, parseForwardResponse(decodePeerMessage(bytes)?.body)])).toEqual([
     [2, { id: 7, run: 'r', replies: 'refused' }]
   ])
   const heard: string[] = []
-  const stop = view.peerMessages.onMessage((from) => void heard.push(from))
+  const stop = view.peerMessages.on('forward', fieldsOf, (from) => void heard.push(from))
   view.peerMessageReceived(3, asked)
   expect([heard, said.length]).toEqual([['3'], 1])
   stop()

@@ -1,4 +1,5 @@
 // Tests the transfer of snapshots between real directories, with the consensus, the network and the clock replaced.
+
 import { randomUUID } from 'node:crypto'
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -18,6 +19,7 @@ import type { SnapshotStore } from '../../../../server/cluster/snapshots/context
 import { Snapshots } from '../../../../server/cluster/snapshots/snapshots.ts'
 import { TransportFault } from '../../../../server/cluster/transport/fault.ts'
 import { PeerCalls } from '../../../../server/peers/calls.ts'
+import { PeerDispatcher } from '../../../../server/peers/dispatcher.ts'
 import { noiseBytes } from '../../../support/layouts.ts'
 
 // Without value files, each flush writes one file.
@@ -28,6 +30,7 @@ const [leader, follower, receiver] = [1, 2, 3]
 
 interface Node {
   readonly member: Member
+  readonly dispatcher: PeerDispatcher<number>
   readonly calls: PeerCalls
   readonly snapshots: Snapshots
   readonly counts: { sentBytes: number; receivedBytes: number }
@@ -106,9 +109,11 @@ async function start(id: number): Promise<void> {
   const directory = join(root, `${id}`)
   const member = await openMember(directory, engine)
   member.keepFrom(1)
-  const send = (to: number, message: Buffer) => Boolean(setImmediate(() => nodes.get(to)?.calls.receive(id, message)))
+  const send = (to: number, message: Buffer) =>
+    Boolean(setImmediate(() => nodes.get(to)?.dispatcher.dispatch(id, message)))
   const isConnected = () => !world.isOutdated
-  const calls = new PeerCalls({ ownId: id, newId: randomUUID, send, isConnected, after: clock.after })
+  const dispatcher = new PeerDispatcher<number>()
+  const calls = new PeerCalls({ dispatcher, ownId: id, newId: randomUUID, send, isConnected, after: clock.after })
   const counts = { sentBytes: 0, receivedBytes: 0 }
   const snapshots = new Snapshots({
     ...{ member, directory, calls, clock, counts, bytesPerSecond },
@@ -117,7 +122,7 @@ async function start(id: number): Promise<void> {
     onEvent: () => {},
     send: transfer
   })
-  nodes.set(id, { member, calls, snapshots, counts })
+  nodes.set(id, { member, dispatcher, calls, snapshots, counts })
 }
 
 async function stop(id: number): Promise<void> {

@@ -215,7 +215,7 @@ export class Members {
       sendSnapshot: (message) => this.#sendSnapshot(member, node, message),
       sendPeerMessage: (to, message) => {
         if (this.#cut.has(`${id} ${to}`) || this.outdated.has(id) || this.outdated.has(to)) return
-        this.#deliver(() => this.node(to).store?.receivePeerMessage(id, message))
+        this.#deliver(() => this.node(to).store?.peerDispatcher.dispatch(id, message))
       },
       isOutdated: (peer) => this.outdated.has(peer),
       onClock: (of, offsetMs) => void this.clockReports.push({ by: id, of, offsetMs }),
