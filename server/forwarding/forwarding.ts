@@ -18,6 +18,7 @@ import { dispatchAll } from '../execute/dispatch.ts'
 import { isRefused, repeatable, replaced } from '../execute/errors.ts'
 import { aborted, transact } from '../execute/transaction.ts'
 import { encodePeerMessage } from '../peers/messages.ts'
+import { PendingCalls } from '../peers/pending-calls.ts'
 import type { CommandRequest } from '../protocol/description.ts'
 import { missingArray, type Reply, unknownOutcome } from '../protocol/reply.ts'
 import { endAll, isTouched, type Watched } from '../services/watched-keys.ts'
@@ -46,7 +47,6 @@ interface PendingRequest {
   readonly to: string
   untilMs: number
   readonly count: number
-  readonly resolve: (replies: readonly Reply[]) => void
 }
 
 /** After this time without an answer, the outcome is reported as unknown. */
@@ -64,7 +64,8 @@ export class Forwarder implements Forwarding {
   readonly #context: ForwarderContext
   readonly #leaderQueue: LeaderQueue
   readonly #waits: ClusterWaits
-  readonly #pending = new Map<number, PendingRequest>()
+  /** These calls have no timers, which would cost time for each write. `sweep` checks their deadlines. */
+  readonly #pending: PendingCalls<readonly Reply[], PendingRequest>
   readonly #stops: readonly ((() => void) | undefined)[]
   /** Functions that end the current pauses between attempts. */
   readonly #wakeSignal = new WakeSignal()
@@ -75,6 +76,7 @@ export class Forwarder implements Forwarding {
   constructor(context: ForwarderContext) {
     const { view, nowMs, after } = context
     this.#context = context
+    this.#pending = new PendingCalls(context)
     this.#leads = leads(view)
     this.#leaderQueue = new LeaderQueue({ isReady: () => leaderOf(view) !== undefined, nowMs, after })
     this.#waits = new ClusterWaits(context)
@@ -178,19 +180,15 @@ export class Forwarder implements Forwarding {
     const id = ++this.#lastId
     const message = encodeForwardRequest({ ...payload, id, run: server().runId })
     if (message.length > queuedBytesMax) return repeated(tooLarge, count)
-    return new Promise((resolve) => {
-      if (view.peerMessages?.send(leader.id, message, queuedBytesMax) !== true) resolve(repeated(refused, count))
-      else this.#pending.set(id, { to: leader.id, untilMs: nowMs() + answerTimeoutMs, count, resolve })
-    })
+    if (view.peerMessages?.send(leader.id, message, queuedBytesMax) !== true) return repeated(refused, count)
+    return this.#pending.add(id, { to: leader.id, untilMs: nowMs() + answerTimeoutMs, count })
   }
 
-  #receive(from: string, response: ForwardResponse): void {
-    const pending = this.#pending.get(response.id)
-    if (pending === undefined || pending.to !== from || response.run !== this.#context.server().runId) return
-    this.#pending.delete(response.id)
-    const { replies } = response
-    if (replies === 'refused') pending.resolve(repeated(refused, pending.count))
-    else pending.resolve(replies.length === pending.count ? replies : repeated(unknownOutcome, pending.count))
+  #receive(from: string, { id, run, replies }: ForwardResponse): void {
+    const pending = this.#pending.get(id)
+    if (pending === undefined || pending.to !== from || run !== this.#context.server().runId) return
+    if (replies === 'refused') this.#pending.resolve(id, repeated(refused, pending.count))
+    else this.#pending.resolve(id, replies.length === pending.count ? replies : repeated(unknownOutcome, pending.count))
   }
 
   /** Only a member that lost the leadership can tell whether it has executed the requests that it received. */
@@ -200,7 +198,7 @@ export class Forwarder implements Forwarding {
     const connected = view.peers.filter(({ isConnected }) => isConnected).map(({ id }) => id)
     this.#leads = leader?.id === view.ownId
     this.#abandon(({ to }) => to !== leader?.id && !connected.includes(to))
-    for (const pending of this.#pending.values())
+    for (const [, pending] of this.#pending)
       if (pending.to !== leader?.id) pending.untilMs = Math.min(pending.untilMs, nowMs() + formerLeaderMs)
     this.#waits.leaderChanged()
     this.#leaderQueue.release()
@@ -209,9 +207,7 @@ export class Forwarder implements Forwarding {
 
   #abandon(isOver: (pending: PendingRequest) => boolean): void {
     for (const [id, pending] of this.#pending) {
-      if (!isOver(pending)) continue
-      this.#pending.delete(id)
-      pending.resolve(repeated(unknownOutcome, pending.count))
+      if (isOver(pending)) this.#pending.resolve(id, repeated(unknownOutcome, pending.count))
     }
   }
 

@@ -7,6 +7,7 @@
 import { type Fields, fieldsOf } from '../../lib/base/fields.ts'
 import type { ClientConnection } from '../connection/client-connection.ts'
 import { encodePeerMessage } from '../peers/messages.ts'
+import { PendingCalls } from '../peers/pending-calls.ts'
 import { type ClusterView, memberOf } from '../topology/view.ts'
 
 interface SentinelBarrierContext {
@@ -21,34 +22,29 @@ const queuedBytesMax = 32 << 20
 
 export class SentinelBarrier {
   readonly #context: SentinelBarrierContext
-  readonly #waiting = new Map<unknown, () => void>()
+  readonly #pending: PendingCalls<void>
   readonly #stop: (() => void) | undefined
   #lastId = 0
 
   constructor(context: SentinelBarrierContext) {
     this.#context = context
+    this.#pending = new PendingCalls(context)
     this.#stop = context.view.peerMessages?.on('sentinel-barrier', fieldsOf, (from, body) => this.#receive(from, body))
   }
 
   wait(formerLeader: string): Promise<void> {
-    const { view, after } = this.#context
+    const { view } = this.#context
     const id = ++this.#lastId
-    return new Promise((resolve) => {
-      const end = (): void => {
-        cancel()
-        this.#waiting.delete(id)
-        resolve()
-      }
-      const cancel = after(waitMsMax, end)
-      this.#waiting.set(id, end)
-      if (formerLeader === view.ownId) void this.#served().then(end)
-      else if (!this.#canAnswer(formerLeader) || !this.#send(formerLeader, { asked: id })) end()
-    })
+    const end = (): void => this.#pending.resolve(id)
+    const answer = this.#pending.add(id, undefined, { ms: waitMsMax, onTimeout: end })
+    if (formerLeader === view.ownId) void this.#served().then(end)
+    else if (!this.#canAnswer(formerLeader) || !this.#send(formerLeader, { asked: id })) end()
+    return answer
   }
 
   close(): void {
     this.#stop?.()
-    for (const end of this.#waiting.values()) end()
+    for (const [id] of this.#pending) this.#pending.resolve(id)
   }
 
   #canAnswer(id: string): boolean {
@@ -76,7 +72,7 @@ export class SentinelBarrier {
   }
 
   #receive(from: string, { asked, answered }: Fields): void {
-    if (asked === undefined) this.#waiting.get(answered)?.()
+    if (asked === undefined) this.#pending.resolve(answered)
     else void this.#served().then(() => this.#send(from, { answered: asked }))
   }
 }

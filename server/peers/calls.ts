@@ -2,9 +2,11 @@
 //
 //   request  { id, name, argument }
 //   answer   { id, result } or { id, error }
+
 import { type Fields, fieldsOf, isCount } from '../../lib/base/fields.ts'
 import type { PeerDispatcher } from './dispatcher.ts'
 import { encodePeerMessage } from './messages.ts'
+import { PendingCalls } from './pending-calls.ts'
 
 export interface PeerCallsContext {
   readonly ownId: number
@@ -25,10 +27,11 @@ const answerMsMax = 5_000
 export class PeerCalls {
   readonly #context: PeerCallsContext
   readonly #handlers = new Map<unknown, Handler>()
-  readonly #pending = new Map<unknown, (answer: Fields) => void>()
+  readonly #pending: PendingCalls<Fields>
 
   constructor(context: PeerCallsContext) {
     this.#context = context
+    this.#pending = new PendingCalls(context)
     context.dispatcher.on('call', fieldsOf, (from, body) => this.#receive(from, body))
   }
 
@@ -39,29 +42,23 @@ export class PeerCalls {
 
   /** Calls a member, which may be this one. If the call rejects, it may have been executed all the same. */
   call(to: number, name: string, argument: Fields = {}): Promise<Fields> {
-    const { ownId, newId, send, isConnected, after } = this.#context
+    const { ownId, newId, send, isConnected } = this.#context
     if (to === ownId) return this.#execute(name, argument, ownId)
     const id = newId()
-    return new Promise((resolve, reject) => {
-      const end = ({ result, error }: Fields): void => {
-        cancel()
-        this.#pending.delete(id)
-        if (typeof error === 'string') reject(new Error(error))
-        else resolve(fieldsOf(result))
-      }
-      const cancel = after(answerMsMax, () => end({ error: 'The member has not answered for 5 s.' }))
-      this.#pending.set(id, end)
-      if (!isConnected(to) || !send(to, encodePeerMessage('call', { id, name, argument })))
-        end({ error: 'The member cannot be reached.' })
-    })
+    const onTimeout = (): void => this.#pending.reject(id, new Error('The member has not answered for 5 s.'))
+    const answer = this.#pending.add(id, undefined, { ms: answerMsMax, onTimeout })
+    if (!isConnected(to) || !send(to, encodePeerMessage('call', { id, name, argument })))
+      this.#pending.reject(id, new Error('The member cannot be reached.'))
+    return answer
   }
 
-  #receive(from: number, body: Fields): void {
-    const { id, name, argument } = body
-    if (name === undefined) {
-      this.#pending.get(id)?.(body)
-      return
-    }
+  #receive(from: number, { id, name, argument, result, error }: Fields): void {
+    if (name !== undefined) this.#respond(from, id, name, argument)
+    else if (typeof error === 'string') this.#pending.reject(id, new Error(error))
+    else this.#pending.resolve(id, fieldsOf(result))
+  }
+
+  #respond(from: number, id: unknown, name: unknown, argument: unknown): void {
     const answer = (fields: Fields): void => void this.#context.send(from, encodePeerMessage('call', { id, ...fields }))
     this.#execute(name, fieldsOf(argument), from).then(
       (result) => answer({ result }),
@@ -72,7 +69,7 @@ export class PeerCalls {
   /** Rejects the pending calls, and refuses further requests. */
   close(): void {
     this.#handlers.clear()
-    for (const end of [...this.#pending.values()]) end({ error: 'This member is stopping.' })
+    for (const [id] of this.#pending) this.#pending.reject(id, new Error('This member is stopping.'))
   }
 
   async #execute(name: unknown, argument: Fields, from: number): Promise<Fields> {

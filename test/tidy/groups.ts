@@ -173,7 +173,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/shards/etcd': [...lib('base'), ...server('net config')],
   'server/shards/controller': [...lib('base'), ...server('net topology config store logging shards/etcd')],
   'server/cluster/raft': [],
-  'server/cluster/transport': [...lib('base'), ...server('net cluster/raft')],
+  'server/cluster/transport': [...lib('base'), ...server('peers net cluster/raft')],
   'server/cluster/snapshots': [...lib('base member'), ...server('net peers cluster/raft cluster/transport')],
   'server/cluster/member': [
     'lib',

@@ -1,5 +1,6 @@
 // ShardConnection: one connection to a member of a shard, with the calls that wait for their answers. Requests arrive in order.
 // It has no pings, because a member may have hundreds of them: it ends when it is silent for the time of a call.
+import { PendingCalls } from '../../../peers/pending-calls.ts'
 import type { Address } from '../address.ts'
 import type { Connection } from '../connection.ts'
 import { dial } from '../dial.ts'
@@ -9,14 +10,9 @@ import type { DialTarget } from '../handshake.ts'
 import type { Wiring } from '../wiring.ts'
 import { type CallMessage, callFrame, readCall } from './call-frames.ts'
 
-interface Pending {
-  readonly frame: Frame
-  readonly end: (outcome: CallMessage | TransportFault) => void
-}
-
 export class ShardConnection {
   readonly #wiring: Wiring
-  readonly #pending = new Map<number, Pending>()
+  readonly #pending: PendingCalls<CallMessage, Frame>
   readonly #cancelDial: () => void
   #connection: Connection | undefined
   #pendingBytes = 0
@@ -27,6 +23,7 @@ export class ShardConnection {
 
   constructor(wiring: Wiring, address: Address, target: DialTarget) {
     this.#wiring = wiring
+    this.#pending = new PendingCalls(wiring.clock)
     this.#cancelDial = dial(wiring, {
       address,
       target,
@@ -45,31 +42,27 @@ export class ShardConnection {
   }
 
   /** Rejects with a TransportFault. Its code is UNREACHABLE if the request was not sent. REQUIRES: not `isEnded`. */
-  call(request: CallMessage, timeoutMs: number): Promise<CallMessage> {
+  async call(request: CallMessage, timeoutMs: number): Promise<CallMessage> {
     const { clock, limits } = this.#wiring
     const [id, answers] = [++this.#lastId, this.#answers]
     this.#usedMs = clock.monotonicMs()
-    return new Promise((resolve, reject) => {
-      const queuedBytes = Math.max(this.#pendingBytes, this.#connection?.waitingBytes ?? 0)
-      if (this.#pending.size >= limits.callsMax || queuedBytes > limits.callQueueBytesMax)
-        throw new TransportFault('UNREACHABLE', 'Too many requests are waiting for their answers.')
-      const frame = callFrame(id, request)
-      const end: Pending['end'] = (outcome) => {
-        cancel()
-        this.#pending.delete(id)
-        this.#pendingBytes -= frame.bytes
-        if (outcome instanceof TransportFault) reject(outcome)
-        else resolve(outcome)
-      }
-      const cancel = clock.after(timeoutMs, () => {
-        const reason = `There was no answer within ${Math.round(timeoutMs / 1_000)} s.`
-        if (answers === this.#answers) this.close(reason)
-        else end(new TransportFault('SILENT', reason))
-      })
-      this.#pending.set(id, { frame, end })
-      this.#pendingBytes += frame.bytes
-      this.#connection?.write(frame.parts)
-    })
+    const queuedBytes = Math.max(this.#pendingBytes, this.#connection?.waitingBytes ?? 0)
+    if (this.#pending.size >= limits.callsMax || queuedBytes > limits.callQueueBytesMax)
+      throw new TransportFault('UNREACHABLE', 'Too many requests are waiting for their answers.')
+    const frame = callFrame(id, request)
+    const onTimeout = (): void => {
+      const reason = `There was no answer within ${Math.round(timeoutMs / 1_000)} s.`
+      if (answers === this.#answers) this.close(reason)
+      else this.#pending.reject(id, new TransportFault('SILENT', reason))
+    }
+    const answer = this.#pending.add(id, frame, { ms: timeoutMs, onTimeout })
+    this.#pendingBytes += frame.bytes
+    this.#connection?.write(frame.parts)
+    try {
+      return await answer
+    } finally {
+      this.#pendingBytes -= frame.bytes
+    }
   }
 
   close(reason: string): void {
@@ -83,14 +76,14 @@ export class ShardConnection {
     connection.become(this.#wiring.limits.logBytesMax, (kind, payload) => {
       const answer = readCall(kind, payload)
       this.#answers++
-      this.#pending.get(answer.id)?.end(answer)
+      this.#pending.resolve(answer.id, answer)
     })
-    for (const { frame } of this.#pending.values()) connection.write(frame.parts)
+    for (const [, frame] of this.#pending) connection.write(frame.parts)
   }
 
   #ended(reason: string): void {
     this.#isEnded = true
     const fault = new TransportFault(this.#connection === undefined ? 'UNREACHABLE' : 'LOST', reason)
-    for (const { end } of this.#pending.values()) end(fault)
+    for (const [id] of this.#pending) this.#pending.reject(id, fault)
   }
 }
