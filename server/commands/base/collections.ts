@@ -10,16 +10,16 @@ import {
 import type { Collection } from '../../../lib/collections/structures/collection.ts'
 import { type CollectionType, typeOf } from '../../../lib/collections/structures/head.ts'
 import { each } from '../../../lib/collections/structures/store.ts'
-import { type Arguments, argument, type CommandGroup, type Flag, oneKey } from '../../protocol/description.ts'
+import { type Arguments, argument } from '../../protocol/description.ts'
 import { integerReply, type Reply } from '../../protocol/reply.ts'
 import { redisNameOf } from '../../protocol/type-names.ts'
 import type { Entry, Key } from '../../store/store.ts'
 import { refuse } from './arguments.ts'
-import type { Command } from './command.ts'
 import { eachKey, type Keyspace, type ReplyOrSteps, type Steps, wrongType } from './keyspace.ts'
 
 type Of<Type extends CollectionType> = InstanceType<(typeof classes)[Type]>
 
+/** Opens the collections of one type. A key of another type ends the command with WRONGTYPE. */
 export interface Opener<Kind> {
   /** For a command that reads. It counts as a hit or a miss. */
   read(db: Keyspace, key: Key): Kind
@@ -31,7 +31,7 @@ export interface Opener<Kind> {
   create(db: Keyspace, key: Key): Kind
 }
 
-export function openerOf<Type extends CollectionType>(type: Type): Opener<Of<Type>> {
+function createOpener<Type extends CollectionType>(type: Type): Opener<Of<Type>> {
   const Kind = classes[type]
   const open = (db: Keyspace, key: Key, entry: Entry | undefined): Of<Type> => {
     if (entry === undefined) return new Kind(db.collections, key, undefined) as Of<Type>
@@ -53,6 +53,12 @@ export function openerOf<Type extends CollectionType>(type: Type): Opener<Of<Typ
   }
 }
 
+export const hashes: Opener<Of<'hash'>> = createOpener('hash')
+export const lists: Opener<Of<'list'>> = createOpener('list')
+export const sets: Opener<Of<'set'>> = createOpener('set')
+export const sortedSets: Opener<Of<'sortedSet'>> = createOpener('sortedSet')
+export const streams: Opener<Of<'stream'>> = createOpener('stream')
+
 /** The name of a key's type in Redis. The entry was read without its value, which may be a long string. */
 export function typeNameOf(db: Keyspace, key: Key, entry: Entry | undefined): string {
   if (entry === undefined) return 'none'
@@ -67,21 +73,6 @@ export function putMovedEntry(db: Keyspace, key: Key, entry: Entry): void {
   if (deleteSubEntriesAt(db.collections, key)) db.notify('new', key)
   if (entry.isTyped === true) putMoved(db.collections, key, entry)
   else db.collections.putHead(key, entry.value, entry.expiresAt, 0)
-}
-
-type Basics = Pick<Command, 'flags' | 'keyFlags' | 'keys' | 'group'>
-
-/** The common members of commands with one key. `use` are its key flags. */
-export function basicsOf(
-  group: CommandGroup
-): Record<'reads' | 'adds' | 'removes', (use: string, speed?: 'fast') => Basics> {
-  const of = (flags: readonly Flag[]) => (use: string, speed?: 'fast') => ({
-    flags: speed === undefined ? flags : [...flags, speed],
-    keyFlags: [use],
-    keys: oneKey,
-    group
-  })
-  return { reads: of(['read']), adds: of(['write']), removes: of(['write', 'allow_oom']) }
 }
 
 /** Saves the changes of a few steps, if there are any, and notifies of the event. */

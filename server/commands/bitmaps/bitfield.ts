@@ -7,10 +7,9 @@ import {
   writeField
 } from '../../../lib/collections/structures/bitmaps/bits.ts'
 import { fetched } from '../../../lib/collections/structures/store.ts'
-import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
+import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { arrayReply, errorReply, integerReply, missing, type Reply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
-import { basicsOf } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { notANumber, syntaxError } from '../base/expiry.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
@@ -113,12 +112,13 @@ function onlyGets(args: Arguments): boolean {
   return true
 }
 
-const { reads, adds } = basicsOf('bitmap')
-
 const bitfield: Command = {
   name: 'BITFIELD',
   arity: -2,
-  ...adds('RW access update'),
+  flags: ['write'],
+  keyFlags: ['RW access update'],
+  keys: oneKey,
+  group: 'bitmap',
   keyFlagsIn: (args) => [onlyGets(args) ? 'RO access' : 'RW access update'],
   summary: 'Reads, sets and adds to integers of any width in a value.',
   usage:
@@ -129,7 +129,10 @@ const bitfield: Command = {
 const bitfieldRo: Command = {
   name: 'BITFIELD_RO',
   arity: -2,
-  ...reads('RO access', 'fast'),
+  flags: ['read', 'fast'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'bitmap',
   summary: 'Reads integers of any width in a value.',
   usage: 'key [GET encoding offset ...]',
   run: (db, args) => run(db, args, false)

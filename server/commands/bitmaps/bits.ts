@@ -5,16 +5,13 @@ import { byteOf, countOnes, firstBit, maskOf } from '../../../lib/collections/st
 import { Combination, operators } from '../../../lib/collections/structures/bitmaps/logic.ts'
 import { bitmapBytesMax } from '../../../lib/collections/structures/bitmaps/pages.ts'
 import { fetched } from '../../../lib/collections/structures/store.ts'
-import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
+import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply } from '../../protocol/reply.ts'
 import { integerAt, isSecondOf, refuse } from '../base/arguments.ts'
-import { basicsOf } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { syntaxError } from '../base/expiry.ts'
 import { smallNumberOf } from '../base/number.ts'
 import { bitmapOf, entryForBits, prepareBits, saveBits } from '../base/strings.ts'
-
-const { reads, adds } = basicsOf('bitmap')
 
 /** The position of a bit, which the bytes give in units of `bits`. */
 export function positionOf(bytes: Buffer, bits = 1): number {
@@ -27,7 +24,10 @@ export function positionOf(bytes: Buffer, bits = 1): number {
 const setbit: Command = {
   name: 'SETBIT',
   arity: 4,
-  ...adds('RW access update'),
+  flags: ['write'],
+  keyFlags: ['RW access update'],
+  keys: oneKey,
+  group: 'bitmap',
   summary: 'Sets a bit of a value, and returns what it was; a gap is filled with zeros.',
   usage: 'key offset value',
   *run(db, args) {
@@ -49,7 +49,10 @@ const setbit: Command = {
 const getbit: Command = {
   name: 'GETBIT',
   arity: 3,
-  ...reads('RO access', 'fast'),
+  flags: ['read', 'fast'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'bitmap',
   summary: 'A bit of a value.',
   usage: 'key offset',
   run: (db, args) => {
@@ -73,7 +76,10 @@ function rangeOf({ length }: Bitmap, first: number, last: number, unit: number):
 const bitcount: Command = {
   name: 'BITCOUNT',
   arity: -2,
-  ...reads('RO access'),
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'bitmap',
   summary: 'The number of ones in a value, or in a range of its bytes or bits.',
   usage: 'key [start end [BYTE | BIT]]',
   *run(db, args) {
@@ -92,7 +98,10 @@ const bitcount: Command = {
 const bitpos: Command = {
   name: 'BITPOS',
   arity: -3,
-  ...reads('RO access'),
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'bitmap',
   summary: 'The position of the first one or zero in a value, or in a range of its bytes or bits.',
   usage: 'key value [start [end [BYTE | BIT]]]',
   *run(db, args) {

@@ -1,10 +1,10 @@
 // GEOADD, GEOPOS, GEOHASH and GEODIST: members of a sorted set whose scores are positions, as in Redis.
 import type { AddOptions } from '../../../lib/collections/structures/sorted-set.ts'
 import { each } from '../../../lib/collections/structures/store.ts'
-import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
+import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { missing, missingArray, type Reply, textValue } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
-import { basicsOf, change, openerOf } from '../base/collections.ts'
+import { change, sortedSets } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyForEach } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
@@ -12,9 +12,6 @@ import { isSteps, type Keyspace, type ReplyOrSteps, type Steps } from '../base/k
 import { geohashOf, type Point, pointOf, scoreOfPoint } from './grid.ts'
 import { distanceOf } from './sphere.ts'
 import { distanceReply, pointAt, pointReply, unitAt, unitUsage } from './values.ts'
-
-const sortedSets = openerOf('sortedSet')
-const { reads, adds } = basicsOf('geo')
 
 interface Adding extends AddOptions {
   /** The index of the first longitude. */
@@ -55,9 +52,12 @@ function* addMany(db: Keyspace, args: Arguments, adding: Adding): Steps<Reply> {
 }
 
 const geoadd: Command = {
-  ...adds('RW update'),
   name: 'GEOADD',
   arity: -5,
+  flags: ['write'],
+  keyFlags: ['RW update'],
+  keys: oneKey,
+  group: 'geo',
   summary: 'Adds members with their positions to a sorted set or moves them, and returns how many are new.',
   usage: 'key [NX | XX] [CH] longitude latitude member [longitude latitude member ...]',
   run: (db, args) => {
@@ -68,9 +68,12 @@ const geoadd: Command = {
 }
 
 const positionsCommand = (name: string, what: string, replyOf: (point: Point) => Reply, nil: Reply): Command => ({
-  ...reads('RO access'),
   name,
   arity: -2,
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'geo',
   summary: `The positions of members of a sorted set, as ${what}.`,
   usage: 'key [member [member ...]]',
   run: (db, args) => {
@@ -84,9 +87,12 @@ const positionsCommand = (name: string, what: string, replyOf: (point: Point) =>
 })
 
 const geodist: Command = {
-  ...reads('RO access'),
   name: 'GEODIST',
   arity: -4,
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'geo',
   summary: 'The distance between two members of a sorted set.',
   usage: `key member1 member2 [${unitUsage}]`,
   run: (db, args) => {

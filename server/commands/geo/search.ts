@@ -2,9 +2,9 @@
 // Only a sorted result is held in memory. Any other is sent or stored while it is found.
 import type { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
 import { drain, type Reader, readerOf } from '../../../lib/collections/structures/store.ts'
-import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
+import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { arrayReply, emptyArray, integerReply, type Reply, valueReply } from '../../protocol/reply.ts'
-import { basicsOf, openerOf, store } from '../base/collections.ts'
+import { sortedSets, store } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { type Form, replyWith, replyWithAll, singles } from '../base/elements.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
@@ -15,9 +15,6 @@ import { pointOf } from './grid.ts'
 import { optionsAt, Query, type Syntax, sourceAt } from './query.ts'
 import { distanceOf, nearest } from './sphere.ts'
 import { distanceReply, pointReply, unitUsage } from './values.ts'
-
-const sortedSets = openerOf('sortedSet')
-const { reads, adds } = basicsOf('geo')
 
 interface Search {
   readonly db: Keyspace
@@ -130,7 +127,7 @@ const details = '[WITHCOORD] [WITHDIST] [WITHHASH]'
 const circle = `radius (${unitUsage})`
 const areas = `(FROMMEMBER member | FROMLONLAT longitude latitude) (BYRADIUS ${circle} | BYBOX width height (${unitUsage}))`
 
-const basics = (syntax: Syntax): Pick<Command, 'name' | 'isHeavy' | 'run'> => ({
+const searchWith = (syntax: Syntax): Pick<Command, 'name' | 'isHeavy' | 'run'> => ({
   name: syntax.name,
   isHeavy,
   run: (db, args) => run(db, args, syntax)
@@ -143,33 +140,45 @@ function radiusCommands(name: string, center: 'point' | 'member'): Command[] {
   const usage = `key ${center === 'point' ? 'longitude latitude' : 'member'} ${circle} ${details} ${order}`
   const summary = `the members of a sorted set within a distance of a ${center}.`
   const storing: Command = {
-    ...adds(''),
-    ...basics(syntax),
+    ...searchWith(syntax),
     arity,
+    flags: ['write'],
     keyFlags: ['RO access', 'OW update'],
+    keys: oneKey,
+    group: 'geo',
     keysIn: (args) => keysIn(args, syntax),
     keyOptions: { words: storeWords, from: -arity },
     summary: `Returns or stores ${summary}`,
     usage: `${usage} [STORE key] [STOREDIST key]`
   }
-  const reading = { ...reads('RO access'), ...basics({ name: `${name}_RO`, center }) }
+  const reading = {
+    flags: ['read'],
+    keyFlags: ['RO access'],
+    keys: oneKey,
+    group: 'geo',
+    ...searchWith({ name: `${name}_RO`, center })
+  } as const
   return [storing, { ...reading, arity, summary: `Returns ${summary}`, usage }]
 }
 
 const geosearch: Command = {
-  ...reads('RO access'),
-  ...basics({ name: 'GEOSEARCH', center: 'option' }),
+  ...searchWith({ name: 'GEOSEARCH', center: 'option' }),
   arity: -7,
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'geo',
   summary: 'The members of a sorted set in a circle or a box.',
   usage: `key ${areas} ${order} ${details}`
 }
 
 const geosearchstore: Command = {
-  ...adds(''),
-  ...basics({ name: 'GEOSEARCHSTORE', center: 'option', stores: 'first' }),
+  ...searchWith({ name: 'GEOSEARCHSTORE', center: 'option', stores: 'first' }),
   arity: -8,
+  flags: ['write'],
   keyFlags: ['OW update', 'RO access'],
   keys: { first: 1, last: 2, step: 1 },
+  group: 'geo',
   summary: 'Stores the members of a sorted set in a circle or a box, and returns their number.',
   usage: `destination source ${areas} ${order} [STOREDIST]`
 }

@@ -1,8 +1,8 @@
 // The commands of hashes, as in Redis.
 import type { Pair } from '../../../lib/base/source.ts'
-import { type Arguments, argument } from '../../protocol/description.ts'
+import { type Arguments, argument, oneKey } from '../../protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply, valueOrMissing, valueReply } from '../../protocol/reply.ts'
-import { basicsOf, change, openerOf, save } from '../base/collections.ts'
+import { change, hashes, save } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { type Form, flatPairs, randomReply, replyForEach, replyWith, scanReply, singles } from '../base/elements.ts'
 import { notANumber } from '../base/expiry.ts'
@@ -10,8 +10,6 @@ import type { Keyspace, ReplyOrSteps } from '../base/keyspace.ts'
 import { formatLongDouble, longDoubleOf, sumOf } from '../base/long-double.ts'
 import { bytesOfNumber, isInt64, wholeNumberOf } from '../base/number.ts'
 
-const hashes = openerOf('hash')
-const { reads, adds, removes } = basicsOf('hash')
 const two = ([field, value]: Pair) => [valueReply(field), valueReply(value)] as const
 const zero = Buffer.from('0')
 
@@ -23,13 +21,26 @@ function setCommand(name: string, summary: string, reply: (added: number) => Rep
       hash.set(argument(args, 2 * i + 1), argument(args, 2 * i + 2))
     )
   }
-  return { ...adds('RW update', 'fast'), name, arity: -4, summary, usage: 'key field value [field value ...]', run }
+  return {
+    name,
+    arity: -4,
+    flags: ['write', 'fast'],
+    keyFlags: ['RW update'],
+    keys: oneKey,
+    group: 'hash',
+    summary,
+    usage: 'key field value [field value ...]',
+    run
+  }
 }
 
 const hsetnx: Command = {
-  ...adds('RW insert', 'fast'),
   name: 'HSETNX',
   arity: 4,
+  flags: ['write', 'fast'],
+  keyFlags: ['RW insert'],
+  keys: oneKey,
+  group: 'hash',
   summary: 'Sets a field of a hash if it is missing.',
   usage: 'key field value',
   run: (db, args) => {
@@ -39,9 +50,12 @@ const hsetnx: Command = {
 }
 
 const hdel: Command = {
-  ...removes('RW delete', 'fast'),
   name: 'HDEL',
   arity: -3,
+  flags: ['write', 'allow_oom', 'fast'],
+  keyFlags: ['RW delete'],
+  keys: oneKey,
+  group: 'hash',
   summary: 'Removes fields of a hash, and returns how many existed.',
   usage: 'key field [field ...]',
   run: (db, args) => {
@@ -51,9 +65,12 @@ const hdel: Command = {
 }
 
 const hincrby: Command = {
-  ...adds('RW access update', 'fast'),
   name: 'HINCRBY',
   arity: 4,
+  flags: ['write', 'fast'],
+  keyFlags: ['RW access update'],
+  keys: oneKey,
+  group: 'hash',
   summary: 'Adds to the whole number in a field of a hash.',
   usage: 'key field increment',
   run: (db, args) => {
@@ -70,9 +87,12 @@ const hincrby: Command = {
 }
 
 const hincrbyfloat: Command = {
-  ...adds('RW access update', 'fast'),
   name: 'HINCRBYFLOAT',
   arity: 4,
+  flags: ['write', 'fast'],
+  keyFlags: ['RW access update'],
+  keys: oneKey,
+  group: 'hash',
   summary: 'Adds to the number in a field of a hash, which may have a fraction.',
   usage: 'key field increment',
   run: (db, args) => {
@@ -92,18 +112,24 @@ const hincrbyfloat: Command = {
 }
 
 const hget: Command = {
-  ...reads('RO access', 'fast'),
   name: 'HGET',
   arity: 3,
+  flags: ['read', 'fast'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'hash',
   summary: 'The value of a field of a hash.',
   usage: 'key field',
   run: (db, args) => valueOrMissing(hashes.lookUp(db, args).get(argument(args, 1)))
 }
 
 const hmget: Command = {
-  ...reads('RO access', 'fast'),
   name: 'HMGET',
   arity: -3,
+  flags: ['read', 'fast'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'hash',
   summary: 'The values of several fields of a hash.',
   usage: 'key field [field ...]',
   run: (db, args) => {
@@ -113,36 +139,48 @@ const hmget: Command = {
 }
 
 const hexists: Command = {
-  ...reads('RO', 'fast'),
   name: 'HEXISTS',
   arity: 3,
+  flags: ['read', 'fast'],
+  keyFlags: ['RO'],
+  keys: oneKey,
+  group: 'hash',
   summary: 'Whether a hash has a field.',
   usage: 'key field',
   run: (db, args) => integerReply(Number(hashes.read(db, argument(args, 0)).has(argument(args, 1))))
 }
 
 const hstrlen: Command = {
-  ...reads('RO', 'fast'),
   name: 'HSTRLEN',
   arity: 3,
+  flags: ['read', 'fast'],
+  keyFlags: ['RO'],
+  keys: oneKey,
+  group: 'hash',
   summary: 'The length of the value of a field of a hash.',
   usage: 'key field',
   run: (db, args) => integerReply(hashes.read(db, argument(args, 0)).get(argument(args, 1))?.length ?? 0)
 }
 
 const hlen: Command = {
-  ...reads('RO', 'fast'),
   name: 'HLEN',
   arity: 2,
+  flags: ['read', 'fast'],
+  keyFlags: ['RO'],
+  keys: oneKey,
+  group: 'hash',
   summary: 'The number of fields of a hash.',
   usage: 'key',
   run: (db, args) => integerReply(hashes.read(db, argument(args, 0)).size)
 }
 
 const whole = (name: string, summary: string, form: Form<Pair>): Command => ({
-  ...reads('RO access'),
   name,
   arity: 2,
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'hash',
   summary,
   usage: 'key',
   run: (db, args) => {
@@ -152,18 +190,24 @@ const whole = (name: string, summary: string, form: Form<Pair>): Command => ({
 })
 
 const hrandfield: Command = {
-  ...reads('RO access'),
   name: 'HRANDFIELD',
   arity: -2,
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'hash',
   summary: 'Random fields of a hash. With a negative count they may repeat.',
   usage: 'key [count [WITHVALUES]]',
   run: (db, args) => randomReply(db, args, hashes, { word: 'WITHVALUES', two })
 }
 
 const hscan: Command = {
-  ...reads('RO access'),
   name: 'HSCAN',
   arity: -3,
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'hash',
   summary: 'The next fields and values of a hash, and the cursor at which to continue.',
   usage: 'key cursor [MATCH pattern] [COUNT count]',
   run: (db, args) => scanReply(db, args, hashes, () => flatPairs(two))

@@ -15,7 +15,7 @@ import { errorReply, type Reply, valueOrMissing } from '../../protocol/reply.ts'
 import { keyBytesMax } from '../../store/store.ts'
 import { slotOf } from '../../topology/slots.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
-import { openerOf, store } from '../base/collections.ts'
+import { lists, store } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWith, singles } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
@@ -23,7 +23,6 @@ import { type Keyspace, type Steps, wrongType } from '../base/keyspace.ts'
 import { itemOverheadBytes, sorted, sortedBytesMax } from '../base/sorting.ts'
 import { isOutOfRange, numberTextOf, strtod } from '../base/strtod.ts'
 
-const lists = openerOf('list')
 const none = Buffer.alloc(0)
 const star = 0x2a
 const tooLarge = errorReply('there are too many elements to sort; keep them in a sorted set instead', 'TOO_LARGE')

@@ -1,6 +1,6 @@
 // The commands that push and pop at the ends of lists, as in Redis.
 import type { StoredList } from '../../../lib/collections/structures/list.ts'
-import { type Arguments, allButLast, argument } from '../../protocol/description.ts'
+import { type Arguments, allButLast, argument, oneKey } from '../../protocol/description.ts'
 import {
   arrayReply,
   errorReply,
@@ -13,12 +13,10 @@ import {
 } from '../../protocol/reply.ts'
 import { countAt, isSecondOf, keysAfterCount, multiPopOf } from '../base/arguments.ts'
 import { atOnce, blockingPop, type Pop } from '../base/blocking.ts'
-import { basicsOf, change, firstFilled, openerOf, save, saveInSlices } from '../base/collections.ts'
+import { change, firstFilled, lists, save, saveInSlices } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 
-const lists = openerOf('list')
-const { adds, removes } = basicsOf('list')
 const ends = ['LEFT', 'RIGHT'] as const
 const isRight = (args: Arguments, index: number): boolean => isSecondOf(ends, argument(args, index))
 const pushEvent = (isLast: boolean): string => (isLast ? 'rpush' : 'lpush')
@@ -27,9 +25,12 @@ const popEvent = (isLast: boolean): string => (isLast ? 'rpop' : 'lpop')
 function pushCommand(name: string, isLast: boolean, needsList: boolean): Command {
   const event = pushEvent(isLast)
   return {
-    ...adds('RW insert', 'fast'),
     name,
     arity: -3,
+    flags: ['write', 'fast'],
+    keyFlags: ['RW insert'],
+    keys: oneKey,
+    group: 'list',
     summary: `Adds values at the ${isLast ? 'end' : 'start'} of a list${needsList ? ' that exists' : ''}, and returns its length.`,
     usage: 'key element [element ...]',
     run: (db, args) => {
@@ -52,9 +53,12 @@ function* popMany(db: Keyspace, list: StoredList, count: number, isLast: boolean
 
 function popCommand(name: string, isLast: boolean): Command {
   return {
-    ...removes('RW access delete', 'fast'),
     name,
     arity: -2,
+    flags: ['write', 'allow_oom', 'fast'],
+    keyFlags: ['RW access delete'],
+    keys: oneKey,
+    group: 'list',
     summary: `Removes and returns the ${isLast ? 'last' : 'first'} values of a list.`,
     usage: 'key [count]',
     popsLast: () => isLast,

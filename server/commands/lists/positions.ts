@@ -1,32 +1,36 @@
 // The commands that find the values of a list by their indexes or their bytes, as in Redis.
 
 import { fetched } from '../../../lib/collections/structures/store.ts'
-import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
+import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, missing, ok, valueOrMissing } from '../../protocol/reply.ts'
 import { atLeast, integerAt, isSecondOf, refuse, signedAt } from '../base/arguments.ts'
-import { basicsOf, deleteAll, openerOf, save, saveInSlices } from '../base/collections.ts'
+import { deleteAll, lists, save, saveInSlices } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWith, replyWithAll, singles, values } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
 import type { Steps } from '../base/keyspace.ts'
 
-const lists = openerOf('list')
-const { reads, adds, removes } = basicsOf('list')
 const unlimited = Number.POSITIVE_INFINITY
 
 const llen: Command = {
-  ...reads('RO', 'fast'),
   name: 'LLEN',
   arity: 2,
+  flags: ['read', 'fast'],
+  keyFlags: ['RO'],
+  keys: oneKey,
+  group: 'list',
   summary: 'The length of a list.',
   usage: 'key',
   run: (db, args) => integerReply(lists.read(db, argument(args, 0)).size)
 }
 
 const lindex: Command = {
-  ...reads('RO access'),
   name: 'LINDEX',
   arity: 3,
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'list',
   summary: 'The value at an index of a list.',
   usage: 'key index',
   run: (db, args) => {
@@ -36,9 +40,12 @@ const lindex: Command = {
 }
 
 const lrange: Command = {
-  ...reads('RO access'),
   name: 'LRANGE',
   arity: 4,
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'list',
   summary: 'The values of a list from one index to another.',
   usage: 'key start stop',
   run: (db, args) => {
@@ -50,9 +57,12 @@ const lrange: Command = {
 }
 
 const lset: Command = {
-  ...adds('RW update'),
   name: 'LSET',
   arity: 4,
+  flags: ['write'],
+  keyFlags: ['RW update'],
+  keys: oneKey,
+  group: 'list',
   summary: 'Replaces the value at an index of a list.',
   usage: 'key index element',
   run: (db, args) => {
@@ -65,9 +75,12 @@ const lset: Command = {
 }
 
 const linsert: Command = {
-  ...adds('RW insert'),
   name: 'LINSERT',
   arity: 5,
+  flags: ['write'],
+  keyFlags: ['RW insert'],
+  keys: oneKey,
+  group: 'list',
   summary: 'Inserts a value before or after another one, and returns the length of the list.',
   usage: 'key (BEFORE | AFTER) pivot element',
   *run(db, args) {
@@ -86,9 +99,12 @@ const linsert: Command = {
 }
 
 const lrem: Command = {
-  ...removes('RW delete'),
   name: 'LREM',
   arity: 4,
+  flags: ['write', 'allow_oom'],
+  keyFlags: ['RW delete'],
+  keys: oneKey,
+  group: 'list',
   summary: 'Removes the first occurrences of a value from a list; the last with a negative count, all with 0.',
   usage: 'key count element',
   *run(db, args) {
@@ -101,9 +117,12 @@ const lrem: Command = {
 }
 
 const ltrim: Command = {
-  ...removes('RW delete'),
   name: 'LTRIM',
   arity: 4,
+  flags: ['write', 'allow_oom'],
+  keyFlags: ['RW delete'],
+  keys: oneKey,
+  group: 'list',
   summary: 'Keeps only the values of a list from one index to another.',
   usage: 'key start stop',
   *run(db, args) {
@@ -146,9 +165,12 @@ const zeroRank =
   "RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list"
 
 const lpos: Command = {
-  ...reads('RO access'),
   name: 'LPOS',
   arity: -3,
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'list',
   summary: 'The indexes of a value in a list.',
   usage: 'key element [RANK rank] [COUNT num-matches] [MAXLEN len]',
   *run(db, args) {

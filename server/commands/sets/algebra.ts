@@ -11,13 +11,12 @@ import { drain } from '../../../lib/collections/structures/store.ts'
 import { allKeys, argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, valueReply } from '../../protocol/reply.ts'
 import { atLeast, keysAfterCount } from '../base/arguments.ts'
-import { openAll, openerOf, store } from '../base/collections.ts'
+import { openAll, sets, store } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWithAll, singles } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 
-const sets = openerOf('set')
 const members = singles<Scored>(({ member }) => valueReply(member), 'set')
 
 function* combinationOf(db: Keyspace, operation: SetOperation, keys: readonly Buffer[]): Steps<Combination> {

@@ -1,20 +1,20 @@
 // The commands that add, remove and read the members of a set, as in Redis.
 import { announce, drain, each, fetched } from '../../../lib/collections/structures/store.ts'
-import { argument } from '../../protocol/description.ts'
+import { argument, oneKey } from '../../protocol/description.ts'
 import { integerReply, valueOrMissing, valueReply } from '../../protocol/reply.ts'
 import { countAt } from '../base/arguments.ts'
-import { basicsOf, change, deleteAll, openerOf, save } from '../base/collections.ts'
+import { change, deleteAll, save, sets } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { randomReply, replyForEach, replyWith, scanReply, singles, values } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
 
-const sets = openerOf('set')
-const { reads, adds, removes } = basicsOf('set')
-
 const sadd: Command = {
-  ...adds('RW insert', 'fast'),
   name: 'SADD',
   arity: -3,
+  flags: ['write', 'fast'],
+  keyFlags: ['RW insert'],
+  keys: oneKey,
+  group: 'set',
   summary: 'Adds members to a set, and returns how many are new.',
   usage: 'key member [member ...]',
   run: (db, args) => {
@@ -24,9 +24,12 @@ const sadd: Command = {
 }
 
 const srem: Command = {
-  ...removes('RW delete', 'fast'),
   name: 'SREM',
   arity: -3,
+  flags: ['write', 'allow_oom', 'fast'],
+  keyFlags: ['RW delete'],
+  keys: oneKey,
+  group: 'set',
   summary: 'Removes members of a set, and returns how many existed.',
   usage: 'key member [member ...]',
   run: (db, args) => {
@@ -36,11 +39,12 @@ const srem: Command = {
 }
 
 const smove: Command = {
-  ...removes('', 'fast'),
   name: 'SMOVE',
   arity: 4,
+  flags: ['write', 'allow_oom', 'fast'],
   keyFlags: ['RW access delete', 'RW insert'],
   keys: { first: 1, last: 2, step: 1 },
+  group: 'set',
   summary: 'Moves a member from one set to another, and returns whether it existed.',
   usage: 'source destination member',
   run: (db, args) => {
@@ -57,9 +61,12 @@ const smove: Command = {
 }
 
 const spop: Command = {
-  ...removes('RW access delete', 'fast'),
   name: 'SPOP',
   arity: -2,
+  flags: ['write', 'allow_oom', 'fast'],
+  keyFlags: ['RW access delete'],
+  keys: oneKey,
+  group: 'set',
   summary: 'Removes and returns random members of a set.',
   usage: 'key [count]',
   *run(db, args) {
@@ -84,27 +91,36 @@ const spop: Command = {
 }
 
 const scard: Command = {
-  ...reads('RO', 'fast'),
   name: 'SCARD',
   arity: 2,
+  flags: ['read', 'fast'],
+  keyFlags: ['RO'],
+  keys: oneKey,
+  group: 'set',
   summary: 'The number of members of a set.',
   usage: 'key',
   run: (db, args) => integerReply(sets.read(db, argument(args, 0)).size)
 }
 
 const sismember: Command = {
-  ...reads('RO', 'fast'),
   name: 'SISMEMBER',
   arity: 3,
+  flags: ['read', 'fast'],
+  keyFlags: ['RO'],
+  keys: oneKey,
+  group: 'set',
   summary: 'Whether a set has a member.',
   usage: 'key member',
   run: (db, args) => integerReply(Number(sets.read(db, argument(args, 0)).has(argument(args, 1))))
 }
 
 const smismember: Command = {
-  ...reads('RO access', 'fast'),
   name: 'SMISMEMBER',
   arity: -3,
+  flags: ['read', 'fast'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'set',
   summary: 'Whether a set has each of several members.',
   usage: 'key member [member ...]',
   run: (db, args) => {
@@ -114,9 +130,12 @@ const smismember: Command = {
 }
 
 const smembers: Command = {
-  ...reads('RO access'),
   name: 'SMEMBERS',
   arity: 2,
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'set',
   summary: 'All members of a set.',
   usage: 'key',
   run: (db, args) => {
@@ -126,18 +145,24 @@ const smembers: Command = {
 }
 
 const srandmember: Command = {
-  ...reads('RO access'),
   name: 'SRANDMEMBER',
   arity: -2,
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'set',
   summary: 'Random members of a set. With a negative count they may repeat.',
   usage: 'key [count]',
   run: (db, args) => randomReply(db, args, sets)
 }
 
 const sscan: Command = {
-  ...reads('RO access'),
   name: 'SSCAN',
   arity: -3,
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'set',
   summary: 'The next members of a set, and the cursor at which to continue.',
   usage: 'key cursor [MATCH pattern] [COUNT count]',
   run: (db, args) => scanReply(db, args, sets, () => values)

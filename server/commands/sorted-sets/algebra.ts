@@ -14,14 +14,13 @@ import { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { integerReply } from '../../protocol/reply.ts'
 import { atLeast, integerAt, keysAfterCount, refuse } from '../base/arguments.ts'
-import { openAll, openerOf, store } from '../base/collections.ts'
+import { openAll, sortedSets, store } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWith } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
 import { type Keyspace, type Steps, wrongType } from '../base/keyspace.ts'
 import { formOf, scoreOf } from './scores.ts'
 
-const sortedSets = openerOf('sortedSet')
 const aggregates: readonly Aggregate[] = ['sum', 'min', 'max']
 
 type Result = 'reply' | 'store' | 'count'

@@ -2,7 +2,7 @@
 import type { Scored } from '../../../lib/collections/structures/scores.ts'
 import type { AddOptions } from '../../../lib/collections/structures/sorted-set.ts'
 import { each } from '../../../lib/collections/structures/store.ts'
-import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
+import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { numberText } from '../../protocol/number-text.ts'
 import {
   doubleReply,
@@ -14,15 +14,13 @@ import {
   valueReply
 } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
-import { basicsOf, change, openerOf, save } from '../base/collections.ts'
+import { change, save, sortedSets } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { type Form, flatPairs, randomReply, replyForEach, scanReply } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
 import { isSteps, type Keyspace, type ReplyOrSteps, type Steps } from '../base/keyspace.ts'
 import { scoreOf, two } from './scores.ts'
 
-const sortedSets = openerOf('sortedSet')
-const { reads, adds, removes } = basicsOf('sorted-set')
 const scoreReply = (score: number | undefined): Reply => (score === undefined ? missing : doubleReply(score))
 
 interface Adding extends AddOptions {
@@ -87,27 +85,36 @@ function addChecked(db: Keyspace, args: Arguments, adding: Adding, scores: Array
 }
 
 const zadd: Command = {
-  ...adds('RW update', 'fast'),
   name: 'ZADD',
   arity: -4,
+  flags: ['write', 'fast'],
+  keyFlags: ['RW update'],
+  keys: oneKey,
+  group: 'sorted-set',
   summary: 'Adds members to a sorted set or changes their scores, and returns how many are new.',
   usage: 'key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]',
   run: (db, args) => add(db, args, addingOf(args, false))
 }
 
 const zincrby: Command = {
-  ...adds('RW access update', 'fast'),
   name: 'ZINCRBY',
   arity: 4,
+  flags: ['write', 'fast'],
+  keyFlags: ['RW access update'],
+  keys: oneKey,
+  group: 'sorted-set',
   summary: 'Adds to the score of a member of a sorted set.',
   usage: 'key increment member',
   run: (db, args) => add(db, args, addingOf(args, true))
 }
 
 const zrem: Command = {
-  ...removes('RW delete', 'fast'),
   name: 'ZREM',
   arity: -3,
+  flags: ['write', 'allow_oom', 'fast'],
+  keyFlags: ['RW delete'],
+  keys: oneKey,
+  group: 'sorted-set',
   summary: 'Removes members of a sorted set, and returns how many existed.',
   usage: 'key member [member ...]',
   run: (db, args) => {
@@ -117,27 +124,36 @@ const zrem: Command = {
 }
 
 const zcard: Command = {
-  ...reads('RO', 'fast'),
   name: 'ZCARD',
   arity: 2,
+  flags: ['read', 'fast'],
+  keyFlags: ['RO'],
+  keys: oneKey,
+  group: 'sorted-set',
   summary: 'The number of members of a sorted set.',
   usage: 'key',
   run: (db, args) => integerReply(sortedSets.read(db, argument(args, 0)).size)
 }
 
 const zscore: Command = {
-  ...reads('RO access', 'fast'),
   name: 'ZSCORE',
   arity: 3,
+  flags: ['read', 'fast'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'sorted-set',
   summary: 'The score of a member of a sorted set.',
   usage: 'key member',
   run: (db, args) => scoreReply(sortedSets.lookUp(db, args).scoreOf(argument(args, 1)))
 }
 
 const zmscore: Command = {
-  ...reads('RO access', 'fast'),
   name: 'ZMSCORE',
   arity: -3,
+  flags: ['read', 'fast'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'sorted-set',
   summary: 'The scores of several members of a sorted set.',
   usage: 'key member [member ...]',
   run: (db, args) => {
@@ -147,9 +163,12 @@ const zmscore: Command = {
 }
 
 const rankCommand = (name: string, isReverse: boolean): Command => ({
-  ...reads('RO access', 'fast'),
   name,
   arity: 3,
+  flags: ['read', 'fast'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'sorted-set',
   summary: `The rank of a member of a sorted set, counted from the ${isReverse ? 'highest' : 'lowest'} score.`,
   usage: 'key member',
   run: (db, args) => {
@@ -160,9 +179,12 @@ const rankCommand = (name: string, isReverse: boolean): Command => ({
 })
 
 const zrandmember: Command = {
-  ...reads('RO access'),
   name: 'ZRANDMEMBER',
   arity: -2,
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'sorted-set',
   summary: 'Random members of a sorted set. With a negative count they may repeat.',
   usage: 'key [count [WITHSCORES]]',
   run: (db, args) => randomReply(db, args, sortedSets, { word: 'WITHSCORES', two })
@@ -176,9 +198,12 @@ const scanned = (isCompact: boolean): Form<Scored> =>
   })
 
 const zscan: Command = {
-  ...reads('RO access'),
   name: 'ZSCAN',
   arity: -3,
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'sorted-set',
   summary: 'The next members and scores of a sorted set, and the cursor at which to continue.',
   usage: 'key cursor [MATCH pattern] [COUNT count]',
   run: (db, args) => scanReply(db, args, sortedSets, scanned)

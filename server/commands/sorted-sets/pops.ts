@@ -1,19 +1,17 @@
 // The commands that pop the members with the lowest or highest scores, as in Redis.
 import type { Scored } from '../../../lib/collections/structures/scores.ts'
 import type { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
-import { type Arguments, allButLast, argument } from '../../protocol/description.ts'
+import { type Arguments, allButLast, argument, oneKey } from '../../protocol/description.ts'
 import { arrayReply, emptyArray, missingArray, type Reply, valueReply } from '../../protocol/reply.ts'
 import { countAt, keysAfterCount, multiPopOf } from '../base/arguments.ts'
 import { atOnce, blockingPop, type Pop } from '../base/blocking.ts'
-import { basicsOf, firstFilled, openerOf, save, saveInSlices } from '../base/collections.ts'
+import { firstFilled, save, saveInSlices, sortedSets } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { type Form, singles } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { formOf, two } from './scores.ts'
 
-const sortedSets = openerOf('sortedSet')
-const { removes } = basicsOf('sorted-set')
 const eventOf = (isLast: boolean): string => (isLast ? 'zpopmax' : 'zpopmin')
 const nested = singles<Scored>((element) => arrayReply(two(element)))
 
@@ -31,9 +29,12 @@ function* popMany(
 }
 
 const popCommand = (name: string, isLast: boolean): Command => ({
-  ...removes('RW access delete', 'fast'),
   name,
   arity: -2,
+  flags: ['write', 'allow_oom', 'fast'],
+  keyFlags: ['RW access delete'],
+  keys: oneKey,
+  group: 'sorted-set',
   summary: `Removes and returns the members of a sorted set with the ${isLast ? 'highest' : 'lowest'} scores.`,
   usage: 'key [count]',
   popsLast: () => isLast,

@@ -2,17 +2,14 @@
 import { limitedRanks, type Ranks } from '../../../lib/collections/structures/sequence.ts'
 import type { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
 import { announce } from '../../../lib/collections/structures/store.ts'
-import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
+import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { integerReply } from '../../protocol/reply.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
-import { basicsOf, deleteAll, openerOf, saveInSlices, store } from '../base/collections.ts'
+import { deleteAll, saveInSlices, sortedSets, store } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWith } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
 import { formOf, memberBoundOf, scoreBoundOf } from './scores.ts'
-
-const sortedSets = openerOf('sortedSet')
-const { reads, adds, removes } = basicsOf('sorted-set')
 
 type By = 'rank' | 'score' | 'member'
 
@@ -72,9 +69,12 @@ function selectionOf(args: Arguments, at: number, named: Named): Selection {
 }
 
 const rangeCommand = (name: string, named: Named, usage: string, summary: string): Command => ({
-  ...reads('RO access'),
   name,
   arity: -4,
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'sorted-set',
   summary: `The members of a sorted set ${summary}.`,
   usage,
   run: (db, args) => {
@@ -88,11 +88,12 @@ const rangeCommand = (name: string, named: Named, usage: string, summary: string
 const limit = '[LIMIT offset count]'
 
 const zrangestore: Command = {
-  ...adds(''),
   name: 'ZRANGESTORE',
   arity: -5,
+  flags: ['write'],
   keyFlags: ['OW update', 'RO access'],
   keys: { first: 1, last: 2, step: 1 },
+  group: 'sorted-set',
   summary: 'Stores a range of a sorted set, and returns its size.',
   usage: `dst src min max [BYSCORE | BYLEX] [REV] ${limit}`,
   *run(db, args) {
@@ -109,9 +110,12 @@ const zrangestore: Command = {
 }
 
 const countCommand = (name: string, by: By): Command => ({
-  ...reads('RO access', 'fast'),
   name,
   arity: 4,
+  flags: ['read', 'fast'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'sorted-set',
   summary: `The number of members of a sorted set between two ${by}s.`,
   usage: 'key min max',
   run: (db, args) => {
@@ -122,9 +126,12 @@ const countCommand = (name: string, by: By): Command => ({
 })
 
 const removeCommand = (name: string, by: By): Command => ({
-  ...removes('RW delete'),
   name,
   arity: 4,
+  flags: ['write', 'allow_oom'],
+  keyFlags: ['RW delete'],
+  keys: oneKey,
+  group: 'sorted-set',
   summary: `Removes the members of a sorted set between two ${by}s, and returns their number.`,
   usage: by === 'rank' ? 'key start stop' : 'key min max',
   *run(db, args) {

@@ -11,17 +11,16 @@ import {
 } from '../../../lib/collections/structures/streams/ids.ts'
 import type { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
 import { addAndTrim, excessOf, removeOldest, type Trim } from '../../../lib/collections/structures/streams/trim.ts'
-import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
+import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { emptyArray, integerReply, missing, missingArray, ok, type Reply } from '../../protocol/reply.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
-import { change, save, saveInSlices } from '../base/collections.ts'
+import { change, save, saveInSlices, streams } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWith } from '../base/elements.ts'
 import { notANumber, syntaxError } from '../base/expiry.ts'
 import type { Keyspace, ReplyOrSteps, Steps } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
 import { entries, idOf, idReply, idTextOf, intervalEndOf, invalidId, isSign } from './ids.ts'
-import { adds, reads, removes, streams } from './streams.ts'
 
 interface Options {
   readonly trim: Trim | undefined
@@ -98,18 +97,24 @@ function* trimming(db: Keyspace, stream: StoredStream, steps: Steps<void>, id: S
 const trimUsage = '(MAXLEN | MINID) [= | ~] threshold [LIMIT count]'
 
 const xadd: Command = {
-  ...adds('RW update', 'fast'),
   name: 'XADD',
   arity: -5,
+  flags: ['write', 'fast'],
+  keyFlags: ['RW update'],
+  keys: oneKey,
+  group: 'stream',
   summary: 'Adds an entry to a stream, and returns its id.',
   usage: `key [NOMKSTREAM] [${trimUsage}] (* | id) field value [field value ...]`,
   run: add
 }
 
 const xtrim: Command = {
-  ...removes('RW delete'),
   name: 'XTRIM',
   arity: -4,
+  flags: ['write', 'allow_oom'],
+  keyFlags: ['RW delete'],
+  keys: oneKey,
+  group: 'stream',
   summary: 'Removes the oldest entries of a stream, and returns their number.',
   usage: `key ${trimUsage}`,
   *run(db, args) {
@@ -123,9 +128,12 @@ const xtrim: Command = {
 }
 
 const xdel: Command = {
-  ...removes('RW delete', 'fast'),
   name: 'XDEL',
   arity: -3,
+  flags: ['write', 'allow_oom', 'fast'],
+  keyFlags: ['RW delete'],
+  keys: oneKey,
+  group: 'stream',
   summary: 'Removes entries of a stream, and returns how many of them existed.',
   usage: 'key id [id ...]',
   run: (db, args) => {
@@ -136,18 +144,24 @@ const xdel: Command = {
 }
 
 const xlen: Command = {
-  ...reads('RO', 'fast'),
   name: 'XLEN',
   arity: 2,
+  flags: ['read', 'fast'],
+  keyFlags: ['RO'],
+  keys: oneKey,
+  group: 'stream',
   summary: 'Returns the number of entries in a stream.',
   usage: 'key',
   run: (db, args) => integerReply(streams.read(db, argument(args, 0)).size)
 }
 
 const rangeCommand = (name: string, isReverse: boolean): Command => ({
-  ...reads('RO access'),
   name,
   arity: -4,
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'stream',
   summary: `Returns the entries of a stream between two ids, the ${isReverse ? 'newest' : 'oldest'} first.`,
   usage: `key ${isReverse ? 'end start' : 'start end'} [COUNT count]`,
   run: (db, args) => {
@@ -167,9 +181,12 @@ const rangeCommand = (name: string, isReverse: boolean): Command => ({
 })
 
 const xsetid: Command = {
-  ...adds('RW update', 'fast'),
   name: 'XSETID',
   arity: -3,
+  flags: ['write', 'fast'],
+  keyFlags: ['RW update'],
+  keys: oneKey,
+  group: 'stream',
   summary: 'Sets the last id of a stream, and what it remembers of removed entries.',
   usage: 'key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]',
   run: (db, args) => {

@@ -4,14 +4,14 @@ import type { StoredStream } from '../../../lib/collections/structures/streams/s
 import { type Arguments, argument, keyAfterWord, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, ok } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
-import { save, saveInSlices } from '../base/collections.ts'
+import { save, saveInSlices, streams } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
 import { notANumber } from '../base/expiry.ts'
 import type { Keyspace } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
 import { boundOf, idOf, isSign } from './ids.ts'
-import { adds, managedGroupOf, removes, streams } from './streams.ts'
+import { managedGroupOf } from './streams.ts'
 
 export const badSubcommand = (name: string, word: string): string =>
   `unknown subcommand or wrong number of arguments for '${word}'. Try ${name} HELP.`
@@ -40,10 +40,12 @@ function optionsOf(args: Arguments, word: 'CREATE' | 'SETID'): { creates: boolea
 }
 
 const create: Command = {
-  ...adds('RW insert'),
-  keys: keyAfterWord,
   name: 'XGROUP CREATE',
   arity: -5,
+  flags: ['write'],
+  keyFlags: ['RW insert'],
+  keys: keyAfterWord,
+  group: 'stream',
   summary: 'Creates a consumer group, which delivers the entries after an id.',
   usage: 'key group (id | $) [MKSTREAM] [ENTRIESREAD entries-read]',
   run: (db, args) => {
@@ -58,10 +60,12 @@ const create: Command = {
 }
 
 const setId: Command = {
-  ...removes('RW update'),
-  keys: keyAfterWord,
   name: 'XGROUP SETID',
   arity: -5,
+  flags: ['write', 'allow_oom'],
+  keyFlags: ['RW update'],
+  keys: keyAfterWord,
+  group: 'stream',
   summary: 'Sets the id after which a group delivers entries.',
   usage: 'key group (id | $) [ENTRIESREAD entries-read]',
   run: (db, args) => {
@@ -75,10 +79,12 @@ const setId: Command = {
 }
 
 const destroy: Command = {
-  ...removes('RW delete'),
-  keys: keyAfterWord,
   name: 'XGROUP DESTROY',
   arity: 4,
+  flags: ['write', 'allow_oom'],
+  keyFlags: ['RW delete'],
+  keys: keyAfterWord,
+  group: 'stream',
   summary: 'Deletes a group with its consumers and pending entries.',
   usage: 'key group',
   *run(db, args) {
@@ -92,10 +98,12 @@ const destroy: Command = {
 }
 
 const createConsumer: Command = {
-  ...adds('RW insert'),
-  keys: keyAfterWord,
   name: 'XGROUP CREATECONSUMER',
   arity: 5,
+  flags: ['write'],
+  keyFlags: ['RW insert'],
+  keys: keyAfterWord,
+  group: 'stream',
   summary: 'Creates a consumer in a group. Returns 0 if it exists.',
   usage: 'key group consumer',
   run: (db, args) => {
@@ -109,10 +117,12 @@ const createConsumer: Command = {
 }
 
 const deleteConsumer: Command = {
-  ...removes('RW delete'),
-  keys: keyAfterWord,
   name: 'XGROUP DELCONSUMER',
   arity: 5,
+  flags: ['write', 'allow_oom'],
+  keyFlags: ['RW delete'],
+  keys: keyAfterWord,
+  group: 'stream',
   summary: 'Deletes a consumer with its pending entries, and returns their number.',
   usage: 'key group consumer',
   *run(db, args) {

@@ -3,15 +3,16 @@
 import { repeat } from '../../../lib/collections/structures/store.ts'
 import { elementAt } from '../../../lib/collections/structures/streams/elements.ts'
 import { addElement } from '../../../lib/collections/structures/streams/transfer.ts'
-import { argument } from '../../protocol/description.ts'
+import { argument, oneKey } from '../../protocol/description.ts'
 import { integerReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
-import { saveInSlices } from '../base/collections.ts'
+import { saveInSlices, streams } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
-import { adds, streams } from './streams.ts'
 
 export const ximport: Command = {
-  ...adds('RW insert'),
+  flags: ['write'],
+  keyFlags: ['RW insert'],
+  keys: oneKey,
   group: 'varve',
   category: ['stream', 'varve'],
   name: 'XIMPORT',

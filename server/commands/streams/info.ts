@@ -8,6 +8,7 @@ import { trimStepOf } from '../../../lib/collections/structures/streams/trim.ts'
 import { type Arguments, argument, keyAfterWord, wordOf } from '../../protocol/description.ts'
 import { arrayReply, integerReply, mapReply, missing, type Reply, textValue, valueReply } from '../../protocol/reply.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
+import { streams } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
 import { replyWith } from '../base/elements.ts'
@@ -15,7 +16,7 @@ import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { badSubcommand } from './groups.ts'
 import { entries, entryReply, idReply } from './ids.ts'
 import { deliveriesReply } from './pending.ts'
-import { managedGroupOf, reads, streams } from './streams.ts'
+import { managedGroupOf } from './streams.ts'
 
 type Fields = Readonly<Record<string, Reply>>
 
@@ -118,10 +119,12 @@ function fullGroup(db: Keyspace, group: StoredGroup, countMax: number): Steps<Re
 const defaultCount = 10
 
 const ofStream: Command = {
-  ...reads('RO access'),
-  keys: keyAfterWord,
   name: 'XINFO STREAM',
   arity: -3,
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: keyAfterWord,
+  group: 'stream',
   summary: 'Describes a stream; with FULL also its first entries, its groups and their consumers.',
   usage: 'key [FULL [COUNT count]]',
   run: (db, args) => {
@@ -149,10 +152,12 @@ const ofStream: Command = {
 }
 
 const ofGroups: Command = {
-  ...reads('RO access'),
-  keys: keyAfterWord,
   name: 'XINFO GROUPS',
   arity: 3,
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: keyAfterWord,
+  group: 'stream',
   summary: 'Describes the consumer groups of a stream.',
   usage: 'key',
   run: (db, args) => {
@@ -169,10 +174,12 @@ const ofGroups: Command = {
 }
 
 const ofConsumers: Command = {
-  ...reads('RO access'),
-  keys: keyAfterWord,
   name: 'XINFO CONSUMERS',
   arity: 4,
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: keyAfterWord,
+  group: 'stream',
   summary: 'Describes the consumers of a group.',
   usage: 'key group',
   run: (db, args) => {

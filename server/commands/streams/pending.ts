@@ -11,7 +11,7 @@ import type { StreamEntry } from '../../../lib/collections/structures/streams/en
 import { findGroup, type StoredGroup } from '../../../lib/collections/structures/streams/group.ts'
 import type { Pending } from '../../../lib/collections/structures/streams/group-records.ts'
 import { compareIds, lowestId, parseId, type StreamId } from '../../../lib/collections/structures/streams/ids.ts'
-import { type Arguments, argument, shownText, wordOf } from '../../protocol/description.ts'
+import { type Arguments, argument, oneKey, shownText, wordOf } from '../../protocol/description.ts'
 import {
   arrayReply,
   emptyArray,
@@ -22,19 +22,22 @@ import {
   valueReply
 } from '../../protocol/reply.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
-import { change, saveInSlices } from '../base/collections.ts'
+import { change, saveInSlices, streams } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWithAll, singles } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
 import type { Keyspace, ReplyOrSteps, Steps } from '../base/keyspace.ts'
 import { bytesOfNumber, wholeNumberOf } from '../base/number.ts'
 import { entryReply, idOf, idReply, idTextOf, intervalEndOf } from './ids.ts'
-import { groupOf, meet, reads, removes, streams } from './streams.ts'
+import { groupOf, meet } from './streams.ts'
 
 const xack: Command = {
-  ...removes('RW update', 'fast'),
   name: 'XACK',
   arity: -4,
+  flags: ['write', 'allow_oom', 'fast'],
+  keyFlags: ['RW update'],
+  keys: oneKey,
+  group: 'stream',
   summary: 'Acknowledges entries of a group, and returns how many of them were pending.',
   usage: 'key group id [id ...]',
   run: (db, args) => {
@@ -84,9 +87,12 @@ function listPending(db: Keyspace, args: Arguments): ReplyOrSteps {
 export const deliveriesReply = ({ deliveries }: Pending): Reply => integerReply(BigInt.asIntN(64, deliveries))
 
 const xpending: Command = {
-  ...reads('RO access'),
   name: 'XPENDING',
   arity: -3,
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'stream',
   summary: 'Counts or lists the entries that a group has delivered and that are not acknowledged.',
   usage: 'key group [[IDLE min-idle-time] start end count [consumer]]',
   run: (db, args) =>
@@ -119,9 +125,12 @@ const claimedReply = (entry: StreamEntry, isIdOnly: boolean): Reply =>
   isIdOnly ? idReply(entry.id) : entryReply(entry)
 
 const xclaim: Command = {
-  ...removes('RW update', 'fast'),
   name: 'XCLAIM',
   arity: -6,
+  flags: ['write', 'allow_oom', 'fast'],
+  keyFlags: ['RW update'],
+  keys: oneKey,
+  group: 'stream',
   summary: 'Passes pending entries to a consumer, and returns them.',
   usage:
     'key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] ' +
@@ -153,9 +162,12 @@ const xclaim: Command = {
 const claimedMax = 2 ** 59
 
 const xautoclaim: Command = {
-  ...removes('RW delete', 'fast'),
   name: 'XAUTOCLAIM',
   arity: -6,
+  flags: ['write', 'allow_oom', 'fast'],
+  keyFlags: ['RW delete'],
+  keys: oneKey,
+  group: 'stream',
   summary: 'Passes entries that have been pending for some time to a consumer, and returns them with a cursor.',
   usage: 'key group consumer min-idle-time start [COUNT count] [JUSTID]',
   *run(db, args) {

@@ -8,14 +8,14 @@ import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { arrayReply, errorReply, missingArray, type Reply, valueReply } from '../../protocol/reply.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
 import { holds } from '../base/blocking.ts'
-import { saveInSlices } from '../base/collections.ts'
+import { saveInSlices, streams } from '../base/collections.ts'
 import type { Blocking, Command } from '../base/command.ts'
 import { replyWith } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
 import { CommandRefusal, type Keyspace, type Steps } from '../base/keyspace.ts'
 import { bytesOfNumber } from '../base/number.ts'
 import { entries, entryReply, idBytesOf, idOf, idReply, isSign } from './ids.ts'
-import { groupOf, meet, streams } from './streams.ts'
+import { groupOf, meet } from './streams.ts'
 
 interface Read {
   readonly countMax: number

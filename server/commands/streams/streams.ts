@@ -5,11 +5,7 @@ import type { StoredStream } from '../../../lib/collections/structures/streams/s
 import { shownText } from '../../protocol/description.ts'
 import { errorReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
-import { basicsOf, openerOf } from '../base/collections.ts'
 import type { Keyspace } from '../base/keyspace.ts'
-
-export const streams = openerOf('stream')
-export const { reads, adds, removes } = basicsOf('stream')
 
 const shownBytesMax = 1_024
 const shown = (bytes: Uint8Array): string => shownText(Buffer.from(bytes.subarray(0, shownBytesMax)))

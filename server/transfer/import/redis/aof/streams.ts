@@ -8,14 +8,14 @@ import { findGroup, groupsOf, type StoredGroup } from '../../../../../lib/collec
 import { compareIds, type StreamId } from '../../../../../lib/collections/structures/streams/ids.ts'
 import type { StoredStream } from '../../../../../lib/collections/structures/streams/stream.ts'
 import { integerAt, refuse } from '../../../../commands/base/arguments.ts'
-import { save, saveInSlices } from '../../../../commands/base/collections.ts'
+import { save, saveInSlices, streams } from '../../../../commands/base/collections.ts'
 import type { Command } from '../../../../commands/base/command.ts'
 import { syntaxError } from '../../../../commands/base/expiry.ts'
 import type { Keyspace, Steps } from '../../../../commands/base/keyspace.ts'
 import { idOf } from '../../../../commands/streams/ids.ts'
 import { pendingCommands } from '../../../../commands/streams/pending.ts'
-import { groupOf, meet, removes, streams } from '../../../../commands/streams/streams.ts'
-import { type Arguments, argument, wordOf } from '../../../../protocol/description.ts'
+import { groupOf, meet } from '../../../../commands/streams/streams.ts'
+import { type Arguments, argument, oneKey, wordOf } from '../../../../protocol/description.ts'
 import { ok, type Reply } from '../../../../protocol/reply.ts'
 
 const policies = ['KEEPREF', 'DELREF', 'ACKED']
@@ -54,9 +54,12 @@ function* remove(db: Keyspace, stream: StoredStream, ids: readonly StreamId[], p
 }
 
 const xdelex: Command = {
-  ...removes('RW delete'),
   name: 'XDELEX',
   arity: -5,
+  flags: ['write', 'allow_oom'],
+  keyFlags: ['RW delete'],
+  keys: oneKey,
+  group: 'stream',
   summary: 'Removes entries.',
   run: (db, args) => {
     const { policy, ids } = optionsOf(args, 1)
@@ -65,9 +68,12 @@ const xdelex: Command = {
 }
 
 const xackdel: Command = {
-  ...removes('RW delete'),
   name: 'XACKDEL',
   arity: -6,
+  flags: ['write', 'allow_oom'],
+  keyFlags: ['RW delete'],
+  keys: oneKey,
+  group: 'stream',
   summary: 'Acknowledges entries of a group, and removes those that were pending.',
   *run(db, args) {
     const { policy, ids } = optionsOf(args, 2)
@@ -80,9 +86,12 @@ const xackdel: Command = {
 }
 
 const trim: Command = {
-  ...removes('RW delete'),
   name: 'AOF.XTRIM',
   arity: 5,
+  flags: ['write', 'allow_oom'],
+  keyFlags: ['RW delete'],
+  keys: oneKey,
+  group: 'stream',
   summary: 'Removes the oldest entries that the policy releases.',
   usage: 'key policy (MAXLEN | MINID) threshold',
   *run(db, args) {
@@ -124,9 +133,12 @@ const claimCreating: Command = {
 }
 
 const limitRead: Command = {
-  ...removes('RW update'),
   name: 'AOF.XLIMITREAD',
   arity: 3,
+  flags: ['write', 'allow_oom'],
+  keyFlags: ['RW update'],
+  keys: oneKey,
+  group: 'stream',
   summary: 'Lowers the number of entries that a group has read to the number of those that were added.',
   usage: 'key group',
   run: (db, args) => {
