@@ -14,7 +14,7 @@ import type { Scored } from '../structures/scores.ts'
 import { limitedRanks, type Ranks } from '../structures/sequence.ts'
 import { StoredSet } from '../structures/set.ts'
 import { type MemberBound, StoredSortedSet } from '../structures/sorted-set.ts'
-import { type CollectionStore, drain, each, fetched, type Reader } from '../structures/store.ts'
+import { type CollectionStore, drain, each, type Reader } from '../structures/store.ts'
 import { rowsOfRange, streamOperations, type TimedStore } from './stream-operations.ts'
 
 type Outcome<Answer> = Answer | Steps<Answer>
@@ -115,14 +115,20 @@ function lookUp<Found>(
 
 /** Makes `count` steps and saves. The answer is the number of steps that returned true, or the size of a list. */
 function change(collection: PlainCollection, count: number, step: (index: number) => boolean): Outcome<number> {
-  const answer = (counted: number): number => (collection instanceof StoredList ? collection.size : counted)
-  if (count === 1) return answer(saved(collection, Number(step(0))))
-  return (function* () {
-    let counted = 0
-    yield* each(collection.store, { length: count }, (_, i) => step(i) && counted++)
-    yield* collection.saveInSlices()
-    return answer(counted)
-  })()
+  const counted = collection.change(count, step)
+  const answer = (total: number): number => (collection instanceof StoredList ? collection.size : total)
+  return typeof counted === 'number' ? saved(collection, answer(counted)) : savedAfter(collection, counted, answer)
+}
+
+/** Runs the steps and saves. `answer` turns their result into the answer of the operation. */
+function* savedAfter<Result, Answer>(
+  collection: PlainCollection,
+  steps: Steps<Result>,
+  answer: (result: Result) => Answer
+): Steps<Answer> {
+  const result = yield* steps
+  yield* collection.saveInSlices()
+  return answer(result)
 }
 
 function saved<Answer>(collection: PlainCollection, answer: Answer): Answer {
@@ -133,10 +139,8 @@ function saved<Answer>(collection: PlainCollection, answer: Answer): Answer {
 function ranksOf(sequence: StoredList | StoredSortedSet, request: CollectionRequest): Ranks {
   const { by = 'rank', isLast, excludesMin = false, excludesMax = false } = request.flags
   const [min, max] = [request.items.at(0) as Item, request.items.at(1) as Item]
-  if (by === 'rank' || sequence instanceof StoredList) {
-    const { start, end } = sequence.ranksBetween(min as number, max as number)
-    return isLast ? { start: sequence.size - end, end: sequence.size - start } : { start, end }
-  }
+  if (by === 'rank' || sequence instanceof StoredList)
+    return sequence.ranksBetween(min as number, max as number, isLast)
   const { start, end } =
     by === 'member'
       ? sequence.ranksByMember(memberBound(min, excludesMin), memberBound(max, excludesMax))
@@ -155,15 +159,6 @@ function rangeReader(store: CollectionStore, request: CollectionRequest): Reader
   const collection = open(store, request)
   if (collection instanceof StoredHash || collection instanceof StoredSet) return collection.reader()
   return collection.reader(ranksOf(collection, request), request.flags.isLast)
-}
-
-function* indexOf(list: StoredList, value: Buffer, isReverse: boolean): Steps<number | undefined> {
-  let found: number | undefined
-  yield* list.find(value, isReverse, list.size, (index) => {
-    found = index
-    return false
-  })
-  return found
 }
 
 const combined = (operation: SetOperation) =>
@@ -197,6 +192,8 @@ function add(store: CollectionStore, request: CollectionRequest): Outcome<number
   })
 }
 
+const decimalBytes = (number: number): Buffer => Buffer.from(String(number))
+
 function increment(store: CollectionStore, request: CollectionRequest): number {
   const collection = open<StoredHash | StoredSortedSet>(store, request)
   const [name, by] = [bytesAt(request, 0), numberAt(request, 1)]
@@ -207,43 +204,27 @@ function increment(store: CollectionStore, request: CollectionRequest): number {
     if (outcome === 'invalid') throw refusal('member', 'has the opposite infinite score. Set its score with add')
     return saved(collection, score)
   }
-  const text = collection.get(name)?.toString('latin1', 0, 20) ?? '0'
-  if (!/^(0|-?[1-9]\d*)$/.test(text) || !Number.isSafeInteger(Number(text)))
-    throw refusal('field', 'is not a whole number that can be added to. Set one, or delete the field')
-  const sum = Number(text) + by
-  if (!Number.isSafeInteger(sum)) throw refusal('field', `would be ${sum}, which is not a safe integer`)
-  collection.set(name, Buffer.from(String(sum)))
+  const sum = collection.increment(name, decimalBytes, (value) => {
+    const text = value.toString('latin1', 0, 20)
+    if (!/^(0|-?[1-9]\d*)$/.test(text) || !Number.isSafeInteger(Number(text)))
+      throw refusal('field', 'is not a whole number that can be added to. Set one, or delete the field')
+    const after = Number(text) + by
+    if (!Number.isSafeInteger(after)) throw refusal('field', `would be ${after}, which is not a safe integer`)
+    return after
+  })
   return saved(collection, sum)
 }
 
 function pop(store: CollectionStore, request: CollectionRequest): Outcome<Elements> {
   const collection = open<StoredList | StoredSet | StoredSortedSet>(store, request)
   const [count, isLast] = [numberAt(request, 0), request.flags.isLast === true]
+  if (collection instanceof StoredSet) return savedAfter(collection, collection.popRandom(count), (members) => members)
   const all: Item[] = []
-  if (count === 1 && !(collection instanceof StoredSet)) {
-    const element = collection.pop(isLast)
-    if (element !== undefined) append(all, element)
-    return saved(collection, all)
-  }
-  return (function* () {
-    if (collection instanceof StoredSet) {
-      yield* drain(collection.sample(count, true), (member) => all.push(member))
-      yield* each(store, all, (member) => collection.remove(member as Buffer))
-    } else yield* collection.popMany(count, isLast, (element: Element) => append(all, element))
-    yield* collection.saveInSlices()
-    return all
-  })()
-}
-
-/** Removes ranges, which have to be in descending order. Returns the number of removed elements. */
-function* removeRanks(sequence: StoredList | StoredSortedSet, ranges: readonly Ranks[]): Steps<number> {
-  const count = ranges.reduce((sum, { start, end }) => sum + end - start, 0)
-  if (count === sequence.size) yield* fetched(sequence.store, () => sequence.delete())
-  else {
-    for (const ranks of ranges) yield* sequence.removeRanks(ranks)
-    yield* sequence.saveInSlices()
-  }
-  return count
+  const visit = (element: Element): void => append(all, element)
+  if (count !== 1) return savedAfter(collection, collection.popMany(count, isLast, visit), () => all)
+  const element = collection.pop(isLast)
+  if (element !== undefined) visit(element)
+  return saved(collection, all)
 }
 
 const operations: Operations = {
@@ -264,7 +245,7 @@ const operations: Operations = {
   find(store, request) {
     const sequence = open<StoredList | StoredSortedSet>(store, request)
     const isLast = request.flags.isLast === true
-    if (sequence instanceof StoredList) return indexOf(sequence, bytesAt(request, 0), isLast)
+    if (sequence instanceof StoredList) return sequence.indexOf(bytesAt(request, 0), isLast)
     const rank = sequence.rankOf(bytesAt(request, 0))
     return isLast && rank !== undefined ? sequence.size - 1 - rank : rank
   },
@@ -295,41 +276,31 @@ const operations: Operations = {
   },
   *insert(store, request) {
     const list = open<StoredList>(store, request)
-    const index = yield* indexOf(list, bytesAt(request, 0), false)
-    if (index === undefined) return false
-    yield* fetched(store, () => list.insertAt(request.flags.isLast ? index + 1 : index, bytesAt(request, 1)))
-    return saved(list, true)
-  },
-  *remove(store, request) {
-    const list = open<StoredList>(store, request)
-    const count = yield* list.remove(
-      bytesAt(request, 0),
-      request.flags.isLast === true,
-      numberAt(request, 1) || list.size
+    return saved(
+      list,
+      yield* list.insertBeside(bytesAt(request, 0), bytesAt(request, 1), request.flags.isLast === true)
     )
-    yield* list.saveInSlices()
-    return count
   },
-  *trim(store, request) {
+  remove(store, request) {
     const list = open<StoredList>(store, request)
-    const { start, end } = ranksOf(list, request)
-    yield* removeRanks(list, [
-      { start: end, end: list.size },
-      { start: 0, end: start }
-    ])
-    return undefined
+    const steps = list.remove(bytesAt(request, 0), request.flags.isLast === true, numberAt(request, 1) || list.size)
+    return savedAfter(list, steps, (count) => count)
+  },
+  trim(store, request) {
+    const list = open<StoredList>(store, request)
+    return savedAfter(list, list.trim(numberAt(request, 0), numberAt(request, 1)), () => undefined)
   },
   deleteRange(store, request) {
     const set = open<StoredSortedSet>(store, request)
-    return removeRanks(set, [ranksOf(set, request)])
+    const ranks = ranksOf(set, request)
+    return savedAfter(set, set.removeRange(ranks), () => ranks.end - ranks.start)
   },
-  *move(store, request) {
+  move(store, request) {
     const [key, targetKey = key] = request.keys
     const source = open<StoredList>(store, request)
     if (source.size === 0) return undefined
     const target = key.equals(targetKey) ? source : open<StoredList>(store, request, targetKey)
-    const value = yield* fetched(store, () => source.pop(request.flags.isLast === true) as Buffer)
-    yield* fetched(store, () => target.push(value, request.flags.isToLast === true))
+    const value = source.moveTo(target, request.flags.isLast === true, request.flags.isToLast === true)
     source.save()
     return saved(target, value)
   }

@@ -83,8 +83,7 @@ function* saved<Answer>(stream: StoredStream, answer: Answer): Steps<Answer> {
 
 /** Makes a step for each id of the request, and saves. The answer is the number of steps that returned true. */
 function* changeEach(stream: StoredStream, request: CollectionRequest, step: (id: StreamId) => boolean): Steps<number> {
-  let count = 0
-  yield* each(stream.store, { length: request.items.length }, (_, i) => step(idAt(request, i)) && count++)
+  const count = yield* stream.changeInSlices(request.items.length, (i) => step(idAt(request, i)))
   return yield* saved(stream, count)
 }
 

@@ -1,6 +1,7 @@
 // Collection: one collection during one command. It is opened on the entry of its key, read and changed, and then saved.
 //
 // 1. A method that is no generator is one step: if it throws a CacheMiss, it has changed nothing and can be called again.
+//    The exceptions, `change` and `moveTo`, say so.
 // 2. After a change, the store is consistent only once `save` was called. A host that gives up has to undo the writes.
 // 3. A missing key is an empty collection, and an empty collection is not stored, except a stream.
 // 4. Bytes are not copied: those given must not change until they are stored, and those returned must never change.
@@ -37,6 +38,8 @@ import { deleteAllSubEntries, fewSubEntriesMax, ownerKey, putOwner } from './sub
 const batchMax = { elements: 2_000, bytes: 2 ** 20 } as const
 const pagesPerStep = 256
 const elementsPerRead = 256
+/** Up to this number of steps, `change` uses no generator, which is faster. */
+const fewStepsMax = 4
 
 export abstract class Collection<Element> {
   // With more than four subclasses, V8 calls its runtime to define each public field. So they are only assigned.
@@ -57,6 +60,7 @@ export abstract class Collection<Element> {
   #isStored: boolean
   #hasOwner: boolean
   #hasGrown = false
+  #isCleared = false
   #members: Members | undefined
 
   /** @throws VarveError: VARVE_WRONG_TYPE */
@@ -88,7 +92,7 @@ export abstract class Collection<Element> {
 
   /** Whether it has a key once it is saved. */
   get exists(): boolean {
-    return this.size > 0
+    return this.size > 0 && !this.#isCleared
   }
 
   /** Whether its elements have entries of their own (members.ts) when it is large. */
@@ -129,6 +133,23 @@ export abstract class Collection<Element> {
     const others = following()
     if (others.length > 0) this.members.readAhead([member, ...others])
     return this
+  }
+
+  /**
+   * Makes `count` steps, and returns how many of them returned true. A few steps run at once. If one of these throws a
+   * CacheMiss, the host has to undo the writes and open the collection again.
+   */
+  change(count: number, step: (index: number) => boolean): number | Steps<number> {
+    if (count > fewStepsMax) return this.changeInSlices(count, step)
+    let counted = 0
+    for (let i = 0; i < count; i++) if (step(i)) counted++
+    return counted
+  }
+
+  *changeInSlices(count: number, step: (index: number) => boolean): Steps<number> {
+    let counted = 0
+    yield* each(this.store, { length: count }, (_, i) => step(i) && counted++)
+    return counted
   }
 
   /** Writes the changes, if there are any. After more than a few steps, use `saveInSlices`. */
@@ -172,13 +193,16 @@ export abstract class Collection<Element> {
     this.save()
   }
 
-  /** Deletes the collection, in a time that does not depend on its size. REQUIRES: no change before or afterwards. */
-  delete(): void {
-    this.deleteSubEntries()
-    if (this.#isStored) this.store.delHead(this.key)
+  /** Removes all elements, in a time that does not depend on their number. REQUIRES: only a save follows. */
+  protected *clear(): Steps<void> {
+    // Postponed changes would otherwise be written after the deletes.
+    this.save()
+    yield* fetched(this.store, () => this.deleteSubEntries())
+    this.#hasOwner = false
+    this.#isCleared = this.isChanged = true
   }
 
-  /** Like `delete`, for a caller that overwrites or deletes the head itself. */
+  /** For a caller that overwrites or deletes the head itself. REQUIRES: no change before or afterwards. */
   deleteSubEntries(): void {
     const { store, id } = this
     if (id === undefined) return

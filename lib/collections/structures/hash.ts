@@ -3,6 +3,8 @@ import type { Entry, Pair } from '../../base/source.ts'
 import type { CollectionStore } from './store.ts'
 import { Table } from './table.ts'
 
+const zero = Buffer.from('0')
+
 export class StoredHash extends Table<Pair> {
   constructor(store: CollectionStore, key: Uint8Array, entry: Entry | undefined) {
     super(store, key, entry, 'hash')
@@ -15,6 +17,16 @@ export class StoredHash extends Table<Pair> {
   /** Returns whether the field is new. */
   set(field: Uint8Array, value: Uint8Array): boolean {
     return this.put(field, value)
+  }
+
+  /**
+   * Stores and returns the sum that `add` makes of a field's value, which is 0 if the field is missing. The caller gives
+   * the arithmetic, because the library has safe integers, and commands have 64 bits or fractions. `add` may throw.
+   */
+  increment<Sum>(field: Uint8Array, encode: (sum: Sum) => Uint8Array, add: (value: Buffer) => Sum): Sum {
+    const sum = add(this.get(field) ?? zero)
+    this.put(field, encode(sum))
+    return sum
   }
 
   insert([field, value]: Pair): boolean {

@@ -1,7 +1,7 @@
 // StoredList: values in the order in which they were pushed or inserted.
 import type { Entry, Steps } from '../../base/source.ts'
 import { Sequence } from './sequence.ts'
-import { type CollectionStore, drain, repeat } from './store.ts'
+import { type CollectionStore, drain, fetched, repeat } from './store.ts'
 
 export class StoredList extends Sequence<Buffer> {
   constructor(store: CollectionStore, key: Uint8Array, entry: Entry | undefined) {
@@ -49,6 +49,41 @@ export class StoredList extends Sequence<Buffer> {
         return !item.equals(value) || visit(index)
       }
     )
+  }
+
+  /** The index of the first or last occurrence of a value. */
+  *indexOf(value: Uint8Array, isReverse: boolean): Steps<number | undefined> {
+    let found: number | undefined
+    yield* this.find(value, isReverse, this.size, (index) => {
+      found = index
+      return false
+    })
+    return found
+  }
+
+  /** Inserts a value before or after the first occurrence of `pivot`. Returns whether there is one. */
+  *insertBeside(pivot: Uint8Array, value: Uint8Array, isAfter: boolean): Steps<boolean> {
+    const index = yield* this.indexOf(pivot, false)
+    if (index !== undefined) yield* fetched(this.store, () => this.insertAt(isAfter ? index + 1 : index, value))
+    return index !== undefined
+  }
+
+  /**
+   * Pops a value, pushes it to `target`, which may be this list, and returns it. After a CacheMiss, the host has to
+   * open both lists again. REQUIRES: this list is not empty.
+   */
+  moveTo(target: StoredList, isFromLast: boolean, isToLast: boolean): Buffer {
+    const value = this.pop(isFromLast) as Buffer
+    target.push(value, isToLast)
+    return value
+  }
+
+  /** Keeps only the values from `first` to `last`, as in `ranksBetween`. REQUIRES: only a save follows. */
+  *trim(first: number, last: number): Steps<void> {
+    const { start, end } = this.ranksBetween(first, last)
+    if (start === end) return yield* this.removeRange({ start: 0, end: this.size })
+    yield* this.removeRanks({ start: end, end: this.size })
+    yield* this.removeRanks({ start: 0, end: start })
   }
 
   /** Removes the first or last `countMax` occurrences of a value. Returns their number. */

@@ -42,11 +42,12 @@ export abstract class Sequence<Element> extends Collection<Element> {
     return this.tree.size
   }
 
-  /** The ranks from `first` to `last`, which count from the end if they are negative. */
-  ranksBetween(first: number, last: number): Ranks {
+  /** The ranks from `first` to `last`, which count from the end if they are negative. In reverse, 0 is the last. */
+  ranksBetween(first: number, last: number, isReverse = false): Ranks {
     const { size } = this
     const start = Math.min(size, Math.max(0, first < 0 ? size + first : first))
-    return { start, end: Math.max(start, Math.min(size, (last < 0 ? size + last : last) + 1)) }
+    const end = Math.max(start, Math.min(size, (last < 0 ? size + last : last) + 1))
+    return isReverse ? { start: size - end, end: size - start } : { start, end }
   }
 
   /** A negative rank counts from the end. */
@@ -95,7 +96,7 @@ export abstract class Sequence<Element> extends Collection<Element> {
     })
   }
 
-  /** REQUIRES: the ranks exist. To remove all elements, `delete` is faster. */
+  /** REQUIRES: the ranks exist. */
   removeRanks({ start, end }: Ranks): Steps<void> {
     let left = end - start
     announce(this.store, left)
@@ -103,6 +104,11 @@ export abstract class Sequence<Element> extends Collection<Element> {
       if (left > 0) left -= this.removeSome(start, left)
       return left > 0
     })
+  }
+
+  /** `removeRanks` that is fast for all elements, too. REQUIRES: it is no stream, and only a save follows. */
+  removeRange(ranks: Ranks): Steps<void> {
+    return this.size > 0 && ranks.end - ranks.start === this.size ? this.clear() : this.removeRanks(ranks)
   }
 
   protected abstract elementOf(item: Buffer): Element

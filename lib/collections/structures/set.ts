@@ -1,8 +1,8 @@
 // StoredSet: distinct members. While it is compact, they are 64-bit integers, and a packed one keeps them in their order.
 import { noBytes } from '../../base/empty.ts'
-import type { Entry, Pair } from '../../base/source.ts'
+import type { Entry, Pair, Steps } from '../../base/source.ts'
 import { endOf, startOf } from './items.ts'
-import type { CollectionStore } from './store.ts'
+import { announce, type CollectionStore, drain, each } from './store.ts'
 import { Table } from './table.ts'
 
 const [minus, zero] = [0x2d, 0x30]
@@ -16,6 +16,19 @@ export class StoredSet extends Table<Buffer> {
   /** Returns whether the member is new. */
   insert(member: Uint8Array): boolean {
     return this.put(member, noBytes)
+  }
+
+  /** Removes and returns up to `countMax` random members. REQUIRES: if none is left, only a save follows. */
+  *popRandom(countMax: number, visit?: (member: Buffer) => void): Steps<Buffer[]> {
+    const count = Math.min(countMax, this.size)
+    const popped: Buffer[] = []
+    announce(this.store, count)
+    yield* drain(this.sample(count, true), (member) => {
+      visit?.(member)
+      popped.push(member)
+    })
+    yield* count > 1 && count === this.size ? this.clear() : each(this.store, popped, (member) => this.remove(member))
+    return popped
   }
 
   memberOf(member: Buffer): Buffer {

@@ -9,7 +9,6 @@ import {
 } from '../../../lib/collections/structures/any.ts'
 import type { Collection } from '../../../lib/collections/structures/collection.ts'
 import { type CollectionType, typeOf } from '../../../lib/collections/structures/head.ts'
-import { each } from '../../../lib/collections/structures/store.ts'
 import { type Arguments, argument } from '../../protocol/description.ts'
 import { integerReply, type Reply } from '../../protocol/reply.ts'
 import { redisNameOf } from '../../protocol/type-names.ts'
@@ -95,21 +94,10 @@ export function savePostponed(db: Keyspace): void {
   db.postponed = undefined
 }
 
-/** Deletes a collection of which a command removes all elements. */
-export function deleteAll(db: Keyspace, collection: Collection<unknown>, event: string): void {
-  savePostponed(db)
-  collection.delete()
-  db.notify(event, collection.key)
-  db.notify('del', collection.key)
-}
-
 function notify(db: Keyspace, { key, exists }: Collection<unknown>, event: string | undefined): void {
   if (event !== undefined) db.notify(event, key)
   if (!exists) db.notify('del', key)
 }
-
-/** Up to this number of steps a command is no generator, which is faster. After a CacheMiss it runs again as a whole. */
-const fewStepsMax = 4
 
 interface Changes {
   readonly count: number
@@ -125,21 +113,19 @@ export function change(
   step: (index: number) => boolean
 ): ReplyOrSteps {
   const { count, event, reply = integerReply } = changes
-  if (count > fewStepsMax) return changeInSlices(db, collection, changes, step)
-  let counted = 0
-  for (let i = 0; i < count; i++) if (step(i)) counted++
+  const counted = collection.change(count, step)
+  if (typeof counted !== 'number') return finishChange(db, collection, changes, counted)
   save(db, collection, event)
   return reply(counted)
 }
 
-function* changeInSlices(
+function* finishChange(
   db: Keyspace,
   collection: Collection<unknown>,
-  { count, event, reply = integerReply }: Changes,
-  step: (index: number) => boolean
+  { event, reply = integerReply }: Changes,
+  steps: Steps<number>
 ): Steps<Reply> {
-  let counted = 0
-  yield* each(db.collections, { length: count }, (_, i) => step(i) && counted++)
+  const counted = yield* steps
   yield* saveInSlices(db, collection, event)
   return reply(counted)
 }

@@ -2,6 +2,7 @@
 import type { Pair } from '../../../lib/base/source.ts'
 import { type Arguments, argument, oneKey } from '../../protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply, valueOrMissing, valueReply } from '../../protocol/reply.ts'
+import { refuse } from '../base/arguments.ts'
 import { change, hashes, save } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { type Form, flatPairs, randomReply, replyForEach, replyWith, scanReply, singles } from '../base/elements.ts'
@@ -77,12 +78,12 @@ const hincrby: Command = {
     const by = wholeNumberOf(argument(args, 2))
     if (by === undefined) return notANumber
     const hash = hashes.get(db, argument(args, 0))
-    const before = wholeNumberOf(hash.get(argument(args, 1)) ?? zero)
-    if (before === undefined) return errorReply('hash value is not an integer')
-    if (!isInt64(before + by)) return errorReply('increment or decrement would overflow')
-    hash.set(argument(args, 1), bytesOfNumber(before + by))
+    const sum = hash.increment(argument(args, 1), bytesOfNumber, (value) => {
+      const after = (wholeNumberOf(value) ?? refuse('hash value is not an integer')) + by
+      return isInt64(after) ? after : refuse('increment or decrement would overflow')
+    })
     save(db, hash, 'hincrby')
-    return integerReply(before + by)
+    return integerReply(sum)
   }
 }
 
@@ -100,14 +101,12 @@ const hincrbyfloat: Command = {
     if (by === undefined) return errorReply('value is not a valid float')
     if (sumOf(by, longDoubleOf(zero) ?? by) === undefined) return errorReply('value is NaN or Infinity')
     const hash = hashes.get(db, argument(args, 0))
-    const before = longDoubleOf(hash.get(argument(args, 1)) ?? zero)
-    if (before === undefined) return errorReply('hash value is not a float')
-    const sum = sumOf(before, by)
-    if (sum === undefined) return errorReply('increment would produce NaN or Infinity')
-    const text = Buffer.from(formatLongDouble(sum))
-    hash.set(argument(args, 1), text)
+    const sum = hash.increment<string>(argument(args, 1), Buffer.from, (value) => {
+      const before = longDoubleOf(value) ?? refuse('hash value is not a float')
+      return formatLongDouble(sumOf(before, by) ?? refuse('increment would produce NaN or Infinity'))
+    })
     save(db, hash, 'hincrbyfloat')
-    return valueReply(text)
+    return valueReply(Buffer.from(sum))
   }
 }
 

@@ -133,8 +133,7 @@ function move(db: Keyspace, args: Arguments, isFromLast: boolean, isToLast: bool
   const source = lists.get(db, argument(args, 0))
   if (source.size === 0) return missing
   const target = argument(args, 0).equals(argument(args, 1)) ? source : lists.get(db, argument(args, 1))
-  const value = source.pop(isFromLast) as Buffer
-  target.push(value, isToLast)
+  const value = source.moveTo(target, isFromLast, isToLast)
   save(db, target, pushEvent(isToLast))
   if (target === source) db.notify(popEvent(isFromLast), source.key)
   else save(db, source, popEvent(isFromLast))

@@ -1,10 +1,9 @@
 // The commands that find the values of a list by their indexes or their bytes, as in Redis.
 
-import { fetched } from '../../../lib/collections/structures/store.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, missing, ok, valueOrMissing } from '../../protocol/reply.ts'
 import { atLeast, integerAt, isSecondOf, refuse, signedAt } from '../base/arguments.ts'
-import { deleteAll, lists, save, saveInSlices } from '../base/collections.ts'
+import { lists, save, saveInSlices } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWith, replyWithAll, singles, values } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
@@ -86,13 +85,8 @@ const linsert: Command = {
   *run(db, args) {
     const isAfter = isSecondOf(['BEFORE', 'AFTER'], argument(args, 1))
     const list = lists.get(db, argument(args, 0))
-    let pivot = -1
-    yield* list.find(argument(args, 2), false, unlimited, (index) => {
-      pivot = index
-      return false
-    })
-    if (pivot < 0) return integerReply(list.size === 0 ? 0 : -1)
-    yield* fetched(db.collections, () => list.insertAt(isAfter ? pivot + 1 : pivot, argument(args, 3)))
+    const hasPivot = yield* list.insertBeside(argument(args, 2), argument(args, 3), isAfter)
+    if (!hasPivot) return integerReply(list.size === 0 ? 0 : -1)
     save(db, list, 'linsert')
     return integerReply(list.size)
   }
@@ -128,16 +122,11 @@ const ltrim: Command = {
   *run(db, args) {
     const [first, last] = [integerAt(args, 1), integerAt(args, 2)]
     const list = lists.get(db, argument(args, 0))
-    const { start, end } = list.ranksBetween(first, last)
     if (list.size === 0) return ok
-    if (start === end) deleteAll(db, list, 'ltrim')
-    else {
-      yield* list.removeRanks({ start: end, end: list.size })
-      yield* list.removeRanks({ start: 0, end: start })
-      // As in Redis, the key counts as written even if nothing was removed.
-      list.isChanged = true
-      yield* saveInSlices(db, list, 'ltrim')
-    }
+    yield* list.trim(first, last)
+    // As in Redis, the key counts as written even if nothing was removed.
+    list.isChanged = true
+    yield* saveInSlices(db, list, 'ltrim')
     return ok
   }
 }

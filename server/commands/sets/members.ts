@@ -1,9 +1,8 @@
 // The commands that add, remove and read the members of a set, as in Redis.
-import { announce, drain, each, fetched } from '../../../lib/collections/structures/store.ts'
 import { argument, oneKey } from '../../protocol/description.ts'
 import { integerReply, valueOrMissing, valueReply } from '../../protocol/reply.ts'
 import { countAt } from '../base/arguments.ts'
-import { change, deleteAll, save, sets } from '../base/collections.ts'
+import { change, save, sets } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { randomReply, replyForEach, replyWith, scanReply, singles, values } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
@@ -73,19 +72,9 @@ const spop: Command = {
     if (args.length > 2) return syntaxError
     const asked = args.length === 2 ? countAt(args, 1) : 1
     const set = sets.get(db, argument(args, 0))
-    const count = Math.min(asked, set.size)
-    const array = db.array(count, 'set')
-    const popped: Buffer[] = []
-    announce(db.collections, count)
-    yield* drain(set.sample(count, true), (member) => {
-      array.add(valueReply(member))
-      popped.push(member)
-    })
-    if (count > 1 && count === set.size) yield* fetched(db.collections, () => deleteAll(db, set, 'spop'))
-    else {
-      yield* each(db.collections, popped, (member) => set.remove(member))
-      save(db, set, 'spop')
-    }
+    const array = db.array(Math.min(asked, set.size), 'set')
+    const popped = yield* set.popRandom(asked, (member) => array.add(valueReply(member)))
+    save(db, set, 'spop')
     return args.length === 2 ? array.end() : valueOrMissing(popped[0])
   }
 }

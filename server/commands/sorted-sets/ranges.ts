@@ -5,7 +5,7 @@ import { announce } from '../../../lib/collections/structures/store.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { integerReply } from '../../protocol/reply.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
-import { deleteAll, saveInSlices, sortedSets, store } from '../base/collections.ts'
+import { saveInSlices, sortedSets, store } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWith } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
@@ -17,10 +17,7 @@ type By = 'rank' | 'score' | 'member'
 function rangeAt(args: Arguments, at: number, by: By, isReverse = false): (set: StoredSortedSet) => Ranks {
   if (by === 'rank') {
     const [first, last] = [integerAt(args, at), integerAt(args, at + 1)]
-    return (set) => {
-      const { start, end } = set.ranksBetween(first, last)
-      return isReverse ? { start: set.size - end, end: set.size - start } : { start, end }
-    }
+    return (set) => set.ranksBetween(first, last, isReverse)
   }
   const bounds = [argument(args, isReverse ? at + 1 : at), argument(args, isReverse ? at : at + 1)] as const
   if (by === 'score') {
@@ -138,13 +135,9 @@ const removeCommand = (name: string, by: By): Command => ({
     const range = rangeAt(args, 1, by)
     const set = sortedSets.get(db, argument(args, 0))
     const ranks = range(set)
-    const count = ranks.end - ranks.start
-    if (count > 0 && count === set.size) deleteAll(db, set, name.toLowerCase())
-    else {
-      yield* set.removeRanks(ranks)
-      yield* saveInSlices(db, set, name.toLowerCase())
-    }
-    return integerReply(count)
+    yield* set.removeRange(ranks)
+    yield* saveInSlices(db, set, name.toLowerCase())
+    return integerReply(ranks.end - ranks.start)
   }
 })
 

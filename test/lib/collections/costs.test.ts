@@ -90,8 +90,10 @@ describe.each(collectionTypes)('a %s', (type) => {
         .sort()
     )
     expect(contents[1]?.join()).toBe(contents[0]?.join())
-    for (const name of ['a', 'c'])
-      expect(costOf(store, name, (collection) => collection.delete()).reads).toBeLessThan(2)
+    for (const name of ['a', 'c']) {
+      expect(costOf(store, name, (collection) => collection.deleteSubEntries()).reads).toBeLessThan(2)
+      store.delHead(bytes(name))
+    }
     expect([store.heads.size, store.subEntries.size]).toEqual([0, 0])
   })
 

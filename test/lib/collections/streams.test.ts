@@ -105,7 +105,8 @@ it.each(Array.from({ length: seeds }, (_, i) => i + 1))(
     const copy = Buffer.from('copy')
     finish(copyTo(open(store), store, copy))
     compare(open(store, copy))
-    open(store, copy).delete()
+    open(store, copy).deleteSubEntries()
+    store.delHead(copy)
 
     const emptied = open(store)
     finish((retried(() => findGroup(emptied, groupName)) as StoredGroup).delete())
