@@ -1,5 +1,6 @@
-// OrphanGc: deletes the sub-entries of collections that have no head any more (structures/orphans.ts). It runs in the
-// owner of a stand-alone database, once that has the format for collections.
+// OrphanGc: runs the OrphanPass (structures/orphans.ts) of a stand-alone database on a timer. The pass deletes the
+// sub-entries of collections whose head is gone. Among the threads and processes that share a database, only the owner
+// runs it.
 import { toVarveError } from '../../base/errors.ts'
 import { CacheMiss } from '../../base/source.ts'
 import { timers } from '../../base/timers.ts'
@@ -7,10 +8,11 @@ import { tiers } from '../../engine/read/reader.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
 import { Workspace } from '../../engine/write/workspace/workspace.ts'
 import { addWrite } from '../../engine/write/workspace/write-set.ts'
-import { type OrphanStep, orphanGcStep } from '../structures/orphans.ts'
+import { OrphanPass, type OrphanStep, orphanGcStep } from '../structures/orphans.ts'
 import type { CollectionsContext } from './context.ts'
 import { LocalStore, sourceOf } from './store.ts'
 
+/** The pause between two passes. */
 const passMs = 10_000
 const ownersPerStep = 64
 /** The pause after a step is this many times as long as the step. */
@@ -23,16 +25,13 @@ export class OrphanGc {
   readonly #parts: CollectionsContext
   readonly #alarm = new Alarm(() => {
     const { sweeps } = this.#parts
-    const sweep: Promise<void> = this.#ring().then(() => void sweeps.delete(sweep))
-    sweeps.add(sweep)
+    const running: Promise<void> = this.#ring().then(() => void sweeps.delete(running))
+    sweeps.add(running)
   })
   #isStarted = false
-  /** The position of the running pass. */
-  #next: Uint8Array | undefined
-  /** The number of records at the beginning of the last pass. */
-  #records = -1
-  /** When the first collection of the last pass expires. */
-  #expiresAt = Number.POSITIVE_INFINITY
+  #pass: OrphanPass | undefined
+  /** For how long the last step has occupied the event loop. */
+  #spentMs = 0
 
   constructor(parts: CollectionsContext) {
     this.#parts = parts
@@ -51,51 +50,59 @@ export class OrphanGc {
 
   /** Makes a whole pass without pauses. REQUIRES: `end` was called before the first step. */
   async runWholePass(): Promise<void> {
-    do await this.#step()
-    while (this.#next !== undefined)
+    const pass = this.#createPass()
+    do await pass.step()
+    while (pass.isRunning)
   }
 
+  #createPass(): OrphanPass {
+    const { writer, time } = this.#parts
+    return new OrphanPass({
+      decide: (from) => this.#decide(from),
+      logPosition: () => writer.counts.records,
+      nowMs: time.now
+    })
+  }
+
+  /** Makes a step if one is due, and sets the alarm for the next. */
   async #ring(): Promise<void> {
-    const { writer, time, emit } = this.#parts
+    const { writer, emit } = this.#parts
     if (writer.failure !== undefined) return
     let pauseMs = passMs
     try {
-      if (this.#next !== undefined || writer.counts.records !== this.#records || time.now() >= this.#expiresAt)
-        pauseMs = await this.#step()
+      // Creating it earlier would make each `open` load the code of collections.
+      this.#pass ??= this.#createPass()
+      if (this.#pass.isDue && !(await this.#pass.step())) pauseMs = pauseMsMax
+      else if (this.#pass.isRunning) pauseMs = Math.min(pauseMsMax, 1 + this.#spentMs * pauseFactor)
     } catch (error) {
-      this.#next = undefined
-      this.#records = -1
       if (!this.#parts.isClosed) emit('background-error', { what: 'sweeping collections', error: toVarveError(error) })
     }
     this.#alarm.set(pauseMs)
   }
 
-  /** Resolves to the pause before the next step. */
-  async #step(): Promise<number> {
-    const { decisions, writer } = this.#parts
-    let spentMs = 0
-    const step = await decisions.run([], (tier) => {
+  /** @see OrphanPassHost.decide */
+  async #decide(from: Uint8Array | undefined): Promise<OrphanStep | undefined> {
+    this.#spentMs = 0
+    const step = await this.#parts.decisions.run([], (tier) => {
       if (this.#parts.isClosed || this.isPaused?.() === true) return undefined
-      const [startMs, { records }] = [timers.monotonicMs(), writer.counts]
+      const startMs = timers.monotonicMs()
       try {
-        return { records, ...this.#decide(tier === tiers.mayBlock) }
+        return this.#deleteOrphans(from, tier === tiers.mayBlock)
       } catch (error) {
         if (error instanceof CacheMiss) return error
         throw error
       } finally {
-        spentMs += timers.monotonicMs() - startMs
+        this.#spentMs += timers.monotonicMs() - startMs
       }
     })
-    if (step === undefined) return pauseMsMax
-    await step.written
-    const isFirst = this.#next === undefined
-    if (isFirst) this.#records = step.records
-    this.#expiresAt = isFirst ? step.expiresAt : Math.min(this.#expiresAt, step.expiresAt)
-    this.#next = step.next
-    return step.next === undefined ? passMs : Math.min(pauseMsMax, 1 + spentMs * pauseFactor)
+    await step?.written
+    return step
   }
 
-  #decide(mayBlock: boolean): OrphanStep & { readonly written: Promise<void> | undefined } {
+  #deleteOrphans(
+    from: Uint8Array | undefined,
+    mayBlock: boolean
+  ): OrphanStep & { readonly written: Promise<void> | undefined } {
     const parts = this.#parts
     const { spaces } = parts
     const workspace = new Workspace(sourceOf(parts, undefined, mayBlock ? 'blocking' : undefined))
@@ -106,7 +113,7 @@ export class OrphanGc {
           return typeof id === 'number' ? workspace.get(id, key, wantsValue) : id
         }
       }),
-      this.#next,
+      from,
       // Reads that wait for the disk take an unknown time.
       mayBlock ? 1 : ownersPerStep
     )

@@ -66,3 +66,58 @@ function fewSubEntries(store: SubEntryStore, id: Buffer): Buffer[] | undefined {
     throw error
   }
 }
+
+/** What an OrphanPass needs of a stand-alone database or of the leader of a cluster. */
+export interface OrphanPassHost {
+  /** Runs `orphanGcStep` from a position as a decision, and stores its deletes. Undefined: it may not run at present. */
+  decide(from: Uint8Array | undefined): Promise<OrphanStep | undefined>
+  /** A number that changes with each write. */
+  logPosition(): number
+  /** On the clock of the `expiresAt` to which `decide` resolves. */
+  nowMs(): number
+}
+
+/** The repeated pass over all large collections. It knows whether a step is needed, and its host sets the pace. */
+export class OrphanPass {
+  readonly #host: OrphanPassHost
+  /** Where the running pass continues. */
+  #next: Uint8Array | undefined
+  /** The `logPosition` at the beginning of the last pass. */
+  #begunAt = -1
+  /** When the first collection of the last pass expires. */
+  #expiresAt = Number.POSITIVE_INFINITY
+
+  constructor(host: OrphanPassHost) {
+    this.#host = host
+  }
+
+  get isRunning(): boolean {
+    return this.#next !== undefined
+  }
+
+  /** Only a write or an expiry makes new orphans, so an idle database needs no further pass. */
+  get isDue(): boolean {
+    return this.isRunning || this.#host.logPosition() !== this.#begunAt || this.#host.nowMs() >= this.#expiresAt
+  }
+
+  /** Resolves to false if the host has put the step off. After an error, the pass begins again. */
+  async step(): Promise<boolean> {
+    const position = this.#host.logPosition()
+    try {
+      const step = await this.#host.decide(this.#next)
+      if (step === undefined) return false
+      if (!this.isRunning) this.#begunAt = position
+      this.#expiresAt = this.isRunning ? Math.min(this.#expiresAt, step.expiresAt) : step.expiresAt
+      this.#next = step.next
+      return true
+    } catch (error) {
+      this.restart()
+      throw error
+    }
+  }
+
+  restart(): void {
+    this.#next = undefined
+    this.#begunAt = -1
+  }
+}

@@ -2,7 +2,12 @@
 // (lib/collections/structures/orphans.ts). A decision waits for the write lock, so it never sees a collection that is
 // being built. It leaves out keys that are in transit between shards: their heads may be yet to come, or may not have
 // expired in the other shard.
-import { type OrphanStep, orphanGcStep, type SubEntryStore } from '../../../../lib/collections/structures/orphans.ts'
+import {
+  OrphanPass,
+  type OrphanStep,
+  orphanGcStep,
+  type SubEntryStore
+} from '../../../../lib/collections/structures/orphans.ts'
 import type { Workspace } from '../../../../lib/engine/write/workspace/workspace.ts'
 import type { ShardState } from '../../../store/shard-state.ts'
 import { type Decision, type DecisionView, databaseIndexes, systemDatabase } from '../../../store/store.ts'
@@ -32,13 +37,13 @@ export const subEntriesIn = (workspace: Workspace): SubEntryStore => ({
 
 export class LeaderOrphanGc {
   readonly #context: LeaderOrphanGcContext
+  readonly #pass = new OrphanPass({
+    decide: (from) =>
+      this.#context.decide({ keys: [], count: 4 * ownersPerStep, decide: (view) => this.#deleteOrphans(view, from) }),
+    logPosition: () => this.#context.databases.lastApplying,
+    nowMs: () => this.#context.time.nowMs()
+  })
   #ticksLeft = passTicks
-  /** The position of the running pass. */
-  #next: Uint8Array | undefined
-  /** The last applied entry at the beginning of the last pass. */
-  #index = -1
-  /** When the first collection of the last pass expires. */
-  #expiresAt = Number.POSITIVE_INFINITY
 
   constructor(context: LeaderOrphanGcContext) {
     this.#context = context
@@ -48,34 +53,21 @@ export class LeaderOrphanGc {
     if (--this.#ticksLeft > 0) return
     const { databases, leadership, time } = this.#context
     this.#ticksLeft = passTicks
-    if (!databases.allowsCollections || !leadership.isReady || !time.isSet) this.#restart()
-    else if (this.#next !== undefined || databases.lastApplying !== this.#index || time.nowMs() >= this.#expiresAt)
-      void this.#step()
+    if (!databases.allowsCollections || !leadership.isReady || !time.isSet) this.#pass.restart()
+    else if (this.#pass.isDue) void this.#step()
   }
 
   async #step(): Promise<void> {
-    const { databases, time } = this.#context
     this.#ticksLeft = Number.POSITIVE_INFINITY
-    if (this.#next === undefined) {
-      this.#index = databases.lastApplying
-      this.#expiresAt = Number.POSITIVE_INFINITY
-    }
-    try {
-      const decide = (view: DecisionView) => ({ ...this.#decide(view), leadMs: time.nowMs() - view.nowMs })
-      const { next, expiresAt, leadMs } = await this.#context.decide({ keys: [], count: 4 * ownersPerStep, decide })
-      this.#next = next
-      this.#expiresAt = Math.min(this.#expiresAt, expiresAt + leadMs)
-    } catch {
-      // The member reports a lost leadership, a full disk and a damaged table itself.
-      this.#restart()
-    }
-    this.#ticksLeft = this.#next === undefined ? passTicks : 1
+    // The member reports a lost leadership, a full disk and a damaged table itself.
+    await this.#pass.step().catch(() => undefined)
+    this.#ticksLeft = this.#pass.isRunning ? 1 : passTicks
   }
 
-  #decide({ workspace }: DecisionView): OrphanStep {
+  #deleteOrphans({ workspace, nowMs }: DecisionView, from: Uint8Array | undefined): OrphanStep {
     const names = databaseIndexes.map((index) => this.#context.databases.nameOf(workspace.order?.[index] ?? index))
     const record = this.#context.shard.recordIn(workspace)
-    return orphanGcStep(
+    const step = orphanGcStep(
       {
         ...subEntriesIn(workspace),
         // Other spaces date from the time before the cluster, and never change.
@@ -84,13 +76,10 @@ export class LeaderOrphanGc {
             ? workspace.get(names.indexOf(name), key, wantsValue)
             : 'unknown'
       },
-      this.#next,
+      from,
       ownersPerStep
     )
-  }
-
-  #restart(): void {
-    this.#next = undefined
-    this.#index = -1
+    // The time of a decision may differ from the time of the log, with which the pass compares.
+    return { ...step, expiresAt: step.expiresAt + this.#context.time.nowMs() - nowMs }
   }
 }
