@@ -23,7 +23,8 @@ import {
   notePosition,
   notePut,
   positionKey,
-  type ScheduleWriter
+  type ScheduleWriter,
+  takeDue
 } from './expiry-schedule.ts'
 import type { History } from './history.ts'
 
@@ -148,12 +149,12 @@ export class ExpiryLogger {
     return isPublic
   }
 
-  #expire(due: readonly Pair[], batch: Batch): void {
-    for (const [dueKey, stored] of due) {
-      batch.del(systemSpace, dueKey)
-      const { latestKey, space, key, atMs } = dueOf(bytesOf(dueKey), bytesOf(stored))
-      if (this.#store.entryNow(systemSpace, textOf(latestKey))?.value.toString() !== dueKey) continue
-      batch.del(systemSpace, latestKey)
+  #expire(page: readonly Pair[], batch: Batch): void {
+    const system = writerOf(batch)
+    for (const [dueKey, stored] of page) {
+      const due = dueOf(bytesOf(dueKey), bytesOf(stored))
+      const { latestKey, space, key, atMs } = due
+      if (!takeDue(due, this.#store.entryNow(systemSpace, textOf(latestKey))?.value, system)) continue
       if (this.#store.entryNow(space, textOf(key)) === undefined) batch.expire(space, key, atMs)
     }
   }

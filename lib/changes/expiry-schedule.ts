@@ -70,6 +70,17 @@ export function notePut(stored: Buffer, expiresAt: number, sequence: number, sys
   system.put(latestKeyOf(stored), dueKey)
 }
 
+/**
+ * Removes a due put from the schedule. `latest` is the stored value of its `latestKey`. Returns false if a delete or
+ * another put with an expiry has followed it. Otherwise its expiry has to be logged, unless the key has an entry.
+ */
+export function takeDue({ dueKey, latestKey }: Due, latest: Buffer | undefined, system: ScheduleWriter): boolean {
+  system.del(dueKey)
+  if (latest?.equals(dueKey) !== true) return false
+  system.del(latestKey)
+  return true
+}
+
 /** Schedules the put again, for a later time. */
 export function postpone({ dueKey, space, key }: Due, untilMs: number, system: ScheduleWriter): void {
   notePut(storedKey(space, key), untilMs, Number.parseInt(dueKey.toString().slice(-digits), 16), system)

@@ -9,7 +9,8 @@ import {
   dueSpan,
   note,
   positionKey,
-  postpone
+  postpone,
+  takeDue
 } from '../../../../lib/changes/expiry-schedule.ts'
 import type { Member } from '../../../../lib/member/member.ts'
 import type { ShardState } from '../../../store/shard-state.ts'
@@ -95,7 +96,7 @@ export class LeaderExpiries {
   }
 
   async #expire(due: Due): Promise<void> {
-    const { dueKey, latestKey, space, key, atMs } = due
+    const { latestKey, space, key, atMs } = due
     const { databases, shard, time } = this.#context
     const database = databases.databaseOf(space)
     await this.#decide({
@@ -103,9 +104,7 @@ export class LeaderExpiries {
       keys: [key],
       decide: (view) => {
         const system = view.in(systemDatabase)
-        system.del(dueKey)
-        if (system.get(latestKey)?.value.equals(dueKey) !== true) return
-        system.del(latestKey)
+        if (!takeDue(due, system.get(latestKey)?.value, system)) return
         if (database < 0 || view.get(key) !== undefined) return
         const record = shard.recordIn(view.workspace)
         if (isInTransit(record, key)) postpone(due, time.nowMs() + transitMs, system)
