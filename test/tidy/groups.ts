@@ -45,11 +45,6 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...lib('base disk options engine/log engine/tree engine/compaction engine/read engine/write changes'),
     ...lib('collections/calls backup/buckets backup/copies backup/archive')
   ],
-  'lib/collections/calls/read-waits.ts': lib('base collections/api engine/write collections/calls components'),
-  'lib/collections/calls/backends.ts': [
-    ...lib('base collections/api engine/read engine/write collections/calls components'),
-    ...lib('collections/calls/read-waits.ts')
-  ],
   'lib/backup': lib('bytes engine/write backup/copies backup/archive'),
   'lib/sharing/readers': lib('base disk options engine/log engine/tree engine/read indexes changes components'),
   'lib/sharing/rpc': [
@@ -66,7 +61,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/database': [
     ...lib('base bytes disk options collections/structures engine/log engine/compaction engine/read engine/write'),
     ...lib('indexes changes collections/waits collections/calls backup/copies components'),
-    ...lib('collections/calls/backends.ts engine/tree sharing/readers sharing/rpc sharing/threads'),
+    ...lib('engine/tree sharing/readers sharing/rpc sharing/threads'),
     ...lib('sharing/processes engine/write/workspace/stored-source.ts')
   ],
   'lib/engine/write/workspace/stored-source.ts': lib(

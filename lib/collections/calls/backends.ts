@@ -2,17 +2,19 @@
 import { checkSignal } from '../../base/abort.ts'
 import { invalid, type VarveError } from '../../base/errors.ts'
 import { timers } from '../../base/timers.ts'
-import type { Components } from '../../components/components.ts'
 import { Snapshot } from '../../engine/read/snapshot.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Attempt } from '../../engine/write/transactions/attempt.ts'
 import type { Backend, CollectionReadOptions } from '../api/backend.ts'
-import { waitToRead } from './read-waits.ts'
+import type { CollectionsContext } from './context.ts'
+import { type ReadWaitContext, waitToRead } from './read-waits.ts'
 import { TransactionCalls } from './transaction-calls.ts'
 
-export function spaceBackend(components: Components, space: KnownSpace): Backend {
+type BackendContext = CollectionsContext & ReadWaitContext & { checkWritable(): void }
+
+export function spaceBackend(context: BackendContext, space: KnownSpace): Backend {
   const snapshotOf = (options: CollectionReadOptions | undefined): Snapshot | undefined => {
-    components.checkOpen()
+    context.checkOpen()
     checkNotDropped(space)
     const snapshot = options?.snapshot
     if (snapshot === undefined || snapshot instanceof Snapshot) return snapshot
@@ -22,36 +24,35 @@ export function spaceBackend(components: Components, space: KnownSpace): Backend
     scope: space,
     readOptions: ['snapshot'],
     writeOptions: ['sync'],
-    read: (request, options) => components.collections.read(space, request, snapshotOf(options)) as Promise<never>,
-    readRange: (request, options) => components.collections.readRange(space, request, snapshotOf(options)),
+    read: (request, options) => context.collections.read(space, request, snapshotOf(options)) as Promise<never>,
+    readRange: (request, options) => context.collections.readRange(space, request, snapshotOf(options)),
     write: (request, options) => {
-      components.checkWritable()
+      context.checkWritable()
       checkNotDropped(space)
-      return components.collections.write(space, request, options?.sync === true) as Promise<never>
+      return context.collections.write(space, request, options?.sync === true) as Promise<never>
     },
     wait: (request, { waitMs, signal, sync }) => {
-      if (request.name === 'readAfter')
-        return waitToRead(components, space, request, { waitMs, signal }) as Promise<never>
-      components.checkWritable()
+      if (request.name === 'readAfter') return waitToRead(context, space, request, { waitMs, signal }) as Promise<never>
+      context.checkWritable()
       checkNotDropped(space)
       checkSignal('The call', signal)
-      if (waitMs === 0) return components.collections.write(space, request, sync === true) as Promise<never>
-      return components.collections.wait(space, request, sync === true, { waitMs, signal }) as Promise<never>
+      if (waitMs === 0) return context.collections.write(space, request, sync === true) as Promise<never>
+      return context.collections.wait(space, request, sync === true, { waitMs, signal }) as Promise<never>
     },
-    iterate: (request, options) => components.collections.iterate(space, request, snapshotOf(options)),
-    spend: (count) => components.turn.spend(count),
+    iterate: (request, options) => context.collections.iterate(space, request, snapshotOf(options)),
+    spend: (count) => context.turn.spend(count),
     monotonicMs: () => timers.monotonicMs(),
     isReplyLost: (error) => (error as VarveError).code === 'VARVE_OUTCOME_UNKNOWN',
     invalid
   }
 }
 
-export function transactionBackend(components: Components, space: KnownSpace, attempt: Attempt): Backend {
+export function transactionBackend(context: BackendContext, space: KnownSpace, attempt: Attempt): Backend {
   const calls = (): TransactionCalls => {
     attempt.check()
-    components.checkOpen()
+    context.checkOpen()
     checkNotDropped(space)
-    return TransactionCalls.of(components, attempt)
+    return TransactionCalls.of(context, attempt)
   }
   return {
     scope: attempt.pendingOf(space),
@@ -60,7 +61,7 @@ export function transactionBackend(components: Components, space: KnownSpace, at
     read: (request) => calls().run(space, request, false) as Promise<never>,
     write: (request) => calls().run(space, request, true) as Promise<never>,
     iterate: (request) => calls().iterate(space, request),
-    spend: (count) => components.turn.spend(count),
+    spend: (count) => context.turn.spend(count),
     monotonicMs: () => timers.monotonicMs(),
     invalid
   }

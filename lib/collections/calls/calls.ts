@@ -48,7 +48,7 @@ const settled = Promise.resolve()
 
 export class CollectionCalls {
   readonly waits: LibraryWaits
-  protected readonly parts: CollectionsContext
+  protected readonly context: CollectionsContext
   #batch: SharedBatch | undefined
   /** The last calls in the lane, while further ones may join them. */
   #deferred: Call[] | undefined
@@ -58,9 +58,9 @@ export class CollectionCalls {
   #pause: Promise<void> | undefined
   #lateCalls = 0
 
-  constructor(parts: CollectionsContext) {
-    this.parts = parts
-    this.waits = new LibraryWaits(parts, this)
+  constructor(context: CollectionsContext) {
+    this.context = context
+    this.waits = new LibraryWaits(context, this)
   }
 
   read(space: KnownSpace, request: CollectionRequest, snapshot: Snapshot | undefined): Promise<unknown> {
@@ -90,7 +90,7 @@ export class CollectionCalls {
   /** Serves the ready waiters, before later calls and ahead of blocked ones. */
   serveWaiters(): void {
     const request: CollectionRequest = { name: 'size', type: 'list', keys: [noBytes], items: [], flags: {} }
-    const space = this.parts.spaces.default
+    const space = this.context.spaces.default
     this.start({ kind: 'write', space, request, sync: false, resolve: noop, reject: noop, begin: noop })
   }
 
@@ -106,13 +106,13 @@ export class CollectionCalls {
 
   /** Begins a call that no blocked write precedes. Returns false, without any effect, for a long write. */
   protected start(call: Call): boolean {
-    const { parts } = this
+    const { context } = this
     const isWrite = call.kind === 'write'
-    if (isWrite && !parts.allowsCollections && creates(call.request)) return false
+    if (isWrite && !context.allowsCollections && creates(call.request)) return false
     const mayBeLong = isWrite && !isBounded(call.request)
     if (mayBeLong && !Array.isArray(call.request.items)) return false
     const mayRun = this.#deferred === undefined && (mayBeLong || !this.#isTurnSpent())
-    if (mayRun && ((isWrite && this.#batch !== undefined) || parts.writer.drain() === undefined)) {
+    if (mayRun && ((isWrite && this.#batch !== undefined) || context.writer.drain() === undefined)) {
       const obstacle = this.#run(call, mayBeLong ? slicesAtOnceMax : Number.POSITIVE_INFINITY, false)
       if (obstacle === undefined) return true
     }
@@ -122,25 +122,25 @@ export class CollectionCalls {
 
   /** Resolves when the write has its place in the order of the log. */
   protected async startLong(call: Call): Promise<void> {
-    const { parts } = this
-    if (creates(call.request)) await parts.prepareCollections()
-    await parts.writer.drain()
+    const { context } = this
+    if (creates(call.request)) await context.prepareCollections()
+    await context.writer.drain()
     if (this.start(call)) return
     const snapshot = (): Promise<unknown> =>
       new Promise((resolve, reject) => this.start({ ...call, kind: 'snapshot', resolve, reject }))
-    const { written } = await writeLong(parts, call, snapshot as () => Promise<Snapshot>)
+    const { written } = await writeLong(context, call, snapshot as () => Promise<Snapshot>)
     call.resolve(written)
   }
 
   async #readAt(space: KnownSpace, request: CollectionRequest, snapshot: Snapshot): Promise<unknown> {
-    const { turn } = this.parts
+    const { turn } = this.context
     const store = this.#storeAt(space, snapshot)
     return turn.answer(await runInSlices(store, turn, () => begin(store, request)), callWeight)
   }
 
   /** Answers a read from a snapshot, or with it. */
   protected answerFromSnapshot({ kind, space, request, resolve }: Call): void {
-    const snapshot = new Snapshot(this.parts.pins, this.parts.now(), this.answerFromSnapshot)
+    const snapshot = new Snapshot(this.context.pins, this.context.now(), this.answerFromSnapshot)
     if (kind === 'snapshot') resolve(snapshot)
     else if (kind === 'range') resolve(this.#cursorAt(space, request, Promise.resolve(snapshot), true))
     else resolve(this.#readAt(space, request, snapshot).finally(() => snapshot.close()))
@@ -152,19 +152,19 @@ export class CollectionCalls {
       check: () => snapshot.check(),
       close: () => closes && snapshot.close()
     })
-    return cursorOn(opening.then(freeze), request, this.parts.turn)
+    return cursorOn(opening.then(freeze), request, this.context.turn)
   }
 
   /** Whether so many calls have run since the event loop should have continued that further ones have to wait. */
   #isTurnSpent(): boolean {
-    const pause = this.parts.turn.spend(callWeight)
+    const pause = this.context.turn.spend(callWeight)
     if (pause !== this.#pause) this.#lateCalls = 0
     this.#pause = pause
     return pause !== undefined && ++this.#lateCalls > lateCallsMax
   }
 
   #storeAt(space: KnownSpace, snapshot: Snapshot): LocalStore {
-    return new LocalStore(this.parts, space, new Workspace(sourceOf(this.parts, snapshot)))
+    return new LocalStore(this.context, space, new Workspace(sourceOf(this.context, snapshot)))
   }
 
   #call(
@@ -187,7 +187,7 @@ export class CollectionCalls {
   }
 
   #block(call: Call): void {
-    const { blocked } = this.parts.spaces
+    const { blocked } = this.context.spaces
     if (this.#blocked === undefined || !blocked.isJoinable(this.#blocked.ended)) {
       const calls: Call[] = []
       this.#blocked = { calls, ended: blocked.hold(() => this.#startBlocked(calls)) }
@@ -195,7 +195,7 @@ export class CollectionCalls {
     this.#blocked.calls.push(call)
     blocked.claim(call.space, call.request.keys.map(textOf))
     // This has to begin before the database is closed. `startLong` reports its error.
-    if (call.kind === 'write' && creates(call.request)) this.parts.prepareCollections().catch(() => undefined)
+    if (call.kind === 'write' && creates(call.request)) this.context.prepareCollections().catch(() => undefined)
   }
 
   async #startBlocked(calls: readonly Call[]): Promise<void> {
@@ -206,7 +206,7 @@ export class CollectionCalls {
       } catch (error) {
         call.reject(error)
       }
-      const pause = this.parts.turn.spend(callWeight)
+      const pause = this.context.turn.spend(callWeight)
       if (pause !== undefined) await pause
     }
   }
@@ -227,17 +227,17 @@ export class CollectionCalls {
   /** Returns whether all is served and visible. */
   #serveBeforeRead(mayBlock: boolean): boolean {
     const isServed = this.waits.serve(this.#batch ?? this.#openBatch(false, mayBlock))
-    return this.parts.writer.drain() === undefined && isServed
+    return this.context.writer.drain() === undefined && isServed
   }
 
   #read(call: Call): void {
-    const { parts } = this
+    const { context } = this
     const { kind, space, request } = call
     if (kind !== 'snapshot' && Array.isArray(request.items)) {
-      const store = new LocalStore(parts, space, new Workspace(sourceOf(parts, undefined, 'short')))
+      const store = new LocalStore(context, space, new Workspace(sourceOf(context, undefined, 'short')))
       const answer = runAtOnce(store, () => begin(store, request), slicesAtOnceMax)
       if (answer !== tooLong && !(answer instanceof CacheMiss)) {
-        const pause = parts.turn.spend(store.units)
+        const pause = context.turn.spend(store.units)
         call.resolve(pause === undefined ? answer : pause.then(() => answer))
         return
       }
@@ -246,28 +246,28 @@ export class CollectionCalls {
   }
 
   #write(call: Call, slicesMax: number, mayBlock: boolean): CacheMiss | typeof tooLong | undefined {
-    const { parts } = this
+    const { context } = this
     const { space, request, sync } = call
     const isOther = this.#batch !== undefined && (this.#batch.sync !== sync || this.#batch.mayBlock !== mayBlock)
-    if (isOther && parts.writer.drain() !== undefined) return tooLong
+    if (isOther && context.writer.drain() !== undefined) return tooLong
     const batch = this.#batch ?? this.#openBatch(sync, mayBlock)
     const { waits } = this
     if (waits.isReady && !waits.serve(batch)) return tooLong
     const { length } = batch.workspace.writes
-    const store = new LocalStore(parts, space, batch.workspace)
+    const store = new LocalStore(context, space, batch.workspace)
     const answer = runAtOnce(store, () => (call.begin ?? begin)(store, request), slicesMax, mayBlock)
     if (answer === tooLong || answer instanceof CacheMiss) return answer
     batch.answerLater(call.resolve, call.reject, answer)
     if (batch.workspace.writes.length > length) batch.spaces.add(space)
     waits.serveAfter(batch, space, length)
     // A new space exists from the call on.
-    if (batch.isFull || space.state !== 'stored') parts.writer.interrupt()
+    if (batch.isFull || space.state !== 'stored') context.writer.interrupt()
     return undefined
   }
 
   #openBatch(sync: boolean, mayBlock: boolean): SharedBatch {
-    const { writer } = this.parts
-    const batch = new SharedBatch(this.parts, sync, mayBlock)
+    const { writer } = this.context
+    const batch = new SharedBatch(this.context, sync, mayBlock)
     this.#batch = batch
     writer.beforeNext = () => {
       this.#batch = undefined
@@ -282,7 +282,7 @@ export class CollectionCalls {
       this.#deferred.push(call)
       return
     }
-    const { writer, turn } = this.parts
+    const { writer, turn } = this.context
     const calls = [call]
     let [next, fetches] = [0, 0]
     const run = (isForced: boolean): Promise<unknown> | undefined => {

@@ -23,24 +23,24 @@ const sliceWrites = 256
 
 /** Resolves when the batch is submitted. `written` resolves to the answer. REQUIRES: the call is blocked. */
 export async function writeLong(
-  parts: CollectionsContext,
+  context: CollectionsContext,
   { space, request, sync }: LongWrite,
   takeSnapshot: () => Promise<Snapshot>
 ): Promise<{ readonly written: Promise<unknown> }> {
-  const { decisions, spaces, turn } = parts
+  const { decisions, spaces, turn } = context
   const [key] = request.keys
   for (;;) {
     const snapshot = await takeSnapshot()
     try {
-      const source = sourceOf(parts, snapshot)
-      const store = new LocalStore(parts, space, new Workspace(source, { checkRoom: () => checkRoom(parts) }))
+      const source = sourceOf(context, snapshot)
+      const store = new LocalStore(context, space, new Workspace(source, { checkRoom: () => checkRoom(context) }))
       const check = (await runInSlices(store, turn, (): KeyCheck => {
         const sequence = source.get(space.id, key, false)?.sequence
         return { type: 'key', space: space.id, key, expected: sequence === undefined ? 'absent' : { sequence } }
       })) as KeyCheck
       const answer = await runInSlices(store, turn, () => begin(store, request))
       if (store.workspace.writes.length === 0) return { written: Promise.resolve(answer) }
-      const batch = await batchOf(store.workspace, parts)
+      const batch = await batchOf(store.workspace, context)
       // It names no space, because the blocked writes of its space wait for this one.
       const committed = await decisions.run([], (tier) => {
         const failed = decisions.firstFailed([check], tier)

@@ -22,9 +22,9 @@ const pauseMsMax = 1_000
 export class OrphanGc {
   /** While this returns true, sub-entries without a head may belong to a collection that a server is building. */
   isPaused: (() => boolean) | undefined
-  readonly #parts: CollectionsContext
+  readonly #context: CollectionsContext
   readonly #alarm = new Alarm(() => {
-    const { sweeps } = this.#parts
+    const { sweeps } = this.#context
     const running: Promise<void> = this.#ring().then(() => void sweeps.delete(running))
     sweeps.add(running)
   })
@@ -33,13 +33,13 @@ export class OrphanGc {
   /** For how long the last step has occupied the event loop. */
   #spentMs = 0
 
-  constructor(parts: CollectionsContext) {
-    this.#parts = parts
+  constructor(context: CollectionsContext) {
+    this.#context = context
   }
 
   /** Does nothing before the database has the format for collections. In a cluster, the leader deletes orphans. */
   start(): void {
-    if (this.#isStarted || !this.#parts.allowsCollections || this.#parts.applier !== undefined) return
+    if (this.#isStarted || !this.#context.allowsCollections || this.#context.applier !== undefined) return
     this.#alarm.set(passMs)
     this.#isStarted = true
   }
@@ -56,7 +56,7 @@ export class OrphanGc {
   }
 
   #createPass(): OrphanPass {
-    const { writer, time } = this.#parts
+    const { writer, time } = this.#context
     return new OrphanPass({
       decide: (from) => this.#decide(from),
       logPosition: () => writer.counts.records,
@@ -66,7 +66,7 @@ export class OrphanGc {
 
   /** Makes a step if one is due, and sets the alarm for the next. */
   async #ring(): Promise<void> {
-    const { writer, emit } = this.#parts
+    const { writer, emit } = this.#context
     if (writer.failure !== undefined) return
     let pauseMs = passMs
     try {
@@ -75,7 +75,8 @@ export class OrphanGc {
       if (this.#pass.isDue && !(await this.#pass.step())) pauseMs = pauseMsMax
       else if (this.#pass.isRunning) pauseMs = Math.min(pauseMsMax, 1 + this.#spentMs * pauseFactor)
     } catch (error) {
-      if (!this.#parts.isClosed) emit('background-error', { what: 'sweeping collections', error: toVarveError(error) })
+      if (!this.#context.isClosed)
+        emit('background-error', { what: 'sweeping collections', error: toVarveError(error) })
     }
     this.#alarm.set(pauseMs)
   }
@@ -83,8 +84,8 @@ export class OrphanGc {
   /** @see OrphanPassHost.decide */
   async #decide(from: Uint8Array | undefined): Promise<OrphanStep | undefined> {
     this.#spentMs = 0
-    const step = await this.#parts.decisions.run([], (tier) => {
-      if (this.#parts.isClosed || this.isPaused?.() === true) return undefined
+    const step = await this.#context.decisions.run([], (tier) => {
+      if (this.#context.isClosed || this.isPaused?.() === true) return undefined
       const startMs = timers.monotonicMs()
       try {
         return this.#deleteOrphans(from, tier === tiers.mayBlock)
@@ -103,11 +104,11 @@ export class OrphanGc {
     from: Uint8Array | undefined,
     mayBlock: boolean
   ): OrphanStep & { readonly written: Promise<void> | undefined } {
-    const parts = this.#parts
-    const { spaces } = parts
-    const workspace = new Workspace(sourceOf(parts, undefined, mayBlock ? 'blocking' : undefined))
+    const context = this.#context
+    const { spaces } = context
+    const workspace = new Workspace(sourceOf(context, undefined, mayBlock ? 'blocking' : undefined))
     const step = orphanGcStep(
-      Object.assign(new LocalStore(parts, spaces.system, workspace), {
+      Object.assign(new LocalStore(context, spaces.system, workspace), {
         entryIn: (name: string, key: Buffer, wantsValue: boolean) => {
           const id = spaces.idOf(name)
           return typeof id === 'number' ? workspace.get(id, key, wantsValue) : id

@@ -2,42 +2,50 @@
 import { checkSignal, unlessAborted } from '../../base/abort.ts'
 import { afterAnyTime } from '../../base/clock.ts'
 import { keepAliveTimers } from '../../base/timers.ts'
-import type { Components } from '../../components/components.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { CollectionRequest } from '../api/backend.ts'
+import type { CollectionCalls } from './calls.ts'
 import { somethingOf, type WaitLimits } from './waits.ts'
 
-/** All waits of a database share one wait for its source, which may poll files. */
-const sourceWaits = new WeakMap<Components, Promise<void>>()
+export interface ReadWaitContext {
+  readonly collections: CollectionCalls
+  readonly settings: { readonly readOnly: boolean }
+  /** The source of change feeds: `now` is the last sequence, and `wait` resolves when there may be a later one. */
+  readonly dispatcher: { readonly source: { now(): number; wait(sequence: number): Promise<void> } }
+  checkOpen(): void
+}
 
-function nextWrite(components: Components, sequence: number): Promise<void> {
-  const { source } = components.dispatcher
+/** All waits of a database share one wait for its source, which may poll files. */
+const sourceWaits = new WeakMap<ReadWaitContext, Promise<void>>()
+
+function nextWrite(context: ReadWaitContext, sequence: number): Promise<void> {
+  const { source } = context.dispatcher
   if (source.now() > sequence) return Promise.resolve()
-  const waiting = sourceWaits.get(components) ?? source.wait(sequence).finally(() => sourceWaits.delete(components))
-  sourceWaits.set(components, waiting)
+  const waiting = sourceWaits.get(context) ?? source.wait(sequence).finally(() => sourceWaits.delete(context))
+  sourceWaits.set(context, waiting)
   return waiting
 }
 
 /** @see Backend.wait. Here `waitMs` may be 0. */
 export async function waitToRead(
-  components: Components,
+  context: ReadWaitContext,
   space: KnownSpace,
   request: CollectionRequest,
   limits: WaitLimits
 ): Promise<unknown> {
   const { waitMs, signal } = limits
   const read = async (): Promise<unknown> => {
-    components.checkOpen()
+    context.checkOpen()
     checkNotDropped(space)
     checkSignal('The call', signal)
-    return somethingOf(await components.collections.read(space, request, undefined))
+    return somethingOf(await context.collections.read(space, request, undefined))
   }
   if (waitMs === 0) return read()
-  if (!components.settings.readOnly) {
+  if (!context.settings.readOnly) {
     // A long answer then does not hold up the writes of its key.
     const found = await read()
-    components.checkOpen()
-    return found ?? components.collections.wait(space, request, false, limits)
+    context.checkOpen()
+    return found ?? context.collections.wait(space, request, false, limits)
   }
   let isOver = false
   let wake = (): void => {}
@@ -47,13 +55,13 @@ export async function waitToRead(
   })
   try {
     for (;;) {
-      components.checkOpen()
-      const sequence = components.dispatcher.source.now()
+      context.checkOpen()
+      const sequence = context.dispatcher.source.now()
       const found = await read()
       if (found !== undefined || isOver) return found
       const written = new Promise<void>((resolve, reject) => {
         wake = resolve
-        nextWrite(components, sequence).then(resolve, reject)
+        nextWrite(context, sequence).then(resolve, reject)
       })
       await unlessAborted('The wait', signal, written)
     }

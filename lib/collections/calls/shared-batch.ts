@@ -14,16 +14,16 @@ export class SharedBatch {
   /** Its reads wait for the disk. */
   readonly mayBlock: boolean
   readonly spaces = new Set<KnownSpace>()
-  readonly #parts: CollectionsContext
+  readonly #context: CollectionsContext
   readonly #waiting: { resolve(answer: unknown): void; reject(error: unknown): void; readonly answer: unknown }[] = []
 
   /** REQUIRES: all earlier writes are applied. */
-  constructor(parts: CollectionsContext, sync: boolean, mayBlock: boolean) {
-    this.#parts = parts
+  constructor(context: CollectionsContext, sync: boolean, mayBlock: boolean) {
+    this.#context = context
     this.sync = sync
     this.mayBlock = mayBlock
-    this.workspace = new Workspace(sourceOf(parts, undefined, mayBlock ? 'blocking' : undefined), {
-      checkRoom: () => checkRoom(parts)
+    this.workspace = new Workspace(sourceOf(context, undefined, mayBlock ? 'blocking' : undefined), {
+      checkRoom: () => checkRoom(context)
     })
   }
 
@@ -54,7 +54,7 @@ export class SharedBatch {
   }
 
   #submit(): Promise<unknown> {
-    const { spaces, turn } = this.#parts
+    const { spaces, turn } = this.#context
     if (this.workspace.writes.length === 0) return turn.answer(undefined, 2 * this.#waiting.length)
     try {
       return spaces.blocked.pass(() =>

@@ -5,7 +5,7 @@ import { afterAnyTime } from '../../base/clock.ts'
 import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { CacheMiss, type Steps } from '../../base/source.ts'
-import { timers, keepAliveTimers } from '../../base/timers.ts'
+import { keepAliveTimers, timers } from '../../base/timers.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import type { KeyFilter, LoggedOperation } from '../../bytes/batch-reader.ts'
 import type { KeyWatcher } from '../../engine/write/observer.ts'
@@ -50,15 +50,15 @@ export const somethingOf = (answer: unknown): unknown =>
 
 export class LibraryWaits implements KeyWatcher {
   readonly #waiters = new Waiters()
-  readonly #parts: CollectionsContext
+  readonly #context: CollectionsContext
   readonly #calls: Calls
   readonly #own = new Set<Waiter<unknown>>()
   #isPlanned = false
 
   readonly mayWant: KeyFilter = (bytes, start, end) => this.#waiters.mayHave(bytes, start, end)
 
-  constructor(parts: CollectionsContext, calls: Calls) {
-    this.#parts = parts
+  constructor(context: CollectionsContext, calls: Calls) {
+    this.#context = context
     this.#calls = calls
   }
 
@@ -68,7 +68,7 @@ export class LibraryWaits implements KeyWatcher {
 
   /** Returns the waiters, which see the writes of the library from then on. */
   open(): Waiters {
-    const { writer, spaces } = this.#parts
+    const { writer, spaces } = this.#context
     writer.observers.watcher = this
     spaces.onDrop ??= (name) => {
       this.#waiters.rangeWritten((space) => space === name, {})
@@ -102,7 +102,7 @@ export class LibraryWaits implements KeyWatcher {
     const answer = await waiter.result
     if (answer === timedOut) return undefined
     // The batch of another call has served it. Closing syncs, too.
-    if (sync && !this.#parts.isClosed) await this.#parts.spaces.write(noop, true)
+    if (sync && !this.#context.isClosed) await this.#context.spaces.write(noop, true)
     return answer
   }
 
@@ -112,7 +112,7 @@ export class LibraryWaits implements KeyWatcher {
 
   /** Serves ready waiters in the batch. Returns whether none are left. */
   serve(batch: SharedBatch): boolean {
-    const { spaces, turn } = this.#parts
+    const { spaces, turn } = this.#context
     const { workspace } = batch
     const numbersOf = (name: string) => {
       const space = name === '' ? spaces.default : spaces.of(name)
@@ -152,7 +152,7 @@ export class LibraryWaits implements KeyWatcher {
     for (const operation of operations) {
       if (operation.space === systemSpace) continue
       if (!waiters.needsAllWrites && (operation.type !== 'put' || operation.isTyped !== true)) continue
-      const isSpace = (name: string): boolean => this.#parts.spaces.hasId(name, operation.space)
+      const isSpace = (name: string): boolean => this.#context.spaces.hasId(name, operation.space)
       if (operation.type === 'deleteRange') waiters.rangeWritten(isSpace, operation.range)
       else waiters.written(isSpace, operation.key)
     }
@@ -164,7 +164,7 @@ export class LibraryWaits implements KeyWatcher {
     this.#isPlanned = true
     void Promise.resolve().then(() => {
       this.#isPlanned = false
-      if (this.isReady && !this.#parts.isClosed) this.#calls.serveWaiters()
+      if (this.isReady && !this.#context.isClosed) this.#calls.serveWaiters()
     })
   }
 
@@ -182,7 +182,7 @@ export class LibraryWaits implements KeyWatcher {
     }
     waiter.result.then(ended, ended)
     if (signal?.aborted === true) abort()
-    if (this.#parts.isClosed) waiter.end({ error: closedWhileWaiting() })
+    if (this.#context.isClosed) waiter.end({ error: closedWhileWaiting() })
     return waiter
   }
 
@@ -197,7 +197,7 @@ export class LibraryWaits implements KeyWatcher {
       numbers: { heads: space.id, subEntries: systemSpace },
       attempt: (workspace, key, work) => {
         checkNotDropped(space)
-        const store = new LocalStore(this.#parts, space, workspace)
+        const store = new LocalStore(this.#context, space, workspace)
         const head = store.get(key, false)?.isTyped === true ? store.get(key) : undefined
         if (!needsKey && (head === undefined || typeOf(head) !== request.type)) return undefined
         const answer = runAtOnce(store, () => begin(store, request), slicesAtOnceMax)
@@ -207,7 +207,7 @@ export class LibraryWaits implements KeyWatcher {
         return somethingOf(answer)
       },
       runSeparately: async () => {
-        if (this.#parts.isClosed) throw closedWhileWaiting()
+        if (this.#context.isClosed) throw closedWhileWaiting()
         onIdle?.(false)
         const answer = somethingOf(await this.#calls.write(space, request, sync))
         if (answer === undefined) onIdle?.(true)

@@ -32,7 +32,7 @@ export class RemoteCollectionCalls extends CollectionCalls {
         const { code } = error as VarveError
         if (code !== 'VARVE_ABORTED' && !(code === 'VARVE_OUTCOME_UNKNOWN' && request.name === 'readAfter')) throw error
         if (signal?.aborted === true) throw abortedError('The wait', signal)
-        if (this.parts.isClosed) throw closedWhileWaiting()
+        if (this.context.isClosed) throw closedWhileWaiting()
       }
     }
   }
@@ -48,11 +48,11 @@ export class RemoteCollectionCalls extends CollectionCalls {
       return Array.isArray(items)
     }
     const read = (): void => {
-      this.parts.checkOpen()
+      this.context.checkOpen()
       checkNotDropped(call.space)
       this.answerFromSnapshot(call)
     }
-    const waiting = this.parts.writer.drain()
+    const waiting = this.context.writer.drain()
     if (waiting === undefined) read()
     else waiting.then(read).catch(call.reject)
     return true
@@ -64,7 +64,7 @@ export class RemoteCollectionCalls extends CollectionCalls {
     batch.beginBatch()
     for (let i = 0; i < items.length; i++) {
       addItem(batch, items.at(i) as Item)
-      const pause = this.parts.turn.spend(1)
+      const pause = this.context.turn.spend(1)
       if (pause !== undefined) await pause
     }
     this.#send(call, [], batch)
@@ -73,7 +73,7 @@ export class RemoteCollectionCalls extends CollectionCalls {
   #send({ space, request, sync, wait, resolve, reject }: Call, items: readonly Item[], prepared?: Batch): void {
     const { name, type, keys, flags } = request
     const send = (sentWait?: SentWait): Promise<string> =>
-      (this.parts.spaces as RemoteSpaces).request<string>(
+      (this.context.spaces as RemoteSpaces).request<string>(
         { type: 'collection', request: { name, type, flags }, ...(sentWait && { wait: sentWait }) },
         (batch, into) => {
           into(space)
@@ -90,8 +90,8 @@ export class RemoteCollectionCalls extends CollectionCalls {
   /** Only the owner can end a wait, because only it knows whether the call has taken something. */
   async #wait({ waitMs, signal }: WaitLimits, send: (wait: SentWait) => Promise<unknown>): Promise<string> {
     checkSignal('The call', signal)
-    if (this.parts.isClosed) throw closedWhileWaiting()
-    const { link } = this.parts.spaces as RemoteSpaces
+    if (this.context.isClosed) throw closedWhileWaiting()
+    const { link } = this.context.spaces as RemoteSpaces
     let end = noop
     const answered = link.later<string>((question) => {
       end = () => void link.request({ type: 'endWait', question }, false).catch(noop)
