@@ -4,7 +4,7 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { open } from '../lib/index.ts'
-import { scratch } from './lib/support/databases.ts'
+import { scratch } from './support/directory.ts'
 import { copyLibrary, freshCopy } from './support/fresh-copy.ts'
 import { root, runNode } from './support/varve.ts'
 

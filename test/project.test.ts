@@ -1,18 +1,13 @@
 // The scripts and the loader around the database, as a user of a clone meets them.
 import { spawnSync } from 'node:child_process'
-import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { copyFileSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
+import { scratch } from './support/directory.ts'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
-let work = ''
-
-beforeAll(() => {
-  work = mkdtempSync(join(tmpdir(), 'varve-project-'))
-})
-afterAll(() => rmSync(work, { recursive: true }))
+const work = scratch()
 
 function node(args: readonly string[], env: Readonly<Record<string, string>> = {}) {
   const { LD_PRELOAD: _, ...inherited } = process.env

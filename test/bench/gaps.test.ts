@@ -5,7 +5,8 @@ import { expect, test } from 'vitest'
 import { collectionsIn, GapWatch, Longest } from '../../bench/support/gaps.mjs'
 import { functionsIn } from '../../bench/support/profile.mjs'
 import { limit, limitLines, median } from '../../bench/support/report.mjs'
-import { runNode, temporaryDirectory } from '../support/varve.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { runNode } from '../support/varve.ts'
 
 const gap = { startMs: 100, endMs: 110 }
 

@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { comparison, comparisons, runsIn } from '../../bench/support/comparison.mjs'
 import { drawPicture, shortNumber } from '../../bench/support/drawing.mjs'
-import { runNode, temporaryDirectory } from '../support/varve.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { runNode } from '../support/varve.ts'
 
 const varve = { engine: 'project', n: 500_000, 'get.c1': 400_000, 'get.c1.gap_max_ms': 4, 'fillsync.c1': 3000 }
 const lmdb = { engine: 'lmdb', n: 500_000, 'get.c1': 200_000, 'get.c1.gap_max_ms': 900, 'fillsync.c1': 4000 }

@@ -1,19 +1,17 @@
 // Tests the functions for files and directories, with the file system of the operating system and with the one in
 // memory.
 // asan: yes
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { afterAll, describe, expect, test } from 'vitest'
+
+import { describe, expect, test } from 'vitest'
 import native from '#native'
+import { scratch } from '../support/directory.ts'
 import { done, failure, rejection } from './support/jobs.ts'
 
 const executor = native.threadExecutor(1, 1)
-const scratch = mkdtempSync(join(tmpdir(), 'varve-disk-'))
-afterAll(() => rmSync(scratch, { recursive: true }))
+const workDirectory = scratch()
 
 const backends = [
-  { name: 'posix', fs: native.posixFileSystem(), root: scratch },
+  { name: 'posix', fs: native.posixFileSystem(), root: workDirectory },
   { name: 'memory', fs: native.memoryFileSystem(), root: '/data' }
 ]
 

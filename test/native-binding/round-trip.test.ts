@@ -1,19 +1,18 @@
 // Writes, flushes, compacts, scans and replays a database with the functions of the addon.
 // asan: yes
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+
 import { join } from 'node:path'
-import { afterAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import native from '#native'
+import { scratch } from '../support/directory.ts'
 import { Database, idOf, lifeOf, nameOf, openIn, readAll } from './support/database.ts'
 import { done } from './support/jobs.ts'
 
 const executor = native.threadExecutor(2, 1)
-const scratch = mkdtempSync(join(tmpdir(), 'varve-round-trip-'))
-afterAll(() => rmSync(scratch, { recursive: true }))
+const workDirectory = scratch()
 
 describe.each([
-  { name: 'posix', make: () => openIn(executor, native.posixFileSystem(), join(scratch, 'db')) },
+  { name: 'posix', make: () => openIn(executor, native.posixFileSystem(), join(workDirectory, 'db')) },
   { name: 'memory', make: () => openIn(executor, native.memoryFileSystem(), '/db') }
 ])('$name', ({ make }) => {
   test('reads the same data after writes, flush, compaction and replay', async () => {

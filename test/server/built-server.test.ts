@@ -1,6 +1,7 @@
 // The program that `npm start` runs, as a process. test/system/cli/ has the other tests of it.
 import { expect, test } from 'vitest'
-import { startServerProcess, talk, temporaryDirectory, varve } from '../support/varve.ts'
+import { temporaryDirectory } from '../support/directory.ts'
+import { startServerProcess, talk, varve } from '../support/varve.ts'
 
 test('the session of the README works', async () => {
   using directory = temporaryDirectory()

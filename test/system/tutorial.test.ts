@@ -7,16 +7,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { steadyPorts } from '../../scripts/support/ports.mjs'
 import { Client } from '../../server/client/index.ts'
+import { temporaryDirectory } from '../support/directory.ts'
 import { pageAt, tutorialPath } from '../support/pages.ts'
-import {
-  type Ended,
-  program,
-  type RunningServer,
-  root,
-  runNode,
-  startServerProcess,
-  temporaryDirectory
-} from '../support/varve.ts'
+import { type Ended, program, type RunningServer, root, runNode, startServerProcess } from '../support/varve.ts'
 
 const portsOfPage = [9000, 9001, 9002, 9100, 9101, 9102]
 const noLeader = /code: 'NO_LEADER'|The leader has not answered|This member lags/

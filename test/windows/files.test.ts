@@ -6,7 +6,8 @@ import native from '#native'
 import { Disk } from '../../lib/disk/fs.ts'
 import { outcome } from '../../lib/disk/jobs.ts'
 import { open, restore } from '../../lib/index.ts'
-import { failureOf, scratch } from '../lib/support/databases.ts'
+import { failureOf } from '../lib/support/databases.ts'
+import { scratch } from '../support/directory.ts'
 import { skipUnless } from '../support/skip.ts'
 
 const disk = new Disk(native.posixFileSystem(), native.threadExecutor(1, 1))

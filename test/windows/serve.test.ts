@@ -1,13 +1,13 @@
 // `varve serve` on Windows, where processes cannot send signals: a regular stop, and recovery after the process was killed.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { afterAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { Client } from '../../server/client/index.ts'
+import { temporaryDirectory } from '../support/directory.ts'
 import { skipUnless } from '../support/skip.ts'
-import { program, startServerProcess, temporaryDirectory, tracked, varve } from '../support/varve.ts'
+import { program, startServerProcess, tracked, varve } from '../support/varve.ts'
 
 const directory = temporaryDirectory()
-afterAll(() => directory[Symbol.dispose]())
 
 // On Windows Node.js emits these signals for events of the console. Here a line on stdin emits them.
 const console = `data:text/javascript,process.stdin.once('data',(name)=>process.emit(String(name),String(name)))`

@@ -7,7 +7,7 @@ import { KeyvVarve } from '../../../lib/adapters/keyv.ts'
 import { VarveLevel } from '../../../lib/adapters/level/index.ts'
 import { varveDriver } from '../../../lib/adapters/unstorage.ts'
 import { open } from '../../../lib/index.ts'
-import { scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
 
 const { MAX_SAFE_INTEGER, MAX_VALUE, POSITIVE_INFINITY } = Number
 const lasting = [0, Number.NaN, 3_600_000.5, 2 ** 31, 2 ** 48, 2 ** 52, MAX_SAFE_INTEGER, MAX_VALUE, POSITIVE_INFINITY]

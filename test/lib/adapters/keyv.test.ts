@@ -6,7 +6,7 @@ import * as vitest from 'vitest'
 import { KeyvVarve } from '../../../lib/adapters/keyv.ts'
 import { open } from '../../../lib/index.ts'
 import { stopClockInKeyvSuite } from '../../support/clock.ts'
-import { scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
 
 const { afterAll, describe, expect, test } = vitest
 

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { VarveLevel } from '../../../lib/adapters/level/index.ts'
 import { restore } from '../../../lib/index.ts'
-import { scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
 
 async function filled(keys: Iterable<string>): Promise<VarveLevel> {
   const db = new VarveLevel(scratch())

@@ -6,7 +6,7 @@ import { describe, expect, test, vi } from 'vitest'
 import { KeyvVarve } from '../../../lib/adapters/keyv.ts'
 import { VarveLevel } from '../../../lib/adapters/level/index.ts'
 import { open } from '../../../lib/index.ts'
-import { scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
 
 test('imported and required adapters share a database', async () => {
   const require = createRequire(import.meta.url)

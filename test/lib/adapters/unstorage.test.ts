@@ -2,7 +2,7 @@
 import { createStorage, type Storage } from 'unstorage'
 import { expect, onTestFinished, test } from 'vitest'
 import varveDriver, { type VarveDriverOptions } from '../../../lib/adapters/unstorage.ts'
-import { scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
 
 function storageOf(options: VarveDriverOptions = {}): Storage {
   const storage = createStorage({ driver: varveDriver({ path: scratch(), ...options }) })

@@ -4,8 +4,9 @@ import { openIn } from '../../../lib/database/open.ts'
 import type { Codec, Database, OrderedKey } from '../../../lib/index.ts'
 import { open } from '../../../lib/index.ts'
 import { seedOf } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
-import { failureOf, scratch } from '../support/databases.ts'
+import { failureOf } from '../support/databases.ts'
 
 const date: Codec<Date> = {
   name: 'date',

@@ -6,10 +6,11 @@ import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
 import { seedOf } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { copyLibrary } from '../../support/fresh-copy.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 import { root } from '../../support/varve.ts'
-import { failureOf, scratch } from '../support/databases.ts'
+import { failureOf } from '../support/databases.ts'
 
 describe('msgpack', () => {
   test('stores every MessagePack type in a form that other implementations read', async () => {

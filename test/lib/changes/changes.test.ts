@@ -5,8 +5,9 @@ import { describe, expect, test } from 'vitest'
 import native from '#native'
 import { type Database, open } from '../../../lib/index.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
-import { failureOf, openMemory, scratch } from '../support/databases.ts'
+import { failureOf, openMemory } from '../support/databases.ts'
 import { read } from '../support/feeds.ts'
 
 const memtableBytes = 128 << 10

@@ -3,9 +3,9 @@ import { expect, test } from 'vitest'
 import type { Range } from '../../../lib/base/source.ts'
 import type { StoredSource } from '../../../lib/engine/write/workspace/stored-source.ts'
 import { type Database, open } from '../../../lib/index.ts'
-import { temporaryDirectory } from '../../server/support/served.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
 import { atEnd } from '../../support/cleanup.ts'
+import { scratch } from '../../support/directory.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 
 const keyOf = (number: number): string => `k${String(number).padStart(6, '0')}`
@@ -13,7 +13,7 @@ const never = Number.POSITIVE_INFINITY
 
 async function filled(keys: number) {
   const time = { nowMs: 1_700_000_000_000 }
-  const db: Database = await open(temporaryDirectory(), { clock: () => time.nowMs })
+  const db: Database = await open(scratch(), { clock: () => time.nowMs })
   atEnd(() => db.close())
   await db.batch(Array.from({ length: keys }, (_, i) => ({ type: 'put', key: keyOf(2 * i), value: 'v' })))
   const pin = (): StoredSource => db.source({ idOf: () => db.storedId, snapshot: db.snapshot() })

@@ -7,7 +7,8 @@ import { newLineage, sequenceOf, withSession } from '../../../lib/engine/tree/li
 import { type Database, open, repair, restore } from '../../../lib/index.ts'
 import { batchesOf, becomeMember, openMember } from '../../../lib/member/member.ts'
 import { Survivor } from '../../../lib/member/survivor.ts'
-import { failureOf, openMemory, scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
+import { failureOf, openMemory } from '../support/databases.ts'
 import { read } from '../support/feeds.ts'
 
 const options = { historyBytes: 64 << 20, memtableBytes: 128 << 10 }

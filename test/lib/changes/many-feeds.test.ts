@@ -4,8 +4,9 @@ import { FeedReader } from '../../../lib/changes/feed-reader.ts'
 import { noEnd, RangeTree } from '../../../lib/changes/range-tree.ts'
 import { type Change, open } from '../../../lib/index.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
-import { failureOf, scratch } from '../support/databases.ts'
+import { failureOf } from '../support/databases.ts'
 import { read, textOf } from '../support/feeds.ts'
 
 const put = (key: string, value = '') => ({ type: 'put' as const, key, value })

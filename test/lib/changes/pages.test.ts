@@ -4,7 +4,7 @@ import { Cursor } from '../../../lib/changes/cursor.ts'
 import { ChangePages } from '../../../lib/changes/pages.ts'
 import type { Components } from '../../../lib/components/components.ts'
 import { type Database, open } from '../../../lib/index.ts'
-import { scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
 
 const options = { historyBytes: 256 << 20, durability: 'os' } as const
 const put = (key: string, value = 'v') => ({ type: 'put' as const, key, value })

@@ -17,8 +17,9 @@ import { connectTo } from '../../server/support/ask.ts'
 import { served } from '../../server/support/served.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
 import { operationsOf, perform, stateIn } from '../../support/collection-workload.mjs'
+import { scratch } from '../../support/directory.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
-import { failureOf, openMemory, scratch } from '../support/databases.ts'
+import { failureOf, openMemory } from '../support/databases.ts'
 import { putHead } from '../support/heads.ts'
 
 const names = Array.from({ length: 100 }, (_, i) => `${i}`.padEnd(100, '.'))

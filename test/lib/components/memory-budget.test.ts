@@ -3,7 +3,8 @@ import { expect, test } from 'vitest'
 import native from '#native'
 import { createMemoryBudget, type MemoryBudget, open } from '../../../lib/index.ts'
 import { atEnd } from '../../support/cleanup.ts'
-import { failureOf, openMemory, scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
+import { failureOf, openMemory } from '../support/databases.ts'
 
 const MiB = 2 ** 20
 

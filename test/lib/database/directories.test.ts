@@ -15,8 +15,9 @@ import {
 import { join } from 'node:path'
 import { afterEach, describe, expect, test } from 'vitest'
 import { backups, type Database, type OpenOptions, open, repair, restore, verify } from '../../../lib/index.ts'
+import { scratch } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
-import { failureOf, scratch } from '../support/databases.ts'
+import { failureOf } from '../support/databases.ts'
 
 const small = { memtableBytes: 64 << 10, tableBytes: 64 << 10, blockCacheBytes: 1 << 20 } as const
 const value = 'v'.repeat(1000)

@@ -5,7 +5,8 @@ import { describe, expect, test } from 'vitest'
 import native from '#native'
 import { toVarveError } from '../../../lib/base/errors.ts'
 import { errorCodes, open, VarveError } from '../../../lib/index.ts'
-import { closedDatabase, failureOf, lineOf, openMemory, scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
+import { closedDatabase, failureOf, lineOf, openMemory } from '../support/databases.ts'
 
 const named = (path: string, pattern: RegExp): string =>
   join(path, readdirSync(path).find((name) => pattern.test(name)) ?? 'none')

@@ -1,7 +1,7 @@
 // Events and their listeners. Their types are checked by types.test.ts and published-types.test.ts.
 import { expect, test, vi } from 'vitest'
 import { type Events, open } from '../../../lib/index.ts'
-import { scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
 
 test('listeners receive the details of their event until they are removed', async () => {
   await using db = await open(scratch())

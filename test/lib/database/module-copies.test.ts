@@ -1,16 +1,15 @@
 // Several copies of varve's JavaScript share one addon, as happens with server bundles, reloads during development, and
 // jest.resetModules(). They must not affect each other.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+
 import { join } from 'node:path'
-import { afterAll, afterEach, expect, test, vi } from 'vitest'
+import { afterEach, expect, test, vi } from 'vitest'
 import { VarveError } from '../../../lib/base/errors.ts'
+import { scratch } from '../../support/directory.ts'
 import { freshCopy } from '../../support/fresh-copy.ts'
 
 type Varve = typeof import('../../../lib/index.ts')
 
-const base = mkdtempSync(join(tmpdir(), 'varve-copies-'))
-afterAll(() => rmSync(base, { recursive: true, force: true }))
+const base = scratch()
 afterEach(() => vi.useRealTimers())
 
 const load = (): Varve => freshCopy('lib/index')

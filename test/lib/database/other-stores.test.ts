@@ -8,8 +8,9 @@ import { varveDriver } from '../../../lib/adapters/unstorage.ts'
 import { isUrl } from '../../../lib/base/urls.ts'
 import * as varve from '../../../lib/index.ts'
 import { atEndOfFile } from '../../support/cleanup.ts'
+import { scratch } from '../../support/directory.ts'
 import { levelIn, lmdbAt, rocksIn, stateOf } from '../../support/other-stores.ts'
-import { closedDatabase, failureOf, scratch } from '../support/databases.ts'
+import { closedDatabase, failureOf } from '../support/databases.ts'
 
 const { open, repair, restore, verify } = varve
 let db: varve.Database

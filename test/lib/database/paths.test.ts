@@ -1,15 +1,14 @@
 // Paths of databases: non-ASCII names and more than 260 characters. On Windows also both separators, names that differ
 // only in case, and reserved device names.
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
+import { scratch } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { failureOf } from '../support/databases.ts'
 
-const root = mkdtempSync(join(tmpdir(), 'varve-paths-'))
-afterAll(() => rmSync(root, { recursive: true, force: true }))
+const root = scratch()
 
 /** Writes a database at the path, opens it again and reads it. */
 async function checkPath(path: string): Promise<void> {

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import native from '#native'
 import { outcome, settleJobs } from '../../../lib/disk/jobs.ts'
 import { type Database, open, verifyBackup } from '../../../lib/index.ts'
-import { scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
 import { Machine } from '../support/machine.ts'
 
 const turn = (): Promise<string> => new Promise((resolve) => setImmediate(resolve, 'waits'))

@@ -13,7 +13,7 @@ import type {
   ReadOptions
 } from '../../../lib/index.ts'
 import { open } from '../../../lib/index.ts'
-import { scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
 
 interface User {
   readonly name: string

@@ -1,7 +1,8 @@
 // Puts, reads, batches and the built-in encodings.
 import { describe, expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
-import { failureOf, scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
+import { failureOf } from '../support/databases.ts'
 
 describe('writes and reads', () => {
   test('every kind of read returns what was written', async () => {

@@ -3,7 +3,8 @@ import { join } from 'node:path'
 import { describe, expect, expectTypeOf, test, vi } from 'vitest'
 import { open, restore, type Space } from '../../../lib/index.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
-import { failureOf, scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
+import { failureOf } from '../support/databases.ts'
 import { keyOf, keysOf, openUsers, outcomeOf, type User, users } from '../support/users.ts'
 
 const unique = { unique: true }

@@ -1,7 +1,8 @@
 // Secondary indexes: what each kind of write does to them, uniqueness, and their life across opens.
 import { describe, expect, test, vi } from 'vitest'
 import { type Database, type Index, type OpenOptions, open } from '../../../lib/index.ts'
-import { failureOf, scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
+import { failureOf } from '../support/databases.ts'
 
 const whole = (value: string): string => value
 const words = (value: string): string[] => value.split(' ')

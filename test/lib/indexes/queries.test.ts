@@ -1,7 +1,8 @@
 // Lists, counts, pages, dates and encodings in queries; queries in transactions; the work of range deletes.
 import { describe, expect, test, vi } from 'vitest'
 import { open, type Transaction } from '../../../lib/index.ts'
-import { failureOf, scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
+import { failureOf } from '../support/databases.ts'
 import { keyOf, keysOf, openUsers, outcomeOf, type User, type Users, users } from '../support/users.ts'
 
 test('in finds each entry once, and an array is one key', async () => {

@@ -3,8 +3,9 @@ import { expect, test } from 'vitest'
 import native from '#native'
 import { type Database, type Index, open, VarveError } from '../../../lib/index.ts'
 import { isLong, seedOf } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
-import { openMemory, scratch } from '../support/databases.ts'
+import { openMemory } from '../support/databases.ts'
 
 const seed = seedOf('indexes')
 const keyOf = (i: number): string => String(i).padStart(7, '0')

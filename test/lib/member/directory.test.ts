@@ -2,7 +2,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { open, repair } from '../../../lib/index.ts'
 import { becomeMember, type Member, openMember, ownerOf } from '../../../lib/member/member.ts'
-import { failureOf, scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
+import { failureOf } from '../support/databases.ts'
 import { directory, Machine } from '../support/machine.ts'
 import { at, memberOptions, newMember, put } from '../support/members.ts'
 

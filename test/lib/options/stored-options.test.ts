@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import type { Components } from '../../../lib/components/components.ts'
 import { type Database, type OpenOptions, open, repair, restore } from '../../../lib/index.ts'
 import { becomeMember, openMember } from '../../../lib/member/member.ts'
-import { scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
 import { read } from '../support/feeds.ts'
 
 const options = {

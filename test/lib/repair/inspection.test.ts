@@ -5,7 +5,8 @@ import { expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
 import { inspectLevels, inspectManifest, inspectTable, inspectWal } from '../../../lib/repair/inspect.ts'
 import { verify } from '../../../lib/repair/verify.ts'
-import { closedDatabase, failureOf, scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
+import { closedDatabase, failureOf } from '../support/databases.ts'
 
 async function lines(inspect: (write: (line: string) => void) => Promise<void>): Promise<string> {
   const all: string[] = []

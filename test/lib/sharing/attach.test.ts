@@ -2,7 +2,8 @@
 import { cpSync, readdirSync } from 'node:fs'
 import { expect, onTestFinished, test } from 'vitest'
 import { type Database, type OpenOptions, open } from '../../../lib/index.ts'
-import { failureOf, scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
+import { failureOf } from '../support/databases.ts'
 
 async function pair(options: OpenOptions<'utf8', 'utf8'> = {}): Promise<{ owner: Database; db: Database }> {
   const owner = await open(scratch(), options)

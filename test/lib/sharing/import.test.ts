@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest'
 import { Database } from '../../../lib/database/database.ts'
 import { ExclusiveWriter } from '../../../lib/database/exclusive-writes.ts'
 import { open } from '../../../lib/index.ts'
-import { scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
 
 test('it leaves the flush of frozen memtables to the owner', async () => {
   await using db = await open(scratch(), { shared: true })

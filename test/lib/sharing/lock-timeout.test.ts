@@ -7,7 +7,8 @@ import { KeyvVarve } from '../../../lib/adapters/keyv.ts'
 import { VarveLevel } from '../../../lib/adapters/level/index.ts'
 import { varveDriver } from '../../../lib/adapters/unstorage.ts'
 import { type OpenOptions, open } from '../../../lib/index.ts'
-import { failureOf, scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
+import { failureOf } from '../support/databases.ts'
 
 type Options = Pick<OpenOptions, 'shared' | 'lockTimeoutMs'>
 

@@ -6,7 +6,8 @@ import { expect, test, vi } from 'vitest'
 import native from '#native'
 import { Disk } from '../../../lib/disk/fs.ts'
 import { open, VarveError } from '../../../lib/index.ts'
-import { closedDatabase, failureOf, openMemory, scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
+import { closedDatabase, failureOf, openMemory } from '../support/databases.ts'
 
 const whole = (value: string): string => value
 

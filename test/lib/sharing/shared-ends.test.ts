@@ -4,8 +4,8 @@ import { timers } from '../../../lib/base/timers.ts'
 import { Disk } from '../../../lib/disk/fs.ts'
 import { Channel } from '../../../lib/sharing/processes/channel.ts'
 import { atEnd } from '../../support/cleanup.ts'
+import { scratch } from '../../support/directory.ts'
 import { archiveWorld } from '../support/archives.ts'
-import { scratch } from '../support/databases.ts'
 import { codeOf, join, pair } from '../support/sharers.ts'
 
 const restoreAtEnd = (spy: { mockRestore(): void }) => atEnd(() => spy.mockRestore())

@@ -1,7 +1,7 @@
 // The indexes of a shared database, whichever process declares them.
 import { expect, test } from 'vitest'
 import type { Database } from '../../../lib/index.ts'
-import { scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
 import { codeOf, isOwner, join, pair } from '../support/sharers.ts'
 
 const lower = (value: string): string => value.toLowerCase()

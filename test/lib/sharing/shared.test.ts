@@ -3,8 +3,9 @@ import { readdirSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { createMemoryBudget, type Database, open, restore, type Snapshot } from '../../../lib/index.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { randomOf } from '../../support/random.mjs'
-import { failureOf, scratch } from '../support/databases.ts'
+import { failureOf } from '../support/databases.ts'
 import { codeOf, inThread, isOwner, join, pair } from '../support/sharers.ts'
 
 test.each(['os', 'sync'] as const)(

@@ -10,8 +10,9 @@ import { Channel } from '../../../lib/sharing/processes/channel.ts'
 import { connect, listen, protocolVersion } from '../../../lib/sharing/processes/socket.ts'
 import { createSocketFile, withAddress } from '../../../lib/sharing/processes/socket-file.ts'
 import { atEnd } from '../../support/cleanup.ts'
+import { scratch } from '../../support/directory.ts'
 import { isWindows, skipUnless } from '../../support/skip.ts'
-import { closedDatabase, failureOf, scratch } from '../support/databases.ts'
+import { closedDatabase, failureOf } from '../support/databases.ts'
 
 const longMs = 600_000
 const none = Buffer.alloc(0)

@@ -2,7 +2,7 @@
 import { readdirSync, renameSync, rmSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
-import { scratch } from '../support/databases.ts'
+import { scratch } from '../../support/directory.ts'
 import { hurry } from '../support/hurry.ts'
 import { codeOf, inThread, isOwner, join, type Options, pair } from '../support/sharers.ts'
 

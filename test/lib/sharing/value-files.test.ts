@@ -1,8 +1,8 @@
 // Attached and read-only databases read large values while the owner replaces the value files.
 import { expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
+import { scratch } from '../../support/directory.ts'
 import { noise } from '../../support/layouts.ts'
-import { scratch } from '../support/databases.ts'
 
 test.each([{ attach: true }, { readOnly: true }])(
   'a reader keeps its snapshot through collections (%j)',

@@ -12,9 +12,9 @@ import {
   verify,
   verifyBackup
 } from '../../../lib/index.ts'
+import { scratch } from '../../support/directory.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 import { digestOf, patient } from './archives.ts'
-import { scratch } from './databases.ts'
 
 const usersOf = (db: Database) => db.space<string, { born: number }>('users', { valueEncoding: 'json' })
 

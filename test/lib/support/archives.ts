@@ -11,7 +11,7 @@ import {
 } from '../../../lib/index.ts'
 import { startMockS3 } from '../../support/buckets/mock-s3.ts'
 import { atEnd } from '../../support/cleanup.ts'
-import { scratch } from './databases.ts'
+import { scratch } from '../../support/directory.ts'
 
 /** No time limit is reached, and nothing is uploaded because time has passed. */
 export const patient = { intervalMs: 86_400_000, closeTimeoutMs: 86_400_000 } as const

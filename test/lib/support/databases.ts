@@ -1,20 +1,11 @@
 // Databases for tests, in temporary directories or on an in-memory file system that can fail and crash.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+
 import native from '#native'
 import type { Database } from '../../../lib/database/database.ts'
 import { openIn } from '../../../lib/database/open.ts'
 import { open, VarveError } from '../../../lib/index.ts'
 import type { OpenOptions } from '../../../lib/options/options.ts'
-import { atEndOfFile } from '../../support/cleanup.ts'
-
-/** Creates a directory that is removed after the tests of the file. */
-export function scratch(): string {
-  const path = mkdtempSync(join(tmpdir(), 'varve-lib-'))
-  atEndOfFile(() => rmSync(path, { recursive: true, force: true }))
-  return path
-}
+import { scratch } from '../../support/directory.ts'
 
 /** Opens a database on an in-memory file system. */
 export function openMemory(fs: native.FileSystem, options: OpenOptions = {}): Promise<Database> {

@@ -3,7 +3,8 @@ import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { onTestFinished } from 'vitest'
 import { type Database, type OpenOptions, open } from '../../../lib/index.ts'
-import { failureOf, scratch } from './databases.ts'
+import { scratch } from '../../support/directory.ts'
+import { failureOf } from './databases.ts'
 
 export type Options = OpenOptions<'utf8', 'utf8'>
 

@@ -1,7 +1,7 @@
 // Databases with JSON values for the tests of indexes.
 import type { Database, OpenOptions } from '../../../lib/index.ts'
 import { open } from '../../../lib/index.ts'
-import { scratch } from './databases.ts'
+import { scratch } from '../../support/directory.ts'
 
 export interface User {
   readonly email?: string

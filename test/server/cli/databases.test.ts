@@ -2,20 +2,20 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { temporaryDirectory } from '../support/served.ts'
+import { scratch } from '../../support/directory.ts'
 import { run } from './support/in-process.ts'
 import { startServer } from './support/local-server.ts'
 
 const line = (value: string) => `{"key":"a","value":"${value}"}\n`
 
 function fileWith(name: string, text: string) {
-  const file = join(temporaryDirectory(), name)
+  const file = join(scratch(), name)
   writeFileSync(file, text)
   return file
 }
 
 async function exported(...flags: string[]) {
-  const file = join(temporaryDirectory(), 'out.jsonl')
+  const file = join(scratch(), 'out.jsonl')
   const { code, stderr } = await run(['export', file, ...flags])
   expect(code, stderr).toBe(0)
   return { text: readFileSync(file, 'utf8'), stderr }
@@ -25,7 +25,7 @@ test.each(['a server', 'a directory'])(
   '--db chooses a database of %s, and an export without it names the others',
   async (kind) => {
     await using server = await startServer()
-    const place = kind === 'a server' ? ['--port', String(server.port)] : ['--dir', temporaryDirectory()]
+    const place = kind === 'a server' ? ['--port', String(server.port)] : ['--dir', scratch()]
     await run(['import', fileWith('in.jsonl', line('three')), '--db', '3', ...place])
     expect((await exported('--db', '3', ...place)).text).toBe(line('three'))
     expect(await exported(...place)).toEqual({

@@ -4,14 +4,13 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
-import { temporaryDirectory } from '../../support/varve.ts'
 import { makeCertificates } from '../support/certificates.ts'
 import { run as varve } from './support/in-process.ts'
 import { startServer } from './support/local-server.ts'
 
 const directory = temporaryDirectory()
-afterAll(() => directory[Symbol.dispose]())
 
 function configOf(name: string, text: string): string {
   const file = join(directory.path, `${name}.yaml`)

@@ -1,11 +1,11 @@
 // Tests `varve doctor` and `varve compact`, which work on a machine and a data directory without a server.
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { beforeAll, describe, expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
 import type { Finding } from '../../../server/cli/doctor/finding.ts'
 import { fileSystemType } from '../../../server/cli/doctor/machine.ts'
-import { temporaryDirectory } from '../../support/varve.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { run as varve } from './support/in-process.ts'
 
 const directory = temporaryDirectory()
@@ -19,8 +19,6 @@ beforeAll(async () => {
   }
   await db.close()
 })
-
-afterAll(() => directory[Symbol.dispose]())
 
 const doctor = async (dir: string) => {
   const { code, stdout } = await varve(['doctor', dir, '--json'])

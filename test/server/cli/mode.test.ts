@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { loadConfig } from '../../../server/config/load.ts'
 import { modeOf } from '../../../server/start/mode.ts'
-import { temporaryDirectory } from '../../support/varve.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { run } from './support/in-process.ts'
 
 function outcomeOf(text: string, env: Record<string, string> = {}): string[] {

@@ -1,11 +1,11 @@
 // Tests every call of the client with a server over a real database.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { Client, ClientError, type ClientOptions, clientErrorCodes, ReplyError } from '../../../server/client/index.ts'
 import { Server } from '../../../server/server.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
+import { scratch } from '../../support/directory.ts'
 import { pageAt } from '../../support/pages.ts'
 
 /** A busy machine may need longer than the default limits. */
@@ -17,7 +17,7 @@ let bytes: Client<Buffer, Buffer>
 const closing: (() => Promise<unknown>)[] = []
 
 beforeAll(async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'varve-client-'))
+  const directory = scratch()
   const store = await DatabaseStore.open(join(directory, 'data'))
   server = await Server.listen({ store, port: 0, nodeId: 7 })
   client = await Client.connect({ ...patient, port: server.address.port })
@@ -31,8 +31,7 @@ beforeAll(async () => {
     () => client.close(),
     () => bytes.close(),
     () => server.stop(),
-    () => store.close(),
-    async () => rmSync(directory, { recursive: true, force: true })
+    () => store.close()
   )
 })
 

@@ -7,19 +7,16 @@ import { type Effective, parseConfig } from '../../../server/config/load.ts'
 import { storedOptionsOf } from '../../../server/config/stored-options.ts'
 import type { ServerOptions } from '../../../server/server.ts'
 import { DatabaseStore, type DatabaseStoreOptions } from '../../../server/store/stand-alone.ts'
+import { scratch } from '../../support/directory.ts'
 import { connectTo } from '../support/ask.ts'
 import { LossyProxy } from '../support/lossy-proxy.ts'
-import { atEnd, served, temporaryDirectory } from '../support/served.ts'
+import { atEnd, served } from '../support/served.ts'
 import { usersWith } from '../support/users.ts'
 import { codeOf, useFakeConnections } from './support/fake-connections.ts'
 
 useFakeConnections()
 
-async function start(
-  storage: DatabaseStoreOptions = {},
-  options: Partial<ServerOptions> = {},
-  path = temporaryDirectory()
-) {
+async function start(storage: DatabaseStoreOptions = {}, options: Partial<ServerOptions> = {}, path = scratch()) {
   const store = await DatabaseStore.open(path, storage)
   atEnd(() => store.close())
   const { address } = await served({ store, ...options })
@@ -85,7 +82,7 @@ test.each([
   [0, 'HISTORY_GONE'],
   [2 ** 28, 'done']
 ])('with a history of %i bytes, resuming after a flush and a restart is %s', async (historyBytes, outcome) => {
-  const path = temporaryDirectory()
+  const path = scratch()
   for (let i = 0; i < 2; i++) {
     await using before = await DatabaseStore.open(path, { historyBytes })
     await before.database.put(Buffer.from('k'), Buffer.from('v'))
@@ -191,7 +188,7 @@ test('WITHTOKENS adds a token to each change and to the page, and SINCE takes it
 })
 
 test('after a restore, the token and the sequence of a feed are refused', async () => {
-  const [repository, path] = [temporaryDirectory(), temporaryDirectory()]
+  const [repository, path] = [scratch(), scratch()]
   const before = await start()
   await before.store.database.backup(repository)
   await before.client.put('lost', '')

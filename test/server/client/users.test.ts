@@ -1,9 +1,9 @@
 // Tests the client with users and permissions, with TLS, and without the addon of the engine.
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { beforeAll, describe, expect, test } from 'vitest'
 import { Client, type ClientError, type ClientOptions, ClientStore } from '../../../server/client/index.ts'
+import { scratch } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { root, runNode } from '../../support/varve.ts'
 import { type Certificates, makeCertificates } from '../support/certificates.ts'
@@ -104,12 +104,11 @@ describe('a user', () => {
 describe.runIf(
   skipUnless('openssl', hasCommand('openssl'), 'openssl makes the certificates; Debian has it as openssl')
 )('TLS', () => {
-  const directory = mkdtempSync(join(tmpdir(), 'varve-client-tls-'))
+  const directory = scratch()
   let certificates: Certificates
   beforeAll(() => {
     certificates = makeCertificates(directory)
   })
-  afterAll(() => rmSync(directory, { recursive: true }))
   const file = (path: string) => readFileSync(path)
 
   test('accepts only servers with a trusted certificate', async () => {

@@ -6,9 +6,10 @@ import { expect, test } from 'vitest'
 import native from '#native'
 import { open, repair, restore, verify } from '../../../lib/index.ts'
 import { openMemory } from '../../lib/support/databases.ts'
+import { scratch } from '../../support/directory.ts'
 import { run as varve } from '../cli/support/in-process.ts'
 import { opened, served } from '../start/support.ts'
-import { atEnd, clientOf, databaseStore, temporaryDirectory } from '../support/served.ts'
+import { atEnd, clientOf, databaseStore } from '../support/served.ts'
 import { type Call, callOf, outcomeOf, type Words } from './support/call.ts'
 import { examplesOf } from './support/examples.ts'
 import { idsOfSubEntries, type World, worldOn } from './support/world.ts'
@@ -368,7 +369,7 @@ test('in a space with an index it stays plain, so that the index sees each write
 
 test('restart, backup, export of a directory, verify and repair', async () => {
   const { call, server, store } = await worldOn(await databaseStore())
-  const [value, { path }, directory] = [await makeBitmap(call, 270_000), store.database, temporaryDirectory()]
+  const [value, { path }, directory] = [await makeBitmap(call, 270_000), store.database, scratch()]
   await store.database.backup(join(directory, 'backups'))
   await server.stop(0)
   await store.close()

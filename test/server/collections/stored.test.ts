@@ -9,8 +9,9 @@ import { Database } from '../../../lib/database/database.ts'
 import { repair, restore, verify } from '../../../lib/index.ts'
 import { Backups } from '../../../server/backup/backups.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
+import { scratch } from '../../support/directory.ts'
 import { run as varve } from '../cli/support/in-process.ts'
-import { atEnd, databaseStore, temporaryDirectory } from '../support/served.ts'
+import { atEnd, databaseStore } from '../support/served.ts'
 import { type Call, outcomeOf } from './support/call.ts'
 import { examplesOf, needsNoRoom } from './support/examples.ts'
 import {
@@ -71,7 +72,7 @@ test('a restart, verify and repair; the cursors of scans stay valid', async () =
 })
 
 test('a backup has the collections of its moment, and its restore makes other ids than its source', async () => {
-  const [store, directory] = [await databaseStore(), temporaryDirectory()]
+  const [store, directory] = [await databaseStore(), scratch()]
   const source = { database: store.database, catchUp: async () => {} }
   const backups = await Backups.open({ source, dir: join(directory, 'backups'), keep: 1 })
   atEnd(() => backups.close())
@@ -90,7 +91,7 @@ test('a backup has the collections of its moment, and its restore makes other id
 test('export and import', async () => {
   const [from, to] = [await filledWorld(), await worldOn(await databaseStore())]
   await spread(from.call)
-  const file = join(temporaryDirectory(), 'all.jsonl')
+  const file = join(scratch(), 'all.jsonl')
   for (const database of ['0', '1']) {
     for (const [verb, { server }] of [
       ['export', from],

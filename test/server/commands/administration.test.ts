@@ -1,8 +1,9 @@
 // The sizes of CONFIG, MIGRATE and SHUTDOWN.
 import { describe, expect, test } from 'vitest'
 import { isLong } from '../../support/campaign.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { noiseBytes } from '../../support/layouts.ts'
-import { startServerProcess, temporaryDirectory } from '../../support/varve.ts'
+import { startServerProcess } from '../../support/varve.ts'
 import { eventually, start } from '../scripts/support.ts'
 import { connectTo } from '../support/ask.ts'
 import { databaseStore, FakeClock } from '../support/served.ts'

@@ -8,12 +8,13 @@ import { registerCount, Sketch } from '../../../server/commands/hyperloglog/sket
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { WriteLock } from '../../../server/store/write-lock.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { patient } from '../scripts/support.ts'
 import { type Ask, connectTo } from '../support/ask.ts'
 import { damaged } from '../support/damaged-sketches.ts'
 import { randomOf } from '../support/random.ts'
 import { requestOf } from '../support/resp-peer.ts'
-import { atEnd, databaseStore, served, temporaryDirectory } from '../support/served.ts'
+import { atEnd, databaseStore, served } from '../support/served.ts'
 import { usersWith } from '../support/users.ts'
 
 const seed = seedOf('hyperloglog')
@@ -119,7 +120,7 @@ test('PFCOUNT leaves its cache alone where a read must not write or wait', async
 })
 
 test('after a restart on a full disk, PFCOUNT works and PFADD is refused', async () => {
-  const path = temporaryDirectory()
+  const path = scratch()
   const before = await databaseStore(path)
   const server = await served({ store: before })
   const elements = Array.from({ length: 30_000 }, (_, i) => i)

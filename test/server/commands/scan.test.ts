@@ -1,8 +1,6 @@
 // Tests the commands that walk over many keys, on a real database: SCAN, KEYS, DBSIZE, RANDOMKEY, RANGE, and the SCAN
 // of the line protocol.
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest'
 import { timers } from '../../../lib/base/timers.ts'
 import type { Caller } from '../../../server/commands/base/caller.ts'
@@ -12,6 +10,7 @@ import { integerReply, type Reply } from '../../../server/protocol/reply.ts'
 import { encodeReplies } from '../../../server/protocol/text.ts'
 import { CursorTable } from '../../../server/services/cursors.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
+import { scratch } from '../../support/directory.ts'
 import { callerOver, replyTo } from '../support/caller.ts'
 
 const many = 2_500
@@ -25,7 +24,7 @@ let pinnedNow = 0
 const keyOf = (i: number): string => `key:${String(i).padStart(5, '0')}`
 
 beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'varve-scan-'))
+  directory = scratch()
   store = await DatabaseStore.open(directory)
   const put = (key: string) =>
     ({ type: 'put', key: Buffer.from(key, 'latin1'), value: Buffer.from(`of ${key}`) }) as const
@@ -41,7 +40,6 @@ beforeEach(() => {
 
 afterAll(async () => {
   await store.close()
-  await rm(directory, { recursive: true, force: true })
 })
 
 /** Counts the entries of the last source's pages, and the open snapshots. */

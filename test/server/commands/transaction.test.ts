@@ -1,10 +1,9 @@
 // Tests MULTI and EXEC over network connections with a real database: all writes are one batch, or there are none.
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
 import { Server } from '../../../server/server.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
+import { scratch } from '../../support/directory.ts'
 import { RespPeer, requestOf } from '../support/resp-peer.ts'
 
 let directory: string
@@ -13,7 +12,7 @@ let server: Server
 const peers: RespPeer[] = []
 
 beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'varve-transaction-'))
+  directory = scratch()
   store = await DatabaseStore.open(directory)
   server = await Server.listen({ store, port: 0 })
 })
@@ -25,7 +24,6 @@ afterEach(() => {
 afterAll(async () => {
   await server.stop()
   await store.close()
-  await rm(directory, { recursive: true, force: true })
 })
 
 async function connected(): Promise<RespPeer> {

@@ -1,14 +1,13 @@
 // Tests configurations as orchestrators, templates and editors write them.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { effectiveConfig } from '../../../server/cli/local/server-config.ts'
 import { defaultConfig } from '../../../server/config/config.ts'
 import { loadConfig } from '../../../server/config/load.ts'
-import { temporaryDirectory } from '../../support/varve.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 
 const directory = temporaryDirectory()
-afterAll(() => directory[Symbol.dispose]())
 
 function fileOf(name: string, content: string | Buffer): string {
   writeFileSync(join(directory.path, name), content)

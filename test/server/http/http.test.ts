@@ -9,8 +9,8 @@ import { Exposition } from '../../../server/http/metrics/exposition.ts'
 import { ProcessMetrics } from '../../../server/http/metrics/process.ts'
 import type { ServerFigures, StatisticsView } from '../../../server/http/metrics/server.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
-import { temporaryDirectory } from '../../support/varve.ts'
 
 const durations = new Uint32Array(28)
 durations[7] = 2

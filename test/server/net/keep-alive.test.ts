@@ -9,10 +9,11 @@ import { Client } from '../../../server/client/index.ts'
 import { Security } from '../../../server/cluster/transport/security.ts'
 import { MigrateTarget } from '../../../server/commands/keys/migrate-target.ts'
 import { AdminServer } from '../../../server/http/admin-server.ts'
+import { scratch } from '../../support/directory.ts'
 import { needsReactor, skipUnless } from '../../support/skip.ts'
 import { connectTo } from '../support/ask.ts'
 import { makeCertificates } from '../support/certificates.ts'
-import { atEnd, served, temporaryDirectory } from '../support/served.ts'
+import { atEnd, served } from '../support/served.ts'
 
 const host = '127.0.0.1'
 
@@ -47,7 +48,7 @@ describe.runIf(skipUnless(...needsReactor))('TCP keepalive', () => {
   })
 
   test.each([false, true])('is on at both ends for varve/client and the command line; TLS: %s', async (isTls) => {
-    const first = isTls ? makeCertificates(temporaryDirectory()).first : undefined
+    const first = isTls ? makeCertificates(scratch()).first : undefined
     const { port } = (await served({ tls: first, limits: { keepAliveSeconds: 90 } })).address
     const tls = isTls ? { tls: { rejectUnauthorized: false } } : {}
     const client = await Client.connect({ port, poolSize: 1, ...tls })
@@ -67,7 +68,7 @@ describe.runIf(skipUnless(...needsReactor))('TCP keepalive', () => {
   })
 
   test.each([false, true])('is on at the HTTP port; TLS: %s', async (isTls) => {
-    const tls = isTls ? makeCertificates(temporaryDirectory()).first : undefined
+    const tls = isTls ? makeCertificates(scratch()).first : undefined
     const answers = { checks: () => ({}), metrics: async () => '', onFault: () => {} }
     await using http = await AdminServer.listen({ host, port: 0, tls, ...answers })
     const socket = isTls ? connectTls({ ...http.address, rejectUnauthorized: false }) : connect(http.address)
@@ -77,7 +78,7 @@ describe.runIf(skipUnless(...needsReactor))('TCP keepalive', () => {
   })
 
   test.each([false, true])('is on at both ends between members; TLS: %s', async (isTls) => {
-    const made = isTls ? makeCertificates(temporaryDirectory()) : undefined
+    const made = isTls ? makeCertificates(scratch()) : undefined
     const security = new Security({ tls: made && { ...made.first, ca: made.ca.cert }, handshakeMs: 30_000 })
     const server = security.createServer(
       (accepted) => accepted.on('error', () => {}).resume(),

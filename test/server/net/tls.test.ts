@@ -1,17 +1,17 @@
 // Tests TLS and mutual TLS: the handshake, accepted and refused clients, input that is no handshake, and changed
 // certificates.
 import { once } from 'node:events'
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { beforeAll, describe, expect, test } from 'vitest'
 import type { TlsOptions } from '../../../server/net/tls.ts'
 import type { Server } from '../../../server/server.ts'
+import { scratch } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { type Certificates, makeCertificates, type Pair } from '../support/certificates.ts'
 import { MemoryStore } from '../support/memory-store.ts'
-import { atEnd, clientOf, respOf, served, temporaryDirectory } from '../support/served.ts'
+import { atEnd, clientOf, respOf, served } from '../support/served.ts'
 
 let certificates: Certificates
 
@@ -32,11 +32,10 @@ async function allOf(socket: TLSSocket): Promise<string> {
 describe.runIf(
   skipUnless('openssl', hasCommand('openssl'), 'openssl makes the certificates; Debian has it as openssl')
 )('TLS', () => {
-  const directory = mkdtempSync(join(tmpdir(), 'varve-tls-'))
+  const directory = scratch()
   beforeAll(() => {
     certificates = makeCertificates(directory)
   })
-  afterAll(() => rmSync(directory, { recursive: true }))
 
   const tlsOf = (options: Partial<TlsOptions> = {}): TlsOptions => ({ ...certificates.first, ...options })
 
@@ -95,7 +94,7 @@ describe.runIf(
   })
 
   test('changed certificates are used only if they match their key', async () => {
-    const path = temporaryDirectory()
+    const path = scratch()
     const files = { cert: join(path, 'cert.pem'), key: join(path, 'key.pem') }
     copyFileSync(certificates.first.cert, files.cert)
     copyFileSync(certificates.first.key, files.key)

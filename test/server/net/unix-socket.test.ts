@@ -8,13 +8,14 @@ import { isLoopback } from '../../../server/net/loopback.ts'
 import { NodeListener } from '../../../server/net/node-listener.ts'
 import { listenOnSocket } from '../../../server/net/socket-file.ts'
 import { Server, type ServerOptions } from '../../../server/server.ts'
+import { scratch } from '../../support/directory.ts'
 import { isWindows, skipUnless } from '../../support/skip.ts'
 import { connectTo } from '../support/ask.ts'
 import { makeCertificates } from '../support/certificates.ts'
 import { MemoryStore } from '../support/memory-store.ts'
-import { atEnd, databaseStore, served, temporaryDirectory } from '../support/served.ts'
+import { atEnd, databaseStore, served } from '../support/served.ts'
 
-const newPath = (): string => join(temporaryDirectory(), 's')
+const newPath = (): string => join(scratch(), 's')
 
 async function onSocket(path: string, options: Partial<ServerOptions> = {}): Promise<Server> {
   const server = await Server.listen({ store: new MemoryStore(), socket: { path }, ...options })
@@ -50,7 +51,7 @@ describe.runIf(skipUnless('Unix sockets', !isWindows, 'Windows has named pipes i
 
   test('has no TLS, and shares the limit of connections', async () => {
     const path = newPath()
-    const { first } = makeCertificates(temporaryDirectory())
+    const { first } = makeCertificates(scratch())
     await served({ socket: { path }, tls: first, limits: { connectionsMax: 1 } })
     expect(await (await connectTo({ path }))('PING')).toBe('+PONG')
     expect(await (await connectTo({ path })).next()).toContain('too many connections')

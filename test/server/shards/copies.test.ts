@@ -19,7 +19,7 @@ import { type ShardMap, slotsIn } from '../../../server/topology/shards/map.ts'
 import type { Move } from '../../../server/topology/shards/moves.ts'
 import type { ShardRecord } from '../../../server/topology/shards/record.ts'
 import { allSlots, slotsText, unionOf } from '../../../server/topology/shards/slot-set.ts'
-import { scratch } from '../../lib/support/databases.ts'
+import { scratch } from '../../support/directory.ts'
 import { run } from '../cli/support/in-process.ts'
 import { until } from './support/served-shards.ts'
 

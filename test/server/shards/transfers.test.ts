@@ -11,7 +11,7 @@ import { withDatasetOfShards } from '../../../server/transfer/export/shards.ts'
 import { checkShardsCover, nodesOf } from '../../../server/transfer/import/redis/live/nodes.ts'
 import { sourceOf } from '../../../server/transfer/import/redis/live/source.ts'
 import { ShardsTarget } from '../../../server/transfer/import/targets/shards.ts'
-import { scratch } from '../../lib/support/databases.ts'
+import { scratch } from '../../support/directory.ts'
 import { run } from '../cli/support/in-process.ts'
 import { ServedShards } from './support/served-shards.ts'
 

@@ -7,9 +7,10 @@ import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { errorReply, type MockS3, startMockS3 } from '../../support/buckets/mock-s3.ts'
 import { credentials } from '../../support/buckets/servers.ts'
 import { atEnd } from '../../support/cleanup.ts'
+import { scratch } from '../../support/directory.ts'
 import { run } from '../cli/support/in-process.ts'
 import { archiveKeys, archiveVariables, encryptionKey } from '../support/archive.ts'
-import { directory, opened, redisOf, served } from './support.ts'
+import { opened, redisOf, served } from './support.ts'
 
 const url = 's3://bucket/orders'
 const denied = errorReply(403, 'AccessDenied')
@@ -91,7 +92,7 @@ test('the command line lists, restores and verifies an archive', async () => {
   }
   await db.close()
   const restored = async (...flags: string[]) => {
-    const path = directory()
+    const path = scratch()
     expect(await varve('restore', url, path, ...flags)).toMatchObject({
       code: 0,
       stdout: expect.stringContaining('the state of 2024')
@@ -103,7 +104,7 @@ test('the command line lists, restores and verifies an archive', async () => {
   expect([await restored('--sequence', '1'), await restored()]).toEqual(['first', 'third'])
   expect((await varve('backups', `${url}/`)).stdout).toMatch(/^restorable {2}2024-01-31T14:00:00.000Z to .* to 3 /m)
   expect(JSON.parse((await varve('backups', url, '--json')).stdout).spans).toMatchObject([{ last: { sequence: 3 } }])
-  expect((await varve('restore', url, directory(), '--time', '2023-01-01 0:00 UTC')).code).toBe(1)
+  expect((await varve('restore', url, scratch(), '--time', '2023-01-01 0:00 UTC')).code).toBe(1)
   expect(await run(['backups', url], { env: s3.env })).toMatchObject({
     code: 2,
     stderr: expect.stringContaining('--encryption-key-file')
@@ -119,7 +120,7 @@ test('the command line keeps plain backups in a bucket', async () => {
   const db = await opened()
   await db.put('lake', 'deep')
   await db.close()
-  const keyFile = join(directory(), 'key')
+  const keyFile = join(scratch(), 'key')
   writeFileSync(keyFile, `${'d5'.repeat(32)}\r\n`)
   const withKey = (...args: string[]) => varve(...args, '--encryption-key-file', keyFile, '--json')
   await withKey('backup', db.path, url)
@@ -127,9 +128,9 @@ test('the command line keeps plain backups in a bucket', async () => {
     id: 2,
     removed: [1]
   })
-  expect(JSON.parse((await withKey('restore', url, directory())).stdout)).toMatchObject({ id: 2, sequence: 1 })
-  expect((await varve('restore', url, directory())).code).toBe(2)
-  expect((await withKey('backup', db.path, directory())).stderr).toContain('need s3://')
+  expect(JSON.parse((await withKey('restore', url, scratch())).stdout)).toMatchObject({ id: 2, sequence: 1 })
+  expect((await varve('restore', url, scratch())).code).toBe(2)
+  expect((await withKey('backup', db.path, scratch())).stderr).toContain('need s3://')
 })
 
 test('doctor finds a store that cannot keep two writers apart', async () => {

@@ -10,7 +10,8 @@ import { Database } from '../../../lib/database/database.ts'
 import { open } from '../../../lib/index.ts'
 import { MemorySocket } from '../../../server/net/memory-socket.ts'
 import { type ServeOptions, serve } from '../../../server/start/index.ts'
-import { directory, messagesOf, opened, redisOf, served } from './support.ts'
+import { scratch } from '../../support/directory.ts'
+import { messagesOf, opened, redisOf, served } from './support.ts'
 
 test('a temporary server answers in memory, listens nowhere, and removes its directory', async () => {
   const signals = () => ['SIGINT', 'SIGTERM', 'SIGHUP', 'exit'].map((name) => process.listenerCount(name))
@@ -66,8 +67,8 @@ test('a side of a connection in memory that does not read holds back the other',
 })
 
 test('the url names the port or the socket, and the data stays in the path', async () => {
-  const path = directory()
-  const places = [{ port: 0 }, ...(process.platform === 'win32' ? [] : [{ socket: join(directory(), 's') }])]
+  const path = scratch()
+  const places = [{ port: 0 }, ...(process.platform === 'win32' ? [] : [{ socket: join(scratch(), 's') }])]
   for (const [i, place] of places.entries()) {
     await using server = await serve({ path, ...place })
     const redis = new Redis(server.url)
@@ -115,7 +116,7 @@ test.each<readonly [unknown, string]>([
 })
 
 test('a start that fails releases the directory', async () => {
-  const [first, path] = [await served({ temporary: true, port: 0 }), directory()]
+  const [first, path] = [await served({ temporary: true, port: 0 }), scratch()]
   const taken = { code: 'EADDRINUSE', message: expect.stringContaining('Choose another with the option port') }
   await expect(serve({ path, port: first.port })).rejects.toMatchObject(taken)
   await expect(serve({ path: first.path })).rejects.toMatchObject({ code: 'VARVE_LOCKED' })
@@ -124,7 +125,7 @@ test('a start that fails releases the directory', async () => {
 
 test('the signal ends the wait of a member for its peers', async () => {
   // The peer is a port of this test that does not speak the protocol of members.
-  const [other, path] = [await served({ temporary: true, port: 0 }), directory()]
+  const [other, path] = [await served({ temporary: true, port: 0 }), scratch()]
   const controller = new AbortController()
   const config = { replication: { port: 0 }, peers: [{ host: '127.0.0.1', port: other.port as number }] }
   const started = serve({ path, config, signal: controller.signal })
@@ -145,7 +146,7 @@ test('a database that cannot be written any more resolves failed, and is still r
 })
 
 test('a password is read from its file', async () => {
-  const file = join(directory(), 'password')
+  const file = join(scratch(), 'password')
   writeFileSync(file, 'secret\n')
   const server = await served({ temporary: true, config: { auth: { password_file: file } } })
   expect(server.connection.password).toBe('secret')

@@ -3,13 +3,7 @@ import { Redis, type RedisOptions } from 'ioredis'
 import { type Database, type OpenOptions, open } from '../../../lib/index.ts'
 import { type EmbeddedServer, type ServeOptions, serve } from '../../../server/start/index.ts'
 import { atEnd } from '../../support/cleanup.ts'
-import { temporaryDirectory } from '../../support/varve.ts'
-
-export function directory(): string {
-  const made = temporaryDirectory()
-  atEnd(() => made[Symbol.dispose]())
-  return made.path
-}
+import { scratch } from '../../support/directory.ts'
 
 export async function served(options: ServeOptions = { temporary: true }): Promise<EmbeddedServer> {
   const server = await serve(options)
@@ -18,7 +12,7 @@ export async function served(options: ServeOptions = { temporary: true }): Promi
 }
 
 export async function opened<Value = string>(options: OpenOptions = {}): Promise<Database<string, Value>> {
-  const db = await open(directory(), options)
+  const db = await open(scratch(), options)
   atEnd(() => db.close())
   return db as unknown as Database<string, Value>
 }

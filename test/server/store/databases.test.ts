@@ -4,9 +4,10 @@ import type { ClusterMember } from '../../../server/cluster/member/member.ts'
 import type { Change } from '../../../server/store/changes.ts'
 import type { Store } from '../../../server/store/store.ts'
 import { seedOf } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { Members } from '../cluster/support/members.ts'
 import { randomOf } from '../support/random.ts'
-import { atEnd, databaseStore, temporaryDirectory } from '../support/served.ts'
+import { atEnd, databaseStore } from '../support/served.ts'
 
 const seed = seedOf('databases')
 const key = Buffer.from('k')
@@ -21,7 +22,7 @@ const contents = (store: Store) =>
   Promise.all(used.map(async (database) => (await store.getEntries([key], database))[0]?.value.toString()))
 
 async function standAlone() {
-  const path = temporaryDirectory()
+  const path = scratch()
   const store = await databaseStore(path)
   return { writer: store, reader: store, restart: () => store.close().then(() => databaseStore(path)) }
 }

@@ -10,7 +10,7 @@ import { databaseExit } from '../../../server/cli/local/database-errors.ts'
 import { Server } from '../../../server/server.ts'
 import { seedAdmin } from '../../../server/start/users.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
-import { temporaryDirectory } from '../../support/varve.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { filling, removals } from '../support/removals.ts'
 import { RespPeer, requestOf } from '../support/resp-peer.ts'
 

@@ -8,9 +8,10 @@ import { open } from '../../../lib/index.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { type Store, systemDatabase } from '../../../server/store/store.ts'
 import { seedOf } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { ServedMembers } from '../cluster/support/served-members.ts'
 import { connectTo } from '../support/ask.ts'
-import { atEnd, databaseStore, served, temporaryDirectory } from '../support/served.ts'
+import { atEnd, databaseStore, served } from '../support/served.ts'
 import { partOf, table } from './support/commands.ts'
 
 const count = 9_000
@@ -23,7 +24,7 @@ async function on(store: Store) {
 const alone = async () => on(await databaseStore())
 
 async function withSharedHandle() {
-  const db = await open(temporaryDirectory())
+  const db = await open(scratch())
   atEnd(() => db.close())
   const store = DatabaseStore.sharing(db)
   atEnd(() => store.close())

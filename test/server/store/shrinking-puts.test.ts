@@ -4,9 +4,10 @@ import native from '#native'
 import { freedBytesMin } from '../../../lib/base/memory.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { seedOf } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { ServedMembers } from '../cluster/support/served-members.ts'
 import { type Ask, connectTo } from '../support/ask.ts'
-import { atEnd, databaseStore, served, temporaryDirectory } from '../support/served.ts'
+import { atEnd, databaseStore, served } from '../support/served.ts'
 import { table } from './support/commands.ts'
 
 async function expectOnlyRemovals(ask: Ask): Promise<void> {
@@ -19,7 +20,7 @@ async function expectOnlyRemovals(ask: Ask): Promise<void> {
 }
 
 test('a single server with a full disk accepts removals, and tells a session to go on without its record', async () => {
-  const path = temporaryDirectory()
+  const path = scratch()
   const roomy = await DatabaseStore.open(path)
   const first = await served({ store: roomy })
   const id = /\d+-[0-9a-f]{16}/.exec(await (await connectTo(first.address))('VARVE.SESSION OPEN'))?.[0]

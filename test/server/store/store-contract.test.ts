@@ -1,6 +1,5 @@
 // Runs the tests of the store's guarantees with all kinds of stores.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+
 import { join } from 'node:path'
 import { Client } from '../../../server/client/client.ts'
 import { ClientStore } from '../../../server/client/store.ts'
@@ -8,16 +7,16 @@ import { Server } from '../../../server/server.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import type { Store } from '../../../server/store/store.ts'
 import { seedOf } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { MemberStore } from '../support/member-store.ts'
 import { storeContract } from '../support/store-contract.ts'
 import { ThreeMembers } from '../support/three-members.ts'
 
 async function database() {
-  const directory = mkdtempSync(join(tmpdir(), 'varve-store-'))
+  const directory = scratch()
   const store = await DatabaseStore.open(join(directory, 'data'))
   const close = async () => {
     await store.close()
-    rmSync(directory, { recursive: true, force: true })
   }
   return { store, close }
 }

@@ -1,11 +1,11 @@
 // Starts redis-server without persistence, on a Unix socket in a temporary directory, to compare its replies with
 // varve's.
 
-import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { copyFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { startRedisProcess } from '../../../scripts/support/servers.mjs'
+import { scratch, temporaryDirectory } from '../../support/directory.ts'
 
 export interface RedisServer {
   readonly path: string
@@ -48,15 +48,9 @@ export async function startRedisCluster(): Promise<RedisOnPort> {
 
 /** A Sentinel that monitors a Redis under the given name. It stores its state in its configuration file. */
 export async function startSentinel(name: string, port: number): Promise<RedisServer> {
-  const directory = await mkdtemp(join(tmpdir(), 'varve-sentinel-'))
-  const file = join(directory, 'sentinel.conf')
+  const file = join(scratch(), 'sentinel.conf')
   await writeFile(file, `sentinel monitor ${name} 127.0.0.1 ${port} 1\n`)
-  const sentinel = await start({ options: [file, '--sentinel', '--port', '0'] })
-  const stop = async (): Promise<void> => {
-    await sentinel.stop()
-    await rm(directory, { recursive: true, force: true })
-  }
-  return { ...sentinel, stop, [Symbol.asyncDispose]: stop }
+  return start({ options: [file, '--sentinel', '--port', '0'] })
 }
 
 /** By default a master waits five seconds for further replicas. */
@@ -64,18 +58,12 @@ const syncAtOnce = ['--repl-diskless-sync-delay', '0']
 const withoutPersistence = ['--save', '', '--appendonly', 'no']
 
 async function start({ program, options = [], loads }: Launch): Promise<RedisServer> {
-  const directory = await mkdtemp(join(tmpdir(), 'varve-redis-'))
+  const { path: directory, [Symbol.dispose]: remove } = temporaryDirectory()
   const path = join(directory, 'socket')
   if (loads !== undefined) await copyFile(loads, join(directory, 'dump.rdb'))
   // The locale decides the order of SORT ALPHA.
   const env = { ...process.env, LC_ALL: 'C' }
-  const remove = (): Promise<void> => rm(directory, { recursive: true, force: true })
-  try {
-    const server = await startRedisProcess([...options, '--unixsocket', path, '--dir', directory], { program, env })
-    const stop = (): Promise<void> => server.end().then(remove)
-    return { path, directory, stop, [Symbol.asyncDispose]: stop }
-  } catch (error) {
-    await remove()
-    throw error
-  }
+  const server = await startRedisProcess([...options, '--unixsocket', path, '--dir', directory], { program, env })
+  const stop = (): Promise<void> => server.end().then(remove)
+  return { path, directory, stop, [Symbol.asyncDispose]: stop }
 }

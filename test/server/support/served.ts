@@ -1,25 +1,18 @@
 // Starts servers and clients for a test and closes them after it.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+
 import { expect } from 'vitest'
 import type { ServerClock } from '../../../server/net/clock.ts'
 import type { ServerOptions } from '../../../server/server.ts'
 import { Server } from '../../../server/server.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { atEnd } from '../../support/cleanup.ts'
+import { scratch } from '../../support/directory.ts'
 import { MemoryStore } from './memory-store.ts'
 import { RawClient } from './raw-client.ts'
 
 export { atEnd }
 
-export function temporaryDirectory(): string {
-  const path = mkdtempSync(join(tmpdir(), 'varve-server-'))
-  atEnd(() => rmSync(path, { recursive: true, force: true }))
-  return path
-}
-
-export async function databaseStore(path = temporaryDirectory()): Promise<DatabaseStore> {
+export async function databaseStore(path = scratch()): Promise<DatabaseStore> {
   const store = await DatabaseStore.open(path)
   atEnd(() => store.close())
   return store

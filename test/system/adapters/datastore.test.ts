@@ -3,7 +3,7 @@ import { LevelDatastore } from 'datastore-level'
 import { interfaceDatastoreTests } from 'interface-datastore-tests'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { VarveLevel } from '../../../lib/adapters/level/index.ts'
-import { scratch } from '../../lib/support/databases.ts'
+import { scratch } from '../../support/directory.ts'
 import { expect as suiteExpect } from './support/aegir-chai.mjs'
 
 let passed = 0

@@ -1,6 +1,6 @@
 // varve/level under the test suite of abstract-level, which runs in a process of its own.
 import { expect, test } from 'vitest'
-import { scratch } from '../../lib/support/databases.ts'
+import { scratch } from '../../support/directory.ts'
 import { runNode } from '../../support/varve.ts'
 
 test('the suite of abstract-level passes with all of its assertions', async () => {

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { expect, test } from 'vitest'
 import { VarveLevel } from '../../../lib/adapters/level/index.ts'
-import { scratch } from '../../lib/support/databases.ts'
+import { scratch } from '../../support/directory.ts'
 import { root, runNode } from '../../support/varve.ts'
 
 const opening = (path: string): string => `

@@ -4,7 +4,8 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { RespPeer, requestOf } from '../../server/support/resp-peer.ts'
-import { talk, temporaryDirectory, varve } from '../../support/varve.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
+import { talk, varve } from '../../support/varve.ts'
 import { ClusterProcesses, type Node, withoutElections } from '../cluster/support/nodes.ts'
 
 let cluster: ClusterProcesses

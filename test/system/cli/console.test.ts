@@ -7,8 +7,9 @@ import { open } from '../../../lib/index.ts'
 import { Wire } from '../../../server/cli/connection/wire.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { consoleOf } from '../../server/console/support/directory.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { levelIn, stateOf } from '../../support/other-stores.ts'
-import { root, temporaryDirectory } from '../../support/varve.ts'
+import { root } from '../../support/varve.ts'
 import { ClusterProcesses } from '../cluster/support/nodes.ts'
 
 test.each([

@@ -1,9 +1,10 @@
 // Tests `varve checkpoint`, `backup`, `backups`, `restore`, `verify` and `repair` as separate processes.
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { beforeAll, describe, expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
-import { temporaryDirectory, varve } from '../../support/varve.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
+import { varve } from '../../support/varve.ts'
 
 const directory = temporaryDirectory()
 const at = (name: string): string => join(directory.path, name)
@@ -13,7 +14,6 @@ beforeAll(async () => {
   await using db = await open(data)
   for (let i = 0; i < 1_000; i++) await db.put(`key${String(i).padStart(3, '0')}`, `value ${i}`)
 })
-afterAll(() => directory[Symbol.dispose]())
 
 async function entries(name: string): Promise<number> {
   await using db = await open(at(name), { createIfMissing: false })

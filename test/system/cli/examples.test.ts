@@ -19,17 +19,10 @@ import { type LocalServer, startServer } from '../../server/cli/support/local-se
 import { type MockRedis, mockRedis } from '../../server/cli/support/mock-redis.ts'
 import { ServedShards } from '../../server/shards/support/served-shards.ts'
 import { type ServedGroup, serveGroup } from '../../server/support/served-group.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { blocksOf, pages } from '../../support/pages.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
-import {
-  type Ended,
-  program,
-  type RunningServer,
-  root,
-  startServerProcess,
-  temporaryDirectory,
-  tracked
-} from '../../support/varve.ts'
+import { type Ended, program, type RunningServer, root, startServerProcess, tracked } from '../../support/varve.ts'
 import { needsEtcd } from '../shards/support/shards.ts'
 import { etcdOfTest } from '../shards/support/with-etcd.ts'
 

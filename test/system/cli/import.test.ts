@@ -7,8 +7,9 @@ import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Progress, progressLine } from '../../../server/cli/terminal/progress.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { LineClient } from '../../support/line-client.ts'
-import { program, type RunningServer, startServerProcess, temporaryDirectory, varve } from '../../support/varve.ts'
+import { program, type RunningServer, startServerProcess, varve } from '../../support/varve.ts'
 
 const directory = temporaryDirectory()
 let server: RunningServer

@@ -1,9 +1,10 @@
 // Tests `varve inspect` and `varve verify` on a database that the library made.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { beforeAll, describe, expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
-import { temporaryDirectory, varve } from '../../support/varve.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
+import { varve } from '../../support/varve.ts'
 
 const directory = temporaryDirectory()
 const path = join(directory.path, 'data')
@@ -16,8 +17,6 @@ beforeAll(async () => {
   await db.put('unflushed', '1')
   await db.close()
 })
-
-afterAll(() => directory[Symbol.dispose]())
 
 describe('inspect', () => {
   test.each(['wal', 'manifest', 'table', 'levels'])('%s', async (subject) => {

@@ -8,11 +8,11 @@ import { CertificateFiles } from '../../../server/net/certificates.ts'
 import { expiryWarning } from '../../../server/start/warnings.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { makeCertificates } from '../../server/support/certificates.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
-import { type RunningServer, spawnServer, startServerProcess, temporaryDirectory } from '../../support/varve.ts'
+import { type RunningServer, spawnServer, startServerProcess } from '../../support/varve.ts'
 
 const directory = temporaryDirectory()
-afterAll(() => directory[Symbol.dispose]())
 const at = (name: string): string => join(directory.path, name)
 const patiently = { timeout: 60_000, interval: 20 }
 const varve = (args: readonly string[], env: Record<string, string> = {}) =>

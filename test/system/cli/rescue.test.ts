@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { open, restore } from '../../../lib/index.ts'
 import { run } from '../../server/cli/support/in-process.ts'
-import { startServerProcess, temporaryDirectory, varve } from '../../support/varve.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
+import { startServerProcess, varve } from '../../support/varve.ts'
 import { ClusterProcesses, withoutElections } from '../cluster/support/nodes.ts'
 
 async function expectCopies(data: string, into: string): Promise<void> {

@@ -4,13 +4,12 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
-import { afterAll, describe, expect, test } from 'vitest'
-import { program, startServerProcess, talk, temporaryDirectory, tracked, varve } from '../../support/varve.ts'
+import { describe, expect, test } from 'vitest'
+import { temporaryDirectory } from '../../support/directory.ts'
+import { program, startServerProcess, talk, tracked, varve } from '../../support/varve.ts'
 
 const directory = temporaryDirectory()
 const dataDir = (name: string) => join(directory.path, name)
-
-afterAll(() => directory[Symbol.dispose]())
 
 test('keeps serving after its stdout and stderr are closed', async () => {
   const child = tracked(

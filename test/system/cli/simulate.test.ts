@@ -1,17 +1,17 @@
 // Tests `varve simulate`.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { lineOf, sentencesOf } from '../../../server/cli/simulate.ts'
 import type { FaultKind } from '../../../server/simulation/plan.ts'
 import { simulateProduction } from '../../../server/simulation/production/simulation.ts'
 import { shrink } from '../../../server/simulation/shrink.ts'
 import { type Outcome, simulate } from '../../../server/simulation/simulation.ts'
 import { forgetfulDisk } from '../../server/simulation/support/forgetful.ts'
-import { temporaryDirectory, varve } from '../../support/varve.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
+import { varve } from '../../support/varve.ts'
 
 const directory = temporaryDirectory()
-afterAll(() => directory[Symbol.dispose]())
 
 describe('varve simulate', () => {
   test('replays a seed identically, and prints its trace hash and totals', async () => {

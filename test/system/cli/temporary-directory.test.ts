@@ -1,6 +1,7 @@
 import { readdirSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { runNode, temporaryDirectory } from '../../support/varve.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
+import { runNode } from '../../support/varve.ts'
 
 test('a temporary directory is removed although a file is added after it was listed', async () => {
   using parent = temporaryDirectory()

@@ -1,17 +1,16 @@
 // Tests the Unix socket with the command line: alone, after a crash, and at the members of a cluster.
 import { existsSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { connectTo } from '../../server/support/ask.ts'
 import { fieldsOf } from '../../server/support/hits.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { isWindows, skipUnless } from '../../support/skip.ts'
-import { startServerProcess, temporaryDirectory, varve } from '../../support/varve.ts'
+import { startServerProcess, varve } from '../../support/varve.ts'
 import { ClusterProcesses, withoutElections } from '../cluster/support/nodes.ts'
 
 const directory = temporaryDirectory()
 const inside = (name: string) => join(directory.path, name)
-
-afterAll(() => directory[Symbol.dispose]())
 
 describe.runIf(skipUnless('Unix sockets', !isWindows, 'Windows has named pipes instead'))('a Unix socket', () => {
   test('is the only way into a server, also after a crash', async () => {

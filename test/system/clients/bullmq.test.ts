@@ -19,7 +19,8 @@ import { describe, expect, test } from 'vitest'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { serve } from '../../../server/start/index.ts'
 import { eventually } from '../../server/scripts/support.ts'
-import { atEnd, temporaryDirectory } from '../../server/support/served.ts'
+import { atEnd } from '../../server/support/served.ts'
+import { scratch } from '../../support/directory.ts'
 import { runNode, startServerProcess } from '../../support/varve.ts'
 import { ClusterProcesses, withoutElections } from '../cluster/support/nodes.ts'
 
@@ -228,7 +229,7 @@ async function expectNoLoss(jobs: Jobs, fail: () => Promise<void>): Promise<void
 
 test('jobs survive a kill of the server', async () => {
   const [port = 0] = await steadyPorts(1)
-  const args = ['--port', String(port), '--data-dir', temporaryDirectory()]
+  const args = ['--port', String(port), '--data-dir', scratch()]
   let server = await startServerProcess(args)
   atEnd(() => server[Symbol.asyncDispose]())
   await expectNoLoss(new Jobs(addressOf({ port })), async () => {

@@ -5,10 +5,10 @@ import { describe, expect, test } from 'vitest'
 import { makeCertificates } from '../../server/support/certificates.ts'
 import { type Access, clients, Worker } from '../../server/support/programs.ts'
 import { randomOf } from '../../server/support/random.ts'
-import { temporaryDirectory } from '../../server/support/served.ts'
 import { type OptionsOf, type ServedGroup, servedGroup } from '../../server/support/served-group.ts'
 import { usersWith } from '../../server/support/users.ts'
 import { campaign, report, seedOf } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 
 const workersEach = 2
@@ -69,7 +69,7 @@ describe('programs see no error', () => {
   test.runIf(skipUnless('openssl', hasCommand('openssl'), 'openssl makes the certificates; Debian has it as openssl'))(
     'AUTH and TLS',
     async () => {
-      const { ca, first } = makeCertificates(temporaryDirectory())
+      const { ca, first } = makeCertificates(scratch())
       const optionsOf = async () => ({ users: await users(), tls: first })
       await runFailovers('AUTH and TLS', seed + 2, optionsOf, { login, tls: { ca: readFileSync(ca.cert) } })
     }

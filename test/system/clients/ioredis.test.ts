@@ -5,9 +5,10 @@ import { Redis as Redis5 } from 'ioredis5'
 import { describe, expect, test } from 'vitest'
 import type { ServerOptions } from '../../../server/server.ts'
 import { makeCertificates } from '../../server/support/certificates.ts'
-import { atEnd, databaseStore, served, temporaryDirectory } from '../../server/support/served.ts'
+import { atEnd, databaseStore, served } from '../../server/support/served.ts'
 import { usersWith } from '../../server/support/users.ts'
 import { stopClock } from '../../support/clock.ts'
+import { scratch } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 
 const versions = [
@@ -129,7 +130,7 @@ describe.each(versions)('%s', (_, Redis) => {
   test.runIf(skipUnless('openssl', hasCommand('openssl'), 'openssl makes the certificates; Debian has it as openssl'))(
     'TLS',
     async () => {
-      const { ca, first } = makeCertificates(temporaryDirectory())
+      const { ca, first } = makeCertificates(scratch())
       const { client } = await connect({ tls: first }, { tls: { ca: readFileSync(ca.cert) } })
       expect(await client.set('a', '1')).toBe('OK')
       expect(await client.get('a')).toBe('1')

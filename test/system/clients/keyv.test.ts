@@ -1,7 +1,5 @@
 // Runs the test suite of keyv for storage adapters with @keyv/redis and a varve server.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+
 import KeyvRedis, { createClient } from '@keyv/redis'
 import keyvTestSuite, { keyvIteratorTests } from '@keyv/test-suite'
 import { Keyv } from 'keyv'
@@ -9,9 +7,10 @@ import * as vitest from 'vitest'
 import { Server } from '../../../server/server.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { stopClockInKeyvSuite } from '../../support/clock.ts'
+import { scratch } from '../../support/directory.ts'
 
 // The suite creates its stores while its tests are being defined, so the server must already be running.
-const directory = mkdtempSync(join(tmpdir(), 'varve-keyv-'))
+const directory = scratch()
 const store = await DatabaseStore.open(directory)
 const server = await Server.listen({ store, port: 0 })
 const client = createClient({ url: `redis://127.0.0.1:${server.address.port}` })
@@ -23,7 +22,6 @@ vitest.afterAll(async () => {
   client.destroy()
   await server.stop()
   await store.close()
-  rmSync(directory, { recursive: true })
 })
 
 stopClockInKeyvSuite()

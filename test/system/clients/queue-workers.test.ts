@@ -6,7 +6,8 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { describe, expect, test } from 'vitest'
 import { serve } from '../../../server/start/index.ts'
-import { atEnd, temporaryDirectory } from '../../server/support/served.ts'
+import { atEnd } from '../../server/support/served.ts'
+import { scratch } from '../../support/directory.ts'
 import { blocksOf, pageAt, withPorts } from '../../support/pages.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { tracked } from '../../support/varve.ts'
@@ -67,7 +68,7 @@ function settingsOf({ name, language }: Library): readonly string[] {
 }
 
 async function expectJobsDone(library: Library, settings: string): Promise<void> {
-  const cwd = temporaryDirectory()
+  const cwd = scratch()
   cpSync(join(import.meta.dirname, 'support', 'workers'), cwd, { recursive: true })
   writeFileSync(join(cwd, library.language === 'ruby' ? 'settings.rb' : 'settings.py'), settings)
   const options = { cwd, env: { ...process.env, LC_ALL: 'C.UTF-8' } }

@@ -4,8 +4,8 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { makeCertificates } from '../../server/support/certificates.ts'
 import { clients, Worker } from '../../server/support/programs.ts'
-import { temporaryDirectory } from '../../server/support/served.ts'
 import { campaign, report } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { contentsOf } from './support/contents.ts'
 import { type ClusterOptions, ClusterProcesses } from './support/nodes.ts'
@@ -77,7 +77,7 @@ describe('programs see no error while leaders are killed', () => {
   test.runIf(skipUnless('openssl', hasCommand('openssl'), 'openssl makes the certificates; Debian has it as openssl'))(
     'AUTH and TLS',
     async () => {
-      const { ca, first } = makeCertificates(temporaryDirectory())
+      const { ca, first } = makeCertificates(scratch())
       const tls = { ca: readFileSync(ca.cert) }
       const yaml = `${auth}tls: { cert: ${first.cert}, key: ${first.key}, ca: ${ca.cert} }\n`
       await run('AUTH and TLS', { login, tls, yaml })

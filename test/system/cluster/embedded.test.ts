@@ -5,7 +5,8 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { expect, test } from 'vitest'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
-import { root, temporaryDirectory, tracked } from '../../support/varve.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
+import { root, tracked } from '../../support/varve.ts'
 
 async function call(child: ChildProcess, ...words: string[]): Promise<unknown> {
   child.send(words)

@@ -6,8 +6,9 @@ import { expect, test } from 'vitest'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { run } from '../../server/cli/support/in-process.ts'
 import { connectTo } from '../../server/support/ask.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { pageAt } from '../../support/pages.ts'
-import { type RunningServer, startServerProcess, temporaryDirectory } from '../../support/varve.ts'
+import { type RunningServer, startServerProcess } from '../../support/varve.ts'
 import { calmElectionMs } from './support/nodes.ts'
 
 const [founder = '', second = ''] = pageAt('docs/cluster/members.md').match(/(?<=```yaml\n)[^`]+/g) ?? []

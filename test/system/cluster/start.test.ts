@@ -3,15 +3,15 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
-import { afterAll, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { isLong, report } from '../../support/campaign.ts'
-import { root, runNode, temporaryDirectory, tracked, varve } from '../../support/varve.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
+import { root, runNode, tracked, varve } from '../../support/varve.ts'
 import { calmElectionMs } from './support/nodes.ts'
 
 const script = join(root, 'scripts', 'cluster.mjs')
 const directory = temporaryDirectory()
-afterAll(() => directory[Symbol.dispose]())
 
 /** In the short form other tests run at the same time. */
 const secondsMax = isLong ? 5 : 30

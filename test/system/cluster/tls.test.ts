@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { run } from '../../server/cli/support/in-process.ts'
 import { isLong } from '../../support/campaign.ts'
-import { temporaryDirectory } from '../../support/varve.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { ClusterProcesses, type Node } from './support/nodes.ts'
 
 const varve = ({ port }: Node, ...args: string[]) => run([...args, '--host', '127.0.0.1', '--port', String(port)])

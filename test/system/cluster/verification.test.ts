@@ -10,8 +10,8 @@ import { digestOf } from '../../../server/cluster/member/verification/digest.ts'
 import type { MemberDigest, Verification } from '../../../server/topology/verification.ts'
 import { Site } from '../../server/cluster/support/site.ts'
 import { campaign, report, seedOf } from '../../support/campaign.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { noise } from '../../support/layouts.ts'
-import { temporaryDirectory } from '../../support/varve.ts'
 
 const verify = (site: Site): Promise<readonly MemberDigest[]> =>
   site.atLeader(async ({ view }) => {

@@ -8,9 +8,10 @@ import { renderUserData, sampleValues } from '../../../scripts/deploy-check/user
 import { parseConfig } from '../../../server/config/load.ts'
 import { startMockS3 } from '../../support/buckets/mock-s3.ts'
 import { atEnd } from '../../support/cleanup.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { entriesOf } from '../../support/entries.mjs'
 import { needsShell, skipUnless } from '../../support/skip.ts'
-import { program, root, temporaryDirectory } from '../../support/varve.ts'
+import { program, root } from '../../support/varve.ts'
 import { sh } from '../project/support/shell.ts'
 
 const test = anyTest.runIf(skipUnless(...needsShell))

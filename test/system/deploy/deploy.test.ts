@@ -3,9 +3,10 @@ import { spawnSync } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
 import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, test as anyTest, beforeEach, describe, expect } from 'vitest'
+import { test as anyTest, beforeEach, describe, expect } from 'vitest'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { commandPath, isWindows, needsShell, skipUnless } from '../../support/skip.ts'
-import { root, temporaryDirectory } from '../../support/varve.ts'
+import { root } from '../../support/varve.ts'
 
 const test = anyTest.runIf(skipUnless(...needsShell))
 const directory = temporaryDirectory()
@@ -93,8 +94,6 @@ beforeEach(() => {
   })
   write('state.json', { values: { root_module: { resources: [1, 2, 3].map(volume) } } })
 })
-
-afterAll(() => directory[Symbol.dispose]())
 
 interface Options {
   readonly input?: string

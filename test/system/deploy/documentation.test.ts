@@ -4,9 +4,10 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { pageAt } from '../../support/pages.ts'
 import { needsShell, skipUnless } from '../../support/skip.ts'
-import { program, root, temporaryDirectory } from '../../support/varve.ts'
+import { program, root } from '../../support/varve.ts'
 
 const page = ['docker', 'ec2', 'kubernetes'].map((name) => pageAt(`docs/deploy/${name}.md`)).join('')
 const blocks = [...page.matchAll(/```sh\n([\s\S]*?)```/g)].map(([, text]) => text ?? '')

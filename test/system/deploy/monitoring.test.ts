@@ -5,8 +5,9 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
-import { root, temporaryDirectory } from '../../support/varve.ts'
+import { root } from '../../support/varve.ts'
 import { ClusterProcesses } from '../cluster/support/nodes.ts'
 
 const monitoring = join(root, 'deploy', 'monitoring')

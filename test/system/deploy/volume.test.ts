@@ -4,8 +4,9 @@ import { createCipheriv } from 'node:crypto'
 import { existsSync, mkdirSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, test as anyTest, beforeEach, expect } from 'vitest'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { hasCommand, isRoot, skipUnless } from '../../support/skip.ts'
-import { root, temporaryDirectory } from '../../support/varve.ts'
+import { root } from '../../support/varve.ts'
 
 const canRun =
   isRoot &&

@@ -9,10 +9,10 @@ import { beforeAll, describe, expect, test } from 'vitest'
 import { archiveSpans, open, restore, verify } from '../../../lib/index.ts'
 import { checkMoments } from '../../lib/support/archive-moments.ts'
 import { patient } from '../../lib/support/archives.ts'
-import { scratch } from '../../lib/support/databases.ts'
 import { seaweed, startSeaweed } from '../../support/buckets/seaweed.ts'
 import type { S3Server } from '../../support/buckets/servers.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { root, runNode, tracked } from '../../support/varve.ts'
 
 const programOf = (path: string, options: object, text: string): string[] => [

@@ -1,10 +1,10 @@
 // Buckets and backups on a real S3 server.
 import { beforeAll, describe, expect, test } from 'vitest'
 import { open, pruneBackups, restore, verifyBackup } from '../../../lib/index.ts'
-import { scratch } from '../../lib/support/databases.ts'
 import { bucketAt, bucketContract, encryptionKey, largeBytes, namesIn, noise } from '../../support/buckets/contract.ts'
 import { seaweed, startSeaweed } from '../../support/buckets/seaweed.ts'
 import type { S3Server } from '../../support/buckets/servers.ts'
+import { scratch } from '../../support/directory.ts'
 
 describe.runIf(seaweed.isThere())('SeaweedFS', () => {
   let s3: S3Server

@@ -1,26 +1,16 @@
 // Tests that only one process can write to a directory, and that the error names the process that has it open.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, mkdtempSync, rmSync } from 'node:fs'
-import { hostname, tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { chmodSync } from 'node:fs'
+import { hostname } from 'node:os'
 import { fileURLToPath } from 'node:url'
-import { afterEach, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { type OpenOptions, open, VarveError } from '../../../lib/index.ts'
+import { scratch } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { tracked } from '../../support/varve.ts'
 
 const program = fileURLToPath(new URL('../support/holder.mjs', import.meta.url))
-const made: string[] = []
-afterEach(() => {
-  for (const path of made.splice(0)) rmSync(path, { recursive: true, force: true })
-})
-
-function scratch(): string {
-  const path = mkdtempSync(join(tmpdir(), 'varve-lock-'))
-  made.push(path)
-  return path
-}
 
 interface Holder {
   readonly pid: number

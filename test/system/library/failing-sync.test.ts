@@ -2,12 +2,11 @@
 // must get an error, and the database must refuse further writes but answer reads. After a kill and a restart it must
 // work again, and after a power cut every write that was acknowledged as synced must be there.
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { mkdirSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
 import { campaign, report, seedOf } from '../../support/campaign.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { hasPowerSwitch, PowerDisk, powerSwitchNeeds } from '../support/power.ts'
@@ -37,8 +36,8 @@ interface Place {
 
 function place(): Place {
   if (!skipUnless('power cuts', hasPowerSwitch, powerSwitchNeeds)) {
-    const directory = mkdtempSync(join(tmpdir(), 'varve-sync-'))
-    return { directory, cut() {}, [Symbol.dispose]: () => rmSync(directory, { recursive: true, force: true }) }
+    const made = temporaryDirectory()
+    return { directory: made.path, cut() {}, [Symbol.dispose]: made[Symbol.dispose] }
   }
   const disk = new PowerDisk()
   mkdirSync(disk.directory)

@@ -1,19 +1,18 @@
 // Reads and writes are answered while a test fakes timers or the date, and entries expire by the faked date.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+
 import { join } from 'node:path'
 import { mock } from 'node:test'
 import { pathToFileURL } from 'node:url'
-import { afterAll, afterEach, describe, expect, test, vi } from 'vitest'
+import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { Database } from '../../../lib/database/database.ts'
+import { scratch } from '../../support/directory.ts'
 import { freshCopy } from '../../support/fresh-copy.ts'
 import { root, runNode } from '../../support/varve.ts'
 
 type Varve = typeof import('../../../lib/index.ts')
 
 const library = join(root, 'dist', 'lib', 'index.js')
-const base = mkdtempSync(join(tmpdir(), 'varve-timers-'))
-afterAll(() => rmSync(base, { recursive: true, force: true }))
+const base = scratch()
 afterEach(() => {
   vi.useRealTimers()
   mock.timers.reset()

@@ -2,23 +2,21 @@
 // the durability, every acknowledged write must be there. The keys of each writer must have the state after one of its
 // writes: no write may be there in part, and none without the earlier ones. The same holds for the operations on
 // collections. The seed determines the rounds, but not the moment of a kill.
-import { mkdtempSync, rmSync, watch } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { afterAll, expect, test } from 'vitest'
+import { watch } from 'node:fs'
+import { expect, test } from 'vitest'
 import native from '#native'
 import { open } from '../../../lib/index.ts'
 import { verify } from '../../../lib/repair/verify.ts'
 import { openMemory } from '../../lib/support/databases.ts'
 import { campaign, isInstrumented, report, seedOf } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { layoutAt } from '../../support/layouts.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 import { Expected, type Plan, WritingProcess } from '../support/rounds.ts'
 import { writesOf } from '../support/workload.mjs'
 
 const cycles = campaign('kill -9', { short: 20, long: 1_000, instrumented: 8 })
-const directory = mkdtempSync(join(tmpdir(), 'varve-kill-'))
-afterAll(() => rmSync(directory, { recursive: true, force: true }))
+const directory = scratch()
 
 const seed = seedOf('kill -9')
 const random = randomOf(seed)

@@ -4,8 +4,8 @@ import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { campaign } from '../../support/campaign.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
-import { temporaryDirectory } from '../../support/varve.ts'
 
 const count = campaign('many databases', { short: 100, long: 1000, instrumented: 100 })
 const program = fileURLToPath(new URL('../support/many-databases.mjs', import.meta.url))

@@ -5,8 +5,9 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { campaign, report } from '../../support/campaign.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
-import { runNode, temporaryDirectory } from '../../support/varve.ts'
+import { runNode } from '../../support/varve.ts'
 
 const cycles = campaign('open and close', { short: 200, long: 3_000, instrumented: 60 })
 const program = fileURLToPath(new URL('../support/open-close.mjs', import.meta.url))

@@ -6,11 +6,12 @@ import { createWriteStream } from 'node:fs'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { fileURLToPath } from 'node:url'
-import { afterAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { cityEntries } from '../../../examples/city-entries.mjs'
 import { open } from '../../../lib/index.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { LineClient } from '../../support/line-client.ts'
-import { startServerProcess, temporaryDirectory, varve } from '../../support/varve.ts'
+import { startServerProcess, varve } from '../../support/varve.ts'
 
 interface Entry {
   readonly key: string
@@ -21,8 +22,6 @@ const directory = temporaryDirectory()
 const entries: readonly Entry[] = cityEntries()
 const values = new Map(entries.map(({ key, value }) => [key, value]))
 const keys = [...values.keys()].sort()
-
-afterAll(() => directory[Symbol.dispose]())
 
 /** Keys whose value in the directory is not the city's; and that there is nothing else. */
 async function differencesIn(path: string): Promise<string[]> {

@@ -6,8 +6,9 @@ import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
-import { temporaryDirectory, tracked } from '../../support/varve.ts'
+import { tracked } from '../../support/varve.ts'
 
 const program = fileURLToPath(new URL('../support/synced-puts.mjs', import.meta.url))
 

@@ -4,8 +4,8 @@ import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { expect, onTestFinished, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
-import { scratch } from '../../lib/support/databases.ts'
 import { campaign } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 
 const rounds = campaign('sharing', { short: 60, long: 1500, instrumented: 20 })
 const endless = Number.POSITIVE_INFINITY

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
-import { temporaryDirectory } from '../../support/varve.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 
 const program = fileURLToPath(new URL('../support/waiting-worker.mjs', import.meta.url))
 

@@ -1,18 +1,17 @@
 // Tests databases in worker threads: only one worker can open a directory, workers do not affect each other, and after
 // a worker is terminated while writing, the database opens with every acknowledged write.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
-import { afterAll, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
 import { campaign, report, seedOf } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 
 const rounds = campaign('workers ended', { short: 6, long: 300, instrumented: 2 })
 const program = new URL('../support/database-worker.mjs', import.meta.url)
-const scratch = mkdtempSync(join(tmpdir(), 'varve-workers-'))
-afterAll(() => rmSync(scratch, { recursive: true, force: true }))
+const workDirectory = scratch()
 
 interface Message {
   readonly open?: true
@@ -85,7 +84,7 @@ class DatabaseWorker {
 }
 
 test('a second worker gets an error that names the owner, and can open the directory afterwards', async () => {
-  const directory = join(scratch, 'one')
+  const directory = join(workDirectory, 'one')
   const first = new DatabaseWorker({ directory })
   await first.heard(({ open: isOpen }) => isOpen === true)
   const second = new DatabaseWorker({ directory })
@@ -108,9 +107,13 @@ test('workers with separate databases run concurrently with each other and the m
   const workers = Array.from(
     { length: 4 },
     (_, i) =>
-      new DatabaseWorker({ directory: join(scratch, `own${i}`), writes: 1500, options: { memtableBytes: 64 << 10 } })
+      new DatabaseWorker({
+        directory: join(workDirectory, `own${i}`),
+        writes: 1500,
+        options: { memtableBytes: 64 << 10 }
+      })
   )
-  await using db = await open(join(scratch, 'main'), { memtableBytes: 64 << 10 })
+  await using db = await open(join(workDirectory, 'main'), { memtableBytes: 64 << 10 })
   for (let i = 0; i < 2000; i++) await db.put(`main${i}`, String(i))
   for (const worker of workers) {
     expect(await worker.heard(({ closed }) => closed === true)).toMatchObject({ acknowledged: 1500, count: 1500 })
@@ -122,9 +125,9 @@ test('workers with separate databases run concurrently with each other and the m
 test('after a worker is terminated while writing, every acknowledged write is there', async () => {
   const random = randomOf(seedOf('workers ended'))
   const { below } = drawsOf(random)
-  const directory = join(scratch, 'ended')
+  const directory = join(workDirectory, 'ended')
   const counts = { rounds, acknowledged: 0, written: 0 }
-  await using bystander = await open(join(scratch, 'bystander'))
+  await using bystander = await open(join(workDirectory, 'bystander'))
   for (let round = 0; round < rounds; round++) {
     const worker = new DatabaseWorker({ directory, options: { memtableBytes: 64 << 10, syncIntervalMs: 1 } })
     const enough = below(4) === 0 ? 0 : below(3000)

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { makeCertificates } from '../../server/support/certificates.ts'
 import { isLong } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { noiseBytes } from '../../support/layouts.ts'
 import { isRoot, skipUnless } from '../../support/skip.ts'
 import { program, tracked } from '../../support/varve.ts'
@@ -16,7 +17,6 @@ import {
   type Member,
   type Place,
   page,
-  scratch,
   startAlone,
   startCluster,
   succeeds

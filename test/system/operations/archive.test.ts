@@ -8,11 +8,12 @@ import { run } from '../../server/cli/support/in-process.ts'
 import { archiveVariables } from '../../server/support/archive.ts'
 import { startMockS3 } from '../../support/buckets/mock-s3.ts'
 import { isLong, report } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { blocksOf, pageAt } from '../../support/pages.ts'
 import { needsShell, skipUnless } from '../../support/skip.ts'
 import { program, startServerProcess } from '../../support/varve.ts'
 import { sh } from '../project/support/shell.ts'
-import { connect, scratch, startAlone, startCluster, succeeds } from './support/operated.ts'
+import { connect, startAlone, startCluster, succeeds } from './support/operated.ts'
 import { needsPrometheus, Prometheus, patiently } from './support/prometheus.ts'
 
 async function ask(server: { readonly port: number }, ...words: [string, ...string[]]): Promise<string> {

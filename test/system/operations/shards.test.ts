@@ -12,9 +12,10 @@ import type { Config } from '../../../server/start/options.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { type ServedMember, ServedShards } from '../../server/shards/support/served-shards.ts'
 import { isLong } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { commandPath, hasCommand, skipUnless } from '../../support/skip.ts'
 import { askNode, needsEtcd } from '../shards/support/shards.ts'
-import { type Place, scratch, succeeds } from './support/operated.ts'
+import { type Place, succeeds } from './support/operated.ts'
 import { monitoringFile, needsPrometheus, Prometheus, patiently } from './support/prometheus.ts'
 
 async function startShards(sizes: Record<string, number> = { a: 1, b: 1 }, config: Config = {}) {

@@ -3,7 +3,7 @@ import { chmodSync, chownSync, readdirSync, statSync, symlinkSync, writeFileSync
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
-import { scratch } from '../../lib/support/databases.ts'
+import { scratch } from '../../support/directory.ts'
 import { isRoot, skipUnless } from '../../support/skip.ts'
 import { type Account, Peer } from './support/peers.ts'
 

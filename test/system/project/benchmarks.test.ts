@@ -2,17 +2,17 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { afterAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { suites } from '../../../bench/support/request.mjs'
 import { campaign } from '../../support/campaign.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { blocksOf } from '../../support/pages.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
-import { root, runNode, temporaryDirectory } from '../../support/varve.ts'
+import { root, runNode } from '../../support/varve.ts'
 import { needsEtcd } from '../shards/support/shards.ts'
 import { pathsUnder, sh, textOf } from './support/shell.ts'
 
 const directory = temporaryDirectory()
-afterAll(() => directory[Symbol.dispose]())
 const at = (name: string): string => join(directory.path, name)
 
 /** Returns the results of `--out`, and the output. */

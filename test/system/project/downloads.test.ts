@@ -4,8 +4,9 @@ import { createHash } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { needsShell, skipUnless } from '../../support/skip.ts'
-import { root, temporaryDirectory } from '../../support/varve.ts'
+import { root } from '../../support/varve.ts'
 
 const script = join(root, 'scripts', 'support', 'downloads.mjs')
 

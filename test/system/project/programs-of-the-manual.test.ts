@@ -7,8 +7,9 @@ import { expect, test } from 'vitest'
 import { Server } from '../../../server/server.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { startMockS3 } from '../../support/buckets/mock-s3.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { blocksOf, pages, withPorts } from '../../support/pages.ts'
-import { root, runNode, temporaryDirectory } from '../../support/varve.ts'
+import { root, runNode } from '../../support/varve.ts'
 import { ClusterProcesses, withoutElections } from '../cluster/support/nodes.ts'
 
 const withoutTypes = (text: string): string => ts.transpile(text, { target: ts.ScriptTarget.ES2022 })

@@ -1,19 +1,18 @@
 // The types of the package as it is installed: they compile in programs of every kind, with each supported TypeScript and without
 // skipLibCheck, and an editor offers what the documentation names and nothing else.
 import { spawnSync } from 'node:child_process'
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ts from 'typescript'
-import { afterAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { campaign } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { blocksOf, pageAt, pages } from '../../support/pages.ts'
 import { root, runNode } from '../../support/varve.ts'
 
 const modules = join(root, 'node_modules')
 const compilers = join(root, '.setup', 'compilers', 'node_modules')
-const work = mkdtempSync(join(tmpdir(), 'varve-types-'))
-afterAll(() => rmSync(work, { recursive: true }))
+const work = scratch()
 
 /** A program's directory with varve installed; `nodeTypes`: where its @types/node is, undefined for none. */
 function project(name: string, nodeTypes: string | undefined): string {

@@ -4,7 +4,8 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
-import { root, temporaryDirectory, tracked } from '../../support/varve.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
+import { root, tracked } from '../../support/varve.ts'
 
 const directory = temporaryDirectory()
 let port = 0
@@ -38,8 +39,6 @@ async function start(line: string, env: Readonly<Record<string, string>>, ready:
 beforeAll(async () => {
   port = (await steadyPorts(1))[0] as number
 })
-
-afterAll(() => directory[Symbol.dispose]())
 
 describe('build.sh', () => {
   test('writes the commands', () => {

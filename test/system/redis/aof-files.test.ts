@@ -3,10 +3,10 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from 'vitest'
 import type { Wire } from '../../../server/cli/connection/wire.ts'
-import { scratch } from '../../lib/support/databases.ts'
 import { directoryOf, dumpOf, logOf, partsOf, rdbOf, records } from '../../server/cli/support/aof.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { type LocalServer, startServer } from '../../server/cli/support/local-server.ts'
+import { scratch } from '../../support/directory.ts'
 import { connectTo, contentOf } from './support/content.ts'
 
 let server: LocalServer

@@ -2,21 +2,18 @@
 // them. One archive is in test/fixtures, with the script that created it. A larger one may exist beside the project.
 // A further archive has the files of format 2.
 import { execFileSync } from 'node:child_process'
-import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs'
+import { cpSync, existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { type Database, open, restore, verify, verifyBackup } from '../../../lib/index.ts'
+import { scratch } from '../../support/directory.ts'
 import { entriesOf } from '../../support/entries.mjs'
 import { skipUnless } from '../../support/skip.ts'
-import { root, temporaryDirectory } from '../../support/varve.ts'
+import { root } from '../../support/varve.ts'
 import { released } from './support/releases.ts'
 
 const fixture = join(root, 'test', 'fixtures', 'format-1.tar.gz')
 const larger = join(released, '817610f-library.tar.gz')
-
-const work = temporaryDirectory()
-afterAll(() => work[Symbol.dispose]())
-const scratch = (): string => mkdtempSync(join(work.path, 'copy-'))
 
 function unpacked(archive: string): string {
   const directory = scratch()

@@ -6,8 +6,9 @@ import { open } from '../../../lib/index.ts'
 import { consoleOf } from '../../server/console/support/directory.ts'
 import { archiveVariables } from '../../server/support/archive.ts'
 import { errorReply, startMockS3 } from '../../support/buckets/mock-s3.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { commandPath, hasCommand, skipUnless } from '../../support/skip.ts'
-import { startServerProcess, temporaryDirectory } from '../../support/varve.ts'
+import { startServerProcess } from '../../support/varve.ts'
 
 const patiently = { timeout: 90_000, interval: 50 }
 

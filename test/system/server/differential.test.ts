@@ -1,8 +1,6 @@
 // Sends the same random commands, valid and invalid, to varve and to redis-server. The replies must be identical apart
 // from the differences in differences.ts.
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Server } from '../../../server/server.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
@@ -14,6 +12,7 @@ import { oneWrite, someRequests, transactionOf, watchOf } from '../../server/sup
 import { type RedisServer, startRedis } from '../../server/support/redis-server.ts'
 import { type Request, RespPeer, requestOf } from '../../server/support/resp-peer.ts'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { BitmapRound, bitmapSpans } from './bitmap-rounds.ts'
 import { eventsOf, type Pair, Rounds } from './collection-rounds.ts'
@@ -48,7 +47,7 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
     const faults: unknown[] = []
 
     beforeAll(async () => {
-      directory = await mkdtemp(join(tmpdir(), 'varve-differential-'))
+      directory = scratch()
       redis = await startRedis()
       store = await DatabaseStore.open(directory, { durability: 'os' })
       server = await Server.listen({ store, ...patient, port: 0, onFault: (error) => faults.push(error) })
@@ -59,7 +58,6 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       await server.stop()
       await store.close()
       await redis.stop()
-      await rm(directory, { recursive: true, force: true })
       expect(faults).toEqual([])
     })
 

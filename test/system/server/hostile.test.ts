@@ -6,8 +6,9 @@ import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { RawClient } from '../../server/support/raw-client.ts'
-import { atEnd, respOf, temporaryDirectory } from '../../server/support/served.ts'
+import { atEnd, respOf } from '../../server/support/served.ts'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
 import { isLinux, skipUnless } from '../../support/skip.ts'
 import { type RunningServer, startServerProcess, tracked } from '../../support/varve.ts'
 
@@ -79,7 +80,7 @@ test.runIf(skipUnless('hostile clients', isLinux, 'reads the memory of the serve
   ['fuzz', { short: 3_000, long: 100_000 }, 6_000]
 ] as const)('%s', async (kind, sizes, connections) => {
   const count = campaign(`attack ${kind}`, sizes)
-  const args = ['--port', '0', '--data-dir', temporaryDirectory()]
+  const args = ['--port', '0', '--data-dir', scratch()]
   await using serving = await startServerProcess(args, { VARVE_LIMITS_CONNECTIONS: String(connections) })
   const client = await RawClient.connect({ host: '127.0.0.1', port: serving.port })
   atEnd(() => client[Symbol.dispose]())

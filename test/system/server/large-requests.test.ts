@@ -4,7 +4,8 @@ import { once } from 'node:events'
 import { expect, test, vi } from 'vitest'
 import { limitsForMemory } from '../../../server/connection/limits.ts'
 import { RespPeer, requestOf } from '../../server/support/resp-peer.ts'
-import { atEnd, databaseStore, served, temporaryDirectory } from '../../server/support/served.ts'
+import { atEnd, databaseStore, served } from '../../server/support/served.ts'
+import { scratch } from '../../support/directory.ts'
 
 const MiB = 2 ** 20
 
@@ -66,7 +67,7 @@ const measuredServer = `
 
 test('a long value is in memory at most twice on its way from the socket to a table', async () => {
   // Otherwise dead buffers are freed by a background thread, which a busy machine may delay.
-  const args = ['--single-threaded-gc', '--input-type=module', '-e', measuredServer, temporaryDirectory()]
+  const args = ['--single-threaded-gc', '--input-type=module', '-e', measuredServer, scratch()]
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
   atEnd(async () => {
     if (child.kill('SIGKILL')) await once(child, 'exit')

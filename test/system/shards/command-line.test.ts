@@ -7,8 +7,9 @@ import { expect, test } from 'vitest'
 import { Wire } from '../../../server/cli/connection/wire.ts'
 import { run as inProcess } from '../../server/cli/support/in-process.ts'
 import { ServedShards, until } from '../../server/shards/support/served-shards.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
-import { program, temporaryDirectory, tracked, varve } from '../../support/varve.ts'
+import { program, tracked, varve } from '../../support/varve.ts'
 import { needsEtcd, ShardProcesses } from './support/shards.ts'
 
 const library = "#!lua name=lib\nredis.register_function('seven', function() return 7 end)\n"

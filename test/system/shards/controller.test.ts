@@ -15,8 +15,8 @@ import type { ShardCalls, ShardMessage } from '../../../server/topology/shards/c
 import { mergeMaps, type ShardMap } from '../../../server/topology/shards/map.ts'
 import { Shards } from '../../server/shards/moves/support/shards.ts'
 import { atEnd } from '../../support/cleanup.ts'
+import { temporaryDirectory } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
-import { temporaryDirectory } from '../../support/varve.ts'
 import { needsEtcd } from './support/shards.ts'
 
 async function started() {

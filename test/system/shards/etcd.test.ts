@@ -13,9 +13,9 @@ import { systemClock } from '../../../server/net/clock.ts'
 import { Etcd } from '../../../server/shards/etcd/etcd.ts'
 import { answerMsMax, Gateway } from '../../../server/shards/etcd/gateway.ts'
 import { checkMs, Mirror } from '../../../server/shards/etcd/mirror.ts'
-import { directory } from '../../server/start/support.ts'
 import { makeCertificates } from '../../server/support/certificates.ts'
 import { atEnd } from '../../support/cleanup.ts'
+import { scratch } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { needsEtcd } from './support/shards.ts'
 import { cheapHashes, etcdOfTest, login, requireLogins } from './support/with-etcd.ts'
@@ -122,7 +122,7 @@ describe.runIf(skipUnless(...needsEtcd))('the client of etcd', () => {
   })
 
   test('uses TLS with a client certificate, also with a login, and explains each failure', async () => {
-    const cwd = directory()
+    const cwd = scratch()
     const { ca, first, client, stranger } = makeCertificates(cwd)
     const files = ['--cert-file', first.cert, '--key-file', first.key, '--trusted-ca-file', ca.cert]
     const { endpoints } = await etcdOfTest({ scheme: 'https', flags: [...files, '--client-cert-auth', ...cheapHashes] })
@@ -176,7 +176,7 @@ describe.runIf(skipUnless(...needsEtcd))('the client of etcd', () => {
   test('a mirror follows etcd back to an old revision', async () => {
     const { first, endpoints } = await etcdOfTest()
     const { put, mirrored } = clientOf(endpoints)
-    const [state, copy] = [mirrored(), directory()]
+    const [state, copy] = [mirrored(), scratch()]
     await put('a', 1)
     await first.stop()
     await expect.poll(state).toContain('Start it')

@@ -7,8 +7,8 @@ import { systemClock } from '../../../server/net/clock.ts'
 import { Announcer } from '../../../server/shards/links/announcer.ts'
 import { shardOf } from '../../../server/topology/shards/map.ts'
 import { type ServedMember, ServedShards, until } from '../../server/shards/support/served-shards.ts'
-import { directory } from '../../server/start/support.ts'
 import { connectTo } from '../../server/support/ask.ts'
+import { scratch } from '../../support/directory.ts'
 
 const call = (from: ServedMember, to: ServedMember, name = 'map', bytes?: Buffer) =>
   from.shards.calls.call(to.shardId, name, { fields: {}, bytes })
@@ -86,7 +86,7 @@ test('other clusters, groups that were not added, and replaced groups are refuse
 })
 
 test('with TLS, a leader that was added meanwhile gets through, and the certificate of a client does not', async () => {
-  const certificates = directory()
+  const certificates = scratch()
   const tlsOf = (holder: { member: string; hosts: string[] } | { client: string; hosts: [] }) => {
     const { file: cert, key, ca } = certify(certificates, { ...holder, days: 1 })
     return { cert, key, ca }

@@ -11,11 +11,11 @@ import { callNames } from '../../../server/shards/moves/messages.ts'
 import type { MemberShard } from '../../../server/store/shard-state.ts'
 import { StoreError } from '../../../server/store/store.ts'
 import { ServedShards, until } from '../../server/shards/support/served-shards.ts'
-import { directory } from '../../server/start/support.ts'
 import { connectTo } from '../../server/support/ask.ts'
 import { makeCertificates } from '../../server/support/certificates.ts'
 import { isLong } from '../../support/campaign.ts'
 import { atEnd } from '../../support/cleanup.ts'
+import { scratch } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { needsEtcd } from './support/shards.ts'
 import {
@@ -110,7 +110,7 @@ describe.runIf(skipUnless(...needsEtcd))('operations', () => {
     test.each(['simple', 'jwt'])(
       'TLS, expiring %s tokens, compaction, and a member of etcd that hangs or dies',
       async (kind) => {
-        const { ca, first } = makeCertificates(directory())
+        const { ca, first } = makeCertificates(scratch())
         const tokens =
           kind === 'simple'
             ? ['--auth-token-ttl', '1']

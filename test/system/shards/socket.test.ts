@@ -7,8 +7,8 @@ import { Client } from '../../../server/client/client.ts'
 import type { Target } from '../../../server/client/endpoints.ts'
 import { realEnvironment } from '../../../server/client/environment.ts'
 import { ServedShards } from '../../server/shards/support/served-shards.ts'
-import { directory } from '../../server/start/support.ts'
 import { makeCertificates } from '../../server/support/certificates.ts'
+import { scratch } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { varve } from '../../support/varve.ts'
 import { needsEtcd } from './support/shards.ts'
@@ -17,7 +17,7 @@ import { etcdOfTest } from './support/with-etcd.ts'
 const password = 'a long secret'
 
 test.runIf(skipUnless(...needsEtcd))('users of a socket reach other members only with TLS', async () => {
-  const [root, { endpoints }] = [directory(), await etcdOfTest()]
+  const [root, { endpoints }] = [scratch(), await etcdOfTest()]
   const { ca, first } = makeCertificates(root)
   const site = await ServedShards.start({ a: 2, b: 1 }, ({ group, id }) => ({
     tls: { ...first, ca: ca.cert },

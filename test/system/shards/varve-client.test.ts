@@ -10,8 +10,8 @@ import { type Change, type ChangeFeed, Client, type ClientOptions, ClientStore }
 import type { Slots } from '../../../server/topology/shards/slot-set.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { ServedShards, until } from '../../server/shards/support/served-shards.ts'
-import { directory } from '../../server/start/support.ts'
 import { atEnd } from '../../support/cleanup.ts'
+import { scratch } from '../../support/directory.ts'
 
 /** The tag {b} is in the low half, and {a} in the high one. */
 const low: Slots = [[0, 8191]]
@@ -294,7 +294,7 @@ test('a feed from the start keeps the order of a key that has passed through a r
 })
 
 test('with TLS, certificates for each shard, logins and cluster ports', async () => {
-  const certificates = directory()
+  const certificates = scratch()
   const issue = (holder: object, hosts = ['127.0.0.1']) => {
     const { file: cert, key, ca } = certify(certificates, { ...holder, hosts, days: 1 })
     return { cert, key, ca }
@@ -328,7 +328,7 @@ test('with TLS, certificates for each shard, logins and cluster ports', async ()
 })
 
 test('a client without TLS stays without it while the members accept both', async () => {
-  const { file: cert, key, ca } = certify(directory(), { hosts: ['127.0.0.1'], days: 1 })
+  const { file: cert, key, ca } = certify(scratch(), { hosts: ['127.0.0.1'], days: 1 })
   const site = await ServedShards.start({ a: 1 }, () => ({ tls: { cert, key, ca, mode: 'prefer' } }))
   expect(await (await connect(site.member('a'))).increment('n')).toBe(1)
 })

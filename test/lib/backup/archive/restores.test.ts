@@ -4,9 +4,10 @@ import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { archiveSpans, backups, open, pruneBackups, restore, verifyBackup } from '../../../../lib/index.ts'
 import { campaign, seedOf } from '../../../support/campaign.ts'
+import { scratch } from '../../../support/directory.ts'
 import { checkMoments } from '../../support/archive-moments.ts'
 import { type ArchiveWorld, archiveWorld } from '../../support/archives.ts'
-import { failureOf, scratch } from '../../support/databases.ts'
+import { failureOf } from '../../support/databases.ts'
 
 const encryptionKey = 'ab'.repeat(32)
 

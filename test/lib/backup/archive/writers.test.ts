@@ -10,8 +10,9 @@ import { Survivor } from '../../../../lib/member/survivor.ts'
 import { errorReply } from '../../../support/buckets/mock-s3.ts'
 import { campaign } from '../../../support/campaign.ts'
 import { atEnd } from '../../../support/cleanup.ts'
+import { scratch } from '../../../support/directory.ts'
 import { type ArchiveWorld, archiveWorld } from '../../support/archives.ts'
-import { closedDatabase, failureOf, openMemory, scratch } from '../../support/databases.ts'
+import { closedDatabase, failureOf, openMemory } from '../../support/databases.ts'
 import { at, newMember, noop, put } from '../../support/members.ts'
 
 const conflict = { code: 'VARVE_ARCHIVE_CONFLICT' }

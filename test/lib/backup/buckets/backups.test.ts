@@ -17,7 +17,8 @@ import { bucketAt, encryptionKey } from '../../../support/buckets/contract.ts'
 import { errorReply, type MockObject, type MockS3, startMockS3 } from '../../../support/buckets/mock-s3.ts'
 import { type HeldTime, holdTime } from '../../../support/buckets/time.ts'
 import { atEnd } from '../../../support/cleanup.ts'
-import { failureOf, scratch } from '../../support/databases.ts'
+import { scratch } from '../../../support/directory.ts'
+import { failureOf } from '../../support/databases.ts'
 
 const url = 's3://bucket/app'
 const denied = errorReply(403, 'AccessDenied')

@@ -16,7 +16,8 @@ import { errorReply, type MockS3, startMockS3 } from '../../../support/buckets/m
 import { type Received, type Reply, serveHttp, signatureOf } from '../../../support/buckets/servers.ts'
 import { type HeldTime, holdTime } from '../../../support/buckets/time.ts'
 import { atEnd } from '../../../support/cleanup.ts'
-import { failureOf, scratch } from '../../support/databases.ts'
+import { scratch } from '../../../support/directory.ts'
+import { failureOf } from '../../support/databases.ts'
 
 const hourMs = 3_600_000
 let s3: MockS3

@@ -22,8 +22,9 @@ import {
 import { errorReply, type Fault, type MockS3, startMockS3 } from '../../../support/buckets/mock-s3.ts'
 import { type HeldTime, holdTime } from '../../../support/buckets/time.ts'
 import { atEnd } from '../../../support/cleanup.ts'
+import { scratch } from '../../../support/directory.ts'
 import { isWindows, skipUnless } from '../../../support/skip.ts'
-import { failureOf, scratch } from '../../support/databases.ts'
+import { failureOf } from '../../support/databases.ts'
 
 const value = Buffer.from('the value of an object')
 const large = noise(largeBytes)

@@ -1,5 +1,5 @@
 // Checkpoints and backups equal the database at their sequence, are independent of it, and are verified byte by byte.
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -7,10 +7,11 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import type { Database } from '../../../../lib/database/database.ts'
 import { backups, open, pruneBackups, restore, verify, verifyBackup } from '../../../../lib/index.ts'
 import { seedOf } from '../../../support/campaign.ts'
+import { scratch, temporaryDirectory } from '../../../support/directory.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 import { skipUnless } from '../../../support/skip.ts'
 import type { Entries } from '../../support/copies-world.ts'
-import { failureOf, scratch } from '../../support/databases.ts'
+import { failureOf } from '../../support/databases.ts'
 
 const { below } = drawsOf(randomOf(seedOf('backups')))
 const small = { memtableBytes: 16 << 10, tableBytes: 32 << 10 }
@@ -137,18 +138,14 @@ describe.runIf(
 )('on another device', () => {
   test('a checkpoint is a copy', async () => {
     const path = scratch()
-    const other = mkdtempSync(join(memoryDisk, 'varve-lib-'))
-    try {
-      await using db = await open(join(path, 'db'), small)
-      for (let i = 0; i < 500; i++) await db.put(`k${i}`, 'v'.repeat(100))
-      await db.checkpoint(join(other, 'copy'))
-      const tables = readdirSync(join(other, 'copy')).filter((name) => name.endsWith('.sst'))
-      expect(tables.length).toBeGreaterThan(0)
-      for (const name of tables) expect(statSync(join(other, 'copy', name)).nlink).toBe(1)
-      expect(await contents(join(other, 'copy'))).toEqual(await db.iterator().all())
-    } finally {
-      rmSync(other, { recursive: true })
-    }
+    const other = temporaryDirectory(memoryDisk).path
+    await using db = await open(join(path, 'db'), small)
+    for (let i = 0; i < 500; i++) await db.put(`k${i}`, 'v'.repeat(100))
+    await db.checkpoint(join(other, 'copy'))
+    const tables = readdirSync(join(other, 'copy')).filter((name) => name.endsWith('.sst'))
+    expect(tables.length).toBeGreaterThan(0)
+    for (const name of tables) expect(statSync(join(other, 'copy', name)).nlink).toBe(1)
+    expect(await contents(join(other, 'copy'))).toEqual(await db.iterator().all())
   })
 })
 

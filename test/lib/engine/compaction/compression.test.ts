@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { type Database, type OpenOptions, open, repair, restore, verify, verifyBackup } from '../../../../lib/index.ts'
 import { inspectLevels, inspectManifest } from '../../../../lib/repair/inspect.ts'
+import { scratch } from '../../../support/directory.ts'
 import { format1 } from '../../../support/layouts.ts'
-import { scratch } from '../../support/databases.ts'
 
 const count = 3_000
 const keyOf = (i: number): string => String(i).padStart(6, '0')

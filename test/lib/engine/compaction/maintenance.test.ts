@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import native from '#native'
 import { open } from '../../../../lib/index.ts'
-import { failureOf, openMemory, scratch } from '../../support/databases.ts'
+import { scratch } from '../../../support/directory.ts'
+import { failureOf, openMemory } from '../../support/databases.ts'
 
 const small = { memtableBytes: 16 << 10, tableBytes: 32 << 10 } as const
 

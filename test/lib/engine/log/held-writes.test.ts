@@ -5,8 +5,8 @@ import { cpSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { type Database, open } from '../../../../lib/index.ts'
 import { seedOf } from '../../../support/campaign.ts'
+import { scratch } from '../../../support/directory.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
-import { scratch } from '../../support/databases.ts'
 
 async function holding(db: Database, count = 40): Promise<void> {
   for (let i = 0; i < count; i++) await db.put(`durable${i}`, 'x', { sync: true })

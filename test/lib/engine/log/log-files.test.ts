@@ -7,8 +7,9 @@ import { Flusher } from '../../../../lib/engine/compaction/flusher.ts'
 import { Log } from '../../../../lib/engine/log/log.ts'
 import { open } from '../../../../lib/index.ts'
 import { seedOf } from '../../../support/campaign.ts'
+import { scratch } from '../../../support/directory.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
-import { openMemory, scratch } from '../../support/databases.ts'
+import { openMemory } from '../../support/databases.ts'
 
 const small = { memtableBytes: 128 << 10, tableBytes: 64 << 10 } as const
 

@@ -3,8 +3,9 @@ import { describe, expect, test } from 'vitest'
 import native from '#native'
 import { type Database, open } from '../../../../lib/index.ts'
 import { seedOf } from '../../../support/campaign.ts'
+import { scratch } from '../../../support/directory.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
-import { failureOf, openMemory, scratch } from '../../support/databases.ts'
+import { failureOf, openMemory } from '../../support/databases.ts'
 
 const { below, oneOf } = drawsOf(randomOf(seedOf('get into')))
 const lengths = [0, 1, 100, 4_095, 4_096, 4_097, 16_000, 262_145, 600_000]

@@ -1,7 +1,8 @@
 // Iterators: bounds, order, limits, seeks, pages, closing and aborting.
 import { afterAll, describe, expect, test } from 'vitest'
 import { type IteratorOptions, open } from '../../../../lib/index.ts'
-import { byBytes, failureOf, scratch } from '../../support/databases.ts'
+import { scratch } from '../../../support/directory.ts'
+import { byBytes, failureOf } from '../../support/databases.ts'
 
 const db = await open(scratch())
 afterAll(() => db.close())

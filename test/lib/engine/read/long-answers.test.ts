@@ -3,7 +3,8 @@ import { describe, expect, test } from 'vitest'
 import { LongAnswer } from '../../../../lib/engine/read/long-answer.ts'
 import { Turn } from '../../../../lib/engine/read/turn.ts'
 import { type Codec, open } from '../../../../lib/index.ts'
-import { failureOf, scratch } from '../../support/databases.ts'
+import { scratch } from '../../../support/directory.ts'
+import { failureOf } from '../../support/databases.ts'
 
 const many = Array.from({ length: 5000 }, (_, i) => `k${String(i).padStart(4, '0')}`)
 

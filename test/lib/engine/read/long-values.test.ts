@@ -3,8 +3,8 @@
 import { expect, test } from 'vitest'
 import { open } from '../../../../lib/index.ts'
 import { seedOf } from '../../../support/campaign.ts'
+import { scratch } from '../../../support/directory.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
-import { scratch } from '../../support/databases.ts'
 
 const { below, oneOf } = drawsOf(randomOf(seedOf('long values')))
 const lengths = [0, 1, 100, 4_096, 4_097, 8_191, 8_192, 8_193, 16_384, 65_536, 65_537, 200_000, 262_144, 262_145]

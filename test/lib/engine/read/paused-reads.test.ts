@@ -4,7 +4,8 @@ import { afterEach, beforeEach, expect, test } from 'vitest'
 import native from '#native'
 import { timers } from '../../../../lib/base/timers.ts'
 import { type Database, open } from '../../../../lib/index.ts'
-import { openMemory, scratch } from '../../support/databases.ts'
+import { scratch } from '../../../support/directory.ts'
+import { openMemory } from '../../support/databases.ts'
 
 const { monotonicMs, nextTurn } = timers
 let turns = 0

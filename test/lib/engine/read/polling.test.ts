@@ -1,7 +1,7 @@
 // A program may repeat a call until a timer or a request changes its result, as when it waits for a lock.
 import { describe, expect, test } from 'vitest'
 import { type Database, open } from '../../../../lib/index.ts'
-import { scratch } from '../../support/databases.ts'
+import { scratch } from '../../../support/directory.ts'
 
 const calls: Record<string, (db: Database<string, string>) => Promise<unknown>> = {
   putIf: (db) => db.putIf('lock', 'mine', { value: 'free' }),

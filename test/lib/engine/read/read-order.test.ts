@@ -1,7 +1,7 @@
 // A read that waits for a large batch sees the writes that were called before it, and none that were called later.
 import { describe, expect, test } from 'vitest'
 import { type Database, open } from '../../../../lib/index.ts'
-import { scratch } from '../../support/databases.ts'
+import { scratch } from '../../../support/directory.ts'
 
 const large = Array.from({ length: 3000 }, (_, i) => ({ type: 'put' as const, key: `k${i}`, value: 'v' }))
 

@@ -1,7 +1,8 @@
 // Snapshots and iterators return what they saw, whatever is written, flushed and compacted later.
 import { expect, test } from 'vitest'
 import { open } from '../../../../lib/index.ts'
-import { failureOf, scratch } from '../../support/databases.ts'
+import { scratch } from '../../../support/directory.ts'
+import { failureOf } from '../../support/databases.ts'
 
 const operations = (count: number, value: string) =>
   Array.from({ length: count }, (_, i) => ({ type: 'put' as const, key: `k${String(i).padStart(4, '0')}`, value }))

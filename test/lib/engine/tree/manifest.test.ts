@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { open } from '../../../../lib/index.ts'
-import { scratch } from '../../support/databases.ts'
+import { scratch } from '../../../support/directory.ts'
 
 test('the manifest stays bounded while the database is open', async () => {
   const path = scratch()

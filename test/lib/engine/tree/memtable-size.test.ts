@@ -5,7 +5,7 @@ import { LeveledPicker } from '../../../../lib/engine/compaction/leveled.ts'
 import { MemtableSize } from '../../../../lib/engine/tree/memtable-size.ts'
 import { open } from '../../../../lib/index.ts'
 import { limits, type OpenOptions, settingsOf } from '../../../../lib/options/options.ts'
-import { scratch } from '../../support/databases.ts'
+import { scratch } from '../../../support/directory.ts'
 
 afterEach(() => void vi.restoreAllMocks())
 

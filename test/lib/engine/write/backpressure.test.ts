@@ -8,7 +8,7 @@ import { Backpressure } from '../../../../lib/engine/write/backpressure.ts'
 import { newGroup } from '../../../../lib/engine/write/group.ts'
 import { open } from '../../../../lib/index.ts'
 import { limits } from '../../../../lib/options/options.ts'
-import { scratch } from '../../support/databases.ts'
+import { scratch } from '../../../support/directory.ts'
 
 afterEach(() => void vi.restoreAllMocks())
 

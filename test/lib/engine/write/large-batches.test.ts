@@ -1,7 +1,7 @@
 // Large batches are applied on a thread, and later calls see them in order.
 import { describe, expect, test } from 'vitest'
 import { open } from '../../../../lib/index.ts'
-import { scratch } from '../../support/databases.ts'
+import { scratch } from '../../../support/directory.ts'
 import { running } from '../../support/running.ts'
 
 const many = Array.from({ length: 5000 }, (_, i) => ({ type: 'put' as const, key: `m${i}`, value: `v${i}` }))

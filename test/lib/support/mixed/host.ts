@@ -2,12 +2,12 @@
 // The command line knows only real files, so its directories are copied there and back. It uses real threads and
 // random ids, so the files, but not their content, may differ from run to run after a tool. The host has its own timers
 // instead of those of vitest, because the hunt for mutants runs without vitest.
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import native from '#native'
 import { timers } from '../../../../lib/base/timers.ts'
 import { Disk } from '../../../../lib/disk/fs.ts'
+import { temporaryDirectory } from '../../../support/directory.ts'
 import { Machine, Waits } from '../machine.ts'
 
 /** The files of a directory and of its folders, by their paths in it. */
@@ -29,7 +29,7 @@ export class Host {
   nowMs = 1_900_000_000_000
   readonly #real = { timers: { ...timers }, now: Date.now }
   readonly #alarms = new Set<Alarm>()
-  readonly #scratch = mkdtempSync(join(tmpdir(), 'varve-mixed-'))
+  readonly #scratch = temporaryDirectory()
   #clockMs = Math.ceil(timers.monotonicMs())
   #paths = 0
 
@@ -124,7 +124,7 @@ export class Host {
 
   /** A real path, with these files if there are any. */
   realPath(image: Image = new Map()): string {
-    const path = join(this.#scratch, String(++this.#paths))
+    const path = join(this.#scratch.path, String(++this.#paths))
     for (const [name, bytes] of image) {
       mkdirSync(join(path, name, '..'), { recursive: true })
       writeFileSync(join(path, name), bytes)
@@ -160,6 +160,6 @@ export class Host {
     Date.now = this.#real.now
     native.release(this.disk.executor)
     this.machine.release()
-    rmSync(this.#scratch, { recursive: true, force: true })
+    this.#scratch[Symbol.dispose]()
   }
 }

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path'
 import { atOnce } from '../../../../lib/base/source.ts'
 import { encodeDump } from '../../../../server/commands/keys/dump-format.ts'
 import { encodeRequest } from '../../../../server/protocol/resp-requests.ts'
-import { scratch } from '../../../lib/support/databases.ts'
+import { scratch } from '../../../support/directory.ts'
 
 type Line = string | readonly (string | Buffer)[]
 

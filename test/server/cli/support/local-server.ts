@@ -4,7 +4,7 @@ import { Users } from '../../../../server/auth/users.ts'
 import { Backups } from '../../../../server/backup/backups.ts'
 import { Server, type ServerOptions } from '../../../../server/server.ts'
 import { DatabaseStore } from '../../../../server/store/stand-alone.ts'
-import { temporaryDirectory } from '../../../support/varve.ts'
+import { temporaryDirectory } from '../../../support/directory.ts'
 
 export interface LocalServer {
   readonly port: number

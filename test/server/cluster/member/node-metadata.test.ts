@@ -1,15 +1,14 @@
 // Tests the metadata that a node stores outside its database, and the encoding of entries.
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { batchesOf } from '../../../../lib/member/member.ts'
 import { changePayloadOf, isOfSystem, payloadOf } from '../../../../server/cluster/member/log/entries.ts'
 import { entryPayloads } from '../../../../server/cluster/member/log/payloads.ts'
 import { NodeMetadata } from '../../../../server/cluster/member/node-metadata.ts'
+import { scratch } from '../../../support/directory.ts'
 
-const directory = mkdtempSync(join(tmpdir(), 'varve-metadata-'))
-afterAll(() => rmSync(directory, { recursive: true, force: true }))
+const directory = scratch()
 
 let minted = 0
 const mint = () => ++minted

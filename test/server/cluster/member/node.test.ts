@@ -1,7 +1,5 @@
 // Tests nodes with real sockets and disks: they form a cluster, elect a leader, and continue after its loss.
 
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, expect, test } from 'vitest'
@@ -11,8 +9,9 @@ import { type ClusterNode, type NodeOptions, startNode } from '../../../../serve
 import { systemClock } from '../../../../server/net/clock.ts'
 import { encodePeerMessage } from '../../../../server/peers/messages.ts'
 import { type Operation, type Store, StoreError } from '../../../../server/store/store.ts'
+import { scratch } from '../../../support/directory.ts'
 
-const directory = mkdtempSync(join(tmpdir(), 'varve-nodes-'))
+const directory = scratch()
 let running: ClusterNode[] = []
 
 /** The nodes are halted first, or the last leader would wait for a successor. */
@@ -23,7 +22,6 @@ async function stopAll(): Promise<void> {
 
 afterEach(async () => {
   await stopAll()
-  rmSync(directory, { recursive: true, force: true })
 })
 
 const failures: Error[] = []

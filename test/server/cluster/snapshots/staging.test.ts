@@ -6,7 +6,7 @@ import { becomeMember, type Member, openMember } from '../../../../lib/member/me
 import { offerOf, Staging } from '../../../../server/cluster/snapshots/staging.ts'
 import { Chunks } from '../../../../server/cluster/snapshots/stream.ts'
 import { entriesOf, newMember } from '../../../lib/support/members.ts'
-import { temporaryDirectory } from '../../../support/varve.ts'
+import { temporaryDirectory } from '../../../support/directory.ts'
 
 async function memberIn(directory: string): Promise<Member> {
   await becomeMember(directory, newMember)

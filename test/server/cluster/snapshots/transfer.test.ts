@@ -1,8 +1,7 @@
 // Tests the transfer of snapshots between real directories, with the consensus, the network and the clock replaced.
 
 import { randomUUID } from 'node:crypto'
-import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { Clock } from '../../../../lib/base/clock.ts'
@@ -20,6 +19,7 @@ import { Snapshots } from '../../../../server/cluster/snapshots/snapshots.ts'
 import { TransportFault } from '../../../../server/cluster/transport/fault.ts'
 import { PeerCalls } from '../../../../server/peers/calls.ts'
 import { PeerDispatcher } from '../../../../server/peers/dispatcher.ts'
+import { scratch } from '../../../support/directory.ts'
 import { noiseBytes } from '../../../support/layouts.ts'
 
 // Without value files, each flush writes one file.
@@ -169,7 +169,7 @@ async function expectReceived(tables: number): Promise<void> {
 const receivedTables = (): number => node(receiver).counts.receivedBytes / tableBytes
 
 beforeEach(async () => {
-  root = mkdtempSync(join(tmpdir(), 'varve-snapshots-'))
+  root = scratch()
   world = freshWorld()
   for (const memberId of [leader, follower, receiver]) {
     const membership = { membership: emptyMembership }
@@ -182,7 +182,6 @@ beforeEach(async () => {
 
 afterEach(async () => {
   for (const id of [...nodes.keys()]) await stop(id)
-  rmSync(root, { recursive: true })
 })
 
 test('a snapshot takes as long as its rate requires', async () => {

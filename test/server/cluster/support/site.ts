@@ -1,7 +1,6 @@
 // Site: nodes with real sockets and directories in this process. Like `varve serve`, it starts a node again that has to
 // rejoin its cluster.
-import { cpSync, mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { cpSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { onTestFinished } from 'vitest'
@@ -11,12 +10,13 @@ import { type ClusterNode, type NodeOptions, startNode } from '../../../../serve
 import { systemClock } from '../../../../server/net/clock.ts'
 import { StoreError } from '../../../../server/store/store.ts'
 import type { InvitationRequest, MembershipControl } from '../../../../server/topology/membership.ts'
+import { scratch } from '../../../support/directory.ts'
 
 /** Shorter than the time limit of a test, so that the failure can name the condition and what the nodes said. */
 const untilMsMax = 240_000
 
 export class Site {
-  readonly root = mkdtempSync(join(tmpdir(), 'varve-site-'))
+  readonly root = scratch()
   readonly nodes = new Map<number, ClusterNode>()
   /** Warnings, reasons for waiting, refusals and failures, each after the number of its node. */
   readonly said: string[] = []

@@ -1,10 +1,10 @@
 // Tests mutual TLS between members, and the refusal of unencrypted connections to other machines.
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { copyFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { beforeAll, describe, expect, test } from 'vitest'
 import type { TransportTls } from '../../../../server/cluster/transport/security.ts'
+import { scratch } from '../../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../../support/skip.ts'
 import { type Certificates, makeCertificates, type Pair } from '../../support/certificates.ts'
 import {
@@ -44,12 +44,11 @@ describe('without TLS', () => {
 describe.runIf(
   skipUnless('openssl', hasCommand('openssl'), 'openssl makes the certificates; Debian has it as openssl')
 )('with TLS', () => {
-  const directory = mkdtempSync(join(tmpdir(), 'varve-peers-'))
+  const directory = scratch()
   let certificates: Certificates
   beforeAll(() => {
     certificates = makeCertificates(directory)
   })
-  afterAll(() => rmSync(directory, { recursive: true }))
 
   const tlsOf = (pair: Pair, changes: Partial<TransportTls> = {}): TransportTls => ({
     ...pair,

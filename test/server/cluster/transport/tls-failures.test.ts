@@ -1,15 +1,14 @@
 // Tests that both sides report a failed TLS handshake with its cause, and not at every attempt.
 import { join } from 'node:path'
-import { afterAll, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { certify } from '../../../../server/cli/certificates/directory.ts'
 import type { TransportTls } from '../../../../server/cluster/transport/security.ts'
 import { systemClock } from '../../../../server/net/clock.ts'
-import { temporaryDirectory } from '../../../support/varve.ts'
+import { temporaryDirectory } from '../../../support/directory.ts'
 import { expiredPair } from '../../support/certificates.ts'
 import { connectAll, type Opened, transportOf } from '../support/transports.ts'
 
 const directory = temporaryDirectory()
-afterAll(() => directory[Symbol.dispose]())
 
 function tlsOf(folder: string, holder: { member?: string; client?: string }, hosts = ['127.0.0.1']): TransportTls {
   const { file, key, ca } = certify(join(directory.path, folder), { ...holder, hosts, days: 1 })

@@ -17,7 +17,7 @@ import { type Slots, without } from '../../../../server/topology/shards/slot-set
 import type { ShardsView } from '../../../../server/topology/shards/view.ts'
 import { type ClusterView, leaderOf, leads } from '../../../../server/topology/view.ts'
 import { atEnd } from '../../../support/cleanup.ts'
-import { directory } from '../../start/support.ts'
+import { scratch } from '../../../support/directory.ts'
 
 export async function until(condition: () => unknown): Promise<void> {
   for (const endMs = Date.now() + 60_000; !(await condition()); await sleep(2))
@@ -126,7 +126,7 @@ type ConfigOf = (member: ServedMember) => Config
 
 export class ServedShards {
   readonly members: ServedMember[] = []
-  readonly #root = directory()
+  readonly #root = scratch()
   readonly #configOf: ConfigOf
 
   private constructor(configOf: ConfigOf) {

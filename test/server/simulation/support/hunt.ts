@@ -1,10 +1,10 @@
 // Runs a simulation or a model test on copies of the sources with a mutant, each in its own process, until a guarantee is violated.
 import { execFile } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { temporaryDirectory } from '../../../support/directory.ts'
 import { compile } from './mutants.ts'
 
 const hunter = fileURLToPath(new URL('hunt.mjs', import.meta.url))
@@ -36,7 +36,7 @@ export interface HuntOptions {
 export class Hunts {
   readonly #sources: ReadonlyMap<string, string>
   readonly #compiled: ReadonlyMap<string, string>
-  readonly #scratch = mkdtempSync(join(tmpdir(), 'varve-mutants-'))
+  readonly #scratch = temporaryDirectory()
 
   constructor(sources: ReadonlyMap<string, string>) {
     this.#sources = sources
@@ -48,7 +48,7 @@ export class Hunts {
     changed: ReadonlyMap<string, string>,
     { seedClass = '', firstSeed = 1, seconds, form }: HuntOptions
   ): Promise<HuntResult> {
-    const folder = mkdtempSync(join(this.#scratch, 'copy-'))
+    const folder = temporaryDirectory(this.#scratch.path).path
     writeFileSync(join(folder, 'package.json'), JSON.stringify(manifest))
     for (const name of ['native', 'node_modules']) symlinkSync(join(root, name), join(folder, name), 'junction')
     // The build makes the Lua interpreter. Without it, every script would get an error reply.
@@ -64,6 +64,6 @@ export class Hunts {
   }
 
   close(): void {
-    rmSync(this.#scratch, { recursive: true, force: true })
+    this.#scratch[Symbol.dispose]()
   }
 }

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { open } from '../../../../lib/index.ts'
-import { scratch } from '../../../lib/support/databases.ts'
+import { scratch } from '../../../support/directory.ts'
 import { run } from '../../cli/support/in-process.ts'
 
 test('a duplicate in a unique index fails the import, which says what is stored', async () => {

@@ -1,9 +1,8 @@
 // ChangingCluster: member processes in network namespaces, which can be partitioned, paused, killed and replaced. There
 // are four machines for three members, so that a new member can join before an old one leaves.
 
-import { mkdtempSync, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
@@ -11,6 +10,7 @@ import type { ServerProcess } from '../../../../scripts/support/servers.mjs'
 import { ReplyParser, type ReplyValue } from '../../../../server/protocol/resp-replies.ts'
 import { encodeRequest } from '../../../../server/protocol/resp-requests.ts'
 import type { ClientConnection, Request } from '../../../../server/simulation/transactions.ts'
+import { temporaryDirectory } from '../../../support/directory.ts'
 import { Network } from './network.ts'
 
 export interface Member {
@@ -61,7 +61,7 @@ export class MemberConnection implements ClientConnection {
 
 export class ChangingCluster {
   readonly network = new Network(machines.length)
-  readonly #directory = mkdtempSync(join(tmpdir(), 'varve-changing-'))
+  readonly #directory = temporaryDirectory()
   readonly #relay = this.network.spawn(0, [
     process.execPath,
     relay,
@@ -121,14 +121,14 @@ export class ChangingCluster {
     })
     this.members = this.members.filter((member) => member !== old)
     await this.kill(old)
-    rmSync(join(this.#directory, `data${old.id}`), { recursive: true })
+    rmSync(join(this.#directory.path, `data${old.id}`), { recursive: true })
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#relay.kill('SIGKILL')
     await Promise.all(this.members.map((member) => this.kill(member)))
     this.network.close()
-    rmSync(this.#directory, { recursive: true, force: true })
+    this.#directory[Symbol.dispose]()
   }
 
   /** The role of each member as the leader sees it; undefined if the leader does not answer. */
@@ -151,7 +151,7 @@ export class ChangingCluster {
 
   #create(id: number, machine: number, known: readonly number[], token?: string): Member {
     const sections = token === undefined ? {} : { cluster: { join_token: token } }
-    const directory = join(this.#directory, `data${id}`)
+    const directory = join(this.#directory.path, `data${id}`)
     const spawn = (): ServerProcess => this.network.serve(machine, { id, directory, peers: known, sections })
     return this.#watch({ id, machine, spawn, process: spawn() })
   }
@@ -164,7 +164,7 @@ export class ChangingCluster {
   }
 
   #pathOf(machine: number): string {
-    return join(this.#directory, `${machine}.sock`)
+    return join(this.#directory.path, `${machine}.sock`)
   }
 }
 

@@ -1,14 +1,14 @@
 // ClusterProcesses: processes of `varve serve` that form a cluster with production timeouts. They can be killed,
 // paused, resumed and restarted.
 import type { ChildProcess } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import type { Socket } from 'node:net'
 import { connect } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect as connectTls } from 'node:tls'
 import { steadyPorts } from '../../../../scripts/support/ports.mjs'
 import { memberConfig, type ServerProcess, serving } from '../../../../scripts/support/servers.mjs'
+import { scratch } from '../../../support/directory.ts'
 import { spawnServer } from '../../../support/varve.ts'
 
 export class Node {
@@ -91,7 +91,7 @@ export class ClusterProcesses {
     server,
     storage
   }: ClusterOptions = {}): Promise<ClusterProcesses> {
-    const directory = mkdtempSync(join(tmpdir(), 'varve-cluster-'))
+    const directory = scratch()
     const ports = await steadyPorts(2 * size)
     const [client, peer] = [ports.slice(0, size), ports.slice(size)]
     const dialled = await Promise.all(peer.map((port, i) => relay?.(port, i + 1) ?? port))

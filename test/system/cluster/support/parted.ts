@@ -1,10 +1,9 @@
 // PartedCluster: three member processes whose network can be partitioned, and their status.
 
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { ServerProcess } from '../../../../scripts/support/servers.mjs'
+import { temporaryDirectory } from '../../../support/directory.ts'
 import { Network } from './network.ts'
 
 export interface Said {
@@ -20,14 +19,14 @@ const lookEveryMs = 25
 
 export class PartedCluster {
   readonly network = new Network(members.length)
-  readonly #directory = mkdtempSync(join(tmpdir(), 'varve-parted-'))
+  readonly #directory = temporaryDirectory()
   readonly #servers = members.map((id) => this.#start(id))
   #writes = 0
 
   async close(): Promise<void> {
     await Promise.all(this.#servers.map((server) => server.end()))
     this.network.close()
-    rmSync(this.#directory, { recursive: true, force: true })
+    this.#directory[Symbol.dispose]()
   }
 
   /** The status of each member; undefined if it does not answer. */
@@ -94,7 +93,7 @@ export class PartedCluster {
     const sections = { node: { role: id === 1 ? 'leader' : 'follower' }, logging: { level: 'error' } }
     const server = this.network.serve(id, {
       id,
-      directory: join(this.#directory, `node${id}`),
+      directory: join(this.#directory.path, `node${id}`),
       peers: members,
       sections
     })

@@ -6,8 +6,9 @@ import { open } from '../../../../lib/index.ts'
 import { steadyPorts } from '../../../../scripts/support/ports.mjs'
 import { Wire } from '../../../../server/cli/connection/wire.ts'
 import { run } from '../../../server/cli/support/in-process.ts'
+import { scratch } from '../../../support/directory.ts'
 import { blocksOf, pageAt } from '../../../support/pages.ts'
-import { type Ended, type RunningServer, startServerProcess, temporaryDirectory } from '../../../support/varve.ts'
+import { type Ended, type RunningServer, startServerProcess } from '../../../support/varve.ts'
 import { ClusterProcesses, type Node } from '../../cluster/support/nodes.ts'
 import { patiently } from './prometheus.ts'
 
@@ -26,12 +27,6 @@ export interface Place {
 }
 
 export type Member = Node & Place
-
-export function scratch(): string {
-  const directory = temporaryDirectory()
-  onTestFinished(() => directory[Symbol.dispose]())
-  return directory.path
-}
 
 interface OperatedCluster {
   readonly cluster: ClusterProcesses

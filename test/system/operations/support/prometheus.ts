@@ -6,8 +6,9 @@ import { join } from 'node:path'
 import { expect, onTestFinished } from 'vitest'
 import { parse, stringify } from 'yaml'
 import { steadyPorts } from '../../../../scripts/support/ports.mjs'
+import { temporaryDirectory } from '../../../support/directory.ts'
 import { hasCommand } from '../../../support/skip.ts'
-import { root, temporaryDirectory, tracked } from '../../../support/varve.ts'
+import { root, tracked } from '../../../support/varve.ts'
 
 export const needsPrometheus = ['promtool', hasCommand('prometheus'), 'needs the Debian package prometheus'] as const
 export const patiently = { timeout: 120_000, interval: 100 }

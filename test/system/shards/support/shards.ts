@@ -2,7 +2,8 @@
 import { hasEtcd, startEtcd } from '../../../../scripts/support/servers.mjs'
 import type { ShardMap } from '../../../../server/topology/shards/map.ts'
 import type { ShardsStatus } from '../../../../server/topology/shards/status.ts'
-import { temporaryDirectory, varve } from '../../../support/varve.ts'
+import { temporaryDirectory } from '../../../support/directory.ts'
+import { varve } from '../../../support/varve.ts'
 import { type ClusterOptions, ClusterProcesses, type Node } from '../../cluster/support/nodes.ts'
 import { RawConnection, requestOf } from '../../cluster/support/raw-connection.ts'
 

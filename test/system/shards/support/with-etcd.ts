@@ -3,11 +3,11 @@ import { expect } from 'vitest'
 import { startEtcd } from '../../../../scripts/support/servers.mjs'
 import { run } from '../../../server/cli/support/in-process.ts'
 import type { ServedMember, ServedShards } from '../../../server/shards/support/served-shards.ts'
-import { directory } from '../../../server/start/support.ts'
 import { atEnd } from '../../../support/cleanup.ts'
+import { scratch } from '../../../support/directory.ts'
 
 export async function etcdOfTest(options: Parameters<typeof startEtcd>[1] = {}) {
-  const cluster = await startEtcd(directory(), options)
+  const cluster = await startEtcd(scratch(), options)
   atEnd(() => cluster.stop())
   return { ...cluster, first: cluster.members[0] as (typeof cluster.members)[number] }
 }

@@ -7,7 +7,8 @@ import { recover } from '../../../../../lib/components/recovery.ts'
 import { tiers } from '../../../../../lib/engine/read/reader.ts'
 import { open } from '../../../../../lib/index.ts'
 import { realEnvironment, settingsOf } from '../../../../../lib/options/options.ts'
-import { failureOf, idsOf, openMemory, scratch } from '../../../support/databases.ts'
+import { scratch } from '../../../../support/directory.ts'
+import { failureOf, idsOf, openMemory } from '../../../support/databases.ts'
 
 describe('dropping', () => {
   test('removes all entries of the space for ever, but none of other spaces', async () => {

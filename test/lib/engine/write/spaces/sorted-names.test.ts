@@ -2,8 +2,9 @@
 import { expect, test, vi } from 'vitest'
 import { SortedNames } from '../../../../../lib/engine/write/spaces/sorted-names.ts'
 import { open } from '../../../../../lib/index.ts'
+import { scratch } from '../../../../support/directory.ts'
 import { drawsOf, randomOf } from '../../../../support/random.mjs'
-import { byBytes, scratch } from '../../../support/databases.ts'
+import { byBytes } from '../../../support/databases.ts'
 
 test('SortedNames holds what a Set holds, in the order of the bytes', () => {
   const { below } = drawsOf(randomOf(11))

@@ -1,7 +1,8 @@
 // Named spaces: separate keys, creation by the first write, and batches, snapshots and transactions across spaces.
 import { describe, expect, test } from 'vitest'
 import { type IteratorOptions, open, type Space } from '../../../../../lib/index.ts'
-import { byBytes, failureOf, idsOf, scratch } from '../../../support/databases.ts'
+import { scratch } from '../../../../support/directory.ts'
+import { byBytes, failureOf, idsOf } from '../../../support/databases.ts'
 
 describe('a space', () => {
   test('has keys of its own', async () => {

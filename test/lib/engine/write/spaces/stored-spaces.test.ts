@@ -9,8 +9,9 @@ import { recover } from '../../../../../lib/components/recovery.ts'
 import { open, repair, type Space } from '../../../../../lib/index.ts'
 import { realEnvironment, settingsOf } from '../../../../../lib/options/options.ts'
 import { campaign, seedOf } from '../../../../support/campaign.ts'
+import { scratch } from '../../../../support/directory.ts'
 import { drawsOf, randomOf } from '../../../../support/random.mjs'
-import { byBytes, failureOf, idsOf, openMemory, scratch } from '../../../support/databases.ts'
+import { byBytes, failureOf, idsOf, openMemory } from '../../../support/databases.ts'
 
 /** Writes entries into the system space of a closed database. */
 async function writeSystem(path: string, entries: Readonly<Record<string, string>>): Promise<void> {

@@ -4,7 +4,8 @@ import { textOf } from '../../../../../lib/base/key-text.ts'
 import { textOfKey } from '../../../../../lib/bytes/codec.ts'
 import { PendingWrites } from '../../../../../lib/engine/write/transactions/pending.ts'
 import { open } from '../../../../../lib/index.ts'
-import { byBytes, failureOf, scratch } from '../../../support/databases.ts'
+import { scratch } from '../../../../support/directory.ts'
+import { byBytes, failureOf } from '../../../support/databases.ts'
 
 const texts = ['', 'a', 'é', 'z\u007f', 'z\u0080', '\uffee', '😀', 'x'.repeat(300)]
 

@@ -6,7 +6,7 @@ import { payloadOf } from '../../../../../server/cluster/member/log/entries.ts'
 import { MemberLog } from '../../../../../server/cluster/member/log/log.ts'
 import { RawNode } from '../../../../../server/cluster/raft/node.ts'
 import type { Message, PeerMessage } from '../../../../../server/cluster/raft/types.ts'
-import { scratch } from '../../../../lib/support/databases.ts'
+import { scratch } from '../../../../support/directory.ts'
 import { defaults, voters } from '../../support/group.ts'
 
 const ids = [1, 2, 3]
