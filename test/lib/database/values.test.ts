@@ -34,7 +34,7 @@ describe('writes and reads', () => {
 
   test('the database knows its path', async () => {
     await using db = await open(scratch())
-    expect(db.path).toContain('varve-lib-')
+    expect(db.path).toContain('varve-test-')
   })
 
   test('a read that begins after a write call sees the write', async () => {

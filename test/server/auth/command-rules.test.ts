@@ -67,7 +67,7 @@ describe('commands', () => {
     const { server, admin } = await start('%W~* +@write -del')
     const line = await clientOf(server)
     const expectReply = async (request: string, reply: string) =>
-      expect(await line.ask(`${request}\n`, reply)).toBe(reply)
+      expect(await line.exchange(`${request}\n`, reply)).toBe(reply)
     const noCommand = (name: string) => `-NOPERM this user has no permissions to run the '${name}' command\n`
     const noKey = '-NOPERM this user has no permissions to access one of the keys used as arguments\n'
     await expectReply('AUTH ada ada', '+OK\n')

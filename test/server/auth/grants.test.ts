@@ -4,8 +4,8 @@ import { describe, expect, test } from 'vitest'
 import { Throttle } from '../../../server/auth/throttle.ts'
 import { Users } from '../../../server/auth/users.ts'
 import type { Server } from '../../../server/server.ts'
-import type { RawClient } from '../support/raw-client.ts'
-import { clientOf, databaseStore, respOf, served } from '../support/served.ts'
+import { type RawClient, respOf } from '../support/raw-client.ts'
+import { clientOf, databaseStore, served } from '../support/served.ts'
 
 const wrong = '-WRONGPASS invalid username-password pair or user is disabled.\r\n'
 const noAuth = '-NOAUTH Authentication required.\r\n'
@@ -31,13 +31,13 @@ async function start(others: Readonly<Record<string, string>> = {}) {
 
 async function as(server: Server, user: string, password = user): Promise<RawClient> {
   const client = await clientOf(server)
-  expect(await client.ask(respOf('AUTH', user, password).toString(), '+OK\r\n')).toBe('+OK\r\n')
+  expect(await client.exchange(respOf('AUTH', user, password).toString(), '+OK\r\n')).toBe('+OK\r\n')
   return client
 }
 
 async function expectReplies(client: RawClient, session: readonly (readonly [words: string, reply: string])[]) {
   for (const [words, reply] of session) {
-    expect(await client.ask(respOf(...words.split(' ')).toString('latin1'), reply), words).toBe(reply)
+    expect(await client.exchange(respOf(...words.split(' ')).toString('latin1'), reply), words).toBe(reply)
   }
 }
 
@@ -76,7 +76,8 @@ describe('before a login', () => {
       ['AUTH default secret', '+OK'],
       ['GET a', '-NOT_FOUND']
     ] as const
-    for (const [line, reply] of session) expect(await client.ask(`${line}\n`, `${reply}\n`), line).toBe(`${reply}\n`)
+    for (const [line, reply] of session)
+      expect(await client.exchange(`${line}\n`, `${reply}\n`), line).toBe(`${reply}\n`)
   })
 
   test('requests sent together with a login get the limits of logged-in clients', async () => {

@@ -185,7 +185,7 @@ test('the shell shows doubles, sets and maps of RESP3 without loss', async () =>
 })
 
 test('the line protocol refuses to read a collection, and skips it in a range', async () => {
-  using client = await RawClient.connect(server.server.address)
+  using client = await RawClient.connect(server.server.address, { allowHalfOpen: true })
   client.send('GET a\nGET z\nSCAN  \nQUIT\n')
   const refusal = '-WRONGTYPE the key holds a sorted set: read it with the commands of Redis, or DELETE it'
   expect(await client.rest()).toBe(`1\n${refusal}\na 1\nzz 2\n+END 2 skipped 0\n+OK\n`)

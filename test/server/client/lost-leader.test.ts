@@ -140,7 +140,7 @@ describe('a session', () => {
       expect(faults).toEqual([])
     })
     const connect = async () => {
-      const raw = await RawClient.connect(server.address)
+      const raw = await RawClient.connect(server.address, { allowHalfOpen: true })
       closing.push(async () => raw.socket.destroy())
       return raw
     }
@@ -167,7 +167,7 @@ describe('a session', () => {
     const raw = await connect()
     const answered = '+PONG\r\n$-1\r\n+OK\r\n'
     expect(
-      await raw.ask(
+      await raw.exchange(
         '*1\r\n$4\r\nPING\r\n*2\r\n$3\r\nGET\r\n$1\r\na\r\n*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n',
         answered
       )
@@ -177,7 +177,7 @@ describe('a session', () => {
     await proposed
     store.loseLeader()
     expect(await raw.rest()).toBe('+PONG\r\n')
-    expect(await (await connect()).ask('*1\r\n$4\r\nPING\r\n', '+PONG\r\n')).toBe('+PONG\r\n')
+    expect(await (await connect()).exchange('*1\r\n$4\r\nPING\r\n', '+PONG\r\n')).toBe('+PONG\r\n')
   })
 
   test('line protocol: the reply says that the outcome is unknown, and the connection stays open', async () => {
@@ -189,7 +189,7 @@ describe('a session', () => {
     store.loseLeader()
     const replies = '-TIMEOUT outcome unknown\n+PONG\n'
     expect((await raw.bytes(replies.length)).toString()).toBe(replies)
-    expect(await raw.ask('PUT a 2\nGET a\n', '+OK\n2\n')).toBe('+OK\n2\n')
+    expect(await raw.exchange('PUT a 2\nGET a\n', '+OK\n2\n')).toBe('+OK\n2\n')
   })
 
   test('without a leader the reply says so, and nothing is written', async () => {
@@ -197,11 +197,11 @@ describe('a session', () => {
     const [line, resp] = [await connect(), await connect()]
     store.loseLeader({ keepsNone: true })
     const said = '-NO_LEADER nobody leads\n'
-    expect(await line.ask('PUT a 1\n', said)).toBe(said)
+    expect(await line.exchange('PUT a 1\n', said)).toBe(said)
     const down = '-CLUSTERDOWN nobody leads\r\n'
-    expect(await resp.ask('*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n', down)).toBe(down)
+    expect(await resp.exchange('*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n', down)).toBe(down)
     store.elect()
-    expect(await line.ask('GET a\n', '-NOT_FOUND\n')).toBe('-NOT_FOUND\n')
+    expect(await line.exchange('GET a\n', '-NOT_FOUND\n')).toBe('-NOT_FOUND\n')
   })
 
   test('if another member leads, the reply has its address', async () => {
@@ -209,9 +209,9 @@ describe('a session', () => {
     const [line, resp] = [await connect(), await connect()]
     const refuse = () => Promise.reject(new StoreError('NOT_LEADER', 'another member leads', '10.0.0.2:9000'))
     Object.assign(store, { write: refuse, decide: refuse })
-    expect(await line.ask('PUT a 1\n', '-NOT_LEADER 10.0.0.2:9000\n')).toBe('-NOT_LEADER 10.0.0.2:9000\n')
+    expect(await line.exchange('PUT a 1\n', '-NOT_LEADER 10.0.0.2:9000\n')).toBe('-NOT_LEADER 10.0.0.2:9000\n')
     const readonly = "-READONLY You can't write against a read only replica. The leader is 10.0.0.2:9000.\r\n"
-    expect(await resp.ask('*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n', readonly)).toBe(readonly)
+    expect(await resp.exchange('*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n', readonly)).toBe(readonly)
   })
 
   test.each([false, true])('a ClientStore executes no write twice (exactlyOnce: %s)', async (exactlyOnce) => {

@@ -9,8 +9,8 @@ import { openMemory } from '../../lib/support/databases.ts'
 import { scratch } from '../../support/directory.ts'
 import { run as varve } from '../cli/support/in-process.ts'
 import { opened, served } from '../start/support.ts'
+import { type Call, callOf, outcomeOf, type Words } from '../support/decoding-client.ts'
 import { atEnd, clientOf, databaseStore } from '../support/served.ts'
-import { type Call, callOf, outcomeOf, type Words } from './support/call.ts'
 import { examplesOf } from './support/examples.ts'
 import { idsOfSubEntries, type World, worldOn } from './support/world.ts'
 
@@ -163,7 +163,7 @@ test.each(lengths)('pages, dumps, the line protocol and the command line on %i b
   await other.call('RESTORE', 'restored', 0, Buffer.from((await call('DUMP', 'k')) as string, 'latin1'))
   await call('MIGRATE', '127.0.0.1', port(other), 'k', 0, 5_000, 'COPY')
   expectSame(await other.call('MGET', 'restored', 'k'), [value, value])
-  expectSame(await (await clientOf(world.server)).ask('GET k\n', `${value}\n`), `${value}\n`)
+  expectSame(await (await clientOf(world.server)).exchange('GET k\n', `${value}\n`), `${value}\n`)
   expectSame((await varve(['get', 'k', '--port', port(world)])).stdout.trim(), value)
   for (const words of [
     ['scan', '--json'],

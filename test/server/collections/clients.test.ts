@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest'
 import { commands } from '../../../server/commands/table.ts'
 import { stopClock } from '../../support/clock.ts'
+import { type Call, outcomeOf, type Words } from '../support/decoding-client.ts'
 import { usersWith } from '../support/users.ts'
-import { type Call, outcomeOf, type Words } from './support/call.ts'
 import { examplesOf, needsNoRoom } from './support/examples.ts'
 import {
   add,

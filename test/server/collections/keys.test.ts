@@ -3,8 +3,8 @@
 import { expect, test } from 'vitest'
 import { systemClock } from '../../../server/net/clock.ts'
 import { stopClock } from '../../support/clock.ts'
+import { type Call, outcomeOf, type Words } from '../support/decoding-client.ts'
 import { clientOf } from '../support/served.ts'
-import { type Call, outcomeOf, type Words } from './support/call.ts'
 import { examplesOf } from './support/examples.ts'
 import {
   add,

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { type Database, open } from '../../../lib/index.ts'
 import { opened, served } from '../start/support.ts'
-import { callOf } from './support/call.ts'
+import { callOf } from '../support/decoding-client.ts'
 import {
   add,
   eachSample,

@@ -11,8 +11,8 @@ import { Backups } from '../../../server/backup/backups.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { scratch } from '../../support/directory.ts'
 import { run as varve } from '../cli/support/in-process.ts'
+import { type Call, outcomeOf } from '../support/decoding-client.ts'
 import { atEnd, databaseStore } from '../support/served.ts'
-import { type Call, outcomeOf } from './support/call.ts'
 import { examplesOf, needsNoRoom } from './support/examples.ts'
 import {
   add,

@@ -9,7 +9,7 @@ import { campaign, seedOf } from '../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 import { needsReactor, skipUnless } from '../../support/skip.ts'
 import { type Ask, connectTo } from '../support/ask.ts'
-import { requestOf } from '../support/resp-peer.ts'
+import { requestOf } from '../support/raw-client.ts'
 import { databaseStore, FakeClock, served } from '../support/served.ts'
 import { usersWith } from '../support/users.ts'
 

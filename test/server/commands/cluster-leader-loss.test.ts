@@ -1,7 +1,8 @@
 // What clients get while a cluster has no leader, and when a leader steps down.
 import { describe, expect, test } from 'vitest'
-import { ask, lead, loseLeader, startCluster } from '../support/cluster-clients.ts'
-import { respOf } from '../support/served.ts'
+import { expectReply } from '../support/ask.ts'
+import { lead, loseLeader, startCluster } from '../support/cluster-clients.ts'
+import { respOf } from '../support/raw-client.ts'
 import { turns } from '../support/turns.ts'
 
 describe('without a leader', () => {
@@ -44,7 +45,7 @@ describe('without a leader', () => {
     expect((await resp.bytes(down.length)).toString()).toBe(down)
     expect((await reader.bytes(2 * down.length)).toString()).toBe(down + down)
     await lead(group, leader)
-    await ask(await connect(leader), ['GET', 'a'], '$-1\r\n')
+    await expectReply(await connect(leader), ['GET', 'a'], '$-1\r\n')
   })
 
   test('Sentinel and Cluster clients are told the last leader, and after a while that the cluster is down', async () => {
@@ -54,8 +55,8 @@ describe('without a leader', () => {
     const address = `*2\r\n$${host.length}\r\n${host}\r\n$${port.length}\r\n${port}\r\n`
     const slots = `*1\r\n*5\r\n:0\r\n:16383\r\n*4\r\n$9\r\n${host}\r\n:${port}\r\n`
     const checkLastLeader = async () => {
-      await ask(await connect(follower), ['SENTINEL', 'get-master-addr-by-name', 'varve'], address)
-      await ask(await connect(follower), ['CLUSTER', 'SLOTS'], slots)
+      await expectReply(await connect(follower), ['SENTINEL', 'get-master-addr-by-name', 'varve'], address)
+      await expectReply(await connect(follower), ['CLUSTER', 'SLOTS'], slots)
     }
     const told = async (...words: string[]) => {
       const asked = await connect(follower)
@@ -77,8 +78,8 @@ describe('a leader that steps down', () => {
   test('closes the RESP connections that support no redirect', async () => {
     const { group, connect, leader } = await startCluster()
     const [plain, subscriber] = [await connect(leader), await connect(leader)]
-    await ask(plain, ['SET', 'a', '1'], '+OK\r\n')
-    await ask(subscriber, ['SUBSCRIBE', 'news'], '*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n')
+    await expectReply(plain, ['SET', 'a', '1'], '+OK\r\n')
+    await expectReply(subscriber, ['SUBSCRIBE', 'news'], '*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n')
     group.members.loseLeader({ keepsNone: true })
     expect(await plain.rest()).toBe('')
     expect(await subscriber.rest()).toBe('')
@@ -87,18 +88,22 @@ describe('a leader that steps down', () => {
   test('redirects the other connections to the next leader', async () => {
     const { group, connect, leader, other, place } = await startCluster()
     const [cluster, line] = [await connect(leader), await connect(leader)]
-    await ask(cluster, ['ASKING'], '+OK\r\n')
-    expect(await line.ask('PING\n', '+PONG\n')).toBe('+PONG\n')
+    await expectReply(cluster, ['ASKING'], '+OK\r\n')
+    expect(await line.exchange('PING\n', '+PONG\n')).toBe('+PONG\n')
     group.members.loseLeader({ keepsNone: true })
     await lead(group, other)
-    await ask(cluster, ['SET', 'foo', '1'], `-MOVED 12182 ${place(other)}\r\n`)
-    expect(await line.ask('PUT a 1\n', `-NOT_LEADER ${place(other)}\n`)).toBe(`-NOT_LEADER ${place(other)}\n`)
+    await expectReply(cluster, ['SET', 'foo', '1'], `-MOVED 12182 ${place(other)}\r\n`)
+    expect(await line.exchange('PUT a 1\n', `-NOT_LEADER ${place(other)}\n`)).toBe(`-NOT_LEADER ${place(other)}\n`)
   })
 
   test('sends the address of the next leader to subscribers of +switch-master', async () => {
     const { group, connect, leader, other, place } = await startCluster()
     const listener = await connect(leader)
-    await ask(listener, ['SUBSCRIBE', '+switch-master'], '*3\r\n$9\r\nsubscribe\r\n$14\r\n+switch-master\r\n:1\r\n')
+    await expectReply(
+      listener,
+      ['SUBSCRIBE', '+switch-master'],
+      '*3\r\n$9\r\nsubscribe\r\n$14\r\n+switch-master\r\n:1\r\n'
+    )
     group.members.loseLeader({ keepsNone: true })
     await lead(group, other)
     const words = ['varve', place(leader), place(other)].join(' ').replaceAll(':', ' ')
@@ -113,7 +118,7 @@ describe('a leader that steps down', () => {
       const clients = await Promise.all([connect(leader), connect(leader), connect(leader)])
       const requests = ['INCR n', 'SET a 1', 'GET a'].map((words) => respOf(...words.split(' ')))
       // After this request, the server knows the protocol of each connection.
-      for (const client of clients) await ask(client, ['PING'], '+PONG\r\n')
+      for (const client of clients) await expectReply(client, ['PING'], '+PONG\r\n')
       for (const [i, client] of clients.entries()) client.send(requests[i] as Buffer)
       await turns(round)
       while ((group.members.leaderAt ?? leader) === leader) {
@@ -128,7 +133,7 @@ describe('a leader that steps down', () => {
   test('sends no RESP reply to a write with an unknown outcome, and closes the connection', async () => {
     const { group, connect, leader } = await startCluster()
     const [cluster, line] = [await connect(leader), await connect(leader)]
-    await ask(cluster, ['READONLY'], '+OK\r\n')
+    await expectReply(cluster, ['READONLY'], '+OK\r\n')
     const proposed = new Promise<void>((resolve) => {
       const { members } = group
       let count = 0

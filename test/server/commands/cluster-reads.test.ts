@@ -2,10 +2,11 @@
 import { describe, expect, test } from 'vitest'
 import type { ReadConsistency } from '../../../server/store/store.ts'
 import { seedOf } from '../../support/campaign.ts'
-import { ask, startCluster } from '../support/cluster-clients.ts'
+import { expectReply } from '../support/ask.ts'
+import { startCluster } from '../support/cluster-clients.ts'
 import { MemoryStore } from '../support/memory-store.ts'
-import type { RawClient } from '../support/raw-client.ts'
-import { clientOf, respOf, served } from '../support/served.ts'
+import { type RawClient, respOf } from '../support/raw-client.ts'
+import { clientOf, served } from '../support/served.ts'
 import { servedGroup } from '../support/served-group.ts'
 
 const seed = seedOf('cluster')
@@ -21,14 +22,14 @@ describe('reads', () => {
     const { connect, leader, follower, other } = await startCluster()
     const writer = await connect(leader)
     const readers = [await connect(follower), await connect(other)]
-    await ask(readers[0] as RawClient, ['READONLY'], '+OK\r\n')
+    await expectReply(readers[0] as RawClient, ['READONLY'], '+OK\r\n')
     for (let i = 0; i < 100; i++) {
-      await ask(writer, ['SET', 'n', String(i)], '+OK\r\n')
+      await expectReply(writer, ['SET', 'n', String(i)], '+OK\r\n')
       const value = `$${String(i).length}\r\n${i}\r\n`
-      for (const reader of readers) await ask(reader, ['GET', 'n'], value)
+      for (const reader of readers) await expectReply(reader, ['GET', 'n'], value)
     }
-    await ask(readers[1] as RawClient, ['TTL', 'n'], ':-1\r\n')
-    await ask(readers[1] as RawClient, ['KEYS', '*'], '*1\r\n$1\r\nn\r\n')
+    await expectReply(readers[1] as RawClient, ['TTL', 'n'], ':-1\r\n')
+    await expectReply(readers[1] as RawClient, ['KEYS', '*'], '*1\r\n$1\r\nn\r\n')
   })
 })
 
@@ -41,7 +42,7 @@ test('reads have the configured consistency', async () => {
   }
   const reads = { reads: 'local', maxStalenessMs: 500 } as const
   const client = await clientOf(await served({ store: Object.assign(store, { readsAt }), reads }))
-  expect(await client.ask('GET a\n', 'of the view\n')).toBe('of the view\n')
+  expect(await client.exchange('GET a\n', 'of the view\n')).toBe('of the view\n')
   expect(asked).toEqual([reads])
 })
 
@@ -64,7 +65,7 @@ describe('READONLY', () => {
     }
     await group.electAfter(10)
     const client = await clientOf(group.serverAt(group.members.leaderAt as number))
-    await client.ask(respOf('SET', 'k', 'newest').toString(), '+OK\r\n')
+    await client.exchange(respOf('SET', 'k', 'newest').toString(), '+OK\r\n')
     return { client, asked }
   }
   const get = respOf('GET', 'k').toString()
@@ -74,27 +75,27 @@ describe('READONLY', () => {
   test('has no effect without a configured staleness', async () => {
     for (const reads of [undefined, { reads: 'linearizable' }, { reads: 'lease' }] as const) {
       const { client } = await withReads(reads)
-      await ask(client, ['READONLY'], '+OK\r\n')
-      expect(await client.ask(get, newest)).toBe(newest)
+      await expectReply(client, ['READONLY'], '+OK\r\n')
+      expect(await client.exchange(get, newest)).toBe(newest)
     }
   })
 
   test('allows reads with the configured staleness until READWRITE or RESET', async () => {
     const { client, asked } = await withReads({ reads: 'linearizable', maxStalenessMs: 500 })
     expect(asked).toContainEqual({ reads: 'local', maxStalenessMs: 500 })
-    expect(await client.ask(get, newest)).toBe(newest)
+    expect(await client.exchange(get, newest)).toBe(newest)
     for (const back of ['READWRITE', 'RESET']) {
-      await ask(client, ['READONLY'], '+OK\r\n')
-      expect(await client.ask(get, local)).toBe(local)
-      await ask(client, [back], back === 'RESET' ? '+RESET\r\n' : '+OK\r\n')
-      expect(await client.ask(get, newest)).toBe(newest)
+      await expectReply(client, ['READONLY'], '+OK\r\n')
+      expect(await client.exchange(get, local)).toBe(local)
+      await expectReply(client, [back], back === 'RESET' ? '+RESET\r\n' : '+OK\r\n')
+      expect(await client.exchange(get, newest)).toBe(newest)
     }
   })
 
   test('has no effect if all reads are local', async () => {
     const { client } = await withReads({ reads: 'local', maxStalenessMs: 500 })
-    expect(await client.ask(get, local)).toBe(local)
-    await ask(client, ['READWRITE'], '+OK\r\n')
-    expect(await client.ask(get, local)).toBe(local)
+    expect(await client.exchange(get, local)).toBe(local)
+    await expectReply(client, ['READWRITE'], '+OK\r\n')
+    expect(await client.exchange(get, local)).toBe(local)
   })
 })

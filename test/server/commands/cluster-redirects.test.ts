@@ -2,15 +2,16 @@
 import { describe, expect, test } from 'vitest'
 import { nodeIdOf } from '../../../server/topology/node-id.ts'
 import { slotOf } from '../../../server/topology/slots.ts'
-import { ask, lead, readonlyOf, startCluster } from '../support/cluster-clients.ts'
-import { respOf } from '../support/served.ts'
+import { expectReply } from '../support/ask.ts'
+import { lead, readonlyOf, startCluster } from '../support/cluster-clients.ts'
+import { respOf } from '../support/raw-client.ts'
 
 describe('a write on a follower', () => {
   test('line protocol: NOT_LEADER names the leader', async () => {
     const { connect, follower, leader, place } = await startCluster()
     const client = await connect(follower)
     const replies = `-NOT_LEADER ${place(leader)}\n-NOT_LEADER ${place(leader)}\n-NOT_FOUND\n`
-    expect(await client.ask('PUT a 1\nDELETE a\nGET a\n', replies)).toBe(replies)
+    expect(await client.exchange('PUT a 1\nDELETE a\nGET a\n', replies)).toBe(replies)
   })
 
   test('RESP: every kind of write gets READONLY, in a transaction too', async () => {
@@ -18,12 +19,12 @@ describe('a write on a follower', () => {
     const client = await connect(follower)
     const said = readonlyOf(place(leader))
     for (const words of ['SET a 1', 'SET a 1 EX 10', 'INCR a', 'DEL a', 'MSET a 1 b 2', 'FLUSHALL', 'CAS a 1 2']) {
-      await ask(client, words.split(' '), said)
+      await expectReply(client, words.split(' '), said)
     }
-    await ask(client, ['MULTI'], '+OK\r\n')
-    await ask(client, ['SET', 'a', '1'], '+QUEUED\r\n')
-    await ask(client, ['EXEC'], said)
-    await ask(client, ['GET', 'a'], '$-1\r\n')
+    await expectReply(client, ['MULTI'], '+OK\r\n')
+    await expectReply(client, ['SET', 'a', '1'], '+QUEUED\r\n')
+    await expectReply(client, ['EXEC'], said)
+    await expectReply(client, ['GET', 'a'], '$-1\r\n')
   })
 
   test.each(['READONLY', 'READWRITE', 'ASKING', 'CLUSTER MYID', 'CLUSTER KEYSLOT a'])(
@@ -31,14 +32,16 @@ describe('a write on a follower', () => {
     async (request) => {
       const { connect, follower, leader, place } = await startCluster()
       const client = await connect(follower)
-      await ask(client, request.split(' '), firstReplyTo(request, follower))
+      await expectReply(client, request.split(' '), firstReplyTo(request, follower))
       // Consecutive SETs are handled as one run, but each reply names the slot of its own key.
       const keys = ['a', 'b', '{a}c', 'foo']
       const moved = keys.map((key) => `-MOVED ${slotOf(Buffer.from(key))} ${place(leader)}\r\n`).join('')
-      expect(await client.ask(Buffer.concat(keys.map((key) => respOf('SET', key, '1'))).toString(), moved)).toBe(moved)
-      await ask(client, ['INCR', 'foo'], `-MOVED 12182 ${place(leader)}\r\n`)
-      await ask(client, ['RESET'], '+RESET\r\n')
-      await ask(client, ['INCR', 'foo'], readonlyOf(place(leader)))
+      expect(await client.exchange(Buffer.concat(keys.map((key) => respOf('SET', key, '1'))).toString(), moved)).toBe(
+        moved
+      )
+      await expectReply(client, ['INCR', 'foo'], `-MOVED 12182 ${place(leader)}\r\n`)
+      await expectReply(client, ['RESET'], '+RESET\r\n')
+      await expectReply(client, ['INCR', 'foo'], readonlyOf(place(leader)))
     }
   )
 
@@ -50,12 +53,12 @@ describe('a write on a follower', () => {
   test('RESP: REDIRECT for clients that support it, until RESET', async () => {
     const { group, connect, leader, other, place } = await startCluster()
     const client = await connect(leader)
-    await ask(client, ['CLIENT', 'CAPA', 'redirect', 'other'], '+OK\r\n')
-    await ask(client, ['SET', 'a', '1'], '+OK\r\n')
+    await expectReply(client, ['CLIENT', 'CAPA', 'redirect', 'other'], '+OK\r\n')
+    await expectReply(client, ['SET', 'a', '1'], '+OK\r\n')
     await lead(group, other)
-    await ask(client, ['SET', 'a', '1'], `-REDIRECT ${place(other)}\r\n`)
-    await ask(client, ['GET', 'a'], '$1\r\n1\r\n')
-    await ask(client, ['RESET'], '+RESET\r\n')
+    await expectReply(client, ['SET', 'a', '1'], `-REDIRECT ${place(other)}\r\n`)
+    await expectReply(client, ['GET', 'a'], '$1\r\n1\r\n')
+    await expectReply(client, ['RESET'], '+RESET\r\n')
     client.send(respOf('SET', 'a', '1'))
     expect(await client.rest()).toBe('')
   })
@@ -68,16 +71,16 @@ describe('a write on a follower', () => {
       early.send(Buffer.concat([respOf('PING'), respOf('SET', 'a', '1'), respOf('PING')]))
       expect(await early.rest()).toBe('+PONG\r\n')
       clock.pass(2)
-      await ask(await connect(follower), ['SET', 'a', '1'], readonlyOf(place(other)))
+      await expectReply(await connect(follower), ['SET', 'a', '1'], readonlyOf(place(other)))
     })
 
     test('redirects connections that support it', async () => {
       const { group, connect, follower, other, place } = await startCluster()
       await lead(group, other)
       const [line, cluster] = [await connect(follower), await connect(follower)]
-      await ask(cluster, ['READONLY'], '+OK\r\n')
-      await ask(cluster, ['SET', 'foo', '1'], `-MOVED 12182 ${place(other)}\r\n`)
-      expect(await line.ask('PUT a 1\n', `-NOT_LEADER ${place(other)}\n`)).toBe(`-NOT_LEADER ${place(other)}\n`)
+      await expectReply(cluster, ['READONLY'], '+OK\r\n')
+      await expectReply(cluster, ['SET', 'foo', '1'], `-MOVED 12182 ${place(other)}\r\n`)
+      expect(await line.exchange('PUT a 1\n', `-NOT_LEADER ${place(other)}\n`)).toBe(`-NOT_LEADER ${place(other)}\n`)
     })
   })
 })

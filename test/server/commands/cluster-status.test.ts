@@ -5,7 +5,8 @@ import { checksOf, exposeAll, type MetricSources } from '../../../server/http/me
 import { ProcessMetrics } from '../../../server/http/metrics/process.ts'
 import { seedOf } from '../../support/campaign.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
-import { atEnd, clientOf, databaseStore, respOf } from '../support/served.ts'
+import { respOf } from '../support/raw-client.ts'
+import { atEnd, clientOf, databaseStore } from '../support/served.ts'
 import { servedGroup } from '../support/served-group.ts'
 
 async function start() {

@@ -1,8 +1,10 @@
 // The role of a member, and which connections may use the commands of the cluster.
 import { expect, test } from 'vitest'
 import { seedOf } from '../../support/campaign.ts'
-import { ask, startCluster } from '../support/cluster-clients.ts'
-import { clientOf, databaseStore, respOf, served } from '../support/served.ts'
+import { expectReply } from '../support/ask.ts'
+import { startCluster } from '../support/cluster-clients.ts'
+import { respOf } from '../support/raw-client.ts'
+import { clientOf, databaseStore, served } from '../support/served.ts'
 import { servedGroup } from '../support/served-group.ts'
 import { usersWith } from '../support/users.ts'
 
@@ -28,12 +30,12 @@ test('the commands for cluster clients need a login, but no role; those that cha
   const client = await clientOf(group.serverAt(0))
   const noAuth = '-NOAUTH Authentication required.\r\n'
   for (const words of ['SENTINEL MASTERS', 'CLUSTER SLOTS', 'READONLY', 'SUBSCRIBE +switch-master']) {
-    await ask(client, words.split(' '), noAuth)
+    await expectReply(client, words.split(' '), noAuth)
   }
-  await ask(client, ['AUTH', 'ada', 'ada'], '+OK\r\n')
-  await ask(client, ['READONLY'], '+OK\r\n')
-  await ask(client, ['CLUSTER', 'KEYSLOT', 'foo'], ':12182\r\n')
-  await ask(client, ['SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'nobody'], '*-1\r\n')
+  await expectReply(client, ['AUTH', 'ada', 'ada'], '+OK\r\n')
+  await expectReply(client, ['READONLY'], '+OK\r\n')
+  await expectReply(client, ['CLUSTER', 'KEYSLOT', 'foo'], ':12182\r\n')
+  await expectReply(client, ['SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'nobody'], '*-1\r\n')
   client.send(Buffer.concat([respOf('VARVE.CLUSTER', 'TRANSFER'), respOf('QUIT')]))
   expect(await client.rest()).toMatch(/^-NOPERM /)
 })
@@ -41,13 +43,17 @@ test('the commands for cluster clients need a login, but no role; those that cha
 test('a server without a cluster refuses cluster commands', async () => {
   const client = await clientOf(await served({ store: await databaseStore() }))
   for (const words of ['CLUSTER SLOTS', 'CLUSTER INFO', 'READONLY', 'READWRITE', 'ASKING']) {
-    await ask(client, words.split(' '), '-ERR This instance has cluster support disabled\r\n')
+    await expectReply(client, words.split(' '), '-ERR This instance has cluster support disabled\r\n')
   }
-  await ask(
+  await expectReply(
     client,
     ['SENTINEL', 'MASTERS'],
     '-ERR This instance has sentinel support disabled: it is no member of a cluster\r\n'
   )
-  await ask(client, ['VARVE.CLUSTER', 'STATUS'], '-ERR this server runs alone: it is no member of a cluster\r\n')
-  await ask(client, ['INFO', 'cluster'], '$30\r\n# Cluster\r\ncluster_enabled:0\r\n\r\n')
+  await expectReply(
+    client,
+    ['VARVE.CLUSTER', 'STATUS'],
+    '-ERR this server runs alone: it is no member of a cluster\r\n'
+  )
+  await expectReply(client, ['INFO', 'cluster'], '$30\r\n# Cluster\r\ncluster_enabled:0\r\n\r\n')
 })

@@ -5,7 +5,7 @@ import { Users } from '../../../server/auth/users.ts'
 import { rules } from '../auth/support/records.ts'
 import { type Ask, connectTo } from '../support/ask.ts'
 import { partsOf, textOf } from '../support/collection-replies.ts'
-import { requestOf } from '../support/resp-peer.ts'
+import { requestOf } from '../support/raw-client.ts'
 import { databaseStore, served } from '../support/served.ts'
 
 const start = async (): Promise<Ask> => connectTo((await served({ store: await databaseStore() })).address)

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { seedOf } from '../../support/campaign.ts'
 import { ServedMembers } from '../cluster/support/served-members.ts'
 import { type Ask, connectTo } from '../support/ask.ts'
-import { requestOf } from '../support/resp-peer.ts'
+import { requestOf } from '../support/raw-client.ts'
 import { databaseStore, served } from '../support/served.ts'
 
 const pairs = Array.from({ length: 3_000 }, (_, i) => [`k:${i}`, 'v']).flat()

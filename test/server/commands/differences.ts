@@ -1,6 +1,6 @@
 // The intended differences between the replies of varve and Redis 7.0: at most 20, each with its reason and an example.
 // differential.test.ts sends the examples to both servers and fails if a difference no longer exists.
-import { endOfReply } from '../support/resp-peer.ts'
+import { endOfReply } from '../support/raw-client.ts'
 
 export interface Difference {
   readonly name: string

@@ -3,7 +3,7 @@
 import { expect, test, vi } from 'vitest'
 import { Area } from '../../../server/commands/geo/area.ts'
 import { nearest } from '../../../server/commands/geo/sphere.ts'
-import { callOf } from '../collections/support/call.ts'
+import { callOf } from '../support/decoding-client.ts'
 import { databaseStore, served } from '../support/served.ts'
 
 const start = async () => callOf((await served({ store: await databaseStore() })).address.port)

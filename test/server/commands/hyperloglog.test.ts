@@ -13,7 +13,7 @@ import { patient } from '../scripts/support.ts'
 import { type Ask, connectTo } from '../support/ask.ts'
 import { damaged } from '../support/damaged-sketches.ts'
 import { randomOf } from '../support/random.ts'
-import { requestOf } from '../support/resp-peer.ts'
+import { requestOf } from '../support/raw-client.ts'
 import { atEnd, databaseStore, served } from '../support/served.ts'
 import { usersWith } from '../support/users.ts'
 

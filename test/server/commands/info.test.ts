@@ -5,7 +5,7 @@ import { ExpiringKeys } from '../../../server/services/statistics/expiring-keys.
 import { connectTo } from '../support/ask.ts'
 import { fieldsOf, hitCases, hitsOf } from '../support/hits.ts'
 import { MemoryStore } from '../support/memory-store.ts'
-import { requestOf } from '../support/resp-peer.ts'
+import { requestOf } from '../support/raw-client.ts'
 import { clientOf, databaseStore, FakeClock, served } from '../support/served.ts'
 
 test('hits and misses are those of Redis', async () => {
@@ -20,7 +20,7 @@ test('the reads of several connections in one turn, and those of the line protoc
   await ask('SET a 1')
   const others = await Promise.all(Array.from({ length: 8 }, () => connectTo(server.address)))
   for (let round = 0; round < 3; round++) await Promise.all(others.map((other, i) => other(i < 5 ? 'GET a' : 'GET x')))
-  await (await clientOf(server)).ask('GET a\n', '.')
+  await (await clientOf(server)).exchange('GET a\n', '.')
   expect(await fieldsOf(ask)).toMatchObject({ keyspace_hits: '16', keyspace_misses: '9' })
 })
 

@@ -6,28 +6,28 @@ import { globMatches } from '../../../server/protocol/glob.ts'
 import type { Server } from '../../../server/server.ts'
 import { Broker, type Subscriber } from '../../../server/services/pubsub/broker.ts'
 import { seedOf } from '../../support/campaign.ts'
+import { peerAt } from '../support/ask.ts'
 import { MemoryStore } from '../support/memory-store.ts'
 import { randomOf } from '../support/random.ts'
-import { RespPeer, requestOf } from '../support/resp-peer.ts'
-import { atEnd, clientOf, respOf, served } from '../support/served.ts'
+import { type RawClient, requestOf, respOf } from '../support/raw-client.ts'
+import { clientOf, served } from '../support/served.ts'
 
 const push = (version: 2 | 3, ...words: readonly (string | number)[]): string =>
   `${version === 3 ? '>' : '*'}${words.length}\r\n${words
     .map((word) => (typeof word === 'number' ? `:${word}\r\n` : `$${word.length}\r\n${word}\r\n`))
     .join('')}`
 
-async function peerOf(server: Server, version: 2 | 3 = 2): Promise<RespPeer> {
-  const peer = await RespPeer.connect({ port: server.address.port })
-  atEnd(() => peer[Symbol.dispose]())
+async function peerOf(server: Server, version: 2 | 3 = 2): Promise<RawClient> {
+  const peer = await peerAt({ port: server.address.port })
   await peer.ask([requestOf('HELLO', String(version))])
   return peer
 }
 
-const ask = async (peer: RespPeer, line: string, count = 1): Promise<string> =>
+const ask = async (peer: RawClient, line: string, count = 1): Promise<string> =>
   (await peer.ask([requestOf(...line.split(' '))], count)).join('')
 
 /** The next pushed messages, which arrive without a request. */
-const next = async (peer: RespPeer, count: number): Promise<string> => (await peer.ask([], count)).join('')
+const next = async (peer: RawClient, count: number): Promise<string> => (await peer.ask([], count)).join('')
 
 describe('over network connections', () => {
   test.each([2, 3] as const)('messages of channels and patterns, RESP%i', async (version) => {
@@ -74,7 +74,7 @@ describe('over network connections', () => {
     const server = await served({ limits: { pushedBytesMax: 256 * 2 ** 10 } })
     const stalled = await clientOf(server)
     const confirmed = push(2, 'subscribe', 'a', 1)
-    expect(await stalled.ask(respOf('SUBSCRIBE', 'a').toString(), confirmed)).toBe(confirmed)
+    expect(await stalled.exchange(respOf('SUBSCRIBE', 'a').toString(), confirmed)).toBe(confirmed)
     stalled.socket.pause()
     const good = await peerOf(server, 3)
     await ask(good, 'SUBSCRIBE a')

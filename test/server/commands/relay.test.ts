@@ -3,19 +3,16 @@ import { expect, test } from 'vitest'
 import { parseForwardRequest, parseForwardResponse } from '../../../server/forwarding/messages.ts'
 import { decodePeerMessage, encodePeerMessage } from '../../../server/peers/messages.ts'
 import { seedOf } from '../../support/campaign.ts'
+import { peerAt } from '../support/ask.ts'
 import { randomOf } from '../support/random.ts'
-import { RespPeer, requestOf } from '../support/resp-peer.ts'
-import { atEnd } from '../support/served.ts'
+import type { RawClient } from '../support/raw-client.ts'
 import { type ServedGroup, servedGroup } from '../support/served-group.ts'
 
 const seed = seedOf('relay')
 
-async function peerOf(group: ServedGroup, at: number): Promise<RespPeer> {
-  const peer = await RespPeer.connect({ port: group.serverAt(at).address.port })
-  atEnd(() => peer[Symbol.dispose]())
-  return peer
+async function peerOf(group: ServedGroup, at: number): Promise<RawClient> {
+  return peerAt({ port: group.serverAt(at).address.port })
 }
-const ask = async (peer: RespPeer, ...words: readonly (string | Buffer)[]) => (await peer.ask([requestOf(...words)]))[0]
 const messageOf = (channel: string, text: string) =>
   `*3\r\n$7\r\nmessage\r\n$${channel.length}\r\n${channel}\r\n$${text.length}\r\n${text}\r\n`
 const patternOf = (pattern: string, channel: string, text: string) =>
@@ -25,15 +22,15 @@ test('a message reaches every subscriber of all members once; the reply counts t
   const group = await servedGroup(seed)
   const subscribers = await Promise.all([0, 1, 2].map((at) => peerOf(group, at)))
   for (const peer of subscribers) {
-    await ask(peer, 'SUBSCRIBE', 'news')
-    await ask(peer, 'PSUBSCRIBE', 'n*')
+    await peer.reply('SUBSCRIBE', 'news')
+    await peer.reply('PSUBSCRIBE', 'n*')
   }
   for (const from of [0, 1, 2]) {
     const text = `from ${from} \x00\xff\r\n`
-    expect(await ask(await peerOf(group, from), 'PUBLISH', 'news', Buffer.from(text, 'latin1'))).toBe(':2\r\n')
+    expect(await (await peerOf(group, from)).reply('PUBLISH', 'news', Buffer.from(text, 'latin1'))).toBe(':2\r\n')
   }
   const others = await peerOf(group, 0)
-  expect(await ask(others, 'PUBLISH', 'nobody', 'x')).toBe(':1\r\n')
+  expect(await others.reply('PUBLISH', 'nobody', 'x')).toBe(':1\r\n')
   for (const peer of subscribers) {
     // Messages from different members may arrive in any order. A duplicate would arrive in place of the last message.
     const came = await peer.ask([], 7)
@@ -42,20 +39,20 @@ test('a message reaches every subscriber of all members once; the reply counts t
       return [messageOf('news', text), patternOf('n*', 'news', text)]
     })
     expect([...came].sort()).toEqual([...sent, patternOf('n*', 'nobody', 'x')].sort())
-    expect(await ask(peer, 'PING', 'end')).toBe('*2\r\n$4\r\npong\r\n$3\r\nend\r\n')
+    expect(await peer.reply('PING', 'end')).toBe('*2\r\n$4\r\npong\r\n$3\r\nend\r\n')
   }
 })
 
 test('an unreachable member is skipped without delay', async () => {
   const group = await servedGroup(seed)
   const [publisher, near, far] = await Promise.all([0, 1, 2].map((at) => peerOf(group, at)))
-  for (const peer of [near, far]) await ask(peer as RespPeer, 'SUBSCRIBE', 'news')
+  for (const peer of [near, far]) await (peer as RawClient).reply('SUBSCRIBE', 'news')
   group.cutMessages.add('member-1 member-3')
-  expect(await ask(publisher as RespPeer, 'PUBLISH', 'news', 'lost')).toBe(':0\r\n')
-  expect(await (near as RespPeer).ask([], 1)).toEqual([messageOf('news', 'lost')])
+  expect(await (publisher as RawClient).reply('PUBLISH', 'news', 'lost')).toBe(':0\r\n')
+  expect(await (near as RawClient).ask([], 1)).toEqual([messageOf('news', 'lost')])
   group.cutMessages.clear()
-  await ask(publisher as RespPeer, 'PUBLISH', 'news', 'next')
-  for (const peer of [near, far]) expect(await (peer as RespPeer).ask([], 1)).toEqual([messageOf('news', 'next')])
+  await (publisher as RawClient).reply('PUBLISH', 'news', 'next')
+  for (const peer of [near, far]) expect(await (peer as RawClient).ask([], 1)).toEqual([messageOf('news', 'next')])
 })
 
 test('a peer message carries plain data, bytes and numbers of any size', () => {
@@ -124,5 +121,5 @@ test('invalid peer messages are dropped', async () => {
     for (const other of [null, 1, 'x', [], [[]]]) await say(encodePeerMessage(kind, other))
   }
   const peer = await peerOf(group, 1)
-  expect(await ask(peer, 'PING')).toBe('+PONG\r\n')
+  expect(await peer.reply('PING')).toBe('+PONG\r\n')
 })

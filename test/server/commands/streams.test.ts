@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { Users } from '../../../server/auth/users.ts'
 import { rules } from '../auth/support/records.ts'
 import { connectTo } from '../support/ask.ts'
-import { requestOf } from '../support/resp-peer.ts'
+import { requestOf } from '../support/raw-client.ts'
 import { databaseStore, served } from '../support/served.ts'
 
 test('reading needs a grant for each stream, and reading as a group also one to write', async () => {

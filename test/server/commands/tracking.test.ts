@@ -4,7 +4,7 @@ import type { ServerOptions } from '../../../server/server.ts'
 import { TrackingTable } from '../../../server/services/tracking/table.ts'
 import { stopClock } from '../../support/clock.ts'
 import { connectTo } from '../support/ask.ts'
-import { requestOf } from '../support/resp-peer.ts'
+import { requestOf } from '../support/raw-client.ts'
 import { databaseStore, served } from '../support/served.ts'
 import { usersWith } from '../support/users.ts'
 

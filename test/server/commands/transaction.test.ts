@@ -1,24 +1,18 @@
 // Tests MULTI and EXEC over network connections with a real database: all writes are one batch, or there are none.
 
-import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Server } from '../../../server/server.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { scratch } from '../../support/directory.ts'
-import { RespPeer, requestOf } from '../support/resp-peer.ts'
+import { askLines, peerAt } from '../support/ask.ts'
+import { type RawClient, requestOf } from '../support/raw-client.ts'
 
-let directory: string
 let store: DatabaseStore
 let server: Server
-const peers: RespPeer[] = []
 
 beforeAll(async () => {
-  directory = scratch()
-  store = await DatabaseStore.open(directory)
+  store = await DatabaseStore.open(scratch())
   server = await Server.listen({ store, port: 0 })
-})
-
-afterEach(() => {
-  for (const peer of peers.splice(0)) peer[Symbol.dispose]()
 })
 
 afterAll(async () => {
@@ -26,22 +20,10 @@ afterAll(async () => {
   await store.close()
 })
 
-async function connected(): Promise<RespPeer> {
-  const peer = await RespPeer.connect({ port: server.address.port })
-  peers.push(peer)
-  return peer
-}
-
-/** Sends all lines in one piece and returns the replies, with spaces in place of line ends. */
-async function ask(peer: RespPeer, ...lines: string[]): Promise<string[]> {
-  const replies = await peer.ask(lines.map((line) => requestOf(...line.split(' '))))
-  return replies.map((reply) => reply.trimEnd().replaceAll('\r\n', ' '))
-}
-
 test('a transaction is one record of the log', async () => {
-  const peer = await connected()
+  const peer = await peerAt(server.address)
   const before = store.status().commitIndex
-  expect(await ask(peer, 'MULTI', 'SET a 1', 'INCR a', 'MSET b 2 c 3', 'DEL c x', 'GET a', 'EXEC')).toEqual([
+  expect(await askLines(peer, 'MULTI', 'SET a 1', 'INCR a', 'MSET b 2 c 3', 'DEL c x', 'GET a', 'EXEC')).toEqual([
     '+OK',
     ...Array(5).fill('+QUEUED'),
     '*5 +OK :2 +OK :1 $1 2'
@@ -50,20 +32,20 @@ test('a transaction is one record of the log', async () => {
 })
 
 test('a transaction that only reads writes nothing', async () => {
-  const peer = await connected()
-  await ask(peer, 'SET a 1')
+  const peer = await peerAt(server.address)
+  await askLines(peer, 'SET a 1')
   const before = store.status().commitIndex
-  const replies = await ask(peer, 'WATCH a', 'MULTI', 'GET a', 'TTL a', 'SET a 2 NX', 'PING', 'EXEC')
+  const replies = await askLines(peer, 'WATCH a', 'MULTI', 'GET a', 'TTL a', 'SET a 2 NX', 'PING', 'EXEC')
   expect(replies.at(-1)).toBe('*4 $1 1 :-1 $-1 +PONG')
   expect(store.status().commitIndex).toBe(before)
 })
 
 test('no other write comes between the writes of a transaction', async () => {
-  const some = await Promise.all(Array.from({ length: 8 }, connected))
-  await ask(some[0] as RespPeer, 'MSET left 0 right 0')
+  const some = await Promise.all(Array.from({ length: 8 }, () => peerAt(server.address)))
+  await askLines(some[0] as RawClient, 'MSET left 0 right 0')
   const rounds = 50
   const transfer = ['MULTI', 'INCR left', 'INCR right', 'MGET left right', 'EXEC']
-  const replies = await Promise.all(some.map((peer) => ask(peer, ...Array(rounds).fill(transfer).flat())))
+  const replies = await Promise.all(some.map((peer) => askLines(peer, ...Array(rounds).fill(transfer).flat())))
   const seen = replies.flat().filter((reply) => reply.startsWith('*3'))
   expect(seen).toHaveLength(rounds * some.length)
   const numbers = seen.map((reply) => /^\*3 :(\d+) :(\d+) \*2 \$\d+ (\d+) \$\d+ (\d+)$/.exec(reply)?.slice(1))
@@ -79,39 +61,39 @@ test.each([
   ['is removed with all', 'FLUSHALL'],
   ['is in a range that is removed', 'DELRANGE w x']
 ])('EXEC does nothing when a watched key %s', async (_what, write) => {
-  const [peer, other] = [await connected(), await connected()]
-  await ask(peer, 'SET w 1', 'DEL absent', 'WATCH w absent')
-  await ask(other, write)
-  expect(await ask(peer, 'MULTI', 'SET done 1', 'EXEC', 'EXISTS done')).toEqual(['+OK', '+QUEUED', '*-1', ':0'])
-  expect((await ask(peer, 'MULTI', 'SET done 1', 'EXEC', 'DEL done')).slice(2)).toEqual(['*1 +OK', ':1'])
+  const [peer, other] = [await peerAt(server.address), await peerAt(server.address)]
+  await askLines(peer, 'SET w 1', 'DEL absent', 'WATCH w absent')
+  await askLines(other, write)
+  expect(await askLines(peer, 'MULTI', 'SET done 1', 'EXEC', 'EXISTS done')).toEqual(['+OK', '+QUEUED', '*-1', ':0'])
+  expect((await askLines(peer, 'MULTI', 'SET done 1', 'EXEC', 'DEL done')).slice(2)).toEqual(['*1 +OK', ':1'])
 })
 
 test('EXEC succeeds if watched keys were only read or left unchanged', async () => {
-  const [peer, other] = [await connected(), await connected()]
-  await ask(peer, 'SET w 1', 'DEL absent', 'WATCH w absent')
-  await ask(other, 'GET w', 'SETNX w 2', 'DEL absent', 'PERSIST w', 'SET v 1')
-  expect((await ask(peer, 'MULTI', 'INCR w', 'EXEC')).at(-1)).toBe('*1 :2')
+  const [peer, other] = [await peerAt(server.address), await peerAt(server.address)]
+  await askLines(peer, 'SET w 1', 'DEL absent', 'WATCH w absent')
+  await askLines(other, 'GET w', 'SETNX w 2', 'DEL absent', 'PERSIST w', 'SET v 1')
+  expect((await askLines(peer, 'MULTI', 'INCR w', 'EXEC')).at(-1)).toBe('*1 :2')
 })
 
 test('only one of several transactions that watch the same key succeeds', async () => {
-  const some = await Promise.all(Array.from({ length: 8 }, connected))
-  await ask(some[0] as RespPeer, 'SET w 0')
-  await Promise.all(some.map((peer) => ask(peer, 'WATCH w')))
-  const replies = await Promise.all(some.map((peer) => ask(peer, 'MULTI', 'INCR w', 'EXEC')))
+  const some = await Promise.all(Array.from({ length: 8 }, () => peerAt(server.address)))
+  await askLines(some[0] as RawClient, 'SET w 0')
+  await Promise.all(some.map((peer) => askLines(peer, 'WATCH w')))
+  const replies = await Promise.all(some.map((peer) => askLines(peer, 'MULTI', 'INCR w', 'EXEC')))
   expect(replies.map((each) => each.at(-1)).sort()).toEqual(['*-1', '*-1', '*-1', '*-1', '*-1', '*-1', '*-1', '*1 :1'])
 })
 
 test('a refused request, or one that has to run by itself, aborts the transaction', async () => {
-  const peer = await connected()
+  const peer = await peerAt(server.address)
   const aborted = '-EXECABORT Transaction discarded because of previous errors.'
-  expect((await ask(peer, 'MULTI', 'SET a', 'SET b 1', 'EXEC', 'EXISTS b')).slice(3)).toEqual([aborted, ':0'])
-  expect((await ask(peer, 'MULTI', 'SAVE', 'SET b 1', 'EXEC', 'EXISTS b')).slice(1)).toEqual([
+  expect((await askLines(peer, 'MULTI', 'SET a', 'SET b 1', 'EXEC', 'EXISTS b')).slice(3)).toEqual([aborted, ':0'])
+  expect((await askLines(peer, 'MULTI', 'SAVE', 'SET b 1', 'EXEC', 'EXISTS b')).slice(1)).toEqual([
     '-ERR Command not allowed inside a transaction: send SAVE by itself',
     '+QUEUED',
     aborted,
     ':0'
   ])
-  expect(await ask(peer, 'MULTI', 'SET b 1', 'DISCARD', 'EXISTS b', 'EXEC')).toEqual([
+  expect(await askLines(peer, 'MULTI', 'SET b 1', 'DISCARD', 'EXISTS b', 'EXEC')).toEqual([
     '+OK',
     '+QUEUED',
     '+OK',
@@ -121,20 +103,20 @@ test('a refused request, or one that has to run by itself, aborts the transactio
 })
 
 test('a failed request does not affect the others', async () => {
-  const peer = await connected()
-  expect((await ask(peer, 'SET a x', 'MULTI', 'SET b 1', 'INCR a', 'INCR b', 'EXEC')).at(-1)).toBe(
+  const peer = await peerAt(server.address)
+  expect((await askLines(peer, 'SET a x', 'MULTI', 'SET b 1', 'INCR a', 'INCR b', 'EXEC')).at(-1)).toBe(
     '*3 +OK -ERR value is not an integer or out of range :2'
   )
 })
 
 test('replies about the connection keep their position in the transaction', async () => {
-  const peer = await connected()
-  const replies = await ask(peer, 'MULTI', 'SET a 1', 'CLIENT SETNAME me', 'CLIENT GETNAME', 'GET a', 'EXEC')
+  const peer = await peerAt(server.address)
+  const replies = await askLines(peer, 'MULTI', 'SET a 1', 'CLIENT SETNAME me', 'CLIENT GETNAME', 'GET a', 'EXEC')
   expect(replies.at(-1)).toBe('*4 +OK +OK $2 me $1 1')
 })
 
 test('the size of a transaction is limited', async () => {
-  const peer = await connected()
+  const peer = await peerAt(server.address)
   const piece = Buffer.alloc(16 * 2 ** 20)
   const requests = [requestOf('MULTI'), ...Array(5).fill(requestOf('SET', 'large', piece)), requestOf('EXEC')]
   const replies = await peer.ask(requests)
@@ -144,5 +126,5 @@ test('the size of a transaction is limited', async () => {
     '-TOO_LARGE the transaction is too large, its requests may hold 64 MiB\r\n',
     '-EXECABORT Transaction discarded because of previous errors.\r\n'
   ])
-  expect(await ask(peer, 'EXISTS large')).toEqual([':0'])
+  expect(await askLines(peer, 'EXISTS large')).toEqual([':0'])
 })

@@ -3,8 +3,8 @@ import { expect, test } from 'vitest'
 import { argumentsOf, type DocsArgument } from '../../../server/commands/server/usage-arguments.ts'
 import { commands } from '../../../server/commands/table.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
+import { RawClient, requestOf } from '../support/raw-client.ts'
 import { startRedis } from '../support/redis-server.ts'
-import { RespPeer, requestOf } from '../support/resp-peer.ts'
 
 const key = { name: 'key', type: 'key' }
 const token = (word: string) => ({ name: word.toLowerCase(), type: 'pure-token', token: word })
@@ -60,7 +60,7 @@ test.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the Deb
   'arguments of commands that Redis has too are described in the same way',
   async () => {
     const redis = await startRedis()
-    const peer = await RespPeer.connect({ path: redis.path })
+    const peer = await RawClient.connect({ path: redis.path })
     try {
       const same = [
         'GET',

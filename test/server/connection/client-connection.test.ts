@@ -26,7 +26,7 @@ async function start(limits: Partial<Limits> = {}, store = new MemoryStore()) {
 }
 
 async function client(server: Server): Promise<RawClient> {
-  const raw = await RawClient.connect(server.address)
+  const raw = await RawClient.connect(server.address, { allowHalfOpen: true })
   open.push(() => {
     raw.socket.destroy()
   })
@@ -50,7 +50,7 @@ describe('a session', () => {
     const raw = await client(server)
     for (const [request, lines] of session) {
       const reply = lines.replaceAll('\n', end)
-      expect(await raw.ask(`${request}${end}`, reply)).toBe(reply)
+      expect(await raw.exchange(`${request}${end}`, reply)).toBe(reply)
     }
     expect(await raw.rest()).toBe('')
   })
@@ -153,7 +153,7 @@ describe('many requests', () => {
     const count = 1_500
     raw.send(`${'GET k\n'.repeat(count)}QUIT\n`)
     const good = await client(server)
-    for (let i = 0; i < 1_000; i++) expect(await good.ask('PING\n', '+PONG\n')).toBe('+PONG\n')
+    for (let i = 0; i < 1_000; i++) expect(await good.exchange('PING\n', '+PONG\n')).toBe('+PONG\n')
     // The server may read ahead for the socket buffers of both sides, one slice and one lookup, but not all 94 MB.
     const lookedUp = store.lookups.reduce((sum, length) => sum + length, 0)
     expect(lookedUp * value.length).toBeLessThan(48 * 2 ** 20)
@@ -214,8 +214,8 @@ describe('the server', () => {
     const { server } = await start({ connectionsMax: 2 })
     const first = await client(server)
     const second = await client(server)
-    expect(await first.ask('PING\n', '+PONG\n')).toBe('+PONG\n')
-    expect(await second.ask('PING\n', '+PONG\n')).toBe('+PONG\n')
+    expect(await first.exchange('PING\n', '+PONG\n')).toBe('+PONG\n')
+    expect(await second.exchange('PING\n', '+PONG\n')).toBe('+PONG\n')
     const third = await client(server)
     expect(await third.rest()).toBe('-ERR too many connections, the limit is 2\r\n')
     first.send('QUIT\n')
@@ -223,23 +223,23 @@ describe('the server', () => {
     await once(first.socket, 'close')
     while (server.activeConnections === 2) await new Promise(setImmediate)
     const fourth = await client(server)
-    expect(await fourth.ask('PING\n', '+PONG\n')).toBe('+PONG\n')
+    expect(await fourth.exchange('PING\n', '+PONG\n')).toBe('+PONG\n')
   })
 
   test('counts open connections', async () => {
     const { server } = await start()
     const first = await client(server)
-    await client(server).then((second) => second.ask('PING\n', '+PONG\n'))
+    await client(server).then((second) => second.exchange('PING\n', '+PONG\n'))
     const status = 'Node ID: 1\nRole: LEADER\nTerm: 1\nCommit Index: 0\nActive Connections: 2\n\n'
-    expect(await first.ask('STATUS\n', status)).toBe(status)
+    expect(await first.exchange('STATUS\n', status)).toBe(status)
   })
 
   test('answers received requests before it stops', async () => {
     const { server, store } = await start()
     const raw = await client(server)
     const idle = await client(server)
-    expect(await idle.ask('PING\n', '+PONG\n')).toBe('+PONG\n')
-    expect(await raw.ask('PING\n', '+PONG\n')).toBe('+PONG\n')
+    expect(await idle.exchange('PING\n', '+PONG\n')).toBe('+PONG\n')
+    expect(await raw.exchange('PING\n', '+PONG\n')).toBe('+PONG\n')
     const release = store.hold()
     raw.send('PUT a 1\nPING\n')
     while (store.batches.length === 0) await new Promise(setImmediate)
@@ -276,7 +276,7 @@ describe('the server', () => {
     while (store.lookups.length === 0) await new Promise(setImmediate)
     raw.socket.resetAndDestroy()
     const good = await client(server)
-    expect(await good.ask('PING\n', '+PONG\n')).toBe('+PONG\n')
+    expect(await good.exchange('PING\n', '+PONG\n')).toBe('+PONG\n')
   })
 
   test('reports an address that it cannot use', async () => {

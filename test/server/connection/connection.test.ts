@@ -3,8 +3,9 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { Server } from '../../../server/server.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
+import { peerAt } from '../support/ask.ts'
+import { RawClient, requestOf } from '../support/raw-client.ts'
 import { type RedisServer, startRedis } from '../support/redis-server.ts'
-import { RespPeer, requestOf } from '../support/resp-peer.ts'
 import { atEnd, clientOf, databaseStore, FakeClock, served } from '../support/served.ts'
 
 /** Requests whose reply does not depend on the server. */
@@ -161,8 +162,8 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
 
     test.each([[undefined], ['2'], ['3']])('request by request, HELLO %s', async (version) => {
       const server = await served({ store: await databaseStore(), clock: new FakeClock() })
-      const ours = await RespPeer.connect({ port: server.address.port })
-      const theirs = await RespPeer.connect({ path: redis.path })
+      const ours = await RawClient.connect({ port: server.address.port })
+      const theirs = await RawClient.connect({ path: redis.path })
       atEnd(() => {
         ours[Symbol.dispose]()
         theirs[Symbol.dispose]()
@@ -185,12 +186,10 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
 )
 
 describe('information about the server', () => {
-  const peerOf = async (server: Server): Promise<RespPeer> => {
-    const peer = await RespPeer.connect({ port: server.address.port })
-    atEnd(() => peer[Symbol.dispose]())
-    return peer
+  const peerOf = async (server: Server): Promise<RawClient> => {
+    return peerAt({ port: server.address.port })
   }
-  const ask = async (peer: RespPeer, line: string): Promise<string> =>
+  const ask = async (peer: RawClient, line: string): Promise<string> =>
     (await peer.ask([requestOf(...wordsOf(line))])).join('')
 
   test('INFO returns the requested sections', async () => {

@@ -1,6 +1,7 @@
 // Inline commands of Redis, beside the line protocol and RESP on one connection.
 import { expect, test } from 'vitest'
-import { clientOf, databaseStore, respOf, served } from '../support/served.ts'
+import { respOf } from '../support/raw-client.ts'
+import { clientOf, databaseStore, served } from '../support/served.ts'
 import { usersWith } from '../support/users.ts'
 
 const echo = respOf('ECHO', 'end').toString()

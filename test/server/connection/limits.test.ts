@@ -7,8 +7,8 @@ import { type Holder, Memory } from '../../../server/connection/memory.ts'
 import { type Progress, Timeouts } from '../../../server/connection/timeouts.ts'
 import { RespCodec } from '../../../server/protocol/resp.ts'
 import { MemoryStore } from '../support/memory-store.ts'
-import type { RawClient } from '../support/raw-client.ts'
-import { clientOf, FakeClock, respOf, served } from '../support/served.ts'
+import { type RawClient, respOf } from '../support/raw-client.ts'
+import { clientOf, FakeClock, served } from '../support/served.ts'
 import { turns } from '../support/turns.ts'
 
 const pong = '+PONG\r\n'
@@ -146,11 +146,11 @@ describe('time limits over sockets', () => {
     const server = await served({ clock, users, limits: { handshakeMs: 5_000 } })
     const stranger = await clientOf(server)
     const known = await clientOf(server)
-    await known.ask(respOf('AUTH', 'secret').toString(), '+OK\r\n')
-    await stranger.ask(respOf('QUIET').toString(), '-NOAUTH Authentication required.\r\n')
+    await known.exchange(respOf('AUTH', 'secret').toString(), '+OK\r\n')
+    await stranger.exchange(respOf('QUIET').toString(), '-NOAUTH Authentication required.\r\n')
     clock.pass(6)
     expect(await stranger.rest()).toBe('')
-    expect(await known.ask(ping, pong)).toBe(pong)
+    expect(await known.exchange(ping, pong)).toBe(pong)
   })
 
   test.each(['*2\r\n$3\r\nGET\r\n$1000000\r\n', '*1000\r\n', 'PUT a '])(
@@ -161,15 +161,15 @@ describe('time limits over sockets', () => {
       const stalled = await clientOf(server)
       const calm = await clientOf(server)
       const first = start.startsWith('*') ? ping : 'PING\n'
-      expect(await stalled.ask(first, '+PONG')).toBe('+PONG')
-      await calm.ask(ping, pong)
+      expect(await stalled.exchange(first, '+PONG')).toBe('+PONG')
+      await calm.exchange(ping, pong)
       await stalled.sent(start)
       // Waits until the server has received the unfinished request, so that the following sweeps see it.
-      while (server.memory.inputBytes === 0 && !start.startsWith('*1000')) await calm.ask(ping, pong)
-      for (let i = 0; i < 5; i++) await calm.ask(ping, pong)
+      while (server.memory.inputBytes === 0 && !start.startsWith('*1000')) await calm.exchange(ping, pong)
+      for (let i = 0; i < 5; i++) await calm.exchange(ping, pong)
       clock.pass(5)
       expect((await stalled.rest()).trim()).toBe('')
-      expect(await calm.ask(ping, pong)).toBe(pong)
+      expect(await calm.exchange(ping, pong)).toBe(pong)
     }
   )
 
@@ -178,9 +178,9 @@ describe('time limits over sockets', () => {
     const server = await served({ clock, limits: { idleMs: 60_000 } })
     const idle = await clientOf(server)
     const subscriber = await clientOf(server)
-    await idle.ask(ping, pong)
+    await idle.exchange(ping, pong)
     const subscribed = '*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n'
-    expect(await subscriber.ask(respOf('SUBSCRIBE', 'a').toString(), subscribed)).toBe(subscribed)
+    expect(await subscriber.exchange(respOf('SUBSCRIBE', 'a').toString(), subscribed)).toBe(subscribed)
     clock.pass(62)
     expect(await idle.rest()).toBe('')
     expect(server.activeConnections).toBe(1)
@@ -195,7 +195,7 @@ describe('time limits over sockets', () => {
     await client.sent(respOf('GET', 'k'))
     const other = await clientOf(server)
     // Only the first reply shows that the server counts the second connection.
-    do await other.ask(ping, pong)
+    do await other.exchange(ping, pong)
     while (server.activeConnections > 1)
     expect(server.memory.outputBytes).toBe(0)
   })
@@ -248,7 +248,7 @@ describe('lengths', () => {
     expect(longestBytes).toBeLessThan(1_001_000)
     const others = await Promise.all(Array.from({ length: 20 }, () => clientOf(server)))
     for (const other of others) await sentAll(other, `*2\r\n$3\r\nGET\r\n$100000\r\n${'x'.repeat(20_000)}`)
-    expect(await (await clientOf(server)).ask(ping, pong)).toBe(pong)
+    expect(await (await clientOf(server)).exchange(ping, pong)).toBe(pong)
     expect(server.memory.evicted).toBeGreaterThan(0)
     expect(server.memory.inputBytes - longestBytes).toBeLessThanOrEqual(100_000)
     await longest.sent(`${'x'.repeat(500_000)}\r\n`)

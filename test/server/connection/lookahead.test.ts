@@ -8,8 +8,8 @@ import { Inbox } from '../../../server/connection/inbox.ts'
 import { Lookahead } from '../../../server/connection/lookahead.ts'
 import { type Burst, burstAt } from '../../../server/protocol/resp-bursts.ts'
 import type { Framed, Reads } from '../../../server/store/store.ts'
-import { RespPeer, requestOf } from '../support/resp-peer.ts'
-import { atEnd, databaseStore, respOf, served } from '../support/served.ts'
+import { RawClient, requestOf, respOf } from '../support/raw-client.ts'
+import { atEnd, databaseStore, served } from '../support/served.ts'
 import { stopTurnClock } from '../support/turns.ts'
 
 const limits = { lineBytesMax: 0, bulkBytesMax: 100_000, argumentsMax: 16, requestBytesMax: 200_000 }
@@ -92,7 +92,7 @@ test('replies of a common lookup stay whole and in order, whatever their size an
   stopTurnClock()
   const server = await served({ store: await databaseStore() })
   const sizes = [0, 1, 100, 2_000, 2_100, 5_000, 70_000, 140_000]
-  const peers = await Promise.all(sizes.map(() => RespPeer.connect(server.address)))
+  const peers = await Promise.all(sizes.map(() => RawClient.connect(server.address)))
   atEnd(() => {
     for (const peer of peers) peer[Symbol.dispose]()
   })
@@ -117,7 +117,7 @@ test('many connections share few lookups and read current values', async () => {
     return getFramed(...args)
   }
   const server = await served({ store })
-  const peers = await Promise.all(Array.from({ length: 40 }, () => RespPeer.connect(server.address)))
+  const peers = await Promise.all(Array.from({ length: 40 }, () => RawClient.connect(server.address)))
   atEnd(() => {
     for (const peer of peers) peer[Symbol.dispose]()
   })

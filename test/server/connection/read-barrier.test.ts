@@ -1,7 +1,7 @@
 // Tests sessions on a store that needs a read barrier. Sessions that wait for the same barrier are served together.
 import { expect, test } from 'vitest'
 import { StoreError } from '../../../server/store/store.ts'
-import { RespPeer, requestOf } from '../support/resp-peer.ts'
+import { RawClient, requestOf } from '../support/raw-client.ts'
 import { atEnd, databaseStore, served } from '../support/served.ts'
 import { stopTurnClock } from '../support/turns.ts'
 
@@ -30,9 +30,9 @@ async function barrierStore() {
   return { store, state }
 }
 
-async function peersOf(store: Awaited<ReturnType<typeof barrierStore>>['store'], count: number): Promise<RespPeer[]> {
+async function peersOf(store: Awaited<ReturnType<typeof barrierStore>>['store'], count: number): Promise<RawClient[]> {
   const server = await served({ store })
-  const peers = await Promise.all(Array.from({ length: count }, () => RespPeer.connect(server.address)))
+  const peers = await Promise.all(Array.from({ length: count }, () => RawClient.connect(server.address)))
   atEnd(() => {
     for (const peer of peers) peer[Symbol.dispose]()
   })

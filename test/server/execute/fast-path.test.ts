@@ -3,19 +3,18 @@ import { expect, test } from 'vitest'
 import { NotGranted } from '../../../server/auth/access.ts'
 import { burstAt, requestsOf } from '../../../server/protocol/resp-bursts.ts'
 import type { Store } from '../../../server/store/store.ts'
-import { RespPeer, requestOf } from '../support/resp-peer.ts'
-import { atEnd, clientOf, databaseStore, respOf, served } from '../support/served.ts'
+import { peerAt } from '../support/ask.ts'
+import { type RawClient, requestOf, respOf } from '../support/raw-client.ts'
+import { clientOf, databaseStore, served } from '../support/served.ts'
 import { usersWith } from '../support/users.ts'
 
 const limits = { lineBytesMax: 0, bulkBytesMax: 1_000, argumentsMax: 16, requestBytesMax: 2_000 }
 const get = (key: string) => requestOf('GET', key)
 const set = (key: string, value: string | Buffer) => requestOf('SET', key, value)
 
-async function peerOf(store: Store, options = {}): Promise<RespPeer> {
+async function peerOf(store: Store, options = {}): Promise<RawClient> {
   const server = await served({ store, ...options })
-  const peer = await RespPeer.connect(server.address)
-  atEnd(() => peer[Symbol.dispose]())
-  return peer
+  return peerAt(server.address)
 }
 
 /** Counts the store calls that answer bursts. */
@@ -166,9 +165,9 @@ test('the line protocol sends long values correctly after their memory was freed
   const { store } = await countedStore()
   const client = await clientOf(await served({ store }))
   const long = 'l'.repeat(200_000)
-  expect(await client.ask(`PUT long ${long}\n`, '+OK\n')).toBe('+OK\n')
+  expect(await client.exchange(`PUT long ${long}\n`, '+OK\n')).toBe('+OK\n')
   const answers = `${long}\n+PONG\n${long}\n${long}\n`
   for (let round = 0; round < 3; round++) {
-    expect(await client.ask('GET long\nPING\nGET long\nGET long\n', answers)).toBe(answers)
+    expect(await client.exchange('GET long\nPING\nGET long\nGET long\n', answers)).toBe(answers)
   }
 })

@@ -13,8 +13,8 @@ import { Server } from '../../../server/server.ts'
 import { type Observer, observersOf } from '../../../server/services/observers.ts'
 import type { Snapshot } from '../../../server/store/store.ts'
 import { connectTo } from '../support/ask.ts'
-import { requestOf } from '../support/resp-peer.ts'
-import { atEnd, clientOf, databaseStore, FakeClock, respOf, served } from '../support/served.ts'
+import { requestOf, respOf } from '../support/raw-client.ts'
+import { atEnd, clientOf, databaseStore, FakeClock, served } from '../support/served.ts'
 
 const command = (name: string, flag: 'read' | 'write', run: NonNullable<Command['run']>): [string, Command] => [
   name,
@@ -185,7 +185,7 @@ test('a transaction is refused when its replies outgrow the memory', async () =>
   const client = await clientOf(server)
   const expected = `+OK\r\n${'+QUEUED\r\n'.repeat(8)}-TOO_LARGE`
   const requests = `${respOf('MULTI')}SET a 1\r\n${'HUGE k\r\n'.repeat(7)}EXEC\r\n`
-  expect(await client.ask(requests, expected)).toBe(expected)
+  expect(await client.exchange(requests, expected)).toBe(expected)
   expect(await (await connectTo(server.address))('GET a')).toBe('$-1')
 })
 

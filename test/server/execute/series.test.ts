@@ -5,7 +5,7 @@ import { Collection } from '../../../lib/collections/structures/collection.ts'
 import { CommandCollections } from '../../../server/execute/collections.ts'
 import { StoreError } from '../../../server/store/store.ts'
 import { type Ask, connectTo } from '../support/ask.ts'
-import { requestOf } from '../support/resp-peer.ts'
+import { requestOf } from '../support/raw-client.ts'
 import { databaseStore, served } from '../support/served.ts'
 
 async function start() {

@@ -3,9 +3,10 @@ import { describe, expect, test } from 'vitest'
 import { parseConfig } from '../../../server/config/load.ts'
 import { clusterPortsOf } from '../../../server/start/cluster-port.ts'
 import { seedOf } from '../../support/campaign.ts'
-import { ask, lead } from '../support/cluster-clients.ts'
-import { RawClient } from '../support/raw-client.ts'
-import { atEnd, clientOf, FakeClock, respOf } from '../support/served.ts'
+import { expectReply, peerAt } from '../support/ask.ts'
+import { lead } from '../support/cluster-clients.ts'
+import { type RawClient, respOf } from '../support/raw-client.ts'
+import { clientOf, FakeClock } from '../support/served.ts'
 import { servedGroup } from '../support/served-group.ts'
 import { turns } from '../support/turns.ts'
 
@@ -20,9 +21,7 @@ async function start(clusterPorts = [0]) {
   const portOf = (at: number) => group.serverAt(at).cluster?.ports.own as number
   const plain = (at: number) => clientOf(group.serverAt(at))
   const clustered = async (at: number) => {
-    const client = await RawClient.connect({ host: '127.0.0.1', port: portOf(at) })
-    atEnd(() => void client.socket.destroy())
-    return client
+    return peerAt({ port: portOf(at) }, { allowHalfOpen: true })
   }
   const moved = `-MOVED 12182 127.0.0.1:${portOf(leader)}\r\n`
   return { clock, group, leader, follower, other, portOf, plain, clustered, moved }
@@ -45,7 +44,7 @@ describe('a follower', () => {
     const { plain, follower, group, leader } = await start()
     const place = `127.0.0.1:${group.ports[leader]}`
     const refusal = `-NOT_LEADER ${place}\n`
-    expect(await (await plain(follower)).ask('PUT a 1\n', refusal)).toBe(refusal)
+    expect(await (await plain(follower)).exchange('PUT a 1\n', refusal)).toBe(refusal)
     expect(await repliesTo(await plain(follower), 'CLIENT CAPA redirect', 'SET a 1')).toContain(`-REDIRECT ${place}\r`)
   })
 
@@ -104,9 +103,9 @@ describe('a member that drains', () => {
   test('ends a connection with the first reply after its transaction', async () => {
     const { plain, group, follower } = await start()
     const client = await plain(follower)
-    await ask(client, ['MULTI'], '+OK\r\n')
+    await expectReply(client, ['MULTI'], '+OK\r\n')
     void group.serverAt(follower).drain()
-    await ask(client, ['INCR', 'n'], '+QUEUED\r\n')
+    await expectReply(client, ['INCR', 'n'], '+QUEUED\r\n')
     client.send(respOf('EXEC'))
     expect(await client.rest()).toBe('*1\r\n:1\r\n')
   })
@@ -114,9 +113,9 @@ describe('a member that drains', () => {
   test('keeps redirecting on its cluster port for a second', async () => {
     const { clustered, group, follower, moved, clock } = await start()
     const client = await clustered(follower)
-    await ask(client, ['PING'], '+PONG\r\n')
+    await expectReply(client, ['PING'], '+PONG\r\n')
     const drained = group.serverAt(follower).drain()
-    for (const each of [client, client, await clustered(follower)]) await ask(each, ['INCR', 'foo'], moved)
+    for (const each of [client, client, await clustered(follower)]) await expectReply(each, ['INCR', 'foo'], moved)
     clock.pass(1)
     await drained
   })

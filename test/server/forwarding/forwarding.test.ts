@@ -3,10 +3,10 @@ import { describe, expect, test, vi } from 'vitest'
 import type { Users } from '../../../server/auth/users.ts'
 import type { ServerOptions } from '../../../server/server.ts'
 import { seedOf } from '../../support/campaign.ts'
-import { connectTo } from '../support/ask.ts'
+import { connectTo, expectReply } from '../support/ask.ts'
 import { randomOf } from '../support/random.ts'
-import type { RawClient } from '../support/raw-client.ts'
-import { clientOf, FakeClock, respOf } from '../support/served.ts'
+import { respOf } from '../support/raw-client.ts'
+import { clientOf, FakeClock } from '../support/served.ts'
 import { type ServedGroup, servedGroup } from '../support/served-group.ts'
 import { turns } from '../support/turns.ts'
 import { usersWith } from '../support/users.ts'
@@ -30,8 +30,6 @@ async function pass(clock: FakeClock, seconds: number): Promise<void> {
   }
 }
 
-const ask = async (client: RawClient, line: string, reply: string): Promise<void> =>
-  expect(await client.ask(respOf(...line.split(' ')).toString('latin1'), reply)).toBe(reply)
 const idOf = (at: number) => `member-${at + 1}`
 const cut = (group: ServedGroup, from: number, to: number) => void group.cutMessages.add(`${idOf(from)} ${idOf(to)}`)
 
@@ -54,19 +52,19 @@ describe('a write on a follower', () => {
     const replies =
       '+OK\r\n:2\r\n$1\r\n2\r\n:2\r\n-ERR value is not an integer or out of range\r\n:0\r\n$2\r\n2x\r\n+OK\r\n:2\r\n'
     expect((await client.bytes(replies.length)).toString()).toBe(replies)
-    await ask(client, 'INCRBYFLOAT f 1.5', '$3\r\n1.5\r\n')
-    await ask(client, 'SET g 1 NX GET', '$-1\r\n')
+    await expectReply(client, 'INCRBYFLOAT f 1.5', '$3\r\n1.5\r\n')
+    await expectReply(client, 'SET g 1 NX GET', '$-1\r\n')
     const value = Buffer.alloc(300_000, 'v')
     client.send(respOf('SET', 'long', value))
     expect((await client.bytes(5)).toString()).toBe('+OK\r\n')
     const line = await connect(other)
     const said = '+OK\n+OK\n-NOT_FOUND\n1.5\n'
-    expect(await line.ask('PUT p 1\nDELETE p\nGET p\nGET f\n', said)).toBe(said)
+    expect(await line.exchange('PUT p 1\nDELETE p\nGET p\nGET f\n', said)).toBe(said)
     for (const at of [leader, follower, other]) {
       const [found] = await (group.stores[at]?.getMany([Buffer.from('long')]) ?? [])
       expect(found?.equals(value)).toBe(true)
     }
-    await ask(client, 'SET b 1 XX EX', '-ERR syntax error\r\n')
+    await expectReply(client, 'SET b 1 XX EX', '-ERR syntax error\r\n')
   })
 
   test('is refused at once if it is longer than the send queue allows', async () => {
@@ -110,38 +108,38 @@ describe('a write on a follower', () => {
   test('can be a transaction, whose connection commands run on the follower', async () => {
     const { follower, connect } = await start()
     const client = await connect(follower)
-    await ask(client, 'SET a 1', '+OK\r\n')
-    await ask(client, 'WATCH a', '+OK\r\n')
+    await expectReply(client, 'SET a 1', '+OK\r\n')
+    await expectReply(client, 'WATCH a', '+OK\r\n')
     for (const line of ['MULTI', 'INCR a', 'CLIENT GETNAME', 'GET a'])
-      await ask(client, line, line === 'MULTI' ? '+OK\r\n' : '+QUEUED\r\n')
-    await ask(client, 'EXEC', '*3\r\n:2\r\n$-1\r\n$1\r\n2\r\n')
-    await ask(client, 'CLIENT SETNAME me', '+OK\r\n')
-    await ask(client, 'MULTI', '+OK\r\n')
-    await ask(client, 'CLIENT GETNAME', '+QUEUED\r\n')
-    await ask(client, 'INCR a', '+QUEUED\r\n')
-    await ask(client, 'EXEC', '*2\r\n$2\r\nme\r\n:3\r\n')
+      await expectReply(client, line, line === 'MULTI' ? '+OK\r\n' : '+QUEUED\r\n')
+    await expectReply(client, 'EXEC', '*3\r\n:2\r\n$-1\r\n$1\r\n2\r\n')
+    await expectReply(client, 'CLIENT SETNAME me', '+OK\r\n')
+    await expectReply(client, 'MULTI', '+OK\r\n')
+    await expectReply(client, 'CLIENT GETNAME', '+QUEUED\r\n')
+    await expectReply(client, 'INCR a', '+QUEUED\r\n')
+    await expectReply(client, 'EXEC', '*2\r\n$2\r\nme\r\n:3\r\n')
   })
 
   test('does nothing as a transaction if a watched key was written on the leader', async () => {
     const { leader, follower, connect } = await start()
     const [client, rival] = [await connect(follower), await connect(leader)]
-    await ask(client, 'WATCH a none', '+OK\r\n')
-    await ask(rival, 'SET a 7', '+OK\r\n')
-    await ask(client, 'MULTI', '+OK\r\n')
-    await ask(client, 'SET a 8', '+QUEUED\r\n')
-    await ask(client, 'EXEC', '*-1\r\n')
-    await ask(client, 'GET a', '$1\r\n7\r\n')
+    await expectReply(client, 'WATCH a none', '+OK\r\n')
+    await expectReply(rival, 'SET a 7', '+OK\r\n')
+    await expectReply(client, 'MULTI', '+OK\r\n')
+    await expectReply(client, 'SET a 8', '+QUEUED\r\n')
+    await expectReply(client, 'EXEC', '*-1\r\n')
+    await expectReply(client, 'GET a', '$1\r\n7\r\n')
   })
 
   test('does nothing as a transaction if one of its commands was refused', async () => {
     const { follower, connect } = await start()
     const client = await connect(follower)
-    await ask(client, 'WATCH none', '+OK\r\n')
-    await ask(client, 'MULTI', '+OK\r\n')
-    await ask(client, 'SET a 9', '+QUEUED\r\n')
-    await ask(client, 'NOSUCH', "-ERR unknown command 'NOSUCH', with args beginning with: \r\n")
-    await ask(client, 'EXEC', '-EXECABORT Transaction discarded because of previous errors.\r\n')
-    await ask(client, 'GET a', '$-1\r\n')
+    await expectReply(client, 'WATCH none', '+OK\r\n')
+    await expectReply(client, 'MULTI', '+OK\r\n')
+    await expectReply(client, 'SET a 9', '+QUEUED\r\n')
+    await expectReply(client, 'NOSUCH', "-ERR unknown command 'NOSUCH', with args beginning with: \r\n")
+    await expectReply(client, 'EXEC', '-EXECABORT Transaction discarded because of previous errors.\r\n')
+    await expectReply(client, 'GET a', '$-1\r\n')
   })
 
   test('has the access that the user has on the leader, also after each change', async () => {
@@ -153,25 +151,25 @@ describe('a write on a follower', () => {
       return { users }
     })
     const client = await connect(follower)
-    await ask(client, 'SET a 1', '-NOAUTH Authentication required.\r\n')
-    await ask(client, 'AUTH ann ann', '+OK\r\n')
-    await ask(client, 'SET a 1', '+OK\r\n')
+    await expectReply(client, 'SET a 1', '-NOAUTH Authentication required.\r\n')
+    await expectReply(client, 'AUTH ann ann', '+OK\r\n')
+    await expectReply(client, 'SET a 1', '+OK\r\n')
     const there = all[leader] as Users
     const noKey = '-NOPERM this user has no permissions to access one of the keys used as arguments\r\n'
     await there.change(
       'ann',
       ['resetkeys', '~b*'].map((rule) => Buffer.from(rule))
     )
-    await ask(client, 'SET a 2', noKey)
-    await ask(client, 'SET b 2', '+OK\r\n')
-    await ask(client, 'MULTI', '+OK\r\n')
-    await ask(client, 'SET a 3', '+QUEUED\r\n')
-    await ask(client, 'EXEC', '-EXECABORT Transaction discarded because of previous errors.\r\n')
+    await expectReply(client, 'SET a 2', noKey)
+    await expectReply(client, 'SET b 2', '+OK\r\n')
+    await expectReply(client, 'MULTI', '+OK\r\n')
+    await expectReply(client, 'SET a 3', '+QUEUED\r\n')
+    await expectReply(client, 'EXEC', '-EXECABORT Transaction discarded because of previous errors.\r\n')
     await there.change('ann', [Buffer.from('-@write')])
-    await ask(client, 'SET b 3', "-NOPERM this user has no permissions to run the 'set' command\r\n")
+    await expectReply(client, 'SET b 3', "-NOPERM this user has no permissions to run the 'set' command\r\n")
     await there.remove('ann')
-    await ask(client, 'SET b 3', '-NOAUTH Authentication required.\r\n')
-    await ask(client, 'MGET a b', '*2\r\n$1\r\n1\r\n$1\r\n2\r\n')
+    await expectReply(client, 'SET b 3', '-NOAUTH Authentication required.\r\n')
+    await expectReply(client, 'MGET a b', '*2\r\n$1\r\n1\r\n$1\r\n2\r\n')
   })
 })
 
@@ -189,7 +187,7 @@ describe('if the leader does not answer', () => {
     expect(await resp.rest()).toBe('')
     const said = '-TIMEOUT outcome unknown\n+PONG\n'
     expect((await line.bytes(said.length)).toString()).toBe(said)
-    await ask(await connect(leader), 'GET n', '$1\r\n1\r\n')
+    await expectReply(await connect(leader), 'GET n', '$1\r\n1\r\n')
   })
 
   test('because it lost the leadership, the connection closes after a second', async () => {
@@ -202,9 +200,9 @@ describe('if the leader does not answer', () => {
     await turns(100)
     await pass(clock, 1)
     expect(await client.rest()).toBe('')
-    await ask(await connect(other), 'GET n', '$1\r\n1\r\n')
+    await expectReply(await connect(other), 'GET n', '$1\r\n1\r\n')
     // A later connection is forwarded to the new leader.
-    await ask(await connect(follower), 'INCR n', ':2\r\n')
+    await expectReply(await connect(follower), 'INCR n', ':2\r\n')
   })
 
   test('because it is unreachable, the write fails after two seconds and nothing is written', async () => {
@@ -216,7 +214,7 @@ describe('if the leader does not answer', () => {
     expect(client.socket.bytesRead).toBe(0)
     await pass(clock, 3)
     expect((await client.bytes(12)).toString()).toBe('-CLUSTERDOWN')
-    await ask(await connect(leader), 'GET n', '$-1\r\n')
+    await expectReply(await connect(leader), 'GET n', '$-1\r\n')
   })
 
   test('because there is no leader, the write waits for the next one', async () => {
@@ -236,8 +234,8 @@ describe('without a leader', () => {
   test('a transaction without commands but with watched keys is refused like any other', async () => {
     const { clock, group, follower, connect } = await start()
     const client = await connect(follower)
-    await ask(client, 'WATCH a', '+OK\r\n')
-    await ask(client, 'MULTI', '+OK\r\n')
+    await expectReply(client, 'WATCH a', '+OK\r\n')
+    await expectReply(client, 'MULTI', '+OK\r\n')
     group.members.loseLeader({ keepsNone: true })
     await turns(50)
     client.send(respOf('EXEC'))
@@ -271,7 +269,7 @@ describe('a server that stops', () => {
     await turns(100)
     await group.serverAt(follower).stop(1)
     expect(await client.rest()).toBe('')
-    await ask(await connect(leader), 'GET n', '$1\r\n1\r\n')
+    await expectReply(await connect(leader), 'GET n', '$1\r\n1\r\n')
   })
 
   test('does not retry refused writes', async () => {
@@ -284,7 +282,7 @@ describe('a server that stops', () => {
     expect(await client.rest()).toBe('')
     group.cutMessages.clear()
     await pass(clock, 1)
-    await ask(await connect(leader), 'GET n', '$-1\r\n')
+    await expectReply(await connect(leader), 'GET n', '$-1\r\n')
   })
 })
 

@@ -1,9 +1,10 @@
 // When the subscribers of a member hear of a change of leader.
 import { expect, test } from 'vitest'
 import { seedOf } from '../../support/campaign.ts'
-import { ask, lead } from '../support/cluster-clients.ts'
-import type { RawClient } from '../support/raw-client.ts'
-import { clientOf, FakeClock, respOf } from '../support/served.ts'
+import { expectReply } from '../support/ask.ts'
+import { lead } from '../support/cluster-clients.ts'
+import { type RawClient, respOf } from '../support/raw-client.ts'
+import { clientOf, FakeClock } from '../support/served.ts'
 import { servedGroup } from '../support/served-group.ts'
 import { turns } from '../support/turns.ts'
 
@@ -34,7 +35,7 @@ async function changeLeader({ isHandingOver = true, forwardsWrites = true } = {}
   await lead(group, next)
   const writer = await clientOf(group.serverAt(next))
   const busySecond = async () => {
-    await ask(writer, ['SET', 'a', '1'], '+OK\r\n')
+    await expectReply(writer, ['SET', 'a', '1'], '+OK\r\n')
     await turns(100)
     clock.pass(1)
   }

@@ -10,7 +10,7 @@ import { Reactor } from '../../../server/net/reactor.ts'
 import { seedOf } from '../../support/campaign.ts'
 import { isLinux, needsReactor, skipUnless } from '../../support/skip.ts'
 import { randomOf } from '../support/random.ts'
-import { bytesOf, requestOf } from '../support/resp-peer.ts'
+import { bytesOf, requestOf } from '../support/raw-client.ts'
 import { clientOf, served } from '../support/served.ts'
 
 type Listen = (options: ListenOptions) => Promise<Listener | undefined>
@@ -330,11 +330,11 @@ test('a session that keeps a part of a chunk does not keep its slab', async () =
   const noise = bytesOf(requestOf('PING', 'x'.repeat(60_000)))
   const before = await collect()
   for (let i = 0; i < 200; i++) {
-    await loud.ask(noise.toString('latin1'), `$60000\r\n${'x'.repeat(60_000)}\r\n`)
+    await loud.exchange(noise.toString('latin1'), `$60000\r\n${'x'.repeat(60_000)}\r\n`)
     const slow = await clientOf(server)
     // An unfinished request, and one that is queued in a transaction.
-    await slow.ask('*1\r\n$5\r\nMULTI\r\n', '+OK\r\n')
-    await slow.ask('*2\r\n$3\r\nGET\r\n$3\r\nkey\r\n*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n', '+QUEUED\r\n')
+    await slow.exchange('*1\r\n$5\r\nMULTI\r\n', '+OK\r\n')
+    await slow.exchange('*2\r\n$3\r\nGET\r\n$3\r\nkey\r\n*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n', '+QUEUED\r\n')
   }
   expect((await collect()) - before).toBeLessThan(200 * 16 * 2 ** 10)
 })

@@ -11,7 +11,8 @@ import { scratch } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { type Certificates, makeCertificates, type Pair } from '../support/certificates.ts'
 import { MemoryStore } from '../support/memory-store.ts'
-import { atEnd, clientOf, respOf, served } from '../support/served.ts'
+import { respOf } from '../support/raw-client.ts'
+import { atEnd, clientOf, served } from '../support/served.ts'
 
 let certificates: Certificates
 

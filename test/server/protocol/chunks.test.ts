@@ -9,8 +9,9 @@ import { arrayReply, integerReply, ok, type Reply, valueReply } from '../../../s
 import { RespCodec } from '../../../server/protocol/resp.ts'
 import { encodeResp } from '../../../server/protocol/resp-encoder.ts'
 import { LineCodec } from '../../../server/protocol/text.ts'
-import { RespPeer, requestOf } from '../support/resp-peer.ts'
-import { atEnd, databaseStore, respOf, served } from '../support/served.ts'
+import { peerAt } from '../support/ask.ts'
+import { RawClient, requestOf, respOf } from '../support/raw-client.ts'
+import { atEnd, databaseStore, served } from '../support/served.ts'
 
 const limits = { lineBytesMax: 1_000, bulkBytesMax: 1_000, argumentsMax: 16, requestBytesMax: 2_000 }
 const value = (text: string): Reply => valueReply(Buffer.from(text))
@@ -103,8 +104,7 @@ test('encoded parts are released', () => {
 
 test('long replies of KEYS, RANGE and MGET are complete, and are followed by the next replies', async () => {
   const { server } = await filled()
-  const peer = await RespPeer.connect(server.address)
-  atEnd(() => peer[Symbol.dispose]())
+  const peer = await peerAt(server.address)
   const requests = [
     requestOf('KEYS', '*'),
     requestOf('PING'),
@@ -128,8 +128,7 @@ test('a slow client gets everything while the server holds little', async () => 
   socket.pause()
   const asked = 20
   socket.write(Buffer.concat(Array.from({ length: asked }, () => respOf('KEYS', '*'))))
-  const other = await RespPeer.connect(server.address)
-  atEnd(() => other[Symbol.dispose]())
+  const other = await peerAt(server.address)
   const whole = `*${keys.length}\r\n${keys.map(bulk).join('')}`
   let bytes = 0
   const ended = new Promise<void>((resolve) => {
@@ -149,8 +148,7 @@ test('a slow client gets everything while the server holds little', async () => 
 
 test('a long reply to a fast client does not block the event loop', async () => {
   const { server } = await filled()
-  const peer = await RespPeer.connect(server.address)
-  atEnd(() => peer[Symbol.dispose]())
+  const peer = await peerAt(server.address)
   let isOver = false
   let sent = 0
   let sentMax = 0
@@ -172,8 +170,8 @@ test('a long reply to a fast client does not block the event loop', async () => 
 
 test('published messages that are sent in chunks arrive in order', async () => {
   const { server } = await filled()
-  const subscriber = await RespPeer.connect(server.address)
-  const publisher = await RespPeer.connect(server.address)
+  const subscriber = await RawClient.connect(server.address)
+  const publisher = await RawClient.connect(server.address)
   atEnd(() => {
     for (const peer of [subscriber, publisher]) peer[Symbol.dispose]()
   })

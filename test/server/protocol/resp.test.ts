@@ -7,7 +7,7 @@ import { RespCodec } from '../../../server/protocol/resp.ts'
 import { requestsOf } from '../../../server/protocol/resp-bursts.ts'
 import { campaign, report, seedOf } from '../../support/campaign.ts'
 import { fragments, type Random, randomOf } from '../support/random.ts'
-import { respOf } from '../support/served.ts'
+import { respOf } from '../support/raw-client.ts'
 
 const limits: RequestLimits = { lineBytesMax: 64, bulkBytesMax: 4_096, argumentsMax: 16, requestBytesMax: 8_192 }
 

@@ -2,7 +2,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { seedOf } from '../../support/campaign.ts'
 import { connectTo } from '../support/ask.ts'
-import { requestOf } from '../support/resp-peer.ts'
+import { requestOf } from '../support/raw-client.ts'
 import { databaseStore, FakeClock } from '../support/served.ts'
 import { servedGroup } from '../support/served-group.ts'
 import { longPrefix, neverBusy, patient, start, threads } from './support.ts'

@@ -2,7 +2,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { CacheMiss } from '../../../lib/base/source.ts'
 import { connectTo } from '../support/ask.ts'
-import { requestOf } from '../support/resp-peer.ts'
+import { requestOf } from '../support/raw-client.ts'
 import { usersWith } from '../support/users.ts'
 import { eventually, longPrefix, start, threads } from './support.ts'
 

@@ -7,7 +7,7 @@ import { WriteLock } from '../../../server/store/write-lock.ts'
 import { seedOf } from '../../support/campaign.ts'
 import { ServedMembers } from '../cluster/support/served-members.ts'
 import { connectTo } from '../support/ask.ts'
-import { requestOf } from '../support/resp-peer.ts'
+import { requestOf } from '../support/raw-client.ts'
 import { atEnd, databaseStore, served } from '../support/served.ts'
 
 /** From now on, the first read of each part and of each key that begins with `cold` needs a fetch. */

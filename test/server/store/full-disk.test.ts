@@ -11,8 +11,8 @@ import { Server } from '../../../server/server.ts'
 import { seedAdmin } from '../../../server/start/users.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
+import { RawClient, requestOf } from '../support/raw-client.ts'
 import { filling, removals } from '../support/removals.ts'
-import { RespPeer, requestOf } from '../support/resp-peer.ts'
 
 describe.each(['interval', 'sync'] as const)('with durability %s', (durability) => {
   let directory: ReturnType<typeof temporaryDirectory>
@@ -44,7 +44,7 @@ describe.each(['interval', 'sync'] as const)('with durability %s', (durability) 
   })
 
   test('DEL succeeds between refused commands and does not see their effects', async () => {
-    using peer = await RespPeer.connect(server.address)
+    using peer = await RawClient.connect(server.address)
     const replies = await peer.ask([requestOf('INCR', 'n'), requestOf('DEL', 'old', 'n'), requestOf('MSET', 'a', 'b')])
     expect(replies.map((reply) => reply.split(/\s/)[0])).toEqual(['-MISCONF', ':1', '-MISCONF'])
   })

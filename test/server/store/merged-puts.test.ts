@@ -5,7 +5,7 @@ import type { Store } from '../../../server/store/store.ts'
 import { seedOf } from '../../support/campaign.ts'
 import { ServedMembers } from '../cluster/support/served-members.ts'
 import { connectTo } from '../support/ask.ts'
-import { requestOf } from '../support/resp-peer.ts'
+import { requestOf } from '../support/raw-client.ts'
 import { databaseStore, served } from '../support/served.ts'
 import { table } from './support/commands.ts'
 

@@ -1,8 +1,7 @@
 // Servers that are the members of a cluster, with clients that compare whole replies, for tests of the commands.
 import { expect } from 'vitest'
 import { seedOf } from '../../support/campaign.ts'
-import type { RawClient } from './raw-client.ts'
-import { clientOf, FakeClock, respOf } from './served.ts'
+import { clientOf, FakeClock } from './served.ts'
 import { type ServedGroup, servedGroup } from './served-group.ts'
 import { turns } from './turns.ts'
 
@@ -38,10 +37,6 @@ export async function lead(group: ServedGroup, at: number): Promise<void> {
   await turns(50)
   expect(group.members.leaderAt).toBe(at)
 }
-
-/** Sends a Redis command and expects exactly this reply. */
-export const ask = async (client: RawClient, words: readonly string[], reply: string): Promise<void> =>
-  expect(await client.ask(respOf(...words).toString(), reply)).toBe(reply)
 
 /** The reply of a member that does not lead to a write of a plain Redis client. */
 export const readonlyOf = (place: string) =>

@@ -1,6 +1,6 @@
 // Requests with the hits and misses that Redis 7.0 counts for them, and a function that measures these at any server.
 import type { Ask } from './ask.ts'
-import { requestOf } from './resp-peer.ts'
+import { requestOf } from './raw-client.ts'
 
 /** The keys a and b exist, and x and y do not. The requests of a case are sent as one pipeline. */
 export const hitCases: readonly (readonly [requests: string, hits: number, misses: number])[] = [

@@ -18,7 +18,7 @@ import {
   texts,
   type Word
 } from './random-words.ts'
-import { type Request, requestOf } from './resp-peer.ts'
+import { type Request, requestOf } from './raw-client.ts'
 import { runAtOnce } from './steps.ts'
 
 type Maker = (random: Random) => readonly Word[]

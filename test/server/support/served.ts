@@ -7,8 +7,9 @@ import { Server } from '../../../server/server.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { atEnd } from '../../support/cleanup.ts'
 import { scratch } from '../../support/directory.ts'
+import { peerAt } from './ask.ts'
 import { MemoryStore } from './memory-store.ts'
-import { RawClient } from './raw-client.ts'
+import type { RawClient } from './raw-client.ts'
 
 export { atEnd }
 
@@ -30,10 +31,8 @@ export async function served(options: Partial<ServerOptions> = {}): Promise<Serv
   return server
 }
 
-export async function clientOf(server: Server): Promise<RawClient> {
-  const client = await RawClient.connect(server.address)
-  atEnd(() => client[Symbol.dispose]())
-  return client
+export function clientOf(server: Server): Promise<RawClient> {
+  return peerAt(server.address, { allowHalfOpen: true })
 }
 
 /** A clock that the test advances. */
@@ -68,13 +67,4 @@ export class FakeClock implements ServerClock {
       for (const call of this.#calls) call()
     }
   }
-}
-
-/** Encodes a RESP request. */
-export function respOf(...words: readonly (string | Buffer)[]): Buffer {
-  const parts = words.flatMap((word) => {
-    const bytes = Buffer.from(word)
-    return [Buffer.from(`$${bytes.length}\r\n`), bytes, Buffer.from('\r\n')]
-  })
-  return Buffer.concat([Buffer.from(`*${words.length}\r\n`), ...parts])
 }

@@ -1,6 +1,6 @@
 // What WATCH counts as a change, for a single server, a cluster and the comparison with Redis.
 import type { Ask } from './ask.ts'
-import { requestOf } from './resp-peer.ts'
+import { requestOf } from './raw-client.ts'
 
 /** `before` runs before `WATCH w`, and `between` after it, on another connection. */
 export interface WatchCase {

@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { RespPeer, requestOf } from '../../server/support/resp-peer.ts'
+import { askOnce } from '../../server/support/ask.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { talk, varve } from '../../support/varve.ts'
 import { ClusterProcesses, type Node, withoutElections } from '../cluster/support/nodes.ts'
@@ -20,16 +20,6 @@ async function lines(node: Node, ...requests: string[]): Promise<string[]> {
   return text.trimEnd().split('\n')
 }
 
-async function ask(node: Node, ...words: string[]): Promise<string> {
-  const peer = await RespPeer.connect({ port: node.port })
-  try {
-    const [reply = ''] = await peer.ask([requestOf(...words)])
-    return reply
-  } finally {
-    peer[Symbol.dispose]()
-  }
-}
-
 describe('three nodes', () => {
   test('the node with the role "leader" leads; followers have its writes, and forward only those of RESP', async () => {
     const leader = await cluster.leader()
@@ -43,28 +33,28 @@ describe('three nodes', () => {
         '-NOT_FOUND',
         '+OK'
       ])
-      expect(await ask(node, 'SET', 'forwarded', 'value2')).toBe('+OK\r\n')
+      expect(await askOnce(node, 'SET', 'forwarded', 'value2')).toBe('+OK\r\n')
     }
   })
 
   test('after the leader is killed, another node with all acknowledged writes leads, and the old leader rejoins', async () => {
     const leader = await cluster.leader()
-    for (let i = 0; i < 50; i++) expect(await ask(leader, 'SET', `key${i}`, `value${i}`)).toBe('+OK\r\n')
+    for (let i = 0; i < 50; i++) expect(await askOnce(leader, 'SET', `key${i}`, `value${i}`)).toBe('+OK\r\n')
     await cluster.kill(leader)
     const rest = cluster.nodes.filter((node) => node !== leader)
     const next = await cluster.leader(rest)
-    expect(await ask(next, 'SET', 'after', 'it')).toBe('+OK\r\n')
+    expect(await askOnce(next, 'SET', 'after', 'it')).toBe('+OK\r\n')
     for (let i = 0; i < 50; i++)
-      expect(await ask(next, 'GET', `key${i}`)).toBe(`$${`value${i}`.length}\r\nvalue${i}\r\n`)
+      expect(await askOnce(next, 'GET', `key${i}`)).toBe(`$${`value${i}`.length}\r\nvalue${i}\r\n`)
     await cluster.restart(leader)
-    expect(await ask(leader, 'GET', 'after')).toBe('$2\r\nit\r\n')
+    expect(await askOnce(leader, 'GET', 'after')).toBe('$2\r\nit\r\n')
   })
 
   test('a leader that receives SIGTERM transfers leadership and exits with 0', async () => {
     const leader = await cluster.leader()
     expect(await leader.process.end('SIGTERM')).toEqual([0, null])
     const next = await cluster.leader(cluster.nodes.filter((node) => node !== leader))
-    expect(await ask(next, 'GET', 'after')).toBe('$2\r\nit\r\n')
+    expect(await askOnce(next, 'GET', 'after')).toBe('$2\r\nit\r\n')
   })
 
   test('refuses a durability below "sync", and the role "follower" without peers', async () => {

@@ -7,6 +7,7 @@ import { expect, test } from 'vitest'
 import { archiveSpans, open, restore, verifyBackup } from '../../../lib/index.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { archiveKeys, encryptionKey } from '../../server/support/archive.ts'
+import { callOnce } from '../../server/support/decoding-client.ts'
 import { startMockS3 } from '../../support/buckets/mock-s3.ts'
 import { seaweed, startSeaweed } from '../../support/buckets/seaweed.ts'
 import type { S3Server } from '../../support/buckets/servers.ts'
@@ -25,13 +26,12 @@ const digestOf = (entries: ReadonlyMap<string, string>): string =>
     .update([...entries].sort().join())
     .digest('hex')
 
-async function ask(cluster: ClusterProcesses, ...words: [string, ...string[]]): Promise<string> {
-  await using wire = await connect(await cluster.leader())
-  return String(await wire.call(...words))
+async function callLeader(cluster: ClusterProcesses, ...words: [string, ...string[]]): Promise<string> {
+  return callOnce(await cluster.leader(), ...words)
 }
 
 const answers = (cluster: ClusterProcesses, ...words: [string, ...string[]]) =>
-  expect.poll(() => ask(cluster, ...words), patiently)
+  expect.poll(() => callLeader(cluster, ...words), patiently)
 const uploaded = (cluster: ClusterProcesses) =>
   answers(cluster, 'INFO').toMatch(/archive_state:ok\s+archive_lag_ms:0\s+archive_sequence:[1-9]/)
 

@@ -3,7 +3,6 @@ import { expect, test, vi } from 'vitest'
 import { MemberView } from '../../../server/cluster/member/view.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { ServedMembers } from '../../server/cluster/support/served-members.ts'
-import { type Call, callOf, outcomeOf } from '../../server/collections/support/call.ts'
 import { examplesOf } from '../../server/collections/support/examples.ts'
 import {
   add,
@@ -22,6 +21,7 @@ import {
   verbs
 } from '../../server/collections/support/samples.ts'
 import { idsOfHeads, idsOfSubEntries } from '../../server/collections/support/world.ts'
+import { type Call, callOf, outcomeOf } from '../../server/support/decoding-client.ts'
 import { ClusterProcesses, type Node, withoutElections } from './support/nodes.ts'
 
 async function start(version: number) {

@@ -3,13 +3,13 @@
 // resume soon. The seed determines the requests of the clients, but not the timing.
 import { expect, test } from 'vitest'
 import { randomOf } from '../../server/support/random.ts'
+import { RawClient, requestOf } from '../../server/support/raw-client.ts'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { CollectionLoad } from './support/collection-load.ts'
 import { lostOf } from './support/history.ts'
 import { checkRound, gapsOf, judge } from './support/judging.ts'
 import { Load } from './support/load.ts'
 import { ClusterProcesses } from './support/nodes.ts'
-import { RawConnection, requestOf } from './support/raw-connection.ts'
 
 const kills = campaign('cluster kill -9', { short: 2, long: 50, instrumented: 1 })
 const seed = seedOf('cluster kill -9')
@@ -34,8 +34,8 @@ test('after the leader is killed, no acknowledged write is lost, and writes resu
     await gone
     await cluster.restart(leader)
     // The restarted member answers this read after it has applied everything that was committed before.
-    const back = await RawConnection.open(leader.port, 0)
-    expect(await back?.ask(requestOf('GET', 'none'))).toBe('$-1\r\n')
+    const back = await RawClient.tryConnect(leader)
+    expect(await back?.tryAsk(requestOf('GET', 'none'))).toBe('$-1\r\n')
     back?.close()
     await load.more(200)
     gapsMs.push(load.gapMs)

@@ -2,11 +2,11 @@
 // it still believes that it leads. Writes must resume soon, and no client may read stale data from it.
 import { expect, test } from 'vitest'
 import { randomOf } from '../../server/support/random.ts'
+import { RawClient, requestOf } from '../../server/support/raw-client.ts'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { checkRound, gapsOf, judge } from './support/judging.ts'
 import { Load, type Member, numberOf } from './support/load.ts'
 import { ClusterProcesses } from './support/nodes.ts'
-import { RawConnection, requestOf } from './support/raw-connection.ts'
 
 const stops = campaign('cluster SIGSTOP', { short: 1, long: 50, instrumented: 1 })
 const seed = seedOf('cluster SIGSTOP')
@@ -15,8 +15,8 @@ const seed = seedOf('cluster SIGSTOP')
 const timeoutMs = 200
 
 /** Opens connections to a member before it is paused, one for each register. */
-async function readersOf({ port }: Member, count: number): Promise<RawConnection[]> {
-  const opened = await Promise.all(Array.from({ length: count }, () => RawConnection.open(port, 0)))
+async function readersOf({ port }: Member, count: number): Promise<RawClient[]> {
+  const opened = await Promise.all(Array.from({ length: count }, () => RawClient.tryConnect({ port })))
   return opened.filter((connection) => connection !== undefined)
 }
 
@@ -24,12 +24,12 @@ async function readersOf({ port }: Member, count: number): Promise<RawConnection
  * Sends a read for every register to the paused member, which answers after it is resumed. Returns how many reads
  * returned a value; the others failed or lost their connection.
  */
-async function readWhileStopped(readers: readonly RawConnection[], load: Load): Promise<number> {
+async function readWhileStopped(readers: readonly RawClient[], load: Load): Promise<number> {
   const found = await Promise.all(
     readers.map(async (reader, i) => {
       const key = load.register(i)
       const calledAt = performance.now()
-      const reply = await reader.ask(requestOf('GET', key))
+      const reply = await reader.tryAsk(requestOf('GET', key))
       if (reply === undefined || reply.startsWith('-')) return 0
       load.history.read(key, numberOf(reply), calledAt, performance.now())
       return 1

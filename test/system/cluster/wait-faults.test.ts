@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import native from '#native'
 import { deleteOldReplies } from '../../../server/services/sessions/member-session.ts'
 import { popped, waitingCluster } from '../../server/cluster/support/waits.ts'
-import { requestOf } from '../../server/support/resp-peer.ts'
+import { requestOf } from '../../server/support/raw-client.ts'
 import { usersWith } from '../../server/support/users.ts'
 
 async function withSmallDisks() {

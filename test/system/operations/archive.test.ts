@@ -6,6 +6,7 @@ import { describe, expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { archiveVariables } from '../../server/support/archive.ts'
+import { callOnce } from '../../server/support/decoding-client.ts'
 import { startMockS3 } from '../../support/buckets/mock-s3.ts'
 import { isLong, report } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
@@ -16,13 +17,8 @@ import { sh } from '../project/support/shell.ts'
 import { connect, startAlone, startCluster, succeeds } from './support/operated.ts'
 import { needsPrometheus, Prometheus, patiently } from './support/prometheus.ts'
 
-async function ask(server: { readonly port: number }, ...words: [string, ...string[]]): Promise<string> {
-  await using wire = await connect(server)
-  return String(await wire.call(...words))
-}
-
 const uploaded = (server: { readonly port: number }) =>
-  expect.poll(() => ask(server, 'INFO'), patiently).toMatch(/archive_state:ok\s+archive_lag_ms:0/)
+  expect.poll(() => callOnce(server, 'INFO'), patiently).toMatch(/archive_state:ok\s+archive_lag_ms:0/)
 
 test.runIf(skipUnless(...needsShell))('the steps of the page undo a FLUSHALL', async () => {
   await using s3 = await startMockS3()
@@ -37,21 +33,21 @@ test.runIf(skipUnless(...needsShell))('the steps of the page undo a FLUSHALL', a
   writeFileSync(join(work, 'varve.yaml'), blocksOf(page, 'yaml').join(''))
   await follow(prepare)
   await using first = await start()
-  await ask(first, 'SET', 'order', 'paid')
+  await callOnce(first, 'SET', 'order', 'paid')
   await uploaded(first)
   const before = new Date()
   await expect.poll(Date.now).toBeGreaterThan(before.getTime())
-  await ask(first, 'FLUSHALL')
+  await callOnce(first, 'FLUSHALL')
   await first.end('SIGTERM')
   await follow(restore.replace('10 minutes ago', before.toISOString()))
   rmSync(join(work, 'data'), { recursive: true })
   renameSync(join(work, 'restored'), join(work, 'data'))
   await using second = await start()
-  expect(await ask(second, 'GET', 'order')).toBe('paid')
+  expect(await callOnce(second, 'GET', 'order')).toBe('paid')
   await uploaded(second)
 
   const metrics = await (await fetch(/http:\S+\/metrics/.exec(second.output)?.[0] ?? '')).text()
-  const names = `${metrics}${await ask(second, 'INFO')}`.match(/(?<=^varve_archive_)\w+|^archive_\w+/gm) ?? []
+  const names = `${metrics}${await callOnce(second, 'INFO')}`.match(/(?<=^varve_archive_)\w+|^archive_\w+/gm) ?? []
   expect(new Set(names).size).toBe(14)
   expect(names.filter((name) => !page.text.includes(`\`${name}\``))).toEqual([])
 })
@@ -84,7 +80,7 @@ if (isLong) {
       )
       const residentBytesMax = await figure('max_over_time(process_resident_memory_bytes[10m])')
       report('archive alert', { writes, firedAfterMs: firedAt * 1_000 - beganMs, catchUpMs, residentBytesMax })
-      expect(await ask(place, 'INFO')).toContain('archive_gaps:0')
+      expect(await callOnce(place, 'INFO')).toContain('archive_gaps:0')
       await prometheus.resolves(['VarveArchiveBehind'])
     })
 
@@ -92,7 +88,7 @@ if (isLong) {
       await using s3 = await startMockS3()
       const path = scratch()
       const before = await startAlone(archiveVariables(s3), path)
-      await ask(before, 'SET', 'a', '1')
+      await callOnce(before, 'SET', 'a', '1')
       await before.server.end('SIGTERM')
       for (const value of ['2', '3']) {
         await using db = await open(before.directory)
@@ -104,7 +100,7 @@ if (isLong) {
       const prometheus = await Prometheus.start([place.httpPort])
       const writeWith = (fault: 503 | undefined) => {
         s3.fault = fault
-        return ask(place, 'INCR', 'a')
+        return callOnce(place, 'INCR', 'a')
       }
       await prometheus.raises(['VarveArchiveGap'], () => writeWith(undefined))
       expect(place.server.output).toContain('"event":"archive-gap"')

@@ -11,10 +11,11 @@ import { Gateway } from '../../../server/shards/etcd/gateway.ts'
 import type { Config } from '../../../server/start/options.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { type ServedMember, ServedShards } from '../../server/shards/support/served-shards.ts'
+import { askOnce } from '../../server/support/ask.ts'
 import { isLong } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { commandPath, hasCommand, skipUnless } from '../../support/skip.ts'
-import { askNode, needsEtcd } from '../shards/support/shards.ts'
+import { needsEtcd } from '../shards/support/shards.ts'
 import { type Place, succeeds } from './support/operated.ts'
 import { monitoringFile, needsPrometheus, Prometheus, patiently } from './support/prometheus.ts'
 
@@ -49,13 +50,13 @@ describe.runIf(skipUnless(...needsEtcd))('shards', () => {
   test('appear in the metrics and in INFO, with all that alerts and panels ask for', async () => {
     const { site, a, b, url } = await startShards()
     await site.move('a', 'b', [[15_000, 16_383]])
-    expect(await askNode(a, 'GET', 'a')).toMatch(/^-MOVED 15495/)
-    expect(await askNode(a, 'INFO')).toContain(
+    expect(await askOnce(a, 'GET', 'a')).toMatch(/^-MOVED 15495/)
+    expect(await askOnce(a, 'INFO')).toContain(
       '# Shards\r\nshard_name:a\r\nshard_slots:15000\r\nshard_redirects:1\r\nshard_fence_age_ms:0\r\n'
     )
     await (await blockMove(a, b))()
     await expect
-      .poll(() => askNode(a, 'INFO', 'shards'), patiently)
+      .poll(() => askOnce(a, 'INFO', 'shards'), patiently)
       .toMatch(/fence_age_ms:[1-9]\d*\s+shard_move:source=a,target=b,step=fenced,slots=10,.*blocked=1/)
     const metrics = await (await fetch(`${url}metrics`)).text()
     expect(metrics).toContain('varve_shard_move_slots{source="a",target="b",step="fenced",shard="a"} 10\n')
@@ -149,8 +150,8 @@ describe.runIf(skipUnless(...needsEtcd))('shards', () => {
     test('while each attempt of a move is aborted', async () => {
       const { a, b, httpPorts, place } = await startShards()
       const prometheus = await Prometheus.start(httpPorts)
-      await askNode(a, 'SET', 'a', '1')
-      expect(await askNode(b, 'CONFIG', 'SET', 'maxmemory', '1')).toMatch('+OK')
+      await askOnce(a, 'SET', 'a', '1')
+      expect(await askOnce(b, 'CONFIG', 'SET', 'maxmemory', '1')).toMatch('+OK')
       await prometheus.raises(['VarveMoveStuck'], () => a.shards.control.change({ kind: 'rebalance' }))
       await succeeds('varve shards cancel', place)
       await prometheus.resolves(['VarveMoveStuck'])

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { Wire } from '../../../server/cli/connection/wire.ts'
 import { Site } from '../../server/cluster/support/site.ts'
+import { callOnce } from '../../server/support/decoding-client.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { ClusterProcesses, type Node, withoutElections } from '../cluster/support/nodes.ts'
@@ -26,11 +27,6 @@ function hashOf(entries: readonly (readonly [Buffer, Buffer])[]): string {
   for (const [key, value] of entries)
     hash.update(`${key.length}:${key.toString('latin1')}=${value.length}:${value.toString('latin1')};`)
   return hash.digest('hex').slice(0, 12)
-}
-
-async function ask(node: Node, ...request: string[]): Promise<string> {
-  await using wire = await Wire.connect({ host: '127.0.0.1', port: node.port })
-  return String(await wire.call(...request))
 }
 
 async function contentOf(node: Node): Promise<object> {
@@ -56,8 +52,8 @@ describe.runIf(skipUnless('released data', hasReleased, absent))('processes of t
     await using cluster = await ClusterProcesses.start({ ...withoutElections, directoryOf })
     for (const node of cluster.nodes)
       await expect.poll(() => contentOf(node), patiently).toEqual({ n, hash, expiries: expect.arrayContaining([ttl]) })
-    await expect.poll(async () => ask(await cluster.leader(), 'SET', 'new', 'value'), patiently).toBe('OK')
-    for (const node of cluster.nodes) await expect.poll(() => ask(node, 'GET', 'new'), patiently).toBe('value')
+    await expect.poll(async () => callOnce(await cluster.leader(), 'SET', 'new', 'value'), patiently).toBe('OK')
+    for (const node of cluster.nodes) await expect.poll(() => callOnce(node, 'GET', 'new'), patiently).toBe('value')
   })
 
   test('a cluster of 0.2.0 takes collections and rules for single commands after it is finalized, on every member', async () => {
@@ -65,7 +61,7 @@ describe.runIf(skipUnless('released data', hasReleased, absent))('processes of t
     unpack(join(released, '07e1ac3-cluster.tar.gz'), directory.path)
     const directoryOf = (id: number): string => join(directory.path, `data${id}`)
     await using cluster = await ClusterProcesses.start({ ...withoutElections, directoryOf })
-    await expect.poll(async () => ask(await cluster.leader(), 'SET', 'new', 'value'), patiently).toBe('OK')
+    await expect.poll(async () => callOnce(await cluster.leader(), 'SET', 'new', 'value'), patiently).toBe('OK')
     await using admin = await Wire.connect({ host: '127.0.0.1', port: (await cluster.leader()).port })
     const call = (line: string) => admin.call(...line.split(' ')).then(String, String)
     const rules = 'ACL SETUSER app on >app ~* +@all -@dangerous'

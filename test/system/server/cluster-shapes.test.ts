@@ -5,6 +5,7 @@ import { Wire } from '../../../server/cli/connection/wire.ts'
 import { ReplyError, ReplyParser, type ReplyValue } from '../../../server/protocol/resp-replies.ts'
 import { slotOf } from '../../../server/topology/slots.ts'
 import { randomOf } from '../../server/support/random.ts'
+import { RawClient, requestOf } from '../../server/support/raw-client.ts'
 import {
   type RedisOnPort,
   type RedisServer,
@@ -12,7 +13,6 @@ import {
   startRedisOnPort,
   startSentinel
 } from '../../server/support/redis-server.ts'
-import { RespPeer, requestOf } from '../../server/support/resp-peer.ts'
 import { atEnd } from '../../server/support/served.ts'
 import { type ServedGroup, servedGroup } from '../../server/support/served-group.ts'
 import { seedOf } from '../../support/campaign.ts'
@@ -71,7 +71,7 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
     let redis: RedisOnPort
     beforeAll(async () => {
       redis = await startRedisCluster()
-      const peer = await RespPeer.connect({ port: redis.port })
+      const peer = await RawClient.connect({ port: redis.port })
       await peer.ask([requestOf('CLUSTER', 'ADDSLOTSRANGE', '0', '16383')])
       // The cluster state becomes ok shortly after the slots are assigned.
       for (let state = ''; !state.includes('cluster_state:ok'); ) {
@@ -191,8 +191,8 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
 
     async function both(theirs: RedisServer, at: (group: ServedGroup) => number) {
       const group = await servedGroup(seed)
-      const peer = await RespPeer.connect({ path: theirs.path })
-      const ours = await RespPeer.connect({ port: group.ports[at(group)] as number })
+      const peer = await RawClient.connect({ path: theirs.path })
+      const ours = await RawClient.connect({ port: group.ports[at(group)] as number })
       atEnd(() => {
         peer[Symbol.dispose]()
         ours[Symbol.dispose]()
@@ -292,7 +292,7 @@ const mapNamesOf = (reply: ReplyValue): string[] =>
 
 /** Repeats a request until the reply matches the pattern. */
 async function until(path: string, words: readonly string[], pattern: RegExp): Promise<void> {
-  const peer = await RespPeer.connect({ path })
+  const peer = await RawClient.connect({ path })
   for (let reply = ''; !pattern.test(reply); ) reply = (await peer.ask([requestOf(...words)])).join('')
   peer[Symbol.dispose]()
 }

@@ -9,7 +9,6 @@ import { memberBytesMax, sizeAt, sizeMax } from '../../../lib/collections/struct
 import { Execution } from '../../../server/execute/execution.ts'
 import { sizeOf } from '../../../server/protocol/reply.ts'
 import { ReplyParser } from '../../../server/protocol/resp-replies.ts'
-import { outcomeOf, requestOf, type Words } from '../../server/collections/support/call.ts'
 import {
   add,
   count,
@@ -26,6 +25,8 @@ import {
   verbs
 } from '../../server/collections/support/samples.ts'
 import { expectNoOrphans, filledWorld, idsOfHeads, idsOfSubEntries } from '../../server/collections/support/world.ts'
+import { outcomeOf, type Words } from '../../server/support/decoding-client.ts'
+import { bytesOf, requestOf } from '../../server/support/raw-client.ts'
 import { atEnd } from '../../server/support/served.ts'
 import { stopClock } from '../../support/clock.ts'
 
@@ -102,7 +103,7 @@ test.each(types)('a long %s reaches a slow reader in pieces, as it was when the 
   onTestFinished(() => spy.mockRestore())
   const socket = connect(server.address.port, '127.0.0.1')
   atEnd(() => socket.destroy())
-  socket.write(requestOf(read(sample)))
+  socket.write(bytesOf(requestOf(...read(sample))))
   await once(socket, 'readable')
 
   expect(outcomeOf(await call(...pop(sample)))).toBe('done')

@@ -1,7 +1,7 @@
 // Commands of collections whose arguments or replies are over a limit get a refusal, and change nothing.
 import { expect, test } from 'vitest'
 import { type Ask, connectTo } from '../../server/support/ask.ts'
-import { requestOf } from '../../server/support/resp-peer.ts'
+import { requestOf } from '../../server/support/raw-client.ts'
 import { databaseStore, served } from '../../server/support/served.ts'
 
 const start = async (): Promise<Ask> => connectTo((await served({ store: await databaseStore() })).address)

@@ -10,12 +10,12 @@ import {
   type Words,
   wholeOf
 } from '../../server/support/random-collections.ts'
-import { type RespPeer, requestOf } from '../../server/support/resp-peer.ts'
+import { type RawClient, requestOf } from '../../server/support/raw-client.ts'
 
 /** A connection to each of the two servers. */
 export interface Pair {
-  readonly redis: RespPeer
-  readonly varve: RespPeer
+  readonly redis: RawClient
+  readonly varve: RawClient
 }
 
 const scripts = ['return redis.pcall(unpack(ARGV))', 'redis.setresp(3) return redis.pcall(unpack(ARGV))']
@@ -25,11 +25,11 @@ const batchMin = 150
 
 const shown = (text: string): string => (text.length > 200 ? `${text.slice(0, 100)}…${text.slice(-100)}` : text)
 const shownWords = (words: Words): string => JSON.stringify(words.slice(0, 14).map(shown))
-const ask = (peer: RespPeer, commands: readonly Words[]): Promise<string[]> =>
+const ask = (peer: RawClient, commands: readonly Words[]): Promise<string[]> =>
   peer.ask(commands.map((words) => requestOf(...words)))
 
 /** The messages that a listener on all channels has not read yet. */
-export async function eventsOf(peer: RespPeer, listener: RespPeer): Promise<string[]> {
+export async function eventsOf(peer: RawClient, listener: RawClient): Promise<string[]> {
   await ask(peer, [['PUBLISH', 'end', '']])
   const events: string[] = []
   while (events.at(-1) !== 'end ') {

@@ -9,8 +9,8 @@ import { neverBusy, patient } from '../../server/scripts/support.ts'
 import { type Random, randomOf } from '../../server/support/random.ts'
 import { Round, type Shape, shapes } from '../../server/support/random-collections.ts'
 import { oneWrite, someRequests, transactionOf, watchOf } from '../../server/support/random-commands.ts'
+import { RawClient, type Request, requestOf } from '../../server/support/raw-client.ts'
 import { type RedisServer, startRedis } from '../../server/support/redis-server.ts'
-import { type Request, RespPeer, requestOf } from '../../server/support/resp-peer.ts'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
@@ -63,8 +63,8 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
 
     async function connectBoth(): Promise<Pair> {
       return {
-        redis: await RespPeer.connect({ path: redis.path }),
-        varve: await RespPeer.connect({ port: server.address.port })
+        redis: await RawClient.connect({ path: redis.path }),
+        varve: await RawClient.connect({ port: server.address.port })
       }
     }
 
@@ -312,13 +312,13 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
 )
 
 /** All keys in sorted order. */
-async function keysOf(peer: RespPeer): Promise<string[]> {
+async function keysOf(peer: RawClient): Promise<string[]> {
   const [reply = ''] = await peer.ask([requestOf('KEYS', '*')])
   return itemsOf(reply).sort()
 }
 
 /** All keys, read with several small SCANs. */
-async function keysByScan(peer: RespPeer, count: number): Promise<string[]> {
+async function keysByScan(peer: RawClient, count: number): Promise<string[]> {
   const keys: string[] = []
   let cursor = '0'
   do {

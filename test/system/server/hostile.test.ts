@@ -5,8 +5,8 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { RawClient } from '../../server/support/raw-client.ts'
-import { atEnd, respOf } from '../../server/support/served.ts'
+import { askOnce, peerAt } from '../../server/support/ask.ts'
+import { type RawClient, respOf } from '../../server/support/raw-client.ts'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { isLinux, skipUnless } from '../../support/skip.ts'
@@ -82,9 +82,8 @@ test.runIf(skipUnless('hostile clients', isLinux, 'reads the memory of the serve
   const count = campaign(`attack ${kind}`, sizes)
   const args = ['--port', '0', '--data-dir', scratch()]
   await using serving = await startServerProcess(args, { VARVE_LIMITS_CONNECTIONS: String(connections) })
-  const client = await RawClient.connect({ host: '127.0.0.1', port: serving.port })
-  atEnd(() => client[Symbol.dispose]())
-  await client.ask(respOf('SET', 'short', 'v').toString(), '+OK\r\n')
+  const client = await peerAt({ port: serving.port }, { allowHalfOpen: true })
+  await client.exchange(respOf('SET', 'short', 'v').toString(), '+OK\r\n')
   await client.sent(respOf('SET', 'long', Buffer.alloc(longValueBytes, 'v')))
   expect((await client.bytes(5)).toString()).toBe('+OK\r\n')
   // Warms up the code and the heap before the memory is measured.
@@ -101,9 +100,8 @@ test.runIf(skipUnless('hostile clients', isLinux, 'reads the memory of the serve
   expect(serving.child.exitCode).toBeNull()
   expect(growth).toBeLessThanOrEqual(memoryGrowthMax)
   expect(between).toBeLessThanOrEqual(count * shareMax)
+  expect(await client.exchange(respOf('PING').toString(), '+PONG\r\n')).toBe('+PONG\r\n')
   // A new client is served as soon as the hostile ones have gone.
-  const after = await RawClient.connect({ host: '127.0.0.1', port: serving.port })
-  atEnd(() => after[Symbol.dispose]())
-  expect(await client.ask(respOf('PING').toString(), '+PONG\r\n')).toBe('+PONG\r\n')
+  await expect.poll(() => askOnce(serving, 'PING')).toBe('+PONG\r\n')
   expect(await serving.end('SIGTERM')).toEqual([0, null])
 })

@@ -3,22 +3,17 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, test, vi } from 'vitest'
 import { limitsForMemory } from '../../../server/connection/limits.ts'
-import { RespPeer, requestOf } from '../../server/support/resp-peer.ts'
+import { peerAt } from '../../server/support/ask.ts'
+import { requestOf } from '../../server/support/raw-client.ts'
 import { atEnd, databaseStore, served } from '../../server/support/served.ts'
 import { scratch } from '../../support/directory.ts'
 
 const MiB = 2 ** 20
 
-async function peerOf(port: number) {
-  const peer = await RespPeer.connect({ port })
-  atEnd(() => peer[Symbol.dispose]())
-  return peer
-}
-
 test.each(['EXISTS', 'TOUCH', 'MGET'])('%s passes each of many keys to the store only a few times', async (name) => {
   const store = await databaseStore()
   const getMany = vi.spyOn(store, 'getMany')
-  const peer = await peerOf((await served({ store })).address.port)
+  const peer = await peerAt((await served({ store })).address)
   const keys = Array.from({ length: 50_000 }, (_, i) => Buffer.from(`key ${i}`))
   const [reply] = await peer.ask([[Buffer.from(name), ...keys]])
   expect(reply).toBe(name === 'MGET' ? `*50000\r\n${'$-1\r\n'.repeat(50_000)}` : ':0\r\n')
@@ -27,7 +22,7 @@ test.each(['EXISTS', 'TOUCH', 'MGET'])('%s passes each of many keys to the store
 
 test('EXISTS counts keys with values that would not fit into a reply', async () => {
   const server = await served({ store: await databaseStore(), limits: { outputBytesTotalMax: MiB } })
-  const peer = await peerOf(server.address.port)
+  const peer = await peerAt(server.address)
   await peer.ask([requestOf('SET', 'a', Buffer.alloc(100_000))])
   expect(await peer.ask([requestOf('EXISTS', ...Array(50).fill('a'), 'b')])).toEqual([':50\r\n'])
 })
@@ -42,7 +37,7 @@ test.each([
 
 test('a value is stored whole, and shown in the slow log, although the memory of its request is freed early', async () => {
   const store = await databaseStore()
-  const peer = await peerOf((await served({ store })).address.port)
+  const peer = await peerAt((await served({ store })).address)
   const value = Buffer.alloc(20 * MiB, 'abc')
   await peer.ask([requestOf('CONFIG', 'SET', 'slowlog-log-slower-than', '0'), requestOf('SET', 'a', value)])
   const [logged] = await peer.ask([requestOf('SLOWLOG', 'GET', '1')])
@@ -74,7 +69,7 @@ test('a long value is in memory at most twice on its way from the socket to a ta
   })
   const [port] = await once(child, 'message')
   const value = Buffer.alloc(128 * MiB, 'abc')
-  expect(await (await peerOf(port)).ask([requestOf('SET', 'a', value)])).toEqual(['+OK\r\n'])
+  expect(await (await peerAt({ port })).ask([requestOf('SET', 'a', value)])).toEqual(['+OK\r\n'])
   child.send('flush')
   const [grown] = await once(child, 'message')
   // The rest is for received chunks that the garbage collector has not freed yet.

@@ -1,7 +1,7 @@
 // Tests the limit for the watched keys of a connection, which needs too much data for `npm test`.
 import { expect, test } from 'vitest'
 import { connectTo } from '../../server/support/ask.ts'
-import { requestOf } from '../../server/support/resp-peer.ts'
+import { requestOf } from '../../server/support/raw-client.ts'
 import { databaseStore, served } from '../../server/support/served.ts'
 
 test('a connection watches at most 64 MiB of keys', async () => {

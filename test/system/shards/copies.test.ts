@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { ShardsStatus } from '../../../server/topology/shards/status.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { archiveKeys } from '../../server/support/archive.ts'
+import { askOnce } from '../../server/support/ask.ts'
 import { startMockS3 } from '../../support/buckets/mock-s3.ts'
 import { isLong } from '../../support/campaign.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
@@ -13,7 +14,7 @@ import { varve } from '../../support/varve.ts'
 import { ClusterProcesses, type Node } from '../cluster/support/nodes.ts'
 import { connect } from '../operations/support/operated.ts'
 import { patiently } from '../operations/support/prometheus.ts'
-import { askNode, needsEtcd, ShardProcesses } from './support/shards.ts'
+import { needsEtcd, ShardProcesses } from './support/shards.ts'
 
 const forms = [
   { value: 'text', expiresAt: 4_000_000_000_000 },
@@ -119,16 +120,16 @@ describe.runIf(skipUnless(...needsEtcd))('the copies of a sharded cluster', () =
 
   test('an RDB file has all shards, and its import reaches all of them', async () => {
     const library = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
-    await askNode(shards.node('a'), 'FUNCTION', 'LOAD', library)
+    await askOnce(shards.node('a'), 'FUNCTION', 'LOAD', library)
     expect((await run(['export', at('all.rdb'), ...on()])).stderr).toContain('different libraries')
-    await askNode(shards.node('b'), 'FUNCTION', 'LOAD', library)
+    await askOnce(shards.node('b'), 'FUNCTION', 'LOAD', library)
     await ok('export', at('all.rdb'), ...on())
     const lists = await exported(undefined, '--db', '2')
-    for (const node of shards.nodes) await askNode(node, 'FLUSHALL').then(() => askNode(node, 'FUNCTION', 'FLUSH'))
+    for (const node of shards.nodes) await askOnce(node, 'FLUSHALL').then(() => askOnce(node, 'FUNCTION', 'FLUSH'))
     expect(await exported()).toBe('')
     await ok('import', at('all.rdb'), ...on(shards.node('b')))
     expect([await exported(), await exported(undefined, '--db', '2')]).toEqual([expected, lists])
-    for (const node of shards.nodes) expect(await askNode(node, 'FCALL', 'one', '0')).toContain(':1')
+    for (const node of shards.nodes) expect(await askOnce(node, 'FCALL', 'one', '0')).toContain(':1')
 
     writeFileSync(at('in.redis'), 'SELECT 3\nMSET a 1 b 2 c 3 d 4 e 5\nDEL c d\nRENAME a b')
     expect((await run(['import', at('in.redis'), ...on()])).stderr).toMatch(/in.redis:4: .*same slot/)
@@ -166,7 +167,7 @@ describe.runIf(skipUnless(...needsEtcd))('the copies of a sharded cluster', () =
     expect(await ok(...rejoin)).toMatch(/deleted [1-9]\d\d keys/)
     shards.groups.set('a', await startFrom(at('a')))
     await expect.poll(() => exported(shards.node('b')), patiently).toBe(expected)
-    expect(await askNode(await shards.group('a').leader(), 'GET', 'a')).toContain('-MOVED 15495')
+    expect(await askOnce(await shards.group('a').leader(), 'GET', 'a')).toContain('-MOVED 15495')
     await uploaded(shards.group('a'), /shards-/)
   })
 

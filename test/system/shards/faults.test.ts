@@ -2,12 +2,13 @@
 // partitioned. The move may have gone on by then; the simulator has faults at exact moments.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
+import { askOnce } from '../../server/support/ask.ts'
 import { campaign, report } from '../../support/campaign.ts'
 import { skipUnless } from '../../support/skip.ts'
 import type { Node } from '../cluster/support/nodes.ts'
 import { ShardLoad } from './support/load.ts'
 import { Relays } from './support/relays.ts'
-import { askNode, needsEtcd, ShardProcesses } from './support/shards.ts'
+import { needsEtcd, ShardProcesses } from './support/shards.ts'
 
 const name = 'faults in moves'
 const steps = ['copying', 'receiving', 'fenced', 'owned', 'released', 'cleaned']
@@ -36,8 +37,8 @@ async function ownerAfterMove(shards: ShardProcesses): Promise<string | undefine
 }
 
 async function migrate(shards: ShardProcesses, source: string, target: string): Promise<string | undefined> {
-  const id = (await askNode(await shards.group(target).leader(), 'CLUSTER', 'MYID'))?.split('\r\n')[1] ?? ''
-  return askNode(await shards.group(source).leader(), 'CLUSTER', 'MIGRATESLOTS', 'SLOTSRANGE', '0', '8191', 'NODE', id)
+  const id = (await askOnce(await shards.group(target).leader(), 'CLUSTER', 'MYID'))?.split('\r\n')[1] ?? ''
+  return askOnce(await shards.group(source).leader(), 'CLUSTER', 'MIGRATESLOTS', 'SLOTSRANGE', '0', '8191', 'NODE', id)
 }
 
 async function inflict(shards: ShardProcesses, relays: Relays, kind: string, shard: string, leader: Node) {

@@ -7,12 +7,13 @@ import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { run } from '../../server/cli/support/in-process.ts'
+import { askOnce } from '../../server/support/ask.ts'
 import { isLong } from '../../support/campaign.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { root, runNode } from '../../support/varve.ts'
 import { calmElectionMs } from '../cluster/support/nodes.ts'
-import { askNode, needsEtcd } from './support/shards.ts'
+import { needsEtcd } from './support/shards.ts'
 
 const script = join(root, 'scripts', 'cluster.mjs')
 
@@ -64,7 +65,7 @@ describe.runIf(skipUnless(...needsEtcd))('with etcd', () => {
     expect(JSON.parse(await varve('shards', 'status', '--json')).shards).toHaveLength(count)
     for (const key of 'abc') await varve('set', key, key)
     expect(await interrupt()).toEqual([0, null])
-    for (const port of ports) await expect.poll(() => askNode({ port }, 'PING')).toBeUndefined()
+    for (const port of ports) await expect.poll(() => askOnce({ port }, 'PING')).toBeUndefined()
     const NODE_OPTIONS = `--import=data:text/javascript,${encodeURIComponent(slowNode)}`
     const interruptAgain = await start(args, { ...process.env, NODE_OPTIONS })
     for (const key of 'abc') expect(await varve('get', key)).toBe(`${key}\n`)

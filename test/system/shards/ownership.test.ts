@@ -29,7 +29,7 @@ test('runs of SET and GET, other databases and the line protocol are redirected 
   const redirect = `${moved}\n`
   const line = await clientOf(cluster.server(1))
   for (const request of ['PUT {b} 1', 'GET {b}', 'DELETE {b}'])
-    expect(await line.ask(`${request}\n`, redirect)).toBe(redirect)
+    expect(await line.exchange(`${request}\n`, redirect)).toBe(redirect)
   expect(await stored('{b}')).toBe('old')
   const record = recordAt('gone')
   await leader.shard.change(() => ({ ...record, map: { ...record.map, ranges: record.owned } }))

@@ -2,9 +2,10 @@
 import { cpSync, rmSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { type ShardMap, slotsOfShard } from '../../../server/topology/shards/map.ts'
+import { askOnce } from '../../server/support/ask.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { ShardLoad, spreadTags } from './support/load.ts'
-import { askNode, needsEtcd, ShardProcesses } from './support/shards.ts'
+import { needsEtcd, ShardProcesses } from './support/shards.ts'
 
 const slotsOf = (map: ShardMap) => Object.fromEntries(map.shards.map(({ id }) => [id, slotsOfShard(map, id)]))
 
@@ -38,9 +39,9 @@ test.runIf(skipUnless(...needsEtcd))('shards work without etcd, and give the map
   const lost = await b.leader()
   await b.kill(lost)
   await load.progress()
-  const redirects = () => Promise.all(spreadTags(2).map((key) => askNode(shards.node('a'), 'GET', key)))
+  const redirects = () => Promise.all(spreadTags(2).map((key) => askOnce(shards.node('a'), 'GET', key)))
   const redirectedPort = async () => Number(/MOVED .*:(\d+)/.exec((await redirects()).join())?.[1])
-  await expect.poll(async () => askNode({ port: await redirectedPort() }, 'ROLE')).toContain('master')
+  await expect.poll(async () => askOnce({ port: await redirectedPort() }, 'ROLE')).toContain('master')
 
   for (const step of ['kill', 'restart'] as const)
     await Promise.all([...shards.groups.values()].flatMap((group) => group.nodes.map((node) => group[step](node))))

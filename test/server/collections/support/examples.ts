@@ -1,6 +1,6 @@
 // A shortest request for each command of a group, made from its usage, so that a new command joins the tests by itself.
 import { commands } from '../../../../server/commands/table.ts'
-import type { Words } from './call.ts'
+import type { Words } from '../../support/decoding-client.ts'
 
 /** The commands of streams need ids and the group of a sample. A container has several examples. */
 const ofStreams: Readonly<Record<string, string>> = {

@@ -1,6 +1,6 @@
 // The ten samples of the table of features: each type of collection, packed and large.
 import { expect } from 'vitest'
-import type { Call, Words } from './call.ts'
+import type { Call, Words } from '../../support/decoding-client.ts'
 
 export type TypeName = 'hash' | 'list' | 'set' | 'zset' | 'stream'
 

@@ -5,8 +5,8 @@ import type { Database } from '../../../../lib/index.ts'
 import type { Server, ServerOptions } from '../../../../server/server.ts'
 import type { DatabaseStore } from '../../../../server/store/stand-alone.ts'
 import { databaseIndexes, type Store } from '../../../../server/store/store.ts'
+import { type Call, callOf } from '../../support/decoding-client.ts'
 import { databaseStore, served } from '../../support/served.ts'
-import { type Call, callOf } from './call.ts'
 import { fillAll } from './samples.ts'
 
 export interface World {

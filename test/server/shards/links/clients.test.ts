@@ -2,7 +2,7 @@
 import { expect, test, vi } from 'vitest'
 import { nodeIdOf } from '../../../../server/topology/node-id.ts'
 import { type Ask, connectTo } from '../../support/ask.ts'
-import { requestOf } from '../../support/resp-peer.ts'
+import { requestOf } from '../../support/raw-client.ts'
 import { type ServedMember, ServedShards, until } from '../support/served-shards.ts'
 
 const connect = ({ port }: ServedMember): Promise<Ask> => connectTo({ port })

@@ -5,7 +5,7 @@ import type { ShardRecord } from '../../../../server/topology/shards/record.ts'
 import type { MembersOptions } from '../../cluster/support/members.ts'
 import { waitingCluster } from '../../cluster/support/waits.ts'
 import type { Ask } from '../../support/ask.ts'
-import { requestOf } from '../../support/resp-peer.ts'
+import { requestOf } from '../../support/raw-client.ts'
 
 export const moved = '-MOVED 3300 there:7000'
 export const crossSlot = "-CROSSSLOT Keys in request don't hash to the same slot"

@@ -2,14 +2,12 @@
 // are four machines for three members, so that a new member can join before an old one leaves.
 
 import { rmSync } from 'node:fs'
-import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import type { ServerProcess } from '../../../../scripts/support/servers.mjs'
-import { ReplyParser, type ReplyValue } from '../../../../server/protocol/resp-replies.ts'
-import { encodeRequest } from '../../../../server/protocol/resp-requests.ts'
-import type { ClientConnection, Request } from '../../../../server/simulation/transactions.ts'
+import type { ReplyValue } from '../../../../server/protocol/resp-replies.ts'
+import { DecodingClient } from '../../../server/support/decoding-client.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { Network } from './network.ts'
 
@@ -25,40 +23,6 @@ const relay = fileURLToPath(new URL('relay.mjs', import.meta.url))
 /** A wait of this length has hung. */
 const hungMs = 120_000
 
-/** Sends requests and never repeats them. */
-export class MemberConnection implements ClientConnection {
-  readonly #socket: Socket
-  readonly #timeoutMs: number
-  readonly #replies: ReplyValue[] = []
-  #wake = (): void => {}
-
-  /** `to` is the path of a socket, or a port on loopback. */
-  constructor(to: string | number, timeoutMs: number) {
-    const parser = new ReplyParser()
-    this.#timeoutMs = timeoutMs
-    this.#socket = connect(typeof to === 'string' ? { path: to } : { host: '127.0.0.1', port: to })
-      .on('data', (chunk: Buffer) => {
-        this.#replies.push(...parser.push(chunk))
-        this.#wake()
-      })
-      .on('error', () => {})
-      .on('close', () => this.#wake())
-  }
-
-  async ask(requests: readonly Request[]): Promise<readonly ReplyValue[] | undefined> {
-    const timer = setTimeout(() => this.close(), this.#timeoutMs)
-    this.#socket.write(Buffer.concat(requests.map(encodeRequest)))
-    while (this.#replies.length < requests.length && !this.#socket.destroyed)
-      await new Promise<void>((resolve) => (this.#wake = resolve))
-    clearTimeout(timer)
-    return this.#replies.length < requests.length ? undefined : this.#replies.splice(0)
-  }
-
-  close(): void {
-    this.#socket.destroy()
-  }
-}
-
 export class ChangingCluster {
   readonly network = new Network(machines.length)
   readonly #directory = temporaryDirectory()
@@ -73,8 +37,8 @@ export class ChangingCluster {
   #lastId = 3
   #leaving: Member | undefined
 
-  connect({ machine }: Member, timeoutMs: number): MemberConnection {
-    return new MemberConnection(this.#pathOf(machine), timeoutMs)
+  connect({ machine }: Member, timeoutMs: number): DecodingClient {
+    return new DecodingClient({ path: this.#pathOf(machine) }, timeoutMs)
   }
 
   /** Polls until there is a result. */

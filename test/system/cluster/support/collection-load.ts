@@ -4,7 +4,7 @@ import { expect } from 'vitest'
 import { Collections } from '../../../../server/simulation/collections.ts'
 import { Random } from '../../../../server/simulation/random.ts'
 import type { ClientConnection } from '../../../../server/simulation/transactions.ts'
-import { MemberConnection } from './changing.ts'
+import { DecodingClient } from '../../../server/support/decoding-client.ts'
 import type { Load, Member } from './load.ts'
 
 const clientCount = 6
@@ -44,7 +44,7 @@ export class CollectionLoad {
   async check(): Promise<void> {
     const { groupCount } = this.workload
     for (const { port } of this.#load.members) {
-      const connection = new MemberConnection(port, timeoutMs)
+      const connection = new DecodingClient({ port }, timeoutMs)
       for (let group = this.#groupsRead; group < groupCount; group++)
         await expect.poll(() => this.workload.read(connection, group), { timeout: 120_000 }).toBe(true)
       connection.close()
@@ -56,7 +56,7 @@ export class CollectionLoad {
 
   async #work({ port }: Member): Promise<void> {
     for (; !this.#isEnding; await pause(20)) {
-      const connection = new MemberConnection(port, timeoutMs)
+      const connection = new DecodingClient({ port }, timeoutMs)
       const client: ClientConnection = {
         ask: async (requests) => {
           const replies = await connection.ask(requests)

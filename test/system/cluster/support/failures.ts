@@ -2,11 +2,11 @@
 // The history of the collections must be linearizable, so none of their operations may be there in part.
 import { expect } from 'vitest'
 import type { Random } from '../../../server/support/random.ts'
+import { RawClient, requestOf } from '../../../server/support/raw-client.ts'
 import { CollectionLoad } from './collection-load.ts'
 import { checkRound, judge } from './judging.ts'
 import { Load, type Member } from './load.ts'
 import type { ClusterProcesses } from './nodes.ts'
-import { RawConnection, requestOf } from './raw-connection.ts'
 
 export interface Failing {
   readonly cluster: ClusterProcesses
@@ -25,10 +25,10 @@ const askedAtOnce = 500
 
 /** Returns how many of the keys a member has. */
 async function countOf({ port }: Member, keys: readonly string[]): Promise<number> {
-  const connection = await RawConnection.open(port, 0)
+  const connection = await RawClient.tryConnect({ port })
   let count = 0
   for (let i = 0; i < keys.length; i += askedAtOnce) {
-    const reply = await connection?.ask(requestOf('EXISTS', ...keys.slice(i, i + askedAtOnce)))
+    const reply = await connection?.tryAsk(requestOf('EXISTS', ...keys.slice(i, i + askedAtOnce)))
     expect(reply).toMatch(/^:/)
     count += Number(reply?.slice(1))
   }

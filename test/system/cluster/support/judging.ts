@@ -1,21 +1,21 @@
 // The checks of a campaign: all members have the same contents, and no acknowledged write is missing.
 import { expect } from 'vitest'
+import { RawClient, requestOf } from '../../../server/support/raw-client.ts'
 import { contentsOf } from './contents.ts'
 import { lostOf } from './history.ts'
 import type { Load } from './load.ts'
 import { numberOf } from './load.ts'
 import type { ClusterProcesses } from './nodes.ts'
-import { RawConnection, requestOf } from './raw-connection.ts'
 
 /** Reads every register from every member, and checks the history of the round. */
 export async function checkRound(cluster: ClusterProcesses, load: Load): Promise<void> {
   for (const { port, id } of cluster.nodes) {
-    const connection = await RawConnection.open(port, 0)
+    const connection = await RawClient.tryConnect({ port })
     expect(connection, `node ${id}`).toBeDefined()
     for (let i = 0; i < load.registerCount && connection !== undefined; i++) {
       const calledAt = performance.now()
       const key = load.register(i)
-      const reply = (await connection.ask(requestOf('GET', key))) ?? 'no reply'
+      const reply = (await connection.tryAsk(requestOf('GET', key))) ?? 'no reply'
       expect(reply, `node ${id}`).toMatch(/^\$/)
       load.history.read(key, numberOf(reply), calledAt, performance.now())
     }

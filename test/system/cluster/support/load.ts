@@ -1,8 +1,8 @@
 // Load: 64 clients that send one request at a time and never retry, so the outcome of an unanswered write stays
 // unknown. When the leader is lost, each client finds the next one from the replies of the members.
 import { type Random, randomOf } from '../../../server/support/random.ts'
+import { RawClient, type Request, requestOf } from '../../../server/support/raw-client.ts'
 import { History } from './history.ts'
-import { RawConnection, requestOf } from './raw-connection.ts'
 
 export interface Member {
   readonly id: number
@@ -137,10 +137,10 @@ class Client {
   readonly #random: Random
   readonly #timeoutMs: number
   #at: Member
-  #connection: RawConnection | undefined
+  #connection: RawClient | undefined
   /** The member for additional reads, and the connection to it. */
   readonly #reads: Member
-  #reading: RawConnection | undefined
+  #reading: RawClient | undefined
   #written = 0
 
   constructor(load: Load, number: number, random: Random) {
@@ -161,8 +161,8 @@ class Client {
   async #step(): Promise<void> {
     const draw = this.#random.below(8)
     if (draw < 2) return this.#readElsewhere()
-    if (this.#connection === undefined || this.#connection.isOver) {
-      this.#connection = await RawConnection.open(this.#at.port, this.#timeoutMs)
+    if (this.#connection === undefined || this.#connection.isEnded) {
+      this.#connection = await RawClient.tryConnect(this.#at)
     }
     const connection = this.#connection
     if (connection === undefined) return this.#turnTo(undefined)
@@ -171,13 +171,13 @@ class Client {
   }
 
   async #readElsewhere(): Promise<void> {
-    if (this.#reading === undefined || this.#reading.isOver) {
-      this.#reading = await RawConnection.open(this.#reads.port, this.#timeoutMs)
+    if (this.#reading === undefined || this.#reading.isEnded) {
+      this.#reading = await RawClient.tryConnect(this.#reads)
     }
     if (this.#reading !== undefined) await this.#read(this.#reading)
   }
 
-  async #read(connection: RawConnection): Promise<void> {
+  async #read(connection: RawClient): Promise<void> {
     const { history } = this.#load
     const key = this.#load.register(this.#random.below(this.#load.registerCount))
     const calledAt = performance.now()
@@ -186,7 +186,7 @@ class Client {
     else history.read(key, numberOf(reply), calledAt, performance.now())
   }
 
-  async #write(connection: RawConnection, isRegister: boolean): Promise<void> {
+  async #write(connection: RawClient, isRegister: boolean): Promise<void> {
     const { history } = this.#load
     const member = this.#at
     const value = history.nextValue()
@@ -212,8 +212,8 @@ class Client {
     }
   }
 
-  async #ask(connection: RawConnection, request: string): Promise<string | undefined> {
-    const reply = await connection.ask(request)
+  async #ask(connection: RawClient, request: Request): Promise<string | undefined> {
+    const reply = await connection.tryAsk(request, this.#timeoutMs)
     return this.#load.ignoresReplies ? undefined : reply
   }
 

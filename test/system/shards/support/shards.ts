@@ -2,10 +2,10 @@
 import { hasEtcd, startEtcd } from '../../../../scripts/support/servers.mjs'
 import type { ShardMap } from '../../../../server/topology/shards/map.ts'
 import type { ShardsStatus } from '../../../../server/topology/shards/status.ts'
+import { askOnce } from '../../../server/support/ask.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { varve } from '../../../support/varve.ts'
 import { type ClusterOptions, ClusterProcesses, type Node } from '../../cluster/support/nodes.ts'
-import { RawConnection, requestOf } from '../../cluster/support/raw-connection.ts'
 
 /** The arguments of `skipUnless`. */
 export const needsEtcd = ['etcd', hasEtcd(), 'needs the Debian package etcd-server'] as const
@@ -14,12 +14,6 @@ export interface ShardsOptions {
   /** The number of members of each group, by its name. */
   readonly groups: Readonly<Record<string, number>>
   readonly optionsOf?: (name: string) => ClusterOptions
-}
-
-/** The reply of one node as RESP, without redirects and retries. */
-export async function askNode({ port }: Pick<Node, 'port'>, ...words: readonly string[]): Promise<string | undefined> {
-  const connection = await RawConnection.open(port, 0)
-  return connection?.ask(requestOf(...words)).finally(() => connection.close())
 }
 
 export class ShardProcesses {
@@ -85,13 +79,13 @@ export class ShardProcesses {
   }
 
   async map(node: Node = this.node()): Promise<ShardMap> {
-    const reply = (await askNode(node, 'VARVE.SHARDS', 'MAP')) ?? ''
+    const reply = (await askOnce(node, 'VARVE.SHARDS', 'MAP')) ?? ''
     return JSON.parse(reply.slice(reply.indexOf('\n'))).map
   }
 
   /** Undefined if the node does not answer. */
   async status(node: Node = this.node()): Promise<ShardsStatus | undefined> {
-    const reply = await askNode(node, 'VARVE.SHARDS', 'STATUS')
+    const reply = await askOnce(node, 'VARVE.SHARDS', 'STATUS')
     return reply?.startsWith('$') ? JSON.parse(reply.slice(reply.indexOf('\n'))) : undefined
   }
 
