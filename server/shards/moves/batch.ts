@@ -1,10 +1,18 @@
-// The content of a batch: a batch in the format of the log (lib/bytes/batch.ts) that is valid in any shard.
+// The bytes of a move's batch (moves.ts has the overview). The source builds them with BatchContent, and the target
+// applies them with `writeBatch`.
 //
-// - A space is the number of a database, or `systemDatabase` for sub-entries and owners
-//   (lib/collections/structures/sub-entries.ts).
-// - Expiry times are those that clients see.
-// - The value of an owner is: database u8 · key. It precedes the sub-entries, so the cleanup finds all of them.
-// - The delete of an owner also deletes its sub-entries.
+// A large collection consists of a head under its key, and of entries in the system space under its random id: the
+// sub-entries with its elements, and one *owner entry*, which names the key
+// (lib/collections/structures/sub-entries.ts).
+//
+// The format is that of a write batch (lib/bytes/batch.ts), with everything replaced that is valid in only one shard:
+//
+// - In place of a space id, an operation has the number of its database, or `systemDatabase` for the system space.
+// - The value of an owner entry is: database u8 · key. It precedes the sub-entries, so that the cleanup after an
+//   aborted move finds all of them.
+// - Deleting an owner entry also deletes the sub-entries of its collection.
+// - Expiry times are those that clients see. A shard stores them in its *log time*, which never goes back and can
+//   therefore be ahead of its members' clocks. That difference is its *lead* (cluster/member/time/log-time.ts).
 import { type Entry, putFlags } from '../../../lib/base/source.ts'
 import { Batch } from '../../../lib/bytes/batch.ts'
 import { type LoggedOperation, operationsOf } from '../../../lib/bytes/batch-reader.ts'
@@ -41,17 +49,18 @@ export class BatchContent {
     return this.#hasOwners || this.batch.mayHaveHeads
   }
 
-  /** The work of the target, as a number of entries. It has to look up the sub-entries of each deleted collection. */
+  /** An estimate of the target's work, in entries. A deleted collection counts more, because of its sub-entries. */
   get work(): number {
     return this.batch.operations + 8 * this.#deletedCollections
   }
 
-  /** `expiresAt` is in log time. */
+  /** `expiresAt` is in the source's log time. In a batch, 0 means that the entry does not expire. */
   put(database: number, key: Key, { value, expiresAt, isTyped }: Value): void {
     const atMs = expiresAt === undefined ? 0 : Math.max(1, expiresAt - this.leadMs)
     this.batch.put(database, key, value as Uint8Array, atMs, isTyped ? putFlags.typed : 0)
   }
 
+  /** Adds an operation of the source's log. */
   add(database: number, operation: LoggedOperation): void {
     if (operation.type === 'put') this.put(database, operation.key, operation)
     else if (operation.type === 'del') this.batch.del(database, operation.key)
@@ -69,7 +78,10 @@ export class BatchContent {
   }
 }
 
-/** The writes are no changes for feeds, notifications, tracking and waiters. */
+/**
+ * Puts the writes between two markers (lib/changes/moved.ts). Moving a key does not change it for clients, so change
+ * feeds, notifications, client tracking and blocked commands skip such writes.
+ */
 export function writeMoved(workspace: Workspace, write: () => void): void {
   workspace.del(systemDatabase, movedBrackets.begin)
   write()
@@ -82,7 +94,7 @@ export interface Destination {
   readonly record: ShardRecord
 }
 
-/** It may throw a CacheMiss. */
+/** Applies a batch within a decision of the target. It may throw a CacheMiss, after which the decision runs again. */
 export function writeBatch(bytes: Uint8Array, destination: Destination): void {
   const { workspace } = destination
   writeMoved(workspace, () => {
@@ -101,6 +113,7 @@ export function writeBatch(bytes: Uint8Array, destination: Destination): void {
   })
 }
 
+/** A batch may write only keys of clients and entries of collections, and may delete ranges only of the latter. */
 function isAllowed(operation: LoggedOperation): boolean {
   const { space } = operation
   if (operation.type !== 'deleteRange')
@@ -109,6 +122,7 @@ function isAllowed(operation: LoggedOperation): boolean {
   return space === systemDatabase && lt !== undefined && isSubEntryKey(gte) && isSubEntryKey(lt)
 }
 
+/** Stores an owner entry with the target's name of its space. Without a value, it deletes the collection. */
 function writeOwner(key: Buffer, value: Uint8Array | undefined, { workspace, databases, record }: Destination): void {
   if (value !== undefined) {
     workspace.put(systemDatabase, key, ownerValue(databases.nameOf(value[0] as number), value.subarray(1)))
@@ -116,6 +130,7 @@ function writeOwner(key: Buffer, value: Uint8Array | undefined, { workspace, dat
   }
   const stored = workspace.get(systemDatabase, key)
   const owner = stored && ownerOf(key, stored.value)
-  // The source does not know the slot of a deleted collection, and shards that stem from one backup share ids.
+  // The source sends the deletes of all collections, because it cannot tell their slots afterwards. If both shards were
+  // restored from one backup, the target may have a collection of its own with that id, which has to stay.
   if (owner !== undefined && !ownsKey(record, owner.key)) deleteOrphans(subEntriesIn(workspace), [owner.id])
 }

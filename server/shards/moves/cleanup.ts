@@ -1,5 +1,9 @@
-// Cleanup: deletes the keys of the slots that a shard does not own after a move, and then their sub-entries. A new
-// leader begins again. It goes by spaces, because SWAPDB may give them to other databases meanwhile.
+// Cleanup: the last step of a move (moves.ts has the overview). It deletes the data of the move's slots in the shard
+// that does not own them: the source after a completed move, or the target after an aborted one.
+//
+// Keys are not ordered by slot, so it reads all keys, a page at a time and at the rate of the move. It then deletes the
+// sub-entries of the deleted collections, and removes the move from the record. Its position is not stored, so a new
+// leader starts from the beginning.
 import { noBytes } from '../../../lib/base/empty.ts'
 import type { Page } from '../../../lib/base/source.ts'
 import { type OrphanStep, type OrphanStore, orphanGcStep } from '../../../lib/collections/structures/orphans.ts'
@@ -15,18 +19,23 @@ import type { MoveTask } from './task.ts'
 /** A delete counts against the rate with this size in addition to its key. */
 const deleteBytes = 64
 const ownersPerStep = 32
-/** The requests that have waited at the fence are answered first. */
+/** The cleanup starts after this delay, so that the requests which have waited at the fence are answered first. */
 const delayMs = 100
-/** The stored replies of a member that has crashed stay for hours, so a removal waits only this long. */
+/** The limit for `#awaitPutBacks`. The stored replies of a member that has crashed would stay for hours. */
 const putBacksMsMax = 15_000
 
 export class Cleanup {
   readonly #task: MoveTask
   readonly #mask: Uint8Array
-  /** @see Databases.slotOf */
+  /**
+   * The index of the key space that is being read. The cleanup goes through spaces instead of database numbers, because
+   * SWAPDB may exchange those meanwhile.
+   */
   #space = 0
+  /** The key at which the next step continues. */
   #from: Uint8Array | undefined
   #scanned = 0
+  /** The estimated number of all keys, for reporting progress. */
   #keys: number | undefined
 
   constructor(task: MoveTask) {
@@ -45,7 +54,12 @@ export class Cleanup {
     })
   }
 
-  /** Once a shard is removed, its members cannot put elements back at the new owner. */
+  /**
+   * Delays the end of the last move of a shard that is being removed. If a blocking pop has taken an element for a
+   * client that is gone, its member has to put the element back at the slot's new owner
+   * (forwarding/waits/put-back-relay.ts). A removed shard cannot call others. Each unfinished pop has a stored reply,
+   * so this waits until there is none.
+   */
   async #awaitPutBacks(): Promise<void> {
     const task = this.#task
     const { store } = task.context
@@ -57,6 +71,7 @@ export class Cleanup {
     }
   }
 
+  /** The number of the database that uses the space at this moment. */
   get #database(): number {
     return databaseIndexes.findIndex((database) => this.#task.context.store.databases.slotOf(database) === this.#space)
   }
@@ -90,10 +105,14 @@ export class Cleanup {
     task.progress = { keys: task.progress.keys + keys.length, bytes: task.progress.bytes + bytes, share }
   }
 
-  /** No sub-entry may be left, because its id returns if the slots do. */
+  /**
+   * Runs one step of the orphan GC for the move's slots; the last step ends the move. This cannot be left to the
+   * background: if the slots moved back, a collection would return under the same id and meet its old sub-entries.
+   */
   async #deleteSubEntries(): Promise<void> {
     const task = this.#task
     const names = databaseIndexes.map((database) => task.context.store.databases.nameOf(database))
+    // The keys of the move's slots count as missing. 'unknown' makes the GC leave all other collections alone.
     const entryIn: OrphanStore['entryIn'] = (name, key) =>
       names.includes(name) && this.#mask[slotOf(key)] === 1 ? undefined : 'unknown'
     let step: OrphanStep | undefined

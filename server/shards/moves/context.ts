@@ -1,4 +1,5 @@
-// What the parts of a move work with. They have no sockets, time or randomness of their own.
+// What all files of a move share (moves.ts has the overview): their dependencies, and the way to change the shard's
+// record. The network and the time come only from the context, so the simulator can run moves deterministically.
 
 import type { Clock } from '../../../lib/base/clock.ts'
 import type { PageLimits } from '../../../lib/base/source.ts'
@@ -9,13 +10,15 @@ import type { ShardCalls } from '../../topology/shards/calls.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'
 
 export interface MovesContext {
+  /** This member of the shard's Raft group. */
   readonly store: ClusterMember
+  /** Calls to and from the leaders of other shards. */
   readonly calls: ShardCalls
   readonly clock: Clock
   readonly log: Pick<Log, 'info' | 'warn'>
   /** Whether the data of this shard exceeds `maxmemory`. */
   readonly isOverQuota?: (() => boolean) | undefined
-  /** The most that a batch takes from the log, and the most that it takes from the stored entries. */
+  /** A batch has at most this many logged changes, and at most this many scanned entries in addition. */
   readonly batchLimits?: PageLimits | undefined
 }
 
@@ -27,11 +30,16 @@ export const skewReason = (ms: number): string =>
 
 export interface Decided<Result> {
   readonly result: Result
-  /** Replaces the record. */
+  /** The new record. Without it, the record stays as it is. */
   readonly next?: ShardRecord
 }
 
-/** Decides in the order of all writes. Even without a write, it resolves only on a member that was the leader then. */
+/**
+ * Runs `decide` on the shard's record as a decision: an atomic read-modify-write in the order of all writes. The new
+ * record and the writes to `view.workspace` are committed together. Even if nothing is written, the promise resolves
+ * only if this member was still the leader, so a deposed leader cannot answer from an old record. `decide` runs again
+ * if it had to wait for the disk.
+ */
 export async function decideOnRecord<Result>(
   store: ClusterMember,
   decide: (record: ShardRecord, view: DecisionView) => Decided<Result>

@@ -1,10 +1,14 @@
-// The calls between the leaders of a move. Each may be lost, repeated or late, and each answer comes from a decision.
+// The calls between the leaders of the two shards of a move (moves.ts has the overview). A call may be lost, repeated
+// or late. So each names its move, and the answer tells the receiver's committed state instead of confirming the call.
 //
-//   source → target   move.begin     { name, move }                        Answer
-//                     move.fragment  { name, fragment } and bytes          nothing
-//                     move.piece     { name, piece?, fence? } and bytes    Answer
-//                     move.abort     { name, reason }                      Answer
-//   target → source   move.ask       { name }                              SourceState
+//   direction         call           request                              answer
+//   source → target   move.begin     { name, move }                       Answer
+//                     move.fragment  { name, fragment } and bytes         nothing
+//                     move.piece     { name, piece?, fence? } and bytes   Answer
+//                     move.abort     { name, reason }                     Answer
+//   target → source   move.ask       { name }                             SourceState
+//
+// These names and the fields below are sent as JSON, also to other releases. In them, `piece` means a batch.
 import { fieldsOf } from '../../../lib/base/fields.ts'
 import { countOf } from '../../peers/calls.ts'
 import type { Move, MoveOrder, MoveProgress } from '../../topology/shards/moves.ts'
@@ -21,8 +25,9 @@ export const callNames = {
 
 type Identity = Pick<Move, 'id' | 'sourceId' | 'epoch' | 'startedAt'>
 
+/** Identifies a move in a call. */
 export interface MoveName extends Identity {
-  /** The first of its slots. */
+  /** The first slot of the move. Its epoch tells the outcome if the target has forgotten the move. */
   readonly slot: number
 }
 
@@ -37,43 +42,50 @@ export const moveNameOf = ({ id, sourceId, epoch, startedAt, slots }: Move): Mov
 export const isSame = (a: Identity | undefined, b: Identity): boolean =>
   a?.id === b.id && a.sourceId === b.sourceId && a.epoch === b.epoch && a.startedAt === b.startedAt
 
-/** How far the stream has come. The target stores it, so that any leader of the source can continue. */
+/**
+ * How far the source has read its log and scanned its entries (stream.ts). The target stores the position with each
+ * batch and returns it in its answers, so any leader of the source can continue there.
+ */
 export interface Position {
-  /** The last operation of the source's log. */
+  /** The sequence of the last operation that was read from the source's log. */
   readonly sequence: number
   /**
-   * The database that is being scanned. The sub-entries of collections follow as `systemDatabase`, and then the scan is
-   * over.
+   * The numbered database that is being scanned. `systemDatabase` follows the last one, and stands for the sub-entries
+   * of collections. A still higher number means that the scan is complete.
    */
   readonly database: number
   /** The key at which the scan continues, in base64. */
   readonly from: string
+  /** Totals for reporting progress: entries examined, keys copied, and bytes sent. */
   readonly scanned: number
   readonly keys: number
   readonly bytes: number
 }
 
-/** Where the bytes of a message belong in a batch. Only a long value makes a batch longer than one message. */
+/** Where the bytes of one message belong in their batch. A batch with a long value is split into several messages. */
 export interface Fragment {
-  /** Two leaders may read different batches for one number. */
+  /** Identifies one attempt to send a batch. Another attempt may have other bytes for the same batch number. */
   readonly pieceId: string
   readonly offset: number
+  /** The length of the whole batch. */
   readonly length: number
 }
 
+/** The field `piece` of a request. It travels with the last fragment of its batch. */
 export interface BatchHeader {
-  /** The number of earlier batches. */
+  /** The number of earlier batches. The target accepts only the next one, so repeated batches have no effect. */
   readonly number: number
-  /** After the batch. */
+  /** The position after this batch. */
   readonly position: Position
-  /** What was subtracted from log time to get its expiry times. */
+  /** The source's lead, which it has subtracted from the expiry times in this batch (batch.ts). */
   readonly leadMs: number
+  /** The target has to prepare its database for collections before it writes such a batch. */
   readonly hasCollections: boolean
-  /** The last one. */
+  /** The fragment in this message, which completes the batch. */
   readonly fragment: Fragment
 }
 
-/** A point of the source's log at or after the fence, with its log time. */
+/** A point of the source's log at or after the fence, with its log time. The slots have no changes after it. */
 export interface Fence {
   readonly sequence: number
   readonly timeMs: number
@@ -81,15 +93,19 @@ export interface Fence {
 
 export type Receiving = {
   readonly state: 'receiving'
+  /** The number of batches that the target has committed. */
   readonly pieces: number
-  /** Missing before the first batch. */
+  /** The position after the last of them. It is missing before the first batch. */
   readonly position?: Position | undefined
-  /** By the clocks of the target's majority. */
+  /** The time by the clocks of most of the target's members. The source compares it with its own. */
   readonly timeMs: number
-  /** The target has everything, and takes over once this time has passed. */
+  /**
+   * Set if the target has all data, but its time is behind that of the fence. The source calls again after this delay.
+   */
   readonly waitMs?: number
 }
 
+/** The state of the move in the target. `done` means that the target has taken over the slots. */
 export type Answer = Receiving | { readonly state: 'done' } | { readonly state: 'aborted'; readonly reason: string }
 
 export type SourceState = {
@@ -105,7 +121,7 @@ export function parseName(value: unknown, sourceId: string): MoveName {
   return { id: String(id), sourceId, epoch: countOf(epoch), startedAt: countOf(startedAt), slot: countOf(slot) }
 }
 
-/** Returns only the fields of an order. */
+/** Checks an order, and returns it without any other fields that the value has. */
 export function parseOrder(value: unknown): MoveOrder {
   const { id, sourceId, targetId, slots, bytesPerSecond } = fieldsOf(value)
   if (typeof id !== 'string' || typeof sourceId !== 'string' || typeof targetId !== 'string' || sourceId === targetId)

@@ -1,10 +1,25 @@
-// Moves: the moves of slots out of and into this shard. Every member has one, and that of the leader does what the record
-// of the shard asks for. Each step is committed before the other shard hears of it.
+// Moves: the entry point for moving hash slots, with their keys, from one shard (the source) to another (the target)
+// while clients go on using them. Read this file first; it defines the terms of the folder.
+//
+// Each shard has a *record* (topology/shards/record.ts), which it replicates through its Raft log. The record says
+// which slots the shard owns, and which step its move has reached. A shard takes part in one move at a time.
 //
 //   source   copying ──────────────▶ fenced ─────────────▶ released, cleaning ─▶ cleaned
-//               │ begin, batches        │ batches, fence       ▲ done
+//               │ begin, batches       │ batches, fence      ▲ done
 //   target      └─▶ receiving ─────────┴─────────────────▶ owned
 //                       └─▶ aborted, cleaning ─▶ cleaned
+//
+// 1. The source still serves the slots, and sends their entries and the ongoing changes in *batches* (source.ts). The
+//    target stores them, but hides them from clients (target.ts).
+// 2. When the target has nearly caught up, the source commits the *fence*: it stops serving the slots, so that their
+//    data cannot change. Requests for them wait while the last changes are sent.
+// 3. The target commits that it owns the slots, with a higher *epoch*. The epoch of a slot grows with each move, so of
+//    two claims to a slot the higher one is valid. The source then releases the slots, and redirects clients.
+// 4. The source deletes its copy of the keys (cleanup.ts). If the move was aborted, the target does.
+//
+// Every member has a Moves, which watches the record. On the leader it starts a MoveTask (task.ts) for the recorded
+// step, and answers the calls of the other shard. Each step is committed before the other shard hears of it, so after a
+// crash the next leader continues from the record.
 import type { Fields } from '../../../lib/base/fields.ts'
 import type { ShardMessage } from '../../topology/shards/calls.ts'
 import { slotsIn } from '../../topology/shards/map.ts'
@@ -19,7 +34,7 @@ import { abortFromSource, MoveSource } from './source.ts'
 import { MoveTarget } from './target.ts'
 import { MoveTask } from './task.ts'
 
-/** During a move, a member checks at this interval whether it leads. */
+/** During a move, a member checks at this interval whether it has become the leader or has ceased to be it. */
 const checkEveryMs = 25
 const cancelled = 'The move was cancelled.'
 
@@ -27,6 +42,7 @@ export class Moves implements MoveControl {
   readonly #context: MovesContext
   readonly #target: MoveTarget
   readonly #stopListening: () => void
+  /** The record before the next change. It is kept only to log the steps. */
   #record: ShardRecord | undefined
   #task: MoveTask | undefined
   #cancelTimer: (() => void) | undefined
@@ -54,6 +70,7 @@ export class Moves implements MoveControl {
     return task?.isOver === false ? { ...task.progress, obstacle: task.obstacle } : undefined
   }
 
+  /** On the source: records the move that the controller has ordered. The change of the record starts the work. */
   async begin(given: MoveOrder): Promise<void> {
     const order = parseOrder(given)
     await decideOnRecord(this.#context.store, (record, view) => {
@@ -62,6 +79,7 @@ export class Moves implements MoveControl {
     })
   }
 
+  /** Aborts the move from either side, unless the target has taken over already. */
   async cancel(id: string): Promise<void> {
     const move = await decideOnRecord(this.#context.store, (record) => ({ result: record.move }))
     if (move?.id !== id || move.step === 'cleaning') return
@@ -76,6 +94,7 @@ export class Moves implements MoveControl {
     this.#task?.end()
   }
 
+  /** Registers the handler of a call from another shard. */
   #handle(callName: string, handler: (name: MoveName, message: ShardMessage) => Promise<Fields>): void {
     this.#context.calls.handle(callName, async (message, fromShardId) => {
       if (this.#isClosed) throw new Error('This member is stopping.')
@@ -84,6 +103,7 @@ export class Moves implements MoveControl {
     })
   }
 
+  /** On the source: tells a target whether its move is still in progress. */
   #stateOf(asked: MoveName): Promise<SourceState> {
     return decideOnRecord<SourceState>(this.#context.store, ({ shardId, move, ended }) => {
       const name = { ...asked, sourceId: shardId }
@@ -98,10 +118,11 @@ export class Moves implements MoveControl {
     this.#record = after
     if (store.leadership.isReady && before !== undefined && after !== undefined)
       for (const fields of stepsBetween(before, after)) log.info(fields, 'a move of slots has reached a step')
-    // The member is still applying the entry.
+    // The member is still applying the log entry that changed the record, and cannot take a write until it is done.
     queueMicrotask(() => this.#check())
   }
 
+  /** Ends a task that is over, and starts one if the record has a move and this member leads. */
   #check(): void {
     const { store, clock, log } = this.#context
     if (this.#isClosed) return
@@ -127,6 +148,7 @@ export class Moves implements MoveControl {
   }
 }
 
+/** Turns an order into a move with a higher epoch than any of its slots. Throws if this shard cannot begin it. */
 function moveOf(order: MoveOrder, { shardId, owned, move }: ShardRecord, nowMs: number): Move {
   if (order.sourceId !== shardId) throw refusal('Only the source of a move can begin it.')
   if (move !== undefined) throw refusal('The source has to finish another move first.', true)
@@ -137,6 +159,7 @@ function moveOf(order: MoveOrder, { shardId, owned, move }: ShardRecord, nowMs: 
   return { ...order, epoch: Math.max(...epochs) + 1, step: 'copying', startedAt: nowMs }
 }
 
+/** Yields the fields of a log message for each step that lies between two versions of the record. */
 function* stepsBetween(before: ShardRecord, { shardId, move, ended }: ShardRecord): Generator<object> {
   if (before.move?.step === 'cleaning' && !isSame(move, before.move)) yield { move: before.move.id, step: 'cleaned' }
   for (const one of ended) {

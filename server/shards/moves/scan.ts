@@ -1,6 +1,10 @@
-// Scan: reads the stored entries of some slots, a page at a time: the keys of each database, and then the sub-entries
-// of large collections in the order of their ids. It finds sub-entries by their owners, so neither a rename nor a
-// missing head hides any.
+// Scan: copies the stored entries of the moving slots into a batch, one page at a time (stream.ts explains its use). A
+// Scan serves one batch; the next one continues at its `position`.
+//
+// It first reads the keys of each database. They are not ordered by slot, so it reads all and skips those of other
+// slots. It then reads the sub-entries of large collections, in the order of the collections' ids. It finds these
+// through their owner entries (batch.ts) instead of their heads, so it also finds a collection that is renamed during
+// the scan, or whose head is missing.
 import { noBytes } from '../../../lib/base/empty.ts'
 import { keyAfter, type PageLimits, type Source } from '../../../lib/base/source.ts'
 import {
@@ -17,24 +21,27 @@ import { slotOf } from '../../topology/slots.ts'
 import type { BatchContent } from './batch.ts'
 import type { Position } from './messages.ts'
 
+/** Whether the scan is complete at this position. */
 export const isScanned = ({ database }: Pick<Position, 'database'>): boolean => database > systemDatabase
 
 export interface ScanContext {
   readonly snapshot: Source
   readonly databases: StoredDatabases
-  /** @see maskOf */
+  /** Has a 1 at the index of each moving slot. */
   readonly mask: Uint8Array
   readonly content: BatchContent
 }
 
-/** The work for a key of another slot, and for the beginning of a collection, as a number of copied entries. */
+/** The cost of skipping an entry and of beginning a collection. Copying one entry costs 1. */
 const weights = { passed: 1 / 8, collection: 8 } as const
 
 export class Scan {
-  /** The bytes that count against the rate. */
+  /** The bytes that count against the rate of the move. They include skipped keys. */
   readBytes = 0
   readonly #context: ScanContext
+  /** The name of each database's space, as owner entries have it. */
   readonly #names: readonly string[]
+  /** The cost of this page so far, in the unit of `weights`. */
   #work = 0
   #database: number
   #from: Uint8Array
@@ -55,14 +62,17 @@ export class Scan {
     return { database: this.#database, from, scanned: this.#scanned, keys: this.#keys }
   }
 
-  /** Whether the scan has passed the key, or has begun with the collection of a sub-entry or owner. */
+  /**
+   * Whether the target may have this entry already, and so needs its changes. That holds for all entries of a
+   * collection as soon as the scan has begun with it.
+   */
   hasReached(database: number, key: Key): boolean {
     if (database !== this.#database) return database < this.#database
     if (database !== systemDatabase) return Buffer.compare(key, this.#from) < 0
     return Buffer.compare(idOfSubEntry(key), idOfSubEntry(this.#from)) <= 0
   }
 
-  /** The database of a collection; -1 if it does not move. */
+  /** Returns the database of a collection, or -1 if the collection does not move. */
   databaseOf({ key, spaceName }: Owner): number {
     return this.#context.mask[slotOf(key)] === 1 ? this.#names.indexOf(spaceName) : -1
   }
@@ -80,7 +90,10 @@ export class Scan {
     return this.#work >= entriesMax || this.readBytes >= bytesMax
   }
 
-  /** Pages have no expiry times, so each entry is read by its key. That also spares the values of other slots. */
+  /**
+   * Copies the next keys, and returns true at the end of the database. It lists keys without values, and then looks up
+   * those that move: a listing has no expiry times, and the values of other slots need not be read.
+   */
   async #readKeys(limits: PageLimits): Promise<boolean> {
     const { snapshot, mask, content } = this.#context
     const range = { gte: this.#from, values: false, collections: true }
@@ -105,8 +118,10 @@ export class Scan {
     return rest === undefined
   }
 
+  /** Copies the sub-entries of the next collections, and returns true after the last collection. */
   async #readOwners(limits: PageLimits): Promise<boolean> {
     const { snapshot } = this.#context
+    // `#from` lies within the collection at which the last page ended, or at its end if that one is complete.
     const id = idOfSubEntry(this.#from)
     const isPassed = id.length > 0 && Buffer.compare(this.#from, allSubEntriesOf(id).lt) >= 0
     const range = { gte: isPassed ? keyAfter(ownerKey(id)) : ownerKey(id), lt: allOwners.lt }
@@ -127,7 +142,7 @@ export class Scan {
     const { snapshot, content } = this.#context
     const { gte, lt } = allSubEntriesOf(owner.id)
     if (!this.hasReached(systemDatabase, gte)) {
-      // A target that was restored from a backup of the source may have an orphan with this id.
+      // A target that was restored from a backup of the source may have old sub-entries with this id.
       content.deleteCollection(owner.id)
       this.#from = gte
     }

@@ -1,5 +1,12 @@
-// MoveSource: the leader of the source sends one batch at a time, commits the fence, and records what the target decides.
-// It always continues at the position of the target's last answer.
+// MoveSource: the work of the source's leader during a move (moves.ts has the overview). It sends one batch at a time,
+// commits the fence when the target has nearly caught up, sends the rest, and records the outcome that the target
+// reports.
+//
+// The source stores no progress. Each answer of the target has the position of its last committed batch, and the next
+// batch is read from there. After an error or a change of leader, the source first asks for that position.
+//
+// Once the fence is committed, the target may take over at any moment. So only its answer lifts the fence, and no
+// timeout does: otherwise both shards could serve the same slots.
 
 import { noop } from '../../../lib/base/empty.ts'
 import type { Fields } from '../../../lib/base/fields.ts'
@@ -25,13 +32,20 @@ import { BrokenStream, MoveStream, type ReadBatch } from './stream.ts'
 import type { MoveTask } from './task.ts'
 import { Throttle } from './throttle.ts'
 
+/** A longer batch is sent in several messages. */
 const fragmentBytes = 2 ** 20
-/** While the rate allows no page, changes are sent at this interval. */
+/** While the rate of the move allows no further page of the scan, logged changes are sent at this interval. */
 const changesEveryMs = 50
-/** The fence waits for a moment at which one batch can take the rest of the log, but only for this many batches. */
+/**
+ * Clients wait from the fence until the rest of the log is sent. So the fence is postponed while that rest exceeds one
+ * batch, but at most this many times.
+ */
 const delaysMax = 8
 
-/** Before the fence the source decides alone. After it, this only asks the target. */
+/**
+ * Before the fence, this aborts the move and tells the target. After the fence, it only asks the target to abort, and
+ * MoveSource learns the outcome from its next call.
+ */
 export async function abortFromSource({ store, calls }: MovesContext, move: Move, reason: string): Promise<void> {
   const isFenced = await decideOnRecord(store, (record, view) => {
     if (!isSame(record.move, move)) return { result: false }
@@ -39,7 +53,7 @@ export async function abortFromSource({ store, calls }: MovesContext, move: Move
     return { result: false, next: abortedIn(record, reason, view.nowMs) }
   })
   const told = calls.call(move.targetId, callNames.abort, { fields: { name: moveNameOf(move), reason } })
-  // A target that misses the call asks later.
+  // Before the fence the call may be lost, because the target also polls the source (MoveTarget.watch).
   if (isFenced) await told
   else told.catch(noop)
 }
@@ -48,9 +62,11 @@ export class MoveSource {
   readonly #task: MoveTask
   readonly #stream: MoveStream
   readonly #throttle: Throttle
-  /** Undefined if the target has to be asked. */
+  /** The last answer of the target. It is undefined if the target has to be asked for its position. */
   #target: Receiving | undefined
+  /** Set once the fence is committed. Every later call carries it, which allows the target to take over. */
   #fence: Fence | undefined
+  /** The estimated number of entries to scan, for reporting progress. */
   #entries: number | undefined
   #sent = 0
   #delays = 0
@@ -75,9 +91,13 @@ export class MoveSource {
     this.#stream.close()
   }
 
+  /**
+   * Sends the next batch. If the target's position is unknown, or the target only waits, it asks for its state instead.
+   */
   async #step(): Promise<void> {
     const { context, move } = this.#task
     const { shard, database, time } = context.store
+    // Expiry times can be converted only once this member has compared its clock with those of the others.
     if (!time.isSet) return time.reach(0)
     if (shard.record?.move?.step === 'fenced') {
       const { sequence, timeMs } = database.history.end
@@ -88,6 +108,10 @@ export class MoveSource {
     await (this.#fence === undefined ? this.#call(callNames.begin, { move }) : this.#call(callNames.batch, {}))
   }
 
+  /**
+   * Sends one batch. Before the fence, it then throttles the clients if the log is ahead, pauses for the rate if the
+   * scan is incomplete, and otherwise commits the fence.
+   */
   async #copy({ pieces: batchCount, position: from }: Receiving): Promise<void> {
     const task = this.#task
     this.#entries ??= await this.#estimateEntries()
@@ -105,15 +129,17 @@ export class MoveSource {
     else await this.#commitFence(position)
   }
 
+  /** The number of logged operations after the position. */
   #lagOf({ sequence }: Position): number {
     return this.#task.context.store.database.history.end.sequence - sequence
   }
 
-  /** The decision checks the lag itself, because it may have waited for a long write. */
+  /** The lag is checked inside the decision, because a long write may come before it in the queue. */
   #commitFence(position: Position): Promise<void> {
     return this.#task.change((record, move, view) => {
       if (move.step !== 'copying') return record
       if (this.#lagOf(position) > this.#task.batchLimits.entriesMax && ++this.#delays <= delaysMax) return record
+      // The marker tells the readers of change feeds that the changes of these slots end here.
       putMarker(view.workspace, { type: 'slotsOut', moveId: move.id, slots: move.slots, shardId: move.targetId })
       return { ...record, move: { ...move, step: 'fenced' } }
     })
@@ -138,6 +164,7 @@ export class MoveSource {
     await this.#call(callNames.batch, { piece: header }, bytes.subarray(fragment.offset))
   }
 
+  /** Calls the target, and keeps its position or records its outcome. */
   async #call(callName: string, request: Fields, bytes?: Uint8Array): Promise<void> {
     const { context, move } = this.#task
     const { time } = context.store
@@ -146,11 +173,12 @@ export class MoveSource {
     const answer = (await context.calls.call(move.targetId, callName, { fields, bytes })).fields as Answer
     this.#target = answer.state === 'receiving' ? answer : undefined
     if (answer.state !== 'receiving') return this.#conclude(answer)
+    // If the clocks agree, the target's time lies between the start and the end of the call.
     const skewMs = Math.max(sentMs - answer.timeMs, answer.timeMs - time.clientMs())
     if (skewMs > skewMsMax && time.isSet) throw new BrokenStream(skewReason(skewMs))
   }
 
-  /** Nothing else lifts the fence. */
+  /** Records the outcome that the target has committed. Nothing else lifts the fence. */
   #conclude(answer: Exclude<Answer, Receiving>): Promise<void> {
     this.#throttle.reset()
     return this.#task.change((record, move, { nowMs }) => {

@@ -1,11 +1,17 @@
-// MoveStream: reads the batch that follows a position: the next changes of the moving slots from the log, and then the
-// next page of the scan. Its snapshot lasts only for that batch.
+// MoveStream: builds the batches of a move on the source (moves.ts has the overview).
 //
-// 1. A page is never older than the changes before it. It may be newer, because later batches repeat the changes between the
-//    two, and each operation of the log replaces a whole entry. So the copy is exact once the log is read up to the fence.
-// 2. Changes of entries that the scan has not reached are left out.
-// 3. The slot of a collection's id never changes, so the present owner tells the slot of a logged sub-entry. Without an
-//    owner the collection is deleted later in the log.
+// Clients go on writing during a move, so a batch has two sections: the next changes of the moving slots from the log,
+// and then the next page of a scan of the stored entries (scan.ts). Each batch has its own short snapshot. So a move
+// keeps no old versions alive, and a Position is all that another leader needs to continue.
+//
+// The target ends up with an exact copy for these reasons:
+//
+// 1. A page is never older than the changes that were sent before it. It may be newer, and a later batch then
+//    overwrites an entry with an older version. That does no harm: each logged operation replaces a whole entry, and
+//    all later ones follow. So the copy is exact once the log is read up to the fence.
+// 2. Changes of entries that the scan has not reached are left out, because the scan will read their result.
+// 3. A logged sub-entry has only the id of its collection, and no key. An id never changes its slot, so the present
+//    owner entry (batch.ts) tells whether it moves. If that is missing, the collection is deleted later in the log.
 import type { Source } from '../../../lib/base/source.ts'
 import type { LoggedOperation } from '../../../lib/bytes/batch-reader.ts'
 import { Cursor, type Logged } from '../../../lib/changes/cursor.ts'
@@ -33,21 +39,22 @@ export class BrokenStream extends Error {}
 export interface ReadBatch {
   readonly content: BatchContent
   readonly position: Position
-  /** It has all changes that were applied when it was begun. */
+  /** Whether the batch reaches the end that the log had when `read` was called. */
   readonly isCurrent: boolean
 }
 
+/** The state while one batch is built. */
 interface Reading {
   readonly snapshot: Source
   readonly content: BatchContent
   readonly scan: Scan
-  /** Whether a collection moves, by its id. */
+  /** Caches whether a collection moves, by its id. */
   readonly moving: Map<string, boolean>
-  /** By the ids of their spaces. */
+  /** Caches the numbers of databases, by the ids of their spaces. */
   readonly databases: Map<number, number>
 }
 
-/** A batch examines up to this many times as much of the log as it may contain. */
+/** Most of the log may concern other slots, so a batch examines up to this many times as much as it may contain. */
 const examinedFactor = 16
 const slicesPerTurn = 4
 const gap = 'The log of the source lacks changes that the target has not received. Repeat the move.'
@@ -55,7 +62,7 @@ const gap = 'The log of the source lacks changes that the target has not receive
 export class MoveStream {
   readonly #task: MoveTask
   readonly #mask: Uint8Array
-  /** It also keeps the log from being dropped. */
+  /** The reader of the log. It is kept from one batch to the next, and keeps the unread log from being deleted. */
   #cursor: Cursor | undefined
 
   constructor(task: MoveTask) {
@@ -63,7 +70,10 @@ export class MoveStream {
     this.#mask = maskOf(task.move.slots)
   }
 
-  /** Without a position, it reads the first batch. There is a page only if the rate allows it. */
+  /**
+   * Builds the batch after `from`, or the first one. The rate of the move limits only the scan: while it allows no
+   * page, a batch has only changes.
+   */
   async read(from: Position | undefined): Promise<ReadBatch> {
     const task = this.#task
     const { database, databases, time } = task.context.store
@@ -77,7 +87,7 @@ export class MoveStream {
       const scan = new Scan({ snapshot, databases, mask: this.#mask, content }, start)
       const cursor = this.#cursorAt(start.sequence)
       await this.#readLog(cursor, end, { snapshot, content, scan, moving: new Map(), databases: new Map() })
-      // Two values of the maximal size would not fit into one batch.
+      // After a very long change the page is left out, because two values of the maximal size exceed one batch.
       if (hasPage && content.batch.payloadBytes < 2 ** 26) await scan.readPage(task.pageLimits)
       task.spend(scan.readBytes)
       const position = { ...scan.position, sequence: cursor.sequence, bytes: start.bytes + content.batch.payloadBytes }
@@ -103,11 +113,12 @@ export class MoveStream {
       this.#cursor?.close()
       this.#cursor = cursor
     }
-    // The batch may be lost, and is then read again.
+    // Keep the log from the start of this batch, because a batch that is lost has to be built again.
     history.keep(this, this.#cursor.neededIndex)
     return this.#cursor
   }
 
+  /** Adds the changes up to the sequence `end`, or until the batch is full or has examined enough of the log. */
   async #readLog(cursor: Cursor, end: number, reading: Reading): Promise<void> {
     const { entriesMax, bytesMax } = this.#task.batchLimits
     const [{ content }, { work }] = [reading, cursor]
@@ -125,6 +136,7 @@ export class MoveStream {
     }
   }
 
+  /** SWAPDB and the delete of a range cannot be limited to some slots, so they abort the move. */
   async #addChanges(slice: readonly Logged[], reading: Reading): Promise<void> {
     const { scan, content, databases } = reading
     for (const { operation } of slice) {
@@ -145,6 +157,10 @@ export class MoveStream {
   }
 }
 
+/**
+ * Adds a logged change of a sub-entry or an owner entry. The first change of a moving collection in a batch is preceded
+ * by its present owner entry. The delete of a collection is always sent, because its slot is unknown by then.
+ */
 async function addPart(operation: LoggedOperation, key: Key, reading: Reading): Promise<void> {
   const { snapshot, content, scan, moving } = reading
   const id = Buffer.from(idOfSubEntry(key))

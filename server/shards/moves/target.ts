@@ -1,4 +1,8 @@
-// MoveTarget: the leader of the target stores the batches in their order, and decides the outcome of a fenced move.
+// MoveTarget: the work of the target's leader during a move (moves.ts has the overview). It answers the calls of the
+// source (messages.ts): it records the move, commits the batches in their order, and finally takes over the slots.
+//
+// Once the source is fenced, the target alone decides whether the move is completed or aborted. Both are changes of its
+// record, so only the first can happen, and later calls are answered with that outcome.
 
 import { noBytes } from '../../../lib/base/empty.ts'
 import { type Fields, fieldsOf } from '../../../lib/base/fields.ts'
@@ -29,9 +33,11 @@ import {
 import { isScanned } from './scan.ts'
 import type { MoveTask } from './task.ts'
 
-/** The system record `move:position`, which is written with each batch. */
+/**
+ * The system record `move:position`. It is committed together with each batch, so it always matches the stored data.
+ */
 interface Received extends Pick<Receiving, 'pieces' | 'position'> {
-  /** The most that was added to an expiry time on its way from the log time of the source to that of the target. */
+  /** The most that any batch has added to its expiry times, from the source's log time to the target's (batch.ts). */
   readonly shiftMs?: number
 }
 
@@ -43,16 +49,21 @@ const diskFull = 'The disks of the target are full. Free some space, or choose a
 
 export class MoveTarget {
   readonly #context: MovesContext
+  /** The batch whose fragments are arriving. It is only in memory: if it is lost, the source sends the batch again. */
   #partial: { readonly id: string; readonly bytes: Buffer; filled: number } | undefined
 
   constructor(context: MovesContext) {
     this.#context = context
   }
 
-  /** The call may be older than all that the record remembers, so the source has to confirm it. */
+  /**
+   * Records the move, or returns its state if it is known. The record remembers only the latest moves, so a very late
+   * call could restart a forgotten one. The target therefore first asks the source whether it is still copying.
+   */
   async begin(name: MoveName, { move: order }: Fields): Promise<Answer> {
     const { store } = this.#context
     const move: Move = { ...parseOrder(order), epoch: name.epoch, startedAt: name.startedAt, step: 'receiving' }
+    // If any move ends here while the source is being asked, its confirmation may be out of date.
     const lastEnded = JSON.stringify(store.shard.record?.ended.at(-1))
     const isConfirmed = isSame(move, name) && (await this.#ask(name)).step === 'copying'
     return decideOnRecord(store, (record, view): Decided<Answer> => {
@@ -68,7 +79,7 @@ export class MoveTarget {
     })
   }
 
-  /** Returns the bytes of the batch once they are complete. */
+  /** Adds a fragment, and returns the bytes of the batch once they are complete. A fragment out of order is ignored. */
   collect(name: MoveName, fragment: unknown, bytes: Uint8Array = noBytes): Uint8Array | undefined {
     const { pieceId, offset, length } = fieldsOf(fragment)
     if (length === bytes.length) return bytes
@@ -86,6 +97,7 @@ export class MoveTarget {
     return partial.bytes
   }
 
+  /** Commits the batch if it is complete and the next in order. If the call has a fence, it also tries to take over. */
   async receive(name: MoveName, message: ShardMessage): Promise<Answer> {
     const { store, isOverQuota } = this.#context
     const { piece: header, fence } = message.fields as { readonly piece?: BatchHeader; readonly fence?: Fence }
@@ -113,6 +125,7 @@ export class MoveTarget {
     }
   }
 
+  /** Makes this shard the owner of the slots, if it has the whole scan and all changes up to the fence. */
   #takeOver(
     record: ShardRecord & { move: Move },
     view: DecisionView,
@@ -122,12 +135,14 @@ export class MoveTarget {
     const { position, shiftMs = 0 } = received
     const hasAll = position !== undefined && isScanned(position) && position.sequence >= fence.sequence
     if (!hasAll) return { result: answerOf(received, view) }
-    // A key that has expired in the source must not return.
+    // A key that has expired in the source, such as a lock, would return if the target's log time were behind. So the
+    // target waits until that has reached the time of the fence, shifted as the expiry times were.
     const waitMs = countOf(fence.timeMs) + shiftMs - (view.nowMs + this.#context.store.time.leadMs)
     if (waitMs > skewMsMax) return aborting(record, view, skewReason(waitMs))
     if (waitMs > 0) return { result: { ...answerOf(received, view), waitMs } }
     const { id, slots, sourceId, targetId } = record.move
     view.workspace.del(systemDatabase, receivedKey)
+    // The marker tells the readers of change feeds that the changes of these slots continue here.
     putMarker(view.workspace, {
       type: 'slotsIn',
       moveId: id,
@@ -139,13 +154,14 @@ export class MoveTarget {
     return { result: { state: 'done' }, next: completedIn(record, record.move, view.nowMs) }
   }
 
+  /** Aborts the move if it is still being received. Otherwise it returns the earlier outcome, which may be `done`. */
   abort(name: MoveName, reason: string): Promise<Answer> {
     return decideOnRecord(this.#context.store, (record, view) =>
       isReceiving(record.move, name) ? aborting(record, view, reason) : { result: outcomeIn(record, name) }
     )
   }
 
-  /** Aborts the move if the source has given it up. */
+  /** Polls the source while the move lasts, and aborts the move if the source has given it up and its call was lost. */
   async watch(task: MoveTask): Promise<void> {
     const name = moveNameOf(task.move)
     await task.repeat(async () => {
@@ -188,7 +204,10 @@ function aborting(record: ShardRecord, view: DecisionView, reason: string): Deci
   return { result: { state: 'aborted', reason }, next: abortedIn(record, reason, view.nowMs) }
 }
 
-/** The epoch tells the outcome of a forgotten move, because no other move can take slots from a fenced source. */
+/**
+ * Returns the outcome of a move that this shard is not receiving. If the record has forgotten the move, the epoch of
+ * its first slot tells: while the source is fenced, only this move can have raised it.
+ */
 function outcomeIn({ ended, map }: ShardRecord, name: MoveName): Answer {
   const known = ended.find((move) => isSame(move, name))
   const isDone = known ? known.outcome === 'done' : (rangeOf(map.ranges, name.slot)?.epoch ?? 0) >= name.epoch
@@ -197,9 +216,10 @@ function outcomeIn({ ended, map }: ShardRecord, name: MoveName): Answer {
     : { state: 'aborted', reason: known?.reason ?? 'The target does not know this move.' }
 }
 
+/** Returns why this shard cannot be the target of the move, if there is a reason that aborts it. */
 function refusalOf(record: ShardRecord, move: Move): string | undefined {
   if (move.targetId !== record.shardId) return 'The move has reached another shard than its target.'
-  // Two shards that wait for each other would wait forever.
+  // Two sources that are each other's target would otherwise wait for each other forever.
   if (record.move?.step === 'copying') return 'The target is the source of another move. Repeat this one afterwards.'
   if (record.move === undefined && intersectionOf(slotsIn(record.owned), move.slots).length > 0)
     return 'The target owns some of these slots already.'

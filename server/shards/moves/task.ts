@@ -1,5 +1,8 @@
-// MoveTask: the part that one leader has in a move, or in its cleanup, during one term. It keeps nothing that the next leader
-// needs.
+// MoveTask: the lifetime of one leader's work on a move (moves.ts has the overview). MoveSource, MoveTarget and Cleanup
+// run their loops in a task, which gives them retries, the rate limit, and guarded changes of the record.
+//
+// A task is over when its Raft term ends, or when the move ends or reaches its cleanup, which is a task of its own. It
+// keeps nothing that the next leader needs.
 
 import { type Backoff, backoffMs } from '../../../lib/base/backoff.ts'
 import { sleep, WakeSignal } from '../../../lib/base/clock.ts'
@@ -15,19 +18,21 @@ const defaultBatchLimits: PageLimits = { entriesMax: 512, bytesMax: 256 * 2 ** 1
 const backoff: Backoff = { firstMs: 10, mostMs: 250 }
 /** An obstacle is logged once it has lasted for this many attempts, which is longer than an election. */
 const quietFailures = 16
-/** The rate holds for each interval of this length, so a move does not make up for the time in which a shard was busy. */
-const burstMs = 16
+/** Unused rate is saved for at most this long, so a move that was held up does not catch up at full speed. */
+const windowMs = 16
 
 export class MoveTask {
   readonly context: MovesContext
-  /** As it was when the task began. */
+  /** The move as it was recorded when the task began. Its `step` may be out of date. */
   readonly move: Move
   readonly batchLimits: PageLimits
-  /** The limits of one step at the rate of the move. */
+  /** The limits of one page of a scan or cleanup. At a low rate, pages are smaller so that the load stays even. */
   readonly pageLimits: PageLimits
   progress: MoveProgress = { keys: 0, bytes: 0, share: 0 }
+  /** Why the move does not advance, for status reports. It is cleared by a step that succeeds. */
   obstacle: string | undefined
   readonly term: number
+  /** The time from which the rate allows more work. */
   #dueMs: number
   #isEnded = false
   readonly #wakeSignal = new WakeSignal()
@@ -36,7 +41,7 @@ export class MoveTask {
     this.context = context
     this.move = move
     this.batchLimits = context.batchLimits ?? defaultBatchLimits
-    const bytesMax = Math.min(this.batchLimits.bytesMax, Math.ceil((move.bytesPerSecond * burstMs) / 1000))
+    const bytesMax = Math.min(this.batchLimits.bytesMax, Math.ceil((move.bytesPerSecond * windowMs) / 1000))
     this.pageLimits = { ...this.batchLimits, bytesMax }
     this.term = context.store.status().term
     this.#dueMs = context.clock.monotonicMs()
@@ -48,6 +53,7 @@ export class MoveTask {
     return !this.#concerns(store.shard.record?.move)
   }
 
+  /** Whether the recorded move is that of this task, and has not gone on to its cleanup since. */
   #concerns(move: Move | undefined): move is Move {
     return isSame(move, this.move) && (move?.step === 'cleaning') === (this.move.step === 'cleaning')
   }
@@ -57,7 +63,7 @@ export class MoveTask {
     this.#wakeSignal.wake()
   }
 
-  /** Repeats the step until the task is over, and with pauses while it fails. */
+  /** Repeats the step until the task is over. After a failure it backs off, but it never gives up. */
   async repeat(step: () => Promise<unknown>): Promise<void> {
     for (let failures = 0; !this.isOver; ) {
       try {
@@ -73,7 +79,10 @@ export class MoveTask {
     }
   }
 
-  /** Makes the change only if the task is not over when its turn comes. An answer may be older than a later task's fence. */
+  /**
+   * Changes the record, unless the task is over by the time the decision runs. Otherwise an old task could act on an
+   * outdated answer of the target, and lift a fence that a later task has committed.
+   */
   change(change: (record: ShardRecord, move: Move, view: DecisionView) => ShardRecord): Promise<void> {
     return decideOnRecord(this.context.store, (record, view) => ({
       result: undefined,
@@ -81,23 +90,24 @@ export class MoveTask {
     }))
   }
 
-  /** Ends early with the task. */
+  /** Resolves early if `end` is called. */
   async sleep(ms: number): Promise<void> {
     if (ms <= 0 || this.#isEnded) return
     await sleep(this.context.clock, Math.ceil(ms), this.#wakeSignal)
   }
 
-  /** The time until the rate allows more work. A timer may fire a millisecond early. */
+  /** The time until the rate allows more work. It is a millisecond short, because a timer may fire that much early. */
   get restMs(): number {
     return Math.max(0, Math.floor(this.#dueMs - this.context.clock.monotonicMs() - 1))
   }
 
+  /** Counts bytes against the rate of the move, which increases `restMs`. */
   spend(bytes: number): void {
-    const fromMs = Math.max(this.#dueMs, this.context.clock.monotonicMs() - burstMs)
+    const fromMs = Math.max(this.#dueMs, this.context.clock.monotonicMs() - windowMs)
     this.#dueMs = fromMs + (1000 * bytes) / this.move.bytesPerSecond
   }
 
-  /** The keys of all slots and databases. */
+  /** Estimates the number of keys in all databases, including those of slots that do not move. */
   async estimateKeys(): Promise<number> {
     const { databases } = this.context.store
     let keys = 0

@@ -1,32 +1,38 @@
-// Throttle: slows down all writes of the source while they outrun the stream, which could otherwise never reach the fence.
-// Until the stream has caught up, clients may add half as many operations to the log as it takes from there.
+// Throttle: backpressure on the clients of a move's source (moves.ts has the overview). The fence needs a moment at
+// which nearly the whole log is sent, and that never comes if clients write faster than the move sends.
+//
+// The *lag* is the number of logged operations that the move has not read yet. If it persists, the throttle makes it
+// shrink: for every two operations that the move reads, clients may add one. While the lag is above that allowance, the
+// throttle holds the store's write lock, so the writes to all slots wait. Reads go on.
 import { noop } from '../../../lib/base/empty.ts'
 import { WriteLock } from '../../store/write-lock.ts'
 import type { MovesContext } from './context.ts'
 
-/** A burst that the stream passes within this many batches is not slowed down. */
+/** Clients are not slowed down if the move catches up within this many batches. */
 const freeBatches = 16
-/** Writes go on after this time even if the target does not answer. */
+/** The lock is released after this time, even if the target does not answer. */
 const holdMsMax = 100
 
 export class Throttle {
   readonly #context: MovesContext
-  /** Since the stream was at the end of the log. */
+  /** The number of batches since the move was last at the end of the log. */
   #batches = 0
   #allowedLag = 0
+  /** Set while the throttle holds the lock. */
   #release: (() => void) | undefined
 
   constructor(context: MovesContext) {
     this.#context = context
   }
 
-  /** A batch has passed `taken` operations of the log without reaching its end, which is `lag` operations away. */
+  /** Called after a batch that has read `taken` operations of the log, and has left `lag` unread. */
   behind(taken: number, lag: number): void {
     this.#allowedLag = ++this.#batches <= freeBatches ? lag : this.#allowedLag - taken / 2
     if (lag <= this.#allowedLag) this.#release?.()
     else if (this.#release === undefined) this.#hold()
   }
 
+  /** Lets clients write freely, because the move has caught up, failed or ended. */
   reset(): void {
     this.#batches = 0
     this.#release?.()
@@ -41,6 +47,7 @@ export class Throttle {
       lock.release()
     }
     const cancel = clock.after(holdMsMax, this.#release)
+    // This empty decision only takes the lock. All later writes wait until it is released.
     store.decide({ lock, keys: [], decide: noop }).catch(noop)
   }
 }
