@@ -1,7 +1,9 @@
 // Freshness: finds out whether this member is up to date, by a read barrier once a second. That notices every cause
 // alike: a cut in the network, a missing majority, and a disk that hangs or is full. It counts sweeps instead of
 // measuring time, so a jump of the clock has no effect.
+
 import type { Reads } from '../store/store.ts'
+import { startGraceMs } from '../topology/events.ts'
 
 /** Longer than an election with the default timeout takes. */
 const staleSweeps = 4
@@ -13,7 +15,10 @@ export class Freshness {
   /** The sweep that began the newest barrier that has succeeded. */
   #confirmed = 0
   #isStale = false
+  #isReportedStale = false
+  #wasFresh = false
 
+  /** `onChange` is for the log. It is not called for a member that has just started and waits for its peers. */
   constructor(reads: Pick<Reads, 'barrier'>, onChange: (isStale: boolean) => void) {
     this.#reads = reads
     this.#onChange = onChange
@@ -39,8 +44,11 @@ export class Freshness {
   }
 
   #set(isStale: boolean): void {
-    if (isStale === this.#isStale) return
     this.#isStale = isStale
+    const isStarting = !this.#wasFresh && this.#sweeps * 1_000 < startGraceMs
+    if (!isStale) this.#wasFresh = true
+    if (isStarting || isStale === this.#isReportedStale) return
+    this.#isReportedStale = isStale
     this.#onChange(isStale)
   }
 }

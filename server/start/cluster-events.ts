@@ -10,6 +10,7 @@ const pollMs = 100
 const lines: Readonly<Record<ClusterEvent['kind'], readonly [LogLevel, string]>> = {
   elected: ['info', 'a leader was elected'],
   'peer-lost': ['warn', 'the connection to a member is lost'],
+  'peer-unreachable': ['warn', 'a member cannot be reached: start it, or check its log and the network'],
   'peer-back': ['info', 'a member is connected again'],
   'quorum-lost': ['error', 'the quorum is lost: start the missing members, or repair the network'],
   'quorum-back': ['info', 'the quorum is restored'],

@@ -4,7 +4,7 @@ import { type ClusterView, leaderOf, memberOf } from './view.ts'
 
 export type ClusterEvent =
   | { readonly kind: 'elected'; readonly leader: string; readonly term: number }
-  | { readonly kind: 'peer-lost'; readonly peer: string }
+  | { readonly kind: 'peer-lost' | 'peer-unreachable'; readonly peer: string }
   | { readonly kind: 'peer-back'; readonly peer: string; readonly afterMs: number }
   | { readonly kind: 'quorum-lost'; readonly unreachable: readonly string[] }
   | { readonly kind: 'quorum-back'; readonly afterMs: number }
@@ -21,12 +21,18 @@ type ObservedView = Pick<ClusterView, 'members' | 'peers' | 'term' | 'drains'>
 /** The quorum counts as lost after this many election timeouts without a leader: time for two rounds of voting. */
 const quorumTimeouts = 4
 
+/** Members seldom start at the same moment, so one waits this long for its peers before it warns of their absence. */
+export const startGraceMs = 30_000
+
+/** An `awaited` peer has not been connected yet. A `missing` one has been reported as lost or unreachable. */
+type PeerState = { readonly kind: 'connected' } | { readonly kind: 'awaited' | 'missing'; readonly sinceMs: number }
+
 export class ClusterEvents {
   readonly #view: ObservedView
   readonly #options: ClusterEventsOptions
   readonly #counts = new Map<ClusterEvent['kind'], number>()
-  /** The peers that have been connected, by name, which a member keeps when it returns under a new id. */
-  #peers = new Map<string, { readonly lostMs?: number }>()
+  /** The peers by name, which a member keeps when it returns under a new id. */
+  #peers = new Map<string, PeerState>()
   #term = 0
   #quorum: 'awaited' | 'present' | 'lost' = 'awaited'
   #leaderlessMs: number | undefined
@@ -68,18 +74,27 @@ export class ClusterEvents {
       const member = memberOf({ members }, id)
       if (member === undefined || member.standing === 'leaving') continue
       const peer = member.name
-      const lostMs = before.get(peer)?.lostMs
-      if (isConnected) {
-        this.#peers.set(peer, {})
-        if (lostMs !== undefined) this.#report({ kind: 'peer-back', peer, afterMs: Math.round(nowMs - lostMs) })
-        continue
-      }
-      unreachable.push(peer)
-      if (!before.has(peer)) continue
-      this.#peers.set(peer, { lostMs: lostMs ?? nowMs })
-      if (lostMs === undefined) this.#report({ kind: 'peer-lost', peer })
+      const state = before.get(peer) ?? { kind: 'awaited', sinceMs: nowMs }
+      this.#peers.set(peer, this.#updatePeer(peer, state, isConnected, nowMs))
+      if (!isConnected) unreachable.push(peer)
     }
     return unreachable
+  }
+
+  /** Reports a change of the peer, and returns its next state. */
+  #updatePeer(peer: string, state: PeerState, isConnected: boolean, nowMs: number): PeerState {
+    if (isConnected) {
+      if (state.kind === 'missing')
+        this.#report({ kind: 'peer-back', peer, afterMs: Math.round(nowMs - state.sinceMs) })
+      return { kind: 'connected' }
+    }
+    if (state.kind === 'connected') {
+      this.#report({ kind: 'peer-lost', peer })
+      return { kind: 'missing', sinceMs: nowMs }
+    }
+    if (state.kind === 'missing' || nowMs - state.sinceMs < startGraceMs) return state
+    this.#report({ kind: 'peer-unreachable', peer })
+    return { ...state, kind: 'missing' }
   }
 
   #updateLeader(nowMs: number, unreachable: readonly string[]): void {

@@ -147,8 +147,10 @@ export class Acceptor {
 
   #refuse(connection: Connection, hello: Hello, from: string, refusal: HandshakeRefusal): undefined {
     connection.begin(refusalFrame(refusal))
-    // Each new shard is a stranger for a moment. It logs the refusal itself if that lasts.
-    if (hello.channel !== 'shard' || refusal.code !== 'stranger') this.#notifyRefusal(hello, from, refusal)
+    // In a healthy start, some members are ready before others, and a new shard is a stranger for a moment. The
+    // dialling side warns if it cannot connect for long.
+    const isExpected = refusal.code === 'bootstrapping' || (hello.channel === 'shard' && refusal.code === 'stranger')
+    if (!isExpected) this.#notifyRefusal(hello, from, refusal)
     connection.closeAfterFlush()
   }
 

@@ -96,6 +96,7 @@ function takeAnswer(
   const reader = new ByteReader(payload)
   if (kind === frameKinds.refusal) {
     const { code, sentence } = readRefusal(reader)
+    if (code === 'bootstrapping') throw new TransportFault('STARTING', sentence)
     throw new TransportFault(code === 'certificate' ? 'TLS' : 'REFUSED', sentence)
   }
   if (kind !== frameKinds.welcome) throw badBytes(`a frame of kind ${kind} arrived before the welcome`)

@@ -4,6 +4,7 @@
 const transportFaultCodes = {
   BYTES: 'The received bytes violate the protocol, so the connection is closed.',
   REFUSED: 'The other node refuses the connection and gives the reason.',
+  STARTING: 'The other node is still starting, and does not accept the connections of members yet.',
   IDENTITY: 'A different node than the dialled one answered.',
   INSECURE: 'The address can be reached by other machines, and the connection would not be encrypted.',
   TLS: 'The TLS handshake failed, or one side rejects the certificate of the other.',

@@ -27,7 +27,17 @@ function eventsOf(phases: readonly Phase[], electionTimeoutMs = 500): ClusterEve
 const healthy: Phase = [1_000, 1, '2', '23']
 
 test('a member that waits for its peers has lost nothing', () => {
-  expect(eventsOf([[60_000, 0, '', ''], healthy])).toEqual([{ kind: 'elected', leader: '2', term: 1 }])
+  expect(eventsOf([[29_000, 0, '', ''], healthy])).toEqual([{ kind: 'elected', leader: '2', term: 1 }])
+})
+
+test('peers that stay unreachable after the start are reported once, but not as a loss', () => {
+  expect(eventsOf([[60_000, 0, '', ''], healthy])).toEqual([
+    { kind: 'peer-unreachable', peer: '2' },
+    { kind: 'peer-unreachable', peer: '3' },
+    { kind: 'peer-back', peer: '2', afterMs: 60_000 },
+    { kind: 'peer-back', peer: '3', afterMs: 60_000 },
+    { kind: 'elected', leader: '2', term: 1 }
+  ])
 })
 
 test('a failover is one lost peer and one election', () => {

@@ -17,7 +17,7 @@ const directory = temporaryDirectory()
 const secondsMax = isLong ? 5 : 30
 const env = isLong ? process.env : { ...process.env, VARVE_CLUSTER_ELECTION_TIMEOUT_MS: String(calmElectionMs) }
 
-test('three nodes are ready soon, and stop after SIGTERM', async () => {
+test('three nodes are ready soon without a warning, and stop after SIGTERM', async () => {
   const ports = await steadyPorts(6)
   const args = [script, `--dir=${join(directory.path, 'nodes')}`, `--ports=${ports}`]
   const child = tracked(spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'], env }))
@@ -37,6 +37,7 @@ test('three nodes are ready soon, and stop after SIGTERM', async () => {
   // A node may serve before it has heard of the first leader.
   const status = () => varve(['cluster', 'status', '--json', '--port', String(ports[1])])
   await expect.poll(async () => JSON.parse((await status()).stdout).leader, { timeout: 60_000 }).toBe('1')
+  expect(said).not.toContain('"level":"warn"')
   child.kill('SIGTERM')
   expect(await closed).toEqual([0, null])
 })

@@ -40,6 +40,7 @@ async function start(args: readonly string[], env = process.env): Promise<(signa
     .poll(() => said.includes('Ctrl-C stops everything') || child.exitCode !== null, { timeout: 120_000 })
     .toBe(true)
   expect(said.replace(/^.*"level":"(info|warn)".*\n/gm, '')).toMatch(/shard2: 127.0.0.1:\d+, console http/)
+  expect(said).not.toContain('a connection between members')
   return (signal = 'SIGINT') => {
     process.kill(-Number(child.pid), signal)
     return closed

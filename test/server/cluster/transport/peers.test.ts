@@ -112,6 +112,19 @@ describe('the handshake', () => {
     expect(first.seen.messages).toEqual([])
   })
 
+  test.each([
+    ['belongs to no cluster yet', ''],
+    ['is still opening its data directory', 'cluster']
+  ])('neither side logs a refusal by a node that %s', async (reason, clusterId) => {
+    const late = await transportOf(1, 'a', { clusterId })
+    const early = await transportOf(2, 'b')
+    early.transport.become(identityOf(early.member), [late.member, early.member])
+    await early.seen.until(() => early.seen.notices.length === 2)
+    const failed = { kind: 'failed', fault: { message: `Node "a" ${reason}.` } }
+    expect(early.seen.notices).toMatchObject([failed, failed])
+    expect(late.seen.notices).toEqual([])
+  })
+
   test('a member with an empty directory is refused under its old name', async () => {
     const [first, lost] = (await groupOf(2)) as [Opened, Opened]
     await lost.transport.close()
