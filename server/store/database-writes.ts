@@ -31,7 +31,7 @@ export class DatabaseWrites implements QueuedDatabase {
     this.changes = library?.allChanges ?? new Changes()
     this.watches = library?.watches ?? new Watches()
     this.databases = new Databases(engine, () => this.#isSwapping)
-    this.#shareSlots(databaseIndexes)
+    this.#sharePositions(databaseIndexes)
   }
 
   /** The writes of a shared database are reported by `#library`. */
@@ -39,8 +39,8 @@ export class DatabaseWrites implements QueuedDatabase {
     return this.changes.hasListeners && this.#library === undefined
   }
 
-  #shareSlots(order: readonly number[]): void {
-    this.#library?.setSlots(order.map((database) => this.databases.slotOf(database)))
+  #sharePositions(order: readonly number[]): void {
+    this.#library?.setPositions(order.map((database) => this.databases.positionOf(database)))
   }
 
   refusalOf(): Error | undefined {
@@ -111,8 +111,10 @@ export class DatabaseWrites implements QueuedDatabase {
 
   /** A delete must not create a space: that would be a put, which a full disk refuses. */
   #idOf(idOfName: (name: string) => number): IdOf {
-    return (slot, isPut) =>
-      isPut || this.databases.storedIdAt(slot) !== undefined ? idOfName(slot === 0 ? '' : spaceNameOf(slot)) : undefined
+    return (position, isPut) =>
+      isPut || this.databases.storedIdAt(position) !== undefined
+        ? idOfName(position === 0 ? '' : spaceNameOf(position))
+        : undefined
   }
 
   #free(writes: readonly Write[]): void {
@@ -127,14 +129,14 @@ export class DatabaseWrites implements QueuedDatabase {
       this.databases.holds(order[database] ?? database, key)
     this.watches.swapped(swappedBy(order), holds)
     try {
-      this.#shareSlots(order)
+      this.#sharePositions(order)
       const written = this.#write(batch, sync)
       this.#isSwapping = true
       await this.#report(written, [{ type: 'reset' }])
     } finally {
       this.#isSwapping = false
       this.databases.invalidate()
-      this.#shareSlots(databaseIndexes)
+      this.#sharePositions(databaseIndexes)
     }
   }
 

@@ -1,7 +1,7 @@
 // Databases: the numbered databases of SELECT, as key spaces of the engine.
 //
-// There are 16 slots. Slot 0 is the default space, and slot n is the space `redis-db<n>`. Database n uses slot n until
-// SWAPDB exchanges the slots of two databases. The system space then holds the slot of each database:
+// The 16 spaces have fixed positions. Position 0 is the default space, and position n is the space `redis-db<n>`. Database n uses position n until
+// SWAPDB exchanges the positions of two databases. The system space then holds the position of each database:
 //
 //   databases    {"formatVersion":1,"slots":[1,0,2,3,4,5,6,7,8,9,10,11,12,13,14,15]}
 //   swapped:<n>  true; the sequence of this entry tells change feeds when database n was last swapped
@@ -18,7 +18,7 @@ import { countedKeysMax, type DatabaseSummary, databaseIndexes, type Key, system
 
 export type KeySpace = Space<Buffer, Buffer>
 
-export const slotsKey = 'databases'
+export const positionsKey = 'databases'
 const formatVersion = 1
 export const systemSpace = 0
 const sampledKeys = 128
@@ -28,7 +28,7 @@ const countedEstimateMax = 2_000_000
 
 type Summary = Omit<DatabaseSummary, 'database'>
 
-export const spaceNameOf = (slot: number): string => `redis-db${slot}`
+export const spaceNameOf = (position: number): string => `redis-db${position}`
 
 const swapPrefix = 'swapped:'
 const swapKeyOf = (database: number): string => `${swapPrefix}${database}`
@@ -61,18 +61,18 @@ export function recordWriteIn(all: readonly Writes[]): Write | undefined {
   return last
 }
 
-/** The id of a slot's space for a write; undefined if the space does not exist and the write is no put. */
-export type IdOf = (slot: number, isPut: boolean) => number | undefined
+/** The id of a position's space for a write; undefined if the space does not exist and the write is no put. */
+export type IdOf = (position: number, isPut: boolean) => number | undefined
 
 export class Databases {
   readonly #engine: Database<Buffer, Buffer>
   readonly #isChanging: () => boolean
-  /** The spaces that are known to exist, by slot. */
+  /** The spaces that are known to exist, by position. */
   readonly #spaces: (KeySpace | undefined)[]
-  #slots = databaseIndexes
+  #positions = databaseIndexes
   #isStale = true
 
-  /** While `isChanging` returns true, a swap may become visible at any moment, so the slots are read at each use. */
+  /** While `isChanging` returns true, a swap may become visible at any moment, so the positions are read at each use. */
   constructor(engine: Database<Buffer, Buffer>, isChanging: () => boolean) {
     this.#engine = engine
     this.#isChanging = isChanging
@@ -93,8 +93,8 @@ export class Databases {
   }
 
   nameOf(database: number): string {
-    const slot = this.slotOf(database)
-    return slot === 0 ? '' : spaceNameOf(slot)
+    const position = this.positionOf(database)
+    return position === 0 ? '' : spaceNameOf(position)
   }
 
   randomBytes(count: number): Uint8Array {
@@ -105,30 +105,30 @@ export class Databases {
     return this.#engine.flush()
   }
 
-  /** The stored slots may have changed. */
+  /** The stored positions may have changed. */
   invalidate(): void {
     this.#isStale = true
   }
 
-  slotOf(database: number): number {
+  positionOf(database: number): number {
     if (this.#isStale || this.#isChanging()) {
-      this.#slots = slotsOf(this.#engine.system.getSync(slotsKey))
+      this.#positions = parsePositions(this.#engine.system.getSync(positionsKey))
       this.#isStale = false
     }
-    return this.#slots[database] ?? database
+    return this.#positions[database] ?? database
   }
 
   spaceOf(database = 0): KeySpace {
-    return this.spaceAt(this.slotOf(database))
+    return this.spaceAt(this.positionOf(database))
   }
 
-  spaceAt(slot: number): KeySpace {
-    const known = this.#spaces[slot]
+  spaceAt(position: number): KeySpace {
+    const known = this.#spaces[position]
     // The program that shares a database may drop a space.
     if (known?.storedId !== undefined) return known
-    const space: KeySpace = this.#engine.space(spaceNameOf(slot))
+    const space: KeySpace = this.#engine.space(spaceNameOf(position))
     // On a member, the object of a space that does not exist yet becomes invalid with the first write.
-    if (space.storedId !== undefined) this.#spaces[slot] = space
+    if (space.storedId !== undefined) this.#spaces[position] = space
     return space
   }
 
@@ -143,13 +143,13 @@ export class Databases {
 
   /** The id of the database's space; undefined if nothing was ever written into it. */
   storedIdOf(database: number): number | undefined {
-    return this.storedIdAt(this.slotOf(database))
+    return this.storedIdAt(this.positionOf(database))
   }
 
-  storedIdAt(slot: number): number | undefined {
+  storedIdAt(position: number): number | undefined {
     // The record of a new space is visible with its first write, but its object has the id only once that is durable.
-    const record = () => this.#engine.system.getSync(`space:${spaceNameOf(slot)}`) as { id: number } | undefined
-    return this.spaceAt(slot).storedId ?? record()?.id
+    const record = () => this.#engine.system.getSync(`space:${spaceNameOf(position)}`) as { id: number } | undefined
+    return this.spaceAt(position).storedId ?? record()?.id
   }
 
   /** The sequence of the last swap of the database; 0 if there was none. */
@@ -159,11 +159,11 @@ export class Databases {
 
   /** The entries of all databases. The source shows the latest state unless it is a snapshot. */
   source(isSnapshot: boolean, mode?: SourceOptions['mode'], dueMs?: number): StoredSource {
-    this.slotOf(0)
-    const slots = this.#slots
+    this.positionOf(0)
+    const positions = this.#positions
     const ids: (number | null)[] = []
     const idOf = (database: number): number | undefined => {
-      if (ids[database] === undefined) ids[database] = this.storedIdAt(slots[database] ?? database) ?? null
+      if (ids[database] === undefined) ids[database] = this.storedIdAt(positions[database] ?? database) ?? null
       return ids[database] ?? undefined
     }
     return this.#engine.source({ idOf, snapshot: isSnapshot ? this.#engine.snapshot() : undefined, mode, dueMs })
@@ -173,8 +173,8 @@ export class Databases {
   encode(batch: Batch, all: readonly Writes[], order: readonly number[] | undefined, idOf: IdOf): void {
     // The records of the system space come first, because members look only at the first key to find them.
     if (order !== undefined) {
-      const slots = order.map((database) => this.slotOf(database))
-      batch.put(systemSpace, slotsKey, JSON.stringify({ formatVersion, slots }))
+      const positions = order.map((database) => this.positionOf(database))
+      batch.put(systemSpace, positionsKey, JSON.stringify({ formatVersion, slots: positions }))
     }
     const record = recordWriteIn(all)
     if (record !== undefined) addWrite(batch, systemSpace, record)
@@ -225,7 +225,7 @@ export class Databases {
   }
 
   #idOf(database: number, isPut: boolean, idOf: IdOf): number | undefined {
-    return database === systemDatabase ? systemSpace : idOf(this.slotOf(database), isPut)
+    return database === systemDatabase ? systemSpace : idOf(this.positionOf(database), isPut)
   }
 
   /** The databases that have keys. */
@@ -273,10 +273,10 @@ async function estimated(space: KeySpace, estimate: number): Promise<Summary> {
   return { keys: estimate, expiring: Math.round(estimate * share), meanTtlMs, isExact: false }
 }
 
-function slotsOf(record: unknown): readonly number[] {
+function parsePositions(record: unknown): readonly number[] {
   if (record === undefined) return databaseIndexes
-  const { formatVersion: found, slots } = (record ?? {}) as { formatVersion?: unknown; slots?: unknown }
-  const isValid = found === formatVersion && Array.isArray(slots) && slots.length === databaseIndexes.length
-  if (isValid && databaseIndexes.every((slot) => slots.includes(slot))) return slots
-  throw new VarveError('VARVE_UNSUPPORTED', `The record '${slotsKey}' has an unknown format. Upgrade varve.`)
+  const { formatVersion: found, slots: positions } = (record ?? {}) as { formatVersion?: unknown; slots?: unknown }
+  const isValid = found === formatVersion && Array.isArray(positions) && positions.length === databaseIndexes.length
+  if (isValid && databaseIndexes.every((position) => positions.includes(position))) return positions
+  throw new VarveError('VARVE_UNSUPPORTED', `The record '${positionsKey}' has an unknown format. Upgrade varve.`)
 }

@@ -14,7 +14,7 @@ import { Isolation } from './isolation.ts'
 import { databaseIndexes, systemDatabase } from './store.ts'
 import { Watches } from './watches.ts'
 
-const spaceNames = databaseIndexes.map((slot) => (slot === 0 ? '' : spaceNameOf(slot)))
+const spaceNames = databaseIndexes.map((position) => (position === 0 ? '' : spaceNameOf(position)))
 
 export class LibraryWrites implements WriteListener {
   readonly handle: SharedHandle
@@ -23,8 +23,8 @@ export class LibraryWrites implements WriteListener {
   /** Only the writes of the program, without its records of expiries. */
   readonly changes = new Changes()
   readonly #isolations = new Set<Isolation>()
-  /** The slot of each database at the end of the log. */
-  #slots = databaseIndexes
+  /** The position of each database at the end of the log. */
+  #positions = databaseIndexes
 
   constructor(database: unknown) {
     this.handle = new SharedHandle(database, this)
@@ -34,13 +34,13 @@ export class LibraryWrites implements WriteListener {
     return this.handle.waiters
   }
 
-  setSlots(slots: readonly number[]): void {
-    this.#slots = slots
+  setPositions(positions: readonly number[]): void {
+    this.#positions = positions
     this.waiters.regroup()
   }
 
   spaceOf(database: number): string {
-    return spaceNames[this.#slots[database] as number] as string
+    return spaceNames[this.#positions[database] as number] as string
   }
 
   get hasIndexes(): boolean {
@@ -79,7 +79,8 @@ export class LibraryWrites implements WriteListener {
     return operations.flatMap((operation) => {
       const { space } = operation
       const database =
-        databases.get(space) ?? this.#slots.indexOf(spaceNames.findIndex((name) => this.handle.isSpace(name, space)))
+        databases.get(space) ??
+        this.#positions.indexOf(spaceNames.findIndex((name) => this.handle.isSpace(name, space)))
       databases.set(space, database)
       return database < 0 ? [] : { ...operation, database, timeMs }
     })

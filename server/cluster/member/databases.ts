@@ -4,7 +4,7 @@ import { isMovedAfter } from '../../../lib/changes/moved.ts'
 import { type Batch, type EntryBody, type Member, operationsOf } from '../../../lib/member/member.ts'
 import { SpaceIds } from '../../../lib/member/space-ids.ts'
 import { type Change, Changes } from '../../store/changes.ts'
-import { Databases, type IdOf, slotsKey, spaceNameOf, systemSpace, type Writes } from '../../store/databases.ts'
+import { Databases, type IdOf, positionsKey, spaceNameOf, systemSpace, type Writes } from '../../store/databases.ts'
 import { databaseIndexes } from '../../store/store.ts'
 import { Ownership } from '../../topology/shards/ownership.ts'
 import { shardRecordKey } from '../../topology/shards/record.ts'
@@ -12,7 +12,7 @@ import type { LogIndex, Entry as RaftEntry } from '../raft/types.ts'
 import { isOfSystem } from './log/entries.ts'
 import { shiftExpiries } from './time/conversion.ts'
 
-const slotsKeyBytes = Buffer.from(slotsKey)
+const positionsKeyBytes = Buffer.from(positionsKey)
 const reset: readonly Change[] = [{ type: 'reset' }]
 
 export class MemberDatabases extends Databases {
@@ -81,10 +81,10 @@ export class MemberDatabases extends Databases {
 
   /** Adds the names of new spaces to the batch. REQUIRES: this member leads and is ready. */
   idOfIn(batch: Batch): IdOf {
-    return (slot, isPut) => {
-      const { storedId } = this.spaceAt(slot)
+    return (position, isPut) => {
+      const { storedId } = this.spaceAt(position)
       if (storedId !== undefined) return storedId
-      const name = spaceNameOf(slot)
+      const name = spaceNameOf(position)
       return isPut || this.#ids.isProposed(name) ? this.#ids.create(name, batch) : undefined
     }
   }
@@ -137,7 +137,7 @@ export class MemberDatabases extends Databases {
         const isMoved = this.#movingAt === entry.index
         if (space === systemSpace) {
           this.#movingAt = isMovedAfter(operation, isMoved) ? entry.index : 0
-          if (operation.type === 'put' && slotsKeyBytes.equals(operation.key)) return reset
+          if (operation.type === 'put' && positionsKeyBytes.equals(operation.key)) return reset
           continue
         }
         // Listeners find expiries by the times of the puts, and would take this for a delete.

@@ -28,7 +28,7 @@ export class Cleanup {
   readonly #task: MoveTask
   readonly #mask: Uint8Array
   /**
-   * The index of the key space that is being read. The cleanup goes through spaces instead of database numbers, because
+   * The position of the key space that is being read. The cleanup goes through spaces instead of database numbers, because
    * SWAPDB may exchange those meanwhile.
    */
   #space = 0
@@ -73,7 +73,9 @@ export class Cleanup {
 
   /** The number of the database that uses the space at this moment. */
   get #database(): number {
-    return databaseIndexes.findIndex((database) => this.#task.context.store.databases.slotOf(database) === this.#space)
+    return databaseIndexes.findIndex(
+      (database) => this.#task.context.store.databases.positionOf(database) === this.#space
+    )
   }
 
   async #readPage(): Promise<Page> {

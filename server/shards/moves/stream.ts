@@ -23,7 +23,7 @@ import {
   ownerOf
 } from '../../../lib/collections/structures/sub-entries.ts'
 import { VarveError } from '../../../lib/index.ts'
-import { slotsKey, systemSpace } from '../../store/databases.ts'
+import { positionsKey, systemSpace } from '../../store/databases.ts'
 import { fetched } from '../../store/reading.ts'
 import { type Key, systemDatabase } from '../../store/store.ts'
 import { maskOf } from '../../topology/shards/slot-set.ts'
@@ -144,7 +144,7 @@ export class MoveStream {
       if (space === systemSpace) {
         const key = operation.type === 'deleteRange' ? operation.range.gte : operation.key
         if (isSubEntryKey(key) && scan.hasReached(systemDatabase, key)) await addPart(operation, key, reading)
-        else if (key.length === slotsKey.length && Buffer.from(key).toString() === slotsKey)
+        else if (key.length === positionsKey.length && Buffer.from(key).toString() === positionsKey)
           throw new BrokenStream('SWAPDB was run in the source. Repeat the move.')
       } else if (operation.type === 'deleteRange')
         throw new BrokenStream('A range of keys was deleted in the source. Repeat the move.')

@@ -2,7 +2,7 @@
 // on the member of its client and sees what that member applies, so a change of leader does not affect it.
 import { isSubEntryKey } from '../../../../lib/collections/structures/sub-entries.ts'
 import { type EntryBody, operationsOf } from '../../../../lib/member/member.ts'
-import { slotsKey, swappedDatabaseOf, systemSpace } from '../../../store/databases.ts'
+import { positionsKey, swappedDatabaseOf, systemSpace } from '../../../store/databases.ts'
 import type { WatchedLog, Watches } from '../../../store/watches.ts'
 import type { Entry, LogIndex } from '../../raft/types.ts'
 import type { MemberDatabases } from '../databases.ts'
@@ -66,7 +66,7 @@ export class MemberWatchedLog implements WatchedLog {
       if (space === systemSpace) {
         if (isSubEntryKey(key)) continue
         const text = Buffer.from(key).toString('latin1')
-        if (text === slotsKey) swapped = []
+        if (text === positionsKey) swapped = []
         const database = swappedDatabaseOf(text)
         if (database !== undefined) swapped?.push(database)
         continue
