@@ -85,6 +85,8 @@ export interface ServerOptions extends Listening {
   /** Without it, connections are not encrypted. */
   readonly tls?: TlsOptions | undefined
   readonly clock?: ServerClock
+  /** Replaces `Math.random` in a simulation. */
+  readonly random?: () => number
   /** @see ServerView.loadingMs */
   readonly loadingMs?: number
   /** The RESP commands by name; all of varve's by default. */
@@ -411,7 +413,7 @@ export class Server {
 
   #makeView(options: ServerOptions): ServerView {
     const { reads, onScriptLog, onSlow, onShutdown, backups, configFile, loadingMs, stalls } = options
-    const { commands = allCommands, runId = randomBytes(20).toString('hex') } = options
+    const { commands = allCommands, random = Math.random, runId = randomBytes(20).toString('hex') } = options
     const clients = this.#callers
     const address = () => this.#listener?.address
     const socket = () => this.#socketListener
@@ -465,8 +467,8 @@ export class Server {
       loadingMs,
       stalls,
       nowMs: this.#clock.dateMs,
-      cursors: new CursorTable(Math.random),
-      random: Math.random,
+      cursors: new CursorTable(random),
+      random,
       status: () => store.status(),
       engineStats: () => store.engineStats()
     }

@@ -1,7 +1,6 @@
 // VARVE.SESSION OPEN and CLOSE begin and end a client session (docs/server/client-sessions.md). execute/once.ts unwraps the
 // requests of VARVE.ONCE.
 
-import { randomBytes } from 'node:crypto'
 import { argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, ok, type Reply, textValue } from '../../protocol/reply.ts'
 import { bucketCount, keyOfBucket, ownerOf, SessionRecord } from '../../services/sessions/record.ts'
@@ -52,7 +51,8 @@ function open({ workspace, caller: { user, server } }: Keyspace): Reply {
     if (record === undefined && system.get(key) !== undefined) system.del(key)
     return record?.usedMs ?? -1
   })
-  const id = `${buckets[usedMs.indexOf(Math.min(...usedMs))]}-${randomBytes(8).toString('hex')}`
+  const suffix = Buffer.from(server.store.databases.randomBytes(8)).toString('hex')
+  const id = `${buckets[usedMs.indexOf(Math.min(...usedMs))]}-${suffix}`
   new SessionRecord(ownerOf(id, user)).write(system, keyOfId(id))
   return textValue(id)
 }

@@ -13,6 +13,7 @@ import { Server } from '../../server.ts'
 import type { ServedShards } from '../../topology/shards/view.ts'
 import type { Request } from '../transactions.ts'
 import type { PeersContext } from './peers.ts'
+import { hashText, Random } from '../random.ts'
 
 /** The parts of a process that belong to a shard. */
 export interface ShardParts extends Pick<ServedShards, 'map' | 'calls' | 'start' | 'publish'> {
@@ -91,7 +92,9 @@ export class SimulatedServer {
     this.#shard = startShard(clock)
     // The other parts serve only commands that no simulated client sends.
     const shards = this.#shard as unknown as ServedShards | undefined
-    this.#server = Server.withoutListener({ store, nodeId: id, runId, shards, forwardsWrites: true, clock, onFault })
+    const numbers = new Random(hashText(runId))
+    const environment = { runId, clock, random: () => numbers.next() / 2 ** 32 }
+    this.#server = Server.withoutListener({ ...environment, store, nodeId: id, shards, forwardsWrites: true, onFault })
   }
 
   connect(): MemoryConnection {

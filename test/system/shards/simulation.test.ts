@@ -34,6 +34,11 @@ describe('simulation of shards', () => {
     expect(putBacks).toBeGreaterThan(0)
   })
 
+  test('a seed also determines the ids of client sessions', async () => {
+    const options = { seed: 3, steps: 1_500, seedClass: 'orders' }
+    expect(await simulateShards(options)).toEqual(await simulateShards(options))
+  })
+
   test('a seed gives the same run with its recorded plan, and on the command line', async () => {
     const options = { seed: 7, steps: 1_500 }
     const once = await simulateShards(options)
