@@ -15,31 +15,29 @@ import { Collections } from '../collections.ts'
 import { checkHistories, checkVerdicts } from '../histories.ts'
 import { classOf, drawPlan, type Fault } from '../plan.ts'
 import { Queues } from '../queues.ts'
-import { Random } from '../random.ts'
-import { Scheduler } from '../scheduler.ts'
-import type { Outcome } from '../simulation.ts'
-import { Trace, type TraceListener } from '../trace.ts'
+import type { Random } from '../random.ts'
+import {
+  type AsyncScenario,
+  type Phase,
+  Runner,
+  type SimulationOptions,
+  type SimulationOutcome,
+  until
+} from '../runner.ts'
+import type { Scheduler } from '../scheduler.ts'
+import type { Trace } from '../trace.ts'
 import { Transactions } from '../transactions.ts'
-import { type Broken, brokenBy } from '../violation.ts'
 import { checkContents, digestOf, isSettled, verifyCollectionsOf } from './agreement.ts'
 import { ProductionCluster } from './cluster.ts'
 import { connectTo, type NodeConnection } from './connection.ts'
 import { ExpiryChecks } from './expiry.ts'
 import { ProductionFaults } from './faults.ts'
-import { runUntil } from './phase.ts'
 import { type ProductionClass, type ProductionFaultKind, productionClasses, productionFaultKinds } from './plan.ts'
 import { drawSettings } from './settings.ts'
 import { VirtualTime } from './time.ts'
 import { TransactionClients } from './transaction-clients.ts'
 
-export interface ProductionOptions {
-  readonly seed: number
-  /** Minimum number of events. */
-  readonly steps: number
-  readonly plan?: readonly Fault<ProductionFaultKind>[]
-  readonly seedClass?: string
-  readonly listener?: TraceListener
-}
+export type ProductionOptions = SimulationOptions<ProductionFaultKind>
 
 export interface ProductionTotals {
   readonly events: number
@@ -77,7 +75,7 @@ export interface ProductionTotals {
   readonly undecided: number
 }
 
-export type ProductionOutcome = Outcome<ProductionTotals, ProductionFaultKind>
+export type ProductionOutcome = SimulationOutcome<ProductionTotals, ProductionFaultKind>
 
 const acknowledgedMin = 30
 const servedPerClientMin = 40
@@ -95,17 +93,17 @@ export function productionClassOf(seed: number, name?: string): ProductionClass 
 
 /** Only one run at a time per process, because it replaces the timers of the process. */
 export async function simulateProduction(options: ProductionOptions): Promise<ProductionOutcome> {
-  const run = new Run(options)
-  return run.outcome()
+  const runner = new Runner(options, productionClasses)
+  return runner.run(new ProductionScenario(runner))
 }
 
-class Run {
+class ProductionScenario implements AsyncScenario<ProductionTotals, ProductionFaultKind> {
   readonly #options: ProductionOptions
   readonly #seedClass: ProductionClass
-  readonly #scheduler = new Scheduler()
-  readonly #time: VirtualTime
+  readonly #scheduler: Scheduler
+  readonly time: VirtualTime
   readonly #trace: Trace
-  readonly #cluster: ProductionCluster
+  readonly cluster: ProductionCluster
   readonly #clients: Clients
   readonly #transactions: TransactionClients<NodeConnection>
   readonly #faults: ProductionFaults
@@ -113,48 +111,31 @@ class Run {
   #undecided = 0
   #verified = 0
 
-  constructor(options: ProductionOptions) {
-    const { seed, plan, seedClass, listener } = options
+  constructor({ options, seedClass, random, scheduler, trace }: Runner<ProductionOptions, ProductionClass>) {
+    const { plan } = options
     this.#options = options
-    this.#seedClass = productionClassOf(seed, seedClass)
-    const random = new Random(seed)
+    this.#seedClass = seedClass
+    this.#scheduler = scheduler
     const settings = drawSettings(random.stream('settings'), this.#seedClass.tuning)
-    this.#time = new VirtualTime(this.#scheduler, () => this.#wakeAll())
-    this.#trace = new Trace(this.#scheduler, listener)
-    this.#cluster = new ProductionCluster({
-      scheduler: this.#scheduler,
-      time: this.#time,
-      trace: this.#trace,
+    this.time = new VirtualTime(this.#scheduler, () => this.#wakeAll())
+    this.#trace = trace
+    this.cluster = new ProductionCluster({
+      scheduler,
+      time: this.time,
+      trace,
       random: random.stream('cluster'),
       settings
     })
-    this.#clients = new Clients(this.#cluster, settings.client, random.stream('clients'))
+    this.#clients = new Clients(this.cluster, settings.client, random.stream('clients'))
     this.#transactions = this.#clientsOfServers(random.stream('transactions'))
-    this.#expiry = new ExpiryChecks(this.#cluster, random.stream('expiry'))
+    this.#expiry = new ExpiryChecks(this.cluster, random.stream('expiry'))
     const { weights } = this.#seedClass
     const drawn = plan ?? drawPlan(random.stream('faults'), productionFaultKinds, weights, settings.faultEveryMs)
-    this.#faults = new ProductionFaults(this.#cluster, drawn)
+    this.#faults = new ProductionFaults(this.cluster, drawn)
   }
 
-  async outcome(): Promise<ProductionOutcome> {
-    const { seed, steps } = this.#options
-    try {
-      const violation = await this.#violation()
-      return {
-        seed,
-        seedClass: this.#seedClass.name,
-        steps,
-        traceHash: this.#trace.hash(),
-        totals: this.#totals(),
-        plan: this.#faults.begun,
-        ...(violation && { violation })
-      }
-    } finally {
-      await this.#cluster.end()
-      // The turn of the servers is shared by the whole process, and must not keep a virtual callback.
-      await this.#time.settle()
-      this.#time.end()
-    }
+  begunFaults(): readonly Fault<ProductionFaultKind>[] {
+    return this.#faults.begun
   }
 
   #clientsOfServers(random: Random): TransactionClients<NodeConnection> {
@@ -168,21 +149,12 @@ class Run {
       think: () => this.#transactions.think(),
       hasLongScripts: false
     })
-    const connect = () => connectTo(this.#cluster, random.next(), kind === 'queues')
+    const connect = () => connectTo(this.cluster, random.next(), kind === 'queues')
     return new TransactionClients<NodeConnection>(workload, { scheduler, random, thinkMsMax: 20, connect })
   }
 
-  async #violation(): Promise<Broken | undefined> {
-    try {
-      await this.#play()
-      return undefined
-    } catch (error) {
-      return brokenBy(error, this.#scheduler.nowMs)
-    }
-  }
-
-  #totals(): ProductionTotals {
-    const { counts, receipts, appliedLast } = this.#cluster
+  totals(): ProductionTotals {
+    const { counts, receipts, appliedLast } = this.cluster
     const { workload } = this.#transactions
     return {
       events: this.#scheduler.events,
@@ -201,10 +173,10 @@ class Run {
     }
   }
 
-  async #play(): Promise<void> {
+  async *phases(): AsyncGenerator<Phase> {
     const { steps, plan } = this.#options
     const scheduler = this.#scheduler
-    const cluster = this.#cluster
+    const cluster = this.cluster
     await cluster.found()
     this.#clients.start()
     if (this.#seedClass.tuning.checksExpiry) this.#expiry.start()
@@ -216,18 +188,18 @@ class Run {
       scheduler.events >= steps * share &&
       cluster.receipts.size >= acknowledgedMin * share &&
       (workload.operations >= transactionClients * servedPerClientMin * share || this.#transactions.isStopped)
-    await this.#until(
+    yield until(
       'its share of writes and faults',
       () => isLong(faultyShare) && this.#faults.happened >= faultsEnough,
       Number.POSITIVE_INFINITY
     )
     this.#faults.end()
-    await this.#recover()
-    await this.#until('its length', () => isLong(1), Number.POSITIVE_INFINITY)
+    yield* this.#recover()
+    yield until('its length', () => isLong(1), Number.POSITIVE_INFINITY)
     this.#expiry.isStopped = true
-    await this.#darken()
+    yield* this.#darken()
     for (const node of cluster.nodes) await node.scrub()
-    await this.#until('the same state everywhere', () => isSettled(cluster))
+    yield until('the same state everywhere', () => isSettled(cluster))
     this.#trace.note('contents', await checkContents(cluster))
     for (const node of cluster.nodes) this.#verified += await verifyCollectionsOf(node)
     for (const node of cluster.nodes) this.#trace.note('disk', node.id, await digestOf(node))
@@ -238,9 +210,9 @@ class Run {
     this.#undecided += checkVerdicts([verdict], true)
   }
 
-  async #recover(): Promise<void> {
+  async *#recover(): AsyncGenerator<Phase> {
     const clients = this.#clients
-    const cluster = this.#cluster
+    const cluster = this.cluster
     const completedThen = clients.completedMin
     const appliedThen = cluster.appliedLast
     const isServing = (): boolean =>
@@ -251,44 +223,39 @@ class Run {
     const lateMs = this.#scheduler.nowMs + joinUnderLoadMsMax
     const lateEvents = this.#scheduler.events + joinUnderLoadEventsMax
     const isLate = (): boolean => this.#scheduler.nowMs > lateMs || this.#scheduler.events > lateEvents
-    await this.#until('a cluster that is well again', () => isWell() || (isServing() && isLate()))
+    yield until('a cluster that is well again', () => isWell() || (isServing() && isLate()))
     if (isWell()) return
     // Some seeds give a learner a link that is slower than the writes, or keep less log than is written during a
     // snapshot. It must not be promoted then, but it has to be once the writes pause.
     clients.readsOnly = true
     this.#transactions.isStopped = true
-    await this.#until('a finished change of members without writes', isWell)
+    yield until('a finished change of members without writes', isWell)
     clients.readsOnly = false
   }
 
-  async #darken(): Promise<void> {
+  async *#darken(): AsyncGenerator<Phase> {
     const clients = this.#clients
-    const cluster = this.#cluster
+    const cluster = this.cluster
     clients.isStopped = true
     this.#transactions.isStopped = true
-    await this.#until('an end of open operations', () => clients.isIdle && this.#transactions.isIdle)
+    yield until('an end of open operations', () => clients.isIdle && this.#transactions.isIdle)
     for (const node of cluster.nodes) cluster.cutPower(node)
     // Otherwise the next event could run a job of a dead process on its disk.
     await cluster.finishEvent()
     this.#scheduler.after(100, () => {
       for (const node of cluster.nodes) cluster.restart(node)
     })
-    await this.#until('a next leader', () => cluster.leader !== undefined)
+    yield until('a next leader', () => cluster.leader !== undefined)
     const completedThen = clients.completedMin
     clients.readsOnly = true
     clients.start()
     if (this.#seedClass.tuning.transactionClients !== undefined) this.#transactions.readAll()
-    await this.#until('reads from a leader without writes', () => clients.completedMin > completedThen)
+    yield until('reads from a leader without writes', () => clients.completedMin > completedThen)
     clients.isStopped = true
-    await this.#until('an end of open reads', () => clients.isIdle && this.#transactions.isIdle)
+    yield until('an end of open reads', () => clients.isIdle && this.#transactions.isIdle)
   }
 
   #wakeAll(): void {
-    for (const { host } of this.#cluster.nodes) host.wake()
-  }
-
-  #until(what: string, isThere: () => boolean, withinMs?: number): Promise<void> {
-    const run = { scheduler: this.#scheduler, time: this.#time, cluster: this.#cluster, steps: this.#options.steps }
-    return runUntil(run, what, isThere, withinMs)
+    for (const { host } of this.cluster.nodes) host.wake()
   }
 }

@@ -127,6 +127,10 @@ export class ShardedCluster {
     for (const group of this.groups) await group.finishEvent()
   }
 
+  async end(): Promise<void> {
+    for (const group of this.groups) await group.end()
+  }
+
   #record(first: ShardRecord): void {
     if (this.owners.ranges.length > 0) return
     this.scheduler.after(25, () => this.#record(first))

@@ -9,17 +9,20 @@ import { Collections } from '../collections.ts'
 import { checkVerdicts } from '../histories.ts'
 import { classOf, drawPlan, type Fault } from '../plan.ts'
 import { checkContents, digestOf, isSettled, verifyCollectionsOf } from '../production/agreement.ts'
-import { runUntil } from '../production/phase.ts'
-import type { ProductionOptions } from '../production/simulation.ts'
 import { VirtualTime } from '../production/time.ts'
 import { TransactionClients } from '../production/transaction-clients.ts'
 import { Queues } from '../queues.ts'
-import { Random } from '../random.ts'
-import { Scheduler } from '../scheduler.ts'
-import type { Outcome } from '../simulation.ts'
-import { Trace } from '../trace.ts'
+import type { Random } from '../random.ts'
+import {
+  type AsyncScenario,
+  type Phase,
+  Runner,
+  type SimulationOptions,
+  type SimulationOutcome,
+  until
+} from '../runner.ts'
+import type { Scheduler } from '../scheduler.ts'
 import { Transactions } from '../transactions.ts'
-import { type Broken, brokenBy } from '../violation.ts'
 import { ShardedCluster } from './cluster.ts'
 import { Controller } from './controller.ts'
 import { type Hits, ShardFaults } from './faults.ts'
@@ -31,9 +34,7 @@ import { Locks } from './workloads/locks.ts'
 import { Registers } from './workloads/registers.ts'
 import { Stock } from './workloads/stock.ts'
 
-export interface ShardOptions extends Omit<ProductionOptions, 'plan'> {
-  readonly plan?: readonly Fault<ShardFaultKind>[]
-}
+export type ShardOptions = SimulationOptions<ShardFaultKind>
 
 export interface ShardTotals extends Readonly<Hits> {
   readonly events: number
@@ -51,7 +52,7 @@ export interface ShardTotals extends Readonly<Hits> {
   readonly undecided: number
 }
 
-export type ShardOutcome = Outcome<ShardTotals, ShardFaultKind>
+export type ShardOutcome = SimulationOutcome<ShardTotals, ShardFaultKind>
 
 const workloads = {
   registers: Registers,
@@ -69,72 +70,53 @@ const searchStepsMax = 100_000
 export const shardClassOf = (seed: number, name?: string): ShardClass => classOf(shardClasses, seed, name)
 
 /** Only one run at a time per process, because it replaces the timers of the process. */
-export const simulateShards = async (options: ShardOptions): Promise<ShardOutcome> => new Run(options).outcome()
+export async function simulateShards(options: ShardOptions): Promise<ShardOutcome> {
+  const runner = new Runner(options, shardClasses)
+  return runner.run(new ShardScenario(runner))
+}
 
-class Run {
+class ShardScenario implements AsyncScenario<ShardTotals, ShardFaultKind> {
   readonly #options: ShardOptions
   readonly #seedClass: ShardClass
   readonly #random: Random
-  readonly #scheduler = new Scheduler()
-  readonly #time: VirtualTime
-  readonly #cluster: ShardedCluster
+  readonly #scheduler: Scheduler
+  readonly time: VirtualTime
+  readonly cluster: ShardedCluster
   readonly #controller: Controller
   readonly #faults: ShardFaults
   readonly #clients: TransactionClients<Router>[] = []
   readonly #counts = { redirects: 0, keys: 0, verified: 0, undecided: 0 }
 
-  constructor(options: ShardOptions) {
-    const { seed, plan, listener } = options
-    const [seedClass, random, scheduler] = [shardClassOf(seed, options.seedClass), new Random(seed), this.#scheduler]
-    const trace = new Trace(scheduler, listener)
+  constructor({ options, seedClass, random, scheduler, trace }: Runner<ShardOptions, ShardClass>) {
+    const { plan } = options
+    this.#scheduler = scheduler
     this.#options = options
     this.#seedClass = seedClass
     this.#random = random
-    this.#time = new VirtualTime(scheduler, () => {
-      for (const { host } of this.#cluster.nodes) host.wake()
+    this.time = new VirtualTime(scheduler, () => {
+      for (const { host } of this.cluster.nodes) host.wake()
     })
-    this.#cluster = new ShardedCluster({ scheduler, time: this.#time, trace, random, seedClass })
-    this.#controller = new Controller(this.#cluster, random.stream('controller'))
+    this.cluster = new ShardedCluster({ scheduler, time: this.time, trace, random, seedClass })
+    this.#controller = new Controller(this.cluster, random.stream('controller'))
     const drawn = plan ?? drawPlan(random.stream('faults'), shardFaultKinds, seedClass.weights, faultEveryMs)
-    this.#faults = new ShardFaults(this.#cluster, this.#controller, drawn)
+    this.#faults = new ShardFaults(this.cluster, this.#controller, drawn)
   }
 
-  async outcome(): Promise<ShardOutcome> {
-    const { seed, steps } = this.#options
-    try {
-      const violation = await this.#play().then(
-        () => undefined,
-        (error: unknown) => this.#brokenBy(error)
-      )
-      return {
-        seed,
-        seedClass: this.#seedClass.name,
-        steps,
-        traceHash: this.#cluster.trace.hash(),
-        totals: this.#totals(),
-        plan: this.#faults.timetable.begun,
-        ...(violation && { violation })
-      }
-    } finally {
-      for (const group of this.#cluster.groups) await group.end()
-      await this.#time.settle()
-      this.#time.end()
-    }
+  begunFaults(): readonly Fault<ShardFaultKind>[] {
+    return this.#faults.timetable.begun
   }
 
-  #brokenBy(error: unknown): Broken {
-    const broken = brokenBy(error, this.#scheduler.nowMs)
-    const obstacles = broken.promised === 'liveness' ? this.#cluster.obstacles() : []
-    return { ...broken, sentence: [broken.sentence, ...obstacles].join(' ') }
+  obstacles(): readonly string[] {
+    return this.cluster.obstacles()
   }
 
-  #totals(): ShardTotals {
-    const { owners } = this.#cluster
+  totals(): ShardTotals {
+    const { owners } = this.cluster
     return {
       events: this.#scheduler.events,
       virtualMs: this.#scheduler.nowMs,
       operations: this.#clients.reduce((sum, { workload }) => sum + workload.operations, 0),
-      putBacks: this.#cluster.calls.putBacks,
+      putBacks: this.cluster.calls.putBacks,
       faults: this.#faults.timetable.happened,
       movesDone: owners.count('done'),
       movesAborted: owners.count('aborted'),
@@ -143,29 +125,29 @@ class Run {
     }
   }
 
-  async #play(): Promise<void> {
+  async *phases(): AsyncGenerator<Phase> {
     const { steps } = this.#options
     const scheduler = this.#scheduler
-    const { owners } = this.#cluster
-    await this.#cluster.found()
-    await this.#until('a record in each shard', () => owners.ranges.length > 0)
+    const { owners } = this.cluster
+    await this.cluster.found()
+    yield until('a record in each shard', () => owners.ranges.length > 0)
     for (const [name, count] of Object.entries(this.#seedClass.clients)) this.#startClients(name as WorkloadName, count)
     void this.#controller.run()
     // An aimed fault may wait for a step that no move reaches.
     const isLong = (): boolean => scheduler.events >= steps * (this.#faults.timetable.happened < faultsMin ? 3 : 1)
-    await this.#until('its share of faults', isLong, Number.POSITIVE_INFINITY)
+    yield until('its share of faults', isLong, Number.POSITIVE_INFINITY)
     this.#faults.end()
     const doneThen = owners.count('done')
-    await this.#until('a complete move without faults', () => owners.count('done') > doneThen)
+    yield until('a complete move without faults', () => owners.count('done') > doneThen)
     this.#controller.isStopped = true
     for (const clients of this.#clients) clients.isStopped = true
-    await this.#until('an end of all moves and operations', () => this.#isAtRest())
-    await this.#darken()
+    yield until('an end of all moves and operations', () => this.#isAtRest())
+    yield* this.#darken()
     await this.#check()
   }
 
   #startClients(name: WorkloadName, count: number): void {
-    const [cluster, scheduler, random] = [this.#cluster, this.#scheduler, this.#random.stream(name)]
+    const [cluster, scheduler, random] = [this.cluster, this.#scheduler, this.#random.stream(name)]
     const workload = new workloads[name]({
       random,
       cluster,
@@ -192,22 +174,22 @@ class Run {
   }
 
   #isAtRest(): boolean {
-    const { owners, groups } = this.#cluster
+    const { owners, groups } = this.cluster
     return owners.running.length === 0 && this.#clients.every(({ isIdle }) => isIdle) && groups.every(isSettled)
   }
 
-  async #darken(): Promise<void> {
-    const { groups } = this.#cluster
+  async *#darken(): AsyncGenerator<Phase> {
+    const { groups } = this.cluster
     for (const group of groups) for (const node of group.nodes) group.cutPower(node)
-    await this.#cluster.finishEvent()
+    await this.cluster.finishEvent()
     for (const group of groups) for (const node of group.nodes) group.restart(node)
-    await this.#until('a next leader in each shard', () => groups.every(isSettled))
+    yield until('a next leader in each shard', () => groups.every(isSettled))
     for (const clients of this.#clients) clients.readAll()
-    await this.#until('an end of the last reads', () => this.#isAtRest())
+    yield until('an end of the last reads', () => this.#isAtRest())
   }
 
   async #check(): Promise<void> {
-    const { groups, nodes, owners, trace } = this.#cluster
+    const { groups, nodes, owners, trace } = this.cluster
     for (const group of groups) trace.note('contents', await checkContents(group))
     for (const node of nodes) {
       this.#counts.keys += await checkPlacement(node, owners)
@@ -216,10 +198,5 @@ class Run {
     }
     const verdicts = this.#clients.map(({ workload }) => workload.check({ stepsMax: searchStepsMax }))
     this.#counts.undecided = checkVerdicts(verdicts, true)
-  }
-
-  #until(what: string, isThere: () => boolean, withinMs?: number): Promise<void> {
-    const run = { scheduler: this.#scheduler, time: this.#time, cluster: this.#cluster, steps: this.#options.steps }
-    return runUntil(run, what, isThere, withinMs)
   }
 }

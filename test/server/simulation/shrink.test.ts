@@ -3,12 +3,12 @@
 import { expect, test } from 'vitest'
 import { type Fault, planOf } from '../../../server/simulation/plan.ts'
 import { shrink } from '../../../server/simulation/shrink.ts'
-import { type Outcome, type SimulationOptions, simulate } from '../../../server/simulation/simulation.ts'
+import { type ModelOptions, type ModelOutcome, simulate } from '../../../server/simulation/simulation.ts'
 import { forgetfulDisk } from './support/forgetful.ts'
 
 interface Failing {
-  readonly options: SimulationOptions
-  readonly outcome: Outcome
+  readonly options: ModelOptions
+  readonly outcome: ModelOutcome
 }
 
 // The first failing runs of their class in which a leader lacks a committed entry. Which seeds these are may change
@@ -16,7 +16,7 @@ interface Failing {
 function failingRuns(): readonly Failing[] {
   const failing: Failing[] = []
   for (let seed = 1; seed <= 40 && failing.length < 3; seed++) {
-    const options: SimulationOptions = { seed, steps: 2_000, seedClass: 'crashes', makeDisk: forgetfulDisk }
+    const options: ModelOptions = { seed, steps: 2_000, seedClass: 'crashes', makeDisk: forgetfulDisk }
     const outcome = simulate(options)
     if (outcome.violation?.promised === 'leader completeness') failing.push({ options, outcome })
   }
@@ -24,9 +24,9 @@ function failingRuns(): readonly Failing[] {
   return failing
 }
 
-const again = (known: SimulationOptions) => (changed: Partial<SimulationOptions>) => simulate({ ...known, ...changed })
+const again = (known: ModelOptions) => (changed: Partial<ModelOptions>) => simulate({ ...known, ...changed })
 
-async function shrinkAndCheck({ options, outcome }: Failing): Promise<Outcome> {
+async function shrinkAndCheck({ options, outcome }: Failing): Promise<ModelOutcome> {
   const { outcome: smallest, runs } = await shrink(outcome, again(options))
   expect(smallest.violation?.promised).toBe(outcome.violation?.promised)
   expect(smallest.steps).toBeLessThan(outcome.steps)
@@ -44,20 +44,20 @@ async function shrinkAndCheck({ options, outcome }: Failing): Promise<Outcome> {
 }
 
 test('failing runs are shrunk to the necessary crashes', async () => {
-  const smallest: Outcome[] = []
+  const smallest: ModelOutcome[] = []
   for (const failing of failingRuns()) smallest.push(await shrinkAndCheck(failing))
   // The necessary faults differ between runs, but there are seldom more.
   expect(Math.min(...smallest.map(({ plan }) => plan.length))).toBeLessThanOrEqual(3)
 })
 
 test('a run that did not fail is not shrunk', async () => {
-  const well: SimulationOptions = { seed: 5, steps: 500, seedClass: 'crashes' }
+  const well: ModelOptions = { seed: 5, steps: 500, seedClass: 'crashes' }
   const unharmed = simulate(well)
   expect(await shrink(unharmed, again(well))).toEqual({ outcome: unharmed, runs: 0 })
 })
 
 test('a run with the recorded plan is identical', () => {
-  const options: SimulationOptions = { seed: 1, steps: 2_000, seedClass: 'crashes', makeDisk: forgetfulDisk }
+  const options: ModelOptions = { seed: 1, steps: 2_000, seedClass: 'crashes', makeDisk: forgetfulDisk }
   const outcome = simulate(options)
   const repeated = again(options)({ plan: outcome.plan })
   expect([repeated.traceHash, repeated.violation]).toEqual([outcome.traceHash, outcome.violation])

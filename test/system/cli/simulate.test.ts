@@ -6,7 +6,7 @@ import { lineOf, sentencesOf } from '../../../server/cli/simulate.ts'
 import type { FaultKind } from '../../../server/simulation/plan.ts'
 import { simulateProduction } from '../../../server/simulation/production/simulation.ts'
 import { shrink } from '../../../server/simulation/shrink.ts'
-import { type Outcome, simulate } from '../../../server/simulation/simulation.ts'
+import { type ModelOutcome, simulate } from '../../../server/simulation/simulation.ts'
 import { forgetfulDisk } from '../../server/simulation/support/forgetful.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { varve } from '../../support/varve.ts'
@@ -79,7 +79,7 @@ test('a failing run is reported with a smaller run that has the same failure', a
   const options = { seed: 22, steps: 2_000, seedClass: 'crashes', makeDisk: forgetfulDisk }
   const outcome = simulate(options)
   expect(lineOf(outcome)).toMatch(/ {2}BROKEN: [\w ]+\. [A-Z].*\.$/)
-  const shrunk = await shrink<FaultKind, Outcome>(outcome, (changed) => simulate({ ...options, ...changed }))
+  const shrunk = await shrink<FaultKind, ModelOutcome>(outcome, (changed) => simulate({ ...options, ...changed }))
   expect(sentencesOf(shrunk)[0]).toMatch(
     /^The smallest of \d+ other runs that fails alike has \d+ faults?: .*\. \(at \d+ ms\)$/
   )
