@@ -1,8 +1,8 @@
 // `varve cluster drain <member>`: ends with 0 once the member can be stopped.
-import { setTimeout as sleep } from 'node:timers/promises'
 import { Command } from 'commander'
 import { parseCount } from '../backup.ts'
 import { addClientFlags, type ClientFlags } from '../connection/address.ts'
+import { isTemporary, retry, temporaryExit } from '../connection/retry.ts'
 import { isReplyError, type Wire } from '../connection/wire.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 import { examples, print, printJson, say } from '../terminal/output.ts'
@@ -15,8 +15,6 @@ interface DrainFlags extends ClientFlags {
 
 const retryMs = 250
 const handoverMsMax = 30_000
-/** The errors that may be gone at the next attempt. */
-const temporaryErrors = ['BUSY', 'CLUSTERDOWN', 'READONLY', 'MOVED', 'NOT_LEADER', 'NO_LEADER']
 
 export const drainSubcommand = (): Command =>
   addClientFlags(new Command('drain'))
@@ -31,32 +29,22 @@ export const drainSubcommand = (): Command =>
     .action(async (name: string, flags: DrainFlags) => {
       const { cancel = false, wait = 0, json } = flags
       const leader = await Leader.find(flags)
-      await request(leader, cancel ? [name, 'CANCEL'] : [name], wait * 1_000)
+      await retry({ timeoutMs: wait * 1_000, pauseMs: retryMs, onWait: say }, () =>
+        leader.use((wire) => request(wire, cancel ? [name, 'CANCEL'] : [name]))
+      )
       if (!cancel) await handedOver(leader, name)
       if (json) printJson({ ok: true, member: name, drained: !cancel })
       else print(cancel ? `${name} is not drained` : `${name} is drained and can be stopped`)
     })
 
-async function request(leader: Leader, words: readonly string[], waitMs: number): Promise<void> {
-  const endMs = performance.now() + waitMs
-  for (let said = ''; ; await sleep(retryMs)) {
-    const obstacle = await leader.use((wire) => attempt(wire, words))
-    if (obstacle === undefined) return
-    if (performance.now() >= endMs) throw exit(exitCodes.failed, obstacle)
-    if (obstacle !== said) say(obstacle)
-    said = obstacle
-  }
-}
-
-/** Resolves with the reason if the request should be repeated. */
-async function attempt(wire: Wire, words: readonly string[]): Promise<string | undefined> {
+async function request(wire: Wire, words: readonly string[]): Promise<void> {
   try {
     await wire.call('VARVE.CLUSTER', 'DRAIN', ...words)
-    return undefined
   } catch (error) {
-    if (!isReplyError(error)) return 'The connection to the leader was lost. Try again.'
-    if (temporaryErrors.includes(error.word)) return error.message.replace(`${error.word} `, '')
-    throw error
+    if (!isReplyError(error)) throw temporaryExit('The connection to the leader was lost. Try again.')
+    throw isTemporary(error, { isIdempotent: true })
+      ? temporaryExit(error.message.replace(`${error.word} `, ''))
+      : error
   }
 }
 

@@ -1,11 +1,12 @@
-// Leader: sends the requests of one command to the leader of a cluster, whichever member the flags name.
-
+// Leader: sends the requests of one command to the leader of a cluster, whichever member the flags name. Unlike
+// ShardRouter it needs no map, so it also serves clusters without shards, and it never uses a follower.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import { type ClientFlags, targetOf, withTarget } from '../connection/address.ts'
+import { retry, temporaryExit } from '../connection/retry.ts'
 import { targetOfMember } from '../connection/shards.ts'
 import type { Target, Wire } from '../connection/wire.ts'
-import { exit, exitCodes } from '../terminal/exit.ts'
+import { exitCodes } from '../terminal/exit.ts'
 import { askState, type ClusterState } from './state.ts'
 
 const pollMs = 200
@@ -30,25 +31,15 @@ export class Leader {
   }
 
   /** Returns the state as the leader sees it. Waits for an election. */
-  async state(): Promise<ClusterState> {
-    for (const startMs = performance.now(); performance.now() - startMs < electionMsMax; await sleep(pollMs)) {
+  state(): Promise<ClusterState> {
+    return retry({ timeoutMs: electionMsMax, pauseMs: pollMs }, async () => {
       if (await this.#leadsAt(this.#target)) return this.#last
       const online = this.#last.members.filter((member) => member.online)
       for (const member of [...online.filter(({ role }) => role === 'leader'), ...online]) {
         if (await this.#leadsAt(targetOfMember(member, this.#target))) return this.#last
       }
-    }
-    const leader = this.#last.members.find(({ role }) => role === 'leader')
-    if (leader !== undefined) {
-      throw exit(
-        exitCodes.connection,
-        `The leader, ${leader.name}, cannot be reached at ${leader.host}:${leader.port}. Name it with --host and --port.`
-      )
-    }
-    throw exit(
-      exitCodes.failed,
-      'The cluster has no leader. Start a majority of the voters; if they are lost, see "varve cluster recover --help".'
-    )
+      throw leaderMissing(this.#last)
+    })
   }
 
   /** Sends a subcommand of VARVE.CLUSTER. */
@@ -73,4 +64,16 @@ export class Leader {
     if (state.role === 'leader') this.#target = target
     return state.role === 'leader'
   }
+}
+
+function leaderMissing({ members }: ClusterState): Error {
+  const leader = members.find(({ role }) => role === 'leader')
+  if (leader === undefined)
+    return temporaryExit(
+      'The cluster has no leader. Start a majority of the voters; if they are lost, see "varve cluster recover --help".'
+    )
+  return temporaryExit(
+    `The leader, ${leader.name}, cannot be reached at ${leader.host}:${leader.port}. Name it with --host and --port.`,
+    exitCodes.connection
+  )
 }

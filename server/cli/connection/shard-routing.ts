@@ -1,5 +1,5 @@
 // Takes the requests of the command line to the shards that they are for, through moves and elections.
-import { setTimeout as sleep } from 'node:timers/promises'
+import { setImmediate } from 'node:timers/promises'
 import { mergedPage, shareOf } from '../../client/shards/merged-page.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import type { RequestArgument } from '../../protocol/resp-requests.ts'
@@ -7,29 +7,58 @@ import { mergeMaps, rangeOf, type Shard, type ShardMap, shardOf } from '../../to
 import { slotOf } from '../../topology/slots.ts'
 import { connectionExit, exit, exitCodes } from '../terminal/exit.ts'
 import { type ClientFlags, targetOf, withTarget } from './address.ts'
-import { connectTo, mapAt, type ShardWire } from './shards.ts'
+import { isConnectionLost, isTemporary, type RetryPolicy, retry, temporaryExit } from './retry.ts'
+import { connectTo, mapAt, type ShardWire, targetOfMember } from './shards.ts'
 import { isReplyError, type Target, type Wire } from './wire.ts'
 
-const patienceMs = 15_000
-const pauseMs = 50
-const passingWords = ['MOVED', 'TRYAGAIN', 'REDIRECT', 'READONLY', 'NO_LEADER', 'CLUSTERDOWN']
+interface RouterOptions {
+  /** How long temporary errors are outlasted. */
+  readonly timeoutMs?: number
+  /** Lets a follower forward writes, instead of naming its leader. */
+  readonly allowsForwarding?: boolean
+}
 
-const isPassing = (error: unknown): boolean => isReplyError(error) && passingWords.includes(error.word)
+interface Connection extends ShardWire {
+  /** Set by the first request that the member refuses. The others on the same connection wait for it too. */
+  retired?: Promise<void>
+}
+
+/** A member's answer to VARVE.SHARDS MAP. */
+export interface Membership {
+  readonly ownId: string
+  readonly map: ShardMap
+}
+
+type Work<T> = (wire: Wire, target: Target) => Promise<T>
 
 export class ShardRouter {
-  readonly #server: Target
-  readonly #wires = new Map<string, Promise<ShardWire>>()
+  readonly #policy: RetryPolicy
+  readonly #allowsForwarding: boolean
+  /** By the id of the shard, and by the database that they have selected. */
+  readonly #connections = new Map<string, (Promise<Connection> | undefined)[]>()
+  #server: Target
   #map: ShardMap
 
-  constructor(server: Target, map: ShardMap) {
+  constructor(server: Target, map: ShardMap, { timeoutMs = 15_000, allowsForwarding = false }: RouterOptions = {}) {
     this.#server = server
     this.#map = map
+    this.#policy = { timeoutMs, pauseMs: 50 }
+    this.#allowsForwarding = allowsForwarding
   }
 
   /** Undefined if the server is no shard. */
   static async at(wire: Wire, server: Target): Promise<ShardRouter | undefined> {
     const map = (await mapAt(wire))?.map
     return map && new ShardRouter(server, map)
+  }
+
+  get map(): ShardMap {
+    return this.#map
+  }
+
+  /** The server of the flags, or the member that has last answered in `atAnyMember`. */
+  get server(): Target {
+    return this.#server
   }
 
   /** In the order of their names. */
@@ -47,19 +76,45 @@ export class ShardRouter {
   }
 
   /** Repeats the work while a member refuses it because it is not the leader, or does not serve the slot. */
-  async use<T>(idOf: () => string | undefined, work: (wire: Wire, target: Target) => Promise<T>): Promise<T> {
-    for (const endMs = performance.now() + patienceMs; ; await sleep(pauseMs)) {
-      const { shard, target, wire } = await this.#connect(idOf())
-      try {
-        return await work(wire, target)
-      } catch (error) {
-        if (!isPassing(error) || performance.now() > endMs) throw connectionExit(error, target)
-      }
-      // The next member may answer, if this one is stopping.
-      await this.#learnFrom(wire).catch(() => undefined)
-      this.#wires.delete(shard.id)
-      await wire.close()
+  use<T>(idOf: () => string | undefined, work: Work<T>): Promise<T> {
+    let last = this.#server
+    const noted: Work<T> = (wire, target) => {
+      last = target
+      return work(wire, target)
     }
+    return retry(this.#policy, () => this.#attempt(idOf(), this.#server.database ?? 0, noted)).catch((error: unknown) =>
+      Promise.reject(connectionExit(error, last))
+    )
+  }
+
+  /**
+   * Like `use`, at the owner of a slot, but an error reply stays as it is. Concurrent calls are pipelined on one
+   * connection, so the work must send all its requests at once.
+   */
+  atSlot<T>(slot: number, database: number, work: Work<T>): Promise<T> {
+    return retry(this.#policy, () => this.#attempt(rangeOf(this.#map.ranges, slot)?.shardId, database, work))
+  }
+
+  /** Runs idempotent work at the first member of any shard that answers. `askMap` reads that member's map. */
+  async atAnyMember<T>(askMap: (wire: Wire) => Promise<Membership | undefined>, work: Work<T>): Promise<T> {
+    const members = this.#map.shards.flatMap((shard) => shard.members)
+    let failure: unknown
+    for (const target of [this.#server, ...members.map((member) => targetOfMember(member, this.#server))]) {
+      try {
+        return await withTarget(target, async (wire) => {
+          const found = await askMap(wire)
+          if (found?.map.id !== this.#map.id || found.map.removedIds.includes(found.ownId))
+            throw exit(exitCodes.connection, 'The server has left the sharded cluster. Name a member of another shard.')
+          this.#server = target
+          this.#map = found.map
+          return work(wire, target)
+        })
+      } catch (error) {
+        if (!isConnectionLost(error)) throw error
+        failure ??= error
+      }
+    }
+    throw failure
   }
 
   /** Does the work in each shard, also in those that only the others know. A shard that fails does not stop the others. */
@@ -78,34 +133,61 @@ export class ShardRouter {
   }
 
   /** Like `callPage`, for the keys of all shards. */
-  readonly page = async (...words: readonly RequestArgument[]): Promise<readonly ReplyValue[]> => {
+  readonly page = (...words: readonly RequestArgument[]): Promise<readonly ReplyValue[]> => {
     const args = ['PAGE', ...words, 'COLLECTIONS']
-    for (const endMs = performance.now() + patienceMs; performance.now() < endMs; await sleep(pauseMs)) {
+    return retry(this.#policy, async () => {
       const { owners } = this
       const atEach = <T>(work: (wire: Wire) => Promise<T>) =>
         Promise.all(owners.map(({ id }) => this.use(() => id, work)))
       const page = mergedPage(args, await atEach((wire) => wire.request(shareOf(args, owners.length))))
       if (page !== undefined) return page
       await atEach((wire) => this.#learnFrom(wire))
-    }
-    throw unserved()
+      throw temporaryExit(unserved)
+    })
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.allSettled([...this.#wires.values()].map(async (opened) => (await opened).wire.close()))
+    const all = [...this.#connections.values()].flat()
+    await Promise.allSettled(all.map(async (opened) => (await opened)?.wire.close()))
   }
 
-  #connect(id = ''): Promise<ShardWire> {
-    const [open, shard] = [this.#wires.get(id), shardOf(this.#map, id)]
+  async #attempt<T>(id: string | undefined, database: number, work: Work<T>): Promise<T> {
+    const connection = await this.#connect(id ?? '', database)
+    try {
+      return await work(connection.wire, connection.target)
+    } catch (error) {
+      if (!isReplyError(error)) throw connectionExit(error, connection.target)
+      if (isTemporary(error)) {
+        connection.retired ??= this.#retire(connection, database)
+        await connection.retired
+      }
+      throw error
+    }
+  }
+
+  #connect(id: string, database: number): Promise<Connection> {
+    const byDatabase = this.#connections.get(id) ?? []
+    const open = byDatabase[database]
     if (open !== undefined) return open
-    if (shard === undefined) throw unserved()
-    const opening = connectTo(shard, this.#server).then((opened) => {
+    const shard = shardOf(this.#map, id)
+    if (shard === undefined) throw exit(exitCodes.failed, unserved)
+    this.#connections.set(id, byDatabase)
+    byDatabase[database] = connectTo(shard, { ...this.#server, database }).then((opened) => {
       // Without it, a former leader closes the connection instead of answering.
-      opened.wire.call('CLIENT', 'CAPA', 'redirect').catch(() => undefined)
+      if (!this.#allowsForwarding) opened.wire.call('CLIENT', 'CAPA', 'redirect').catch(() => undefined)
       return opened
     })
-    this.#wires.set(id, opening)
-    return opening
+    return byDatabase[database]
+  }
+
+  /** Learns the member's map, and closes the connection, so that the next attempt chooses a member again. */
+  async #retire({ shard, wire }: Connection, database: number): Promise<void> {
+    // The next member may answer, if this one is stopping.
+    await this.#learnFrom(wire).catch(() => undefined)
+    delete this.#connections.get(shard.id)?.[database]
+    // Attempts that have just taken this connection send their requests in this turn.
+    await setImmediate()
+    await wire.close()
   }
 
   async #learnFrom(wire: Wire): Promise<void> {
@@ -114,8 +196,7 @@ export class ShardRouter {
   }
 }
 
-const unserved = (): Error =>
-  exit(exitCodes.failed, 'No shard serves some of the keys at present. "varve shards status" shows why.')
+const unserved = 'No shard serves some of the keys at present. "varve shards status" shows why.'
 
 /** The work gets a router if the server belongs to a sharded cluster. */
 export async function withRouter<T>(
@@ -134,7 +215,7 @@ export async function withOwner<T>(flags: ClientFlags, key: string, work: (wire:
   const target = await targetOf(flags)
   return withTarget(target, (wire) =>
     work(wire).catch(async (error: unknown) => {
-      await using router = isPassing(error) ? await ShardRouter.at(wire, target).catch(() => undefined) : undefined
+      await using router = isTemporary(error) ? await ShardRouter.at(wire, target).catch(() => undefined) : undefined
       if (router === undefined) throw error
       return await router.use(() => router.ownerIdOf(key), work)
     })

@@ -1,35 +1,27 @@
 // The requests of `varve shards`. All can be repeated, so they outlast elections, restarts and the removal of the shard
 // that the flags name.
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { ShardMap } from '../../topology/shards/map.ts'
 import type { ShardOperation } from '../../topology/shards/operation.ts'
 import {
-  isRefusal,
   type Joined,
   type JoinRequest,
   notSharded,
-  refusal,
   type ShardChange,
   type ShardsStatus
 } from '../../topology/shards/status.ts'
 import { Leader } from '../cluster/leader.ts'
 import { withTarget } from '../connection/address.ts'
 import { textIn } from '../connection/replies.ts'
+import { isTemporary, retry, temporaryExit } from '../connection/retry.ts'
+import { type Membership, ShardRouter } from '../connection/shard-routing.ts'
 import { copyUsersAndFunctions } from '../connection/shard-settings.ts'
-import { targetOfMember } from '../connection/shards.ts'
 import { isReplyError, type Target, type Wire } from '../connection/wire.ts'
-import { capital, exit, exitCodes, isExit } from '../terminal/exit.ts'
+import { capital, exit, exitCodes } from '../terminal/exit.ts'
 import { say } from '../terminal/output.ts'
 
 export const pollMs = 200
 /** Shorter waits are normal, and are not reported. */
 const quietMs = 1_000
-const temporaryErrors = ['TRYAGAIN', 'BUSY', 'CLUSTERDOWN', 'MOVED', 'NOT_LEADER', 'NO_LEADER', 'TIMEOUT']
-
-interface Membership {
-  readonly ownId: string
-  readonly map: ShardMap
-}
 
 export async function request<Result>(
   wire: Wire,
@@ -44,33 +36,20 @@ export async function request<Result>(
   }
 }
 
-/** Turns a temporary error reply into a refusal, which `persist` repeats. */
+/** Turns a temporary error reply into a message after which `persist` repeats the request. */
 function rethrow(error: unknown): never {
   if (!isReplyError(error)) throw error
   const message = capital(error.message)
-  if (temporaryErrors.includes(error.word)) throw refusal(message, true)
+  if (isTemporary(error, { isIdempotent: true })) throw temporaryExit(message)
   if (message.startsWith('Unknown command'))
     throw exit(exitCodes.failed, 'The server is too old for shards. Upgrade it.')
   throw error.word === 'ERR' ? exit(exitCodes.failed, message) : error
 }
 
-const isLost = (error: unknown): error is Error => isExit(error) && error.exitCode === exitCodes.connection
-
 /** Repeats an attempt that is refused or loses its connection, and says why. */
-export async function persist<Result>(waitMs: number, attempt: () => Promise<Result>): Promise<Result> {
-  const startMs = performance.now()
-  for (let said = ''; ; await sleep(pollMs)) {
-    try {
-      return await attempt()
-    } catch (error) {
-      if (!isRefusal(error) && !isLost(error)) throw error
-      const waitedMs = performance.now() - startMs
-      if (waitedMs >= waitMs) throw isExit(error) ? error : exit(exitCodes.failed, error.message)
-      if (waitedMs < quietMs || error.message === said) continue
-      said = error.message
-      say(`Waiting: ${said}`)
-    }
-  }
+export function persist<Result>(timeoutMs: number, attempt: () => Promise<Result>): Promise<Result> {
+  const onWait = (reason: string): void => say(`Waiting: ${reason}`)
+  return retry({ timeoutMs, pauseMs: pollMs, isIdempotent: true, quietMs, onWait }, attempt)
 }
 
 /** The leader of a group that can become a shard. */
@@ -87,15 +66,21 @@ export const copySettings = (source: Leader, group: Leader, waitMs: number): Pro
   persist(waitMs, () => source.use((from) => group.use((to) => copyUsersAndFunctions(from, to).catch(rethrow))))
 
 export class ShardedCluster {
-  /** The member that has answered last. */
-  target: Target
-  map: ShardMap
+  readonly #router: ShardRouter
   readonly #waitMs: number
 
   private constructor(target: Target, map: ShardMap, waitMs: number) {
-    this.target = target
-    this.map = map
+    this.#router = new ShardRouter(target, map)
     this.#waitMs = waitMs
+  }
+
+  /** The member that has answered last. */
+  get target(): Target {
+    return this.#router.server
+  }
+
+  get map(): ShardMap {
+    return this.#router.map
   }
 
   /** Undefined if the server belongs to none. */
@@ -115,32 +100,17 @@ export class ShardedCluster {
   }
 
   status(word: 'STATUS' | 'PROGRESS' = 'STATUS'): Promise<ShardsStatus> {
-    return persist(this.#waitMs, () => this.#ask(word) as Promise<ShardsStatus>)
+    return this.#ask(word) as Promise<ShardsStatus>
   }
 
   change(change: ShardChange): Promise<ShardOperation | undefined> {
-    return persist(this.#waitMs, () => this.#ask<ShardOperation>('CHANGE', change))
+    return this.#ask('CHANGE', change)
   }
 
-  async #ask<Result>(word: string, argument?: object): Promise<Result | undefined> {
-    const members = this.map.shards.flatMap((shard) => shard.members)
-    const others = members.map((member) => targetOfMember(member, this.target))
-    let failure: unknown
-    for (const target of [this.target, ...others]) {
-      try {
-        return await withTarget(target, async (wire) => {
-          const found = await request<Membership>(wire, 'MAP')
-          if (found?.map.id !== this.map.id || found.map.removedIds.includes(found.ownId))
-            throw exit(exitCodes.connection, 'The server has left the sharded cluster. Name a member of another shard.')
-          this.target = target
-          this.map = found.map
-          return request<Result>(wire, word, argument)
-        })
-      } catch (error) {
-        if (!isLost(error)) throw error
-        failure ??= error
-      }
-    }
-    throw failure
+  #ask<Result>(word: string, argument?: object): Promise<Result | undefined> {
+    const askMap = (wire: Wire) => request<Membership>(wire, 'MAP')
+    return persist(this.#waitMs, () =>
+      this.#router.atAnyMember(askMap, (wire) => request<Result>(wire, word, argument))
+    )
   }
 }

@@ -4,8 +4,9 @@ import { Command, InvalidArgumentError } from 'commander'
 import { parseEndpoint, rate } from '../../config/readers.ts'
 import { hasTls } from '../../topology/shards/map.ts'
 import { isActive, type PlannedMove, titleOf } from '../../topology/shards/operation.ts'
-import { type Joined, refusal, type ShardChange } from '../../topology/shards/status.ts'
+import { type Joined, type ShardChange } from '../../topology/shards/status.ts'
 import { addClientFlags, type ClientFlags, parseEndpointFlag, targetOf } from '../connection/address.ts'
+import { temporaryExit } from '../connection/retry.ts'
 import { targetOfMember } from '../connection/shards.ts'
 import { type Address, exit, exitCodes, isExit } from '../terminal/exit.ts'
 import { examples, print, printJson, say } from '../terminal/output.ts'
@@ -115,9 +116,8 @@ async function add(address: string, flags: ChangeFlags): Promise<Joined> {
     const shard = (await cluster.status()).shards.find((each) => each.name === name)
     if (shard?.isReachable) return
     const advice = 'Check replication.advertise and tls.ca of its members, then run this command again.'
-    throw refusal(
-      `The other shards do not reach ${name}: ${shard?.error ?? 'They have not heard of it.'} ${advice}`,
-      true
+    throw temporaryExit(
+      `The other shards do not reach ${name}: ${shard?.error ?? 'They have not heard of it.'} ${advice}`
     )
   })
   return { name, isNew: planned.isNew }

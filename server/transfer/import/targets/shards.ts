@@ -2,13 +2,11 @@
 //
 // Each slot has at most one unanswered request. Items that arrive meanwhile follow together, as one transaction. So a
 // redirect concerns a whole request, and the writes of a key keep their order while its slot moves.
-import { setTimeout as sleep } from 'node:timers/promises'
 import { itemsIn } from '../../../cli/connection/replies.ts'
+import { isTemporary } from '../../../cli/connection/retry.ts'
+import { ShardRouter } from '../../../cli/connection/shard-routing.ts'
 import type { ShardWire } from '../../../cli/connection/shards.ts'
-import { isReplyError, replyError, type Target as Server, Wire } from '../../../cli/connection/wire.ts'
-import { type Address, codeOf, connectionExit } from '../../../cli/terminal/exit.ts'
-import { parseEndpoint } from '../../../config/readers.ts'
-import { endpointText } from '../../../net/addresses.ts'
+import { isReplyError, replyError, type Wire } from '../../../cli/connection/wire.ts'
 import { ReplyError } from '../../../protocol/resp-replies.ts'
 import type { ShardMap } from '../../../topology/shards/map.ts'
 import { slotCount, slotOf } from '../../../topology/slots.ts'
@@ -28,20 +26,13 @@ interface Write {
 
 /** With more unanswered writes, many would meet another of their slot. */
 const windowMax = { writes: 4_096, bytes: 4 * 2 ** 20 } as const
-/** Nothing was executed after these replies. */
-const repeatedWords = ['MOVED', 'TRYAGAIN', 'CLUSTERDOWN']
-const patienceMs = 60_000
-const pauseMs = 100
+const timeoutMs = 60_000
 
 export class ShardsTarget implements Target {
   stored = 0
   failure: Failure | undefined
-  readonly #server: Server
+  readonly #router: ShardRouter
   readonly #shards: readonly ShardWire[]
-  /** The address for each slot, as host:port. */
-  readonly #routes: string[]
-  /** By address, and by the database that they have selected. */
-  readonly #wires = new Map<string, Promise<Wire>[]>()
   /** For each slot of a database with an unanswered request, the writes that follow it. */
   readonly #waiting = new Map<number, Write[]>()
   readonly #open = { writes: 0, bytes: 0 }
@@ -52,13 +43,9 @@ export class ShardsTarget implements Target {
   /** REQUIRES: there is at least one shard. */
   constructor(map: ShardMap, shards: readonly ShardWire[]) {
     this.#shards = shards
-    this.#server = (shards[0] as ShardWire).target
-    this.#database = this.#server.database ?? 0
-    this.#routes = new Array<string>(slotCount)
-    for (const { shardId, first, last } of map.ranges) {
-      const { host, port } = shards.find(({ shard }) => shard.id === shardId)?.target ?? this.#server
-      this.#routes.fill(endpointText({ host, port }), first, last + 1)
-    }
+    const { target } = shards[0] as ShardWire
+    this.#router = new ShardRouter(target, map, { timeoutMs, allowsForwarding: true })
+    this.#database = target.database ?? 0
   }
 
   room(): Promise<void> | undefined {
@@ -91,7 +78,7 @@ export class ShardsTarget implements Target {
   async drain(): Promise<void> {
     await this.#loading
     await this.#until(() => this.#open.writes === 0)
-    await Promise.allSettled([...this.#wires.values()].flat().map(async (wire) => (await wire).close()))
+    await this.#router[Symbol.asyncDispose]()
   }
 
   #isBelow(share: number): boolean {
@@ -154,36 +141,10 @@ export class ShardsTarget implements Target {
   }
 
   /** Resolves to the error of each request, if it has one. */
-  async #deliver(database: number, slot: number, requests: readonly WriteRequest[]): Promise<readonly unknown[]> {
-    for (let endMs: number | undefined; ; endMs ??= performance.now() + patienceMs) {
-      const route = this.#routes[slot] as string
-      try {
-        return await sendTogether(await this.#wireTo(route, database), requests)
-      } catch (error) {
-        if (!isReplyError(error)) return requests.map(() => this.#explained(error, route))
-        const isOver = endMs !== undefined && performance.now() > endMs
-        if (isOver || !repeatedWords.includes(error.word)) return requests.map(() => error)
-        if (error.word === 'MOVED') this.#routes[slot] = error.message.slice(error.message.lastIndexOf(' ') + 1)
-        if (endMs !== undefined) await sleep(pauseMs)
-      }
-    }
-  }
-
-  #explained(error: unknown, route: string): unknown {
-    return codeOf(error).startsWith('E') ? connectionExit(error, this.#serverAt(route, 0)) : error
-  }
-
-  #serverAt(route: string, database: number): Server {
-    return { ...this.#server, ...(parseEndpoint(route) as Address), socket: undefined, database }
-  }
-
-  #wireTo(route: string, database: number): Promise<Wire> {
-    const wires = this.#wires.get(route) ?? []
-    if (wires[database] === undefined) {
-      wires[database] = Wire.connect(this.#serverAt(route, database))
-      this.#wires.set(route, wires)
-    }
-    return wires[database]
+  #deliver(database: number, slot: number, requests: readonly WriteRequest[]): Promise<readonly unknown[]> {
+    return this.#router
+      .atSlot(slot, database, (wire) => sendTogether(wire, requests))
+      .catch((error: unknown) => requests.map(() => error))
   }
 }
 
@@ -201,7 +162,7 @@ function sendTogether(wire: Wire, requests: readonly WriteRequest[]): Promise<re
     async (error: unknown) => {
       const end = await sent.at(-1)?.catch((last: unknown) => last)
       const isDiscarded = isReplyError(end) && ['EXECABORT', 'CROSSSLOT'].includes(end.word)
-      if (isDiscarded && isReplyError(error) && !repeatedWords.includes(error.word)) discarding.add(error)
+      if (isDiscarded && isReplyError(error) && !isTemporary(error)) discarding.add(error)
       throw error
     }
   )
