@@ -14,6 +14,7 @@ const nameBytesMax = 128
 /** A line is decoded at once. Redis' limit of 64 KiB for a line allows as many words. */
 const inlineWordsMax = 2 ** 15
 
+export const isQuote = (byte: number | undefined): boolean => byte === doubleQuote || byte === singleQuote
 const isSpace = (byte: number | undefined): boolean => byte === 0x20 || (byte !== undefined && byte >= 9 && byte <= 13)
 const endsWord = (byte: number | undefined): boolean =>
   byte === undefined || (isSpace(byte) && byte !== 11 && byte !== 12)
@@ -40,7 +41,7 @@ export function splitWords(line: Buffer, countMax = Number.POSITIVE_INFINITY): B
   for (let at = 0; at < line.length && words.length < countMax; at++) {
     if (isSpace(line[at])) continue
     const start = output.end
-    while (!endsWord(line[at]) && line[at] !== doubleQuote && line[at] !== singleQuote) {
+    while (!endsWord(line[at]) && !isQuote(line[at])) {
       output.bytes[output.end++] = line[at++] as number
     }
     if (!endsWord(line[at])) at = copyQuoted(line, at, output)
@@ -51,7 +52,7 @@ export function splitWords(line: Buffer, countMax = Number.POSITIVE_INFINITY): B
 }
 
 /** Returns the position after the closing quote, or -1 if there is none. */
-function copyQuoted(line: Buffer, start: number, output: { readonly bytes: Buffer; end: number }): number {
+export function copyQuoted(line: Buffer, start: number, output: { readonly bytes: Buffer; end: number }): number {
   const quote = line[start]
   for (let at = start + 1; at < line.length; at++) {
     let byte = line[at] as number

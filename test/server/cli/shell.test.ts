@@ -105,6 +105,7 @@ test('splits a line into words', () => {
   ])
   expect(words("'it\\'s'")).toEqual(["it's"])
   expect(words('"\\xff\\x00"')).toEqual(['\xff\0'])
+  expect(words('\ufeffget\u00a0"é"é\'\' ""')).toEqual(['get', '\xc3\xa9\xc3\xa9', ''])
   expect(words('"open')).toBe('the quote " is not closed')
   expect(words("a 'open")).toBe("the quote ' is not closed")
   expect(words('')).toEqual([])
