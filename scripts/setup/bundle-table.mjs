@@ -58,6 +58,7 @@ const rules = [
 
   ['common', /^server\/(store\/(store|decisions)|start\/(errors|mode)|config\/version)$/],
   ['common', /^server\/net\/(addresses|keep-alive|loopback|pem|tls-causes)$/],
+  ['common', /^server\/files\//],
   ['cli', /^server\/cli\/(program|terminal\/(exit|help-flags|leading-flags|output|paths))$/],
   ['slots', /^server\/topology\/(slots|shards\/(map|map-parser|operation|slot-set|status))$/],
   ['client-shards', /^server\/client\/shards\//],

@@ -82,6 +82,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   'server/protocol': lib('base'),
   'server/transfer/rdb': lib('base collections/structures'),
+  'server/files': [],
   'server/net': lib('base'),
   'server/topology': [...lib('base'), ...server('peers')],
   'server/peers': lib('base'),
@@ -133,7 +134,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/commands/server': [
     'lib',
     ...lib('collections/structures'),
-    ...server('protocol topology backup store auth services commands/base commands/cluster')
+    ...server('config protocol topology backup store auth services commands/base commands/cluster')
   ],
   'server/commands/connection': server('protocol auth services commands/base commands/pubsub commands/server'),
   'server/commands': [
@@ -173,7 +174,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/cluster/member': [
     'lib',
     ...lib('base collections/structures engine/write changes member'),
-    ...server('net topology peers store cluster/raft cluster/transport cluster/snapshots')
+    ...server('files net topology peers store cluster/raft cluster/transport cluster/snapshots')
   ],
   'server/simulation': [
     'lib',
@@ -200,20 +201,20 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   'server/cli/connection': [
     ...lib('base collections/structures'),
-    ...server('protocol transfer/rdb net topology config store client cli/terminal cli/local')
+    ...server('files protocol transfer/rdb net topology config store client cli/terminal cli/local')
   ],
   'server/transfer': [
     'lib',
     'server',
     ...lib('base bytes collections/structures collections/calls database'),
-    ...server('protocol transfer/rdb net topology shards/copies config store auth lua commands/base'),
+    ...server('files protocol transfer/rdb net topology shards/copies config store auth lua commands/base'),
     ...server('commands/streams commands execute start cli/terminal cli/local cli/connection')
   ],
   'server/cli': [
     'lib',
     'server',
     ...lib('base collections/structures backup/buckets backup repair member'),
-    ...server('protocol net topology backup shards/copies config store auth client commands logging'),
+    ...server('files protocol net topology backup shards/copies config store auth client commands logging'),
     ...server('console/directory shards/etcd cluster/member simulation start cli/terminal cli/local cli/connection'),
     ...server('transfer')
   ],

@@ -4,9 +4,10 @@
 // 2. A renewal replaces one file by renaming, so a running server always finds a certificate that matches its key.
 // 3. A refused request writes nothing.
 import { createPrivateKey, type KeyObject, type X509Certificate } from 'node:crypto'
-import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { join } from 'node:path'
+import { replaceFileSync } from '../../files/replace-file.ts'
 import { certificatesIn, explicitCurveFault } from '../../net/pem.ts'
 import { exit, exitCodes, messageOf } from '../terminal/exit.ts'
 import { type Authority, hostsOf, issue, newAuthority, newKey } from './issue.ts'
@@ -160,15 +161,8 @@ function writeKey(file: string, key: KeyObject): void {
 }
 
 function writeCertificate(file: string, certificate: X509Certificate): void {
-  const draft = `${file}.${process.pid}`
-  try {
-    writeFileSync(draft, certificate.toString(), { flush: true })
-    // A certificate is public, and the umask of the program would hide it from the account of a server.
-    chmodSync(draft, 0o644)
-    renameSync(draft, file)
-  } finally {
-    rmSync(draft, { force: true })
-  }
+  // A certificate is public, and the umask of the program would hide it from the account of a server.
+  replaceFileSync(file, certificate.toString(), 0o644)
 }
 
 const describe = (file: string, certificate: X509Certificate): Described => ({

@@ -1,7 +1,8 @@
 // The settings that `varve config set` saves: $XDG_CONFIG_HOME/varve/config.json, by default under ~/.config, on
 // Windows under %APPDATA%.
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { replaceFileSync } from '../../files/replace-file.ts'
 import { configHome } from '../local/homes.ts'
 import { codeOf, exit, exitCodes, messageOf } from '../terminal/exit.ts'
 
@@ -33,13 +34,10 @@ export function readSettings(): Settings {
 export function writeSetting(change: Settings): string {
   const path = settingsPath()
   const settings = { ...readSettings(), ...change }
-  const draft = `${path}.${process.pid}`
   try {
     mkdirSync(dirname(path), { recursive: true })
-    writeFileSync(draft, `${JSON.stringify(settings, null, 2)}\n`)
-    renameSync(draft, path)
+    replaceFileSync(path, `${JSON.stringify(settings, null, 2)}\n`)
   } catch (error) {
-    if (existsSync(draft)) rmSync(draft)
     throw exit(
       exitCodes.failed,
       `${path} cannot be written: ${messageOf(error)}. Make its folder writable, or name another one with XDG_CONFIG_HOME.`

@@ -13,7 +13,7 @@ import {
   type RestoreOptions,
   restore
 } from '../../../lib/index.ts'
-import { syncDirectory } from '../../cluster/member/sync-directory.ts'
+import { syncDirectory } from '../../files/sync-directory.ts'
 import { type Assignment, assignSlotsInSet, shardNameOf } from '../../shards/copies/assign-slots.ts'
 import { recordAt, refuseRestoredSet, stagingName } from '../../shards/copies/directory.ts'
 import { fileNameOf } from '../../shards/copies/folders.ts'

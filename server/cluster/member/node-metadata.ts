@@ -5,10 +5,10 @@
 // The format version is the lowest cluster version that a varve must support to start with this directory.
 import { mkdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { replaceDataFile } from '../../files/replace-file.ts'
 import { type NodeId, none } from '../raft/types.ts'
 import type { BootstrapRecord } from './bootstrap/bootstrap.ts'
 import { isMemberList, type MemberList, ownVersion } from './membership/member-list.ts'
-import { replaceFile } from './replace-file.ts'
 
 const fileName = 'cluster.json'
 
@@ -120,7 +120,7 @@ export class NodeMetadata {
   #replace(): Promise<void> {
     const { retired, recoveringTo } = this.#state
     const formatVersion = Math.max(this.clusterVersion, (retired ?? recoveringTo) === undefined ? 1 : 2)
-    return replaceFile(this.#directory, fileName, `${JSON.stringify({ formatVersion, ...this.#state })}\n`)
+    return replaceDataFile(this.#directory, fileName, `${JSON.stringify({ formatVersion, ...this.#state })}\n`)
   }
 }
 

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Clock } from '../../../../lib/base/clock.ts'
-import { replaceFile } from '../replace-file.ts'
+import { replaceDataFile } from '../../../files/replace-file.ts'
 import type { Acknowledgement } from './peers.ts'
 
 const fileName = 'acknowledged'
@@ -57,7 +57,7 @@ export class AcknowledgementFile {
     this.#unsaved = undefined
     const json = JSON.stringify(acknowledgements)
     try {
-      await replaceFile(this.#directory, fileName, `${hashOf(this.#clusterId, json)}\n${json}\n`)
+      await replaceDataFile(this.#directory, fileName, `${hashOf(this.#clusterId, json)}\n${json}\n`)
     } catch {
       // A full disk must not stop the member. The write is repeated after the pause.
       this.#unsaved ??= acknowledgements

@@ -4,9 +4,9 @@ import { mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type DirectoryOwner, ownerOf } from '../../../../lib/member/member.ts'
 import { isDatabaseFile } from '../../../../lib/member/survivor.ts'
+import { syncDirectory } from '../../../files/sync-directory.ts'
 import { type NodeId, none } from '../../raft/types.ts'
 import { NodeMetadata } from '../node-metadata.ts'
-import { syncDirectory } from '../sync-directory.ts'
 import { isDamage } from '../table-repair.ts'
 
 export interface Arrival {
