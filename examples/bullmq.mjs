@@ -1,4 +1,5 @@
 // BullMQ without Redis: the queue is in a directory, and its server runs in this process.
+// Outside of a clone it needs the packages bullmq and ioredis.
 import { once } from 'node:events'
 import { FlowProducer, Worker } from 'bullmq'
 import { serve } from 'varve/server'

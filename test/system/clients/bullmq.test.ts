@@ -1,19 +1,21 @@
-// BullMQ and bull-board, unmodified: in one process, on a server, and on a cluster.
+// BullMQ 5 and 6 and bull-board, unmodified: in one process, on a server, and on a cluster.
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { createBullBoard } from '@bull-board/api'
 import { BullMQAdapter } from '@bull-board/api/bullMQAdapter'
 import { ExpressAdapter } from '@bull-board/express'
-import {
-  type ConnectionOptions,
+import type {
+  ConnectionOptions,
   FlowProducer,
-  type JobsOptions,
-  type Processor,
+  JobsOptions,
+  Processor,
   Queue,
   QueueEvents,
   Worker,
-  type WorkerOptions
+  WorkerOptions
 } from 'bullmq'
+import * as bullmq5 from 'bullmq'
+import * as bullmq6 from 'bullmq6'
 import express from 'express'
 import { describe, expect, test } from 'vitest'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
@@ -24,6 +26,11 @@ import { scratch } from '../../support/directory.ts'
 import { runNode, startServerProcess } from '../../support/varve.ts'
 import { ClusterProcesses, withoutElections } from '../cluster/support/nodes.ts'
 
+/** By the names of their packages. The tests use only calls that both versions have. */
+const versions = { bullmq: bullmq5, bullmq6: bullmq6 as unknown as typeof bullmq5 }
+type Version = keyof typeof versions
+const allVersions = Object.keys(versions) as Version[]
+
 const hourMs = 3_600_000
 const addressOf = ({ port }: { port: number }) => ({ host: '127.0.0.1', port, connectTimeout: hourMs })
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i)
@@ -33,25 +40,27 @@ class Jobs {
   readonly queue: Queue
   readonly errors: Error[] = []
   readonly #connection: ConnectionOptions
+  readonly #library: typeof bullmq5
 
-  constructor(connection: ConnectionOptions, name = 'jobs') {
+  constructor(version: Version, connection: ConnectionOptions, name = 'jobs') {
+    this.#library = versions[version]
     this.#connection = connection
-    this.queue = this.#own(new Queue(name, { connection }))
+    this.queue = this.#own(new this.#library.Queue(name, { connection }))
   }
 
   /** No lock expires on a busy machine, and only a wake-up ends the wait of an idle worker. */
   worker(work: Processor | null, options: Partial<WorkerOptions> = {}): Worker {
     const patient = { connection: this.#connection, lockDuration: hourMs, drainDelay: 3_600 }
-    return this.#own(new Worker(this.queue.name, work, { ...patient, ...options }))
+    return this.#own(new this.#library.Worker(this.queue.name, work, { ...patient, ...options }))
   }
 
   events(): QueueEvents {
     const options = { connection: this.#connection, lastEventId: '0', blockingTimeout: hourMs }
-    return this.#own(new QueueEvents(this.queue.name, options))
+    return this.#own(new this.#library.QueueEvents(this.queue.name, options))
   }
 
   flows(): FlowProducer {
-    return this.#own(new FlowProducer({ connection: this.#connection }))
+    return this.#own(new this.#library.FlowProducer({ connection: this.#connection }))
   }
 
   async add(count: number, opts: JobsOptions = {}): Promise<void> {
@@ -168,20 +177,24 @@ async function overTcp(): Promise<ConnectionOptions> {
 }
 
 describe.each([
-  ['in one process', inProcess],
-  ['on a server', overTcp]
-])('%s', (_, connect) => {
+  ['bullmq', 'in one process', inProcess],
+  ['bullmq', 'on a server', overTcp],
+  ['bullmq6', 'in one process', inProcess],
+  ['bullmq6', 'on a server', overTcp]
+] as const)('%s %s', (version, _, connect) => {
   test.each(Object.entries(features))('%s', async (_, run) => {
-    const jobs = new Jobs(await connect())
+    const jobs = new Jobs(version, await connect())
     await run(jobs)
     expect(jobs.errors).toEqual([])
   })
 })
 
-test('in one process, everything can be closed in any order while a job is active', async () => {
-  const program = `
+test.each(allVersions)(
+  '%s: in one process, everything can be closed in any order while a job is active',
+  async (version) => {
+    const program = `
     import { once } from 'node:events'
-    import { FlowProducer, Queue, QueueEvents, Worker } from 'bullmq'
+    import { FlowProducer, Queue, QueueEvents, Worker } from '${version}'
     import { serve } from 'varve/server'
     for (const order of ['server first', 'server last', 'together']) {
       const server = await serve({ temporary: true })
@@ -196,9 +209,10 @@ test('in one process, everything can be closed in any order while a job is activ
       await server.close()
       console.log(order)
     }`
-  const stdout = 'server first\nserver last\ntogether\n'
-  expect(await runNode(['--input-type=module', '-e', program])).toEqual({ code: 0, stdout, stderr: '' })
-})
+    const stdout = 'server first\nserver last\ntogether\n'
+    expect(await runNode(['--input-type=module', '-e', program])).toEqual({ code: 0, stdout, stderr: '' })
+  }
+)
 
 async function cluster(): Promise<ClusterProcesses> {
   const started = await ClusterProcesses.start(withoutElections)
@@ -227,44 +241,47 @@ async function expectNoLoss(jobs: Jobs, fail: () => Promise<void>): Promise<void
   expect(done).toEqual(new Set(upTo(110)))
 }
 
-test('jobs survive a kill of the server', async () => {
+test.each(allVersions)('%s: jobs survive a kill of the server', async (version) => {
   const [port = 0] = await steadyPorts(1)
   const args = ['--port', String(port), '--data-dir', scratch()]
   let server = await startServerProcess(args)
   atEnd(() => server[Symbol.asyncDispose]())
-  await expectNoLoss(new Jobs(addressOf({ port })), async () => {
+  await expectNoLoss(new Jobs(version, addressOf({ port })), async () => {
     await server.end('SIGKILL')
     server = await startServerProcess(args)
   })
 })
 
-test('a follower serves every feature, and its clients outlast a kill of the leader', async () => {
-  const members = await cluster()
-  const leader = await members.leader()
-  const connection = addressOf(members.nodes.find((node) => node !== leader) as typeof leader)
-  await Promise.all(
-    Object.values(features).map(async (run, i) => {
-      const jobs = new Jobs(connection, `feature-${i}`)
-      await run(jobs)
-      expect(jobs.errors).toEqual([])
+test.each(allVersions)(
+  '%s: a follower serves every feature, and its clients outlast a kill of the leader',
+  async (version) => {
+    const members = await cluster()
+    const leader = await members.leader()
+    const connection = addressOf(members.nodes.find((node) => node !== leader) as typeof leader)
+    await Promise.all(
+      Object.values(features).map(async (run, i) => {
+        const jobs = new Jobs(version, connection, `feature-${i}`)
+        await run(jobs)
+        expect(jobs.errors).toEqual([])
+      })
+    )
+    await expectNoLoss(new Jobs(version, connection), async () => {
+      await members.kill(leader)
+      await members.leader()
     })
-  )
-  await expectNoLoss(new Jobs(connection), async () => {
-    await members.kill(leader)
-    await members.leader()
-  })
-})
+  }
+)
 
-test('clients of Sentinel follow the leader after a kill', async () => {
+test.each(allVersions)('%s: clients of Sentinel follow the leader after a kill', async (version) => {
   const members = await cluster()
-  await expectNoLoss(new Jobs({ sentinels: members.nodes.map(addressOf), name: 'varve' }), async () => {
+  await expectNoLoss(new Jobs(version, { sentinels: members.nodes.map(addressOf), name: 'varve' }), async () => {
     await members.kill(await members.leader())
     await members.leader()
   })
 })
 
 test('bull-board shows the jobs and the server, and retries a job', async () => {
-  const jobs = new Jobs(await inProcess())
+  const jobs = new Jobs('bullmq', await inProcess())
   jobs.worker(async (job) => {
     await job.log(`attempt ${job.attemptsStarted}`)
     if (job.data === 1 && job.attemptsStarted === 1) throw new Error('no luck')

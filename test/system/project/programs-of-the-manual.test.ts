@@ -23,13 +23,22 @@ test('the README has examples', () => {
   expect(programs.length).toBeGreaterThanOrEqual(10)
 })
 
-test.each(programs)('%s', async (_, text) => {
+const withVersions = programs.flatMap(([name, text]) => [
+  [name, text, 'bullmq6'] as const,
+  ...(text.includes("from 'bullmq'") ? [[`${name} with BullMQ 5`, text, 'bullmq'] as const] : [])
+])
+
+test.each(withVersions)('%s', async (_, text, bullmq) => {
   using directory = temporaryDirectory()
   const cwd = directory.path
   mkdirSync(join(cwd, 'node_modules'))
   symlinkSync(root, join(cwd, 'node_modules', 'varve'), 'junction')
   for (const peer of ['bullmq', 'ioredis', 'keyv', 'unstorage']) {
-    symlinkSync(join(root, 'node_modules', peer), join(cwd, 'node_modules', peer), 'junction')
+    symlinkSync(
+      join(root, 'node_modules', peer === 'bullmq' ? bullmq : peer),
+      join(cwd, 'node_modules', peer),
+      'junction'
+    )
   }
   const start = text.includes('port: 9002') ? serveCluster : serve
   const served = text.includes('port: 9000') ? await start(join(cwd, 'served')) : undefined
