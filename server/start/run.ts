@@ -1,4 +1,4 @@
-// The life of a server: starts its parts one after the other, and stops them when its host says so. The HTTP port opens
+// The life of a server: starts its components one after the other, and stops them when its host says so. The HTTP port opens
 // first and closes last, so probes are answered during a long recovery, an election and the shutdown.
 import { resolve } from 'node:path'
 import { isUrl } from '../../lib/base/urls.ts'
@@ -20,7 +20,7 @@ import { type WatchedStalls, watchStalls } from './stalls.ts'
 import { logWaiting, waitingReason } from './starting.ts'
 import { openServedStore, type ServedStore, type StoreContext } from './store.ts'
 import { openUsers } from './users.ts'
-import { protectDataDirectory, watchCertificates } from './warnings.ts'
+import { protectDataDirectory, reportDataDirectory, watchCertificates } from './warnings.ts'
 
 /** A server that answers clients. */
 export interface Serving {
@@ -40,12 +40,12 @@ export interface Host extends StoreContext, Pick<ServerOptions, 'onShutdown' | '
   /** The ports are open. The server stops when the result resolves. */
   onListening(users: Users): Promise<unknown>
   onServing(serving: Serving): void
-  /** All parts stop and start again, because the member has to join its cluster under a new id. */
+  /** All components stop and start again, because the member has to join its cluster under a new id. */
   onRejoin(): void
 }
 
-/** The parts that have started. */
-interface Parts {
+/** The components that have started. */
+interface ServerComponents {
   http?: AdminServer | undefined
   restoredShare?: number
   served?: ServedStore
@@ -58,52 +58,56 @@ interface Parts {
   stopRequests?: () => Promise<void>
 }
 
-/** Resolves when all parts have stopped. It rejects after that if the server could not start, or its store has failed. */
+/** Resolves when all components have stopped. It rejects after that if the server could not start, or its store has failed. */
 export async function runServer(host: Host): Promise<void> {
   const { effective, log, names, signal, onShutdown, configFile } = host
   const { config } = effective
   const dataDir = resolve(config.storage.dataDir)
-  const parts: Parts = {}
-  const waiting = (): string => waitingReason(config.peers, parts.served?.store.cluster, parts.restoredShare)
+  const components: ServerComponents = {}
+  const waiting = (): string => waitingReason(config.peers, components.served?.store.cluster, components.restoredShare)
   const stopLoggingWaits = logWaiting(waiting, log)
   const stopWatching = watchCertificates(log)
   let mustRejoin = false
   try {
-    parts.http = await listenHttp(parts, waiting, config, log, names)
-    if (host.trustsDirectory !== true) await prepareDirectory(dataDir, log)
-    const served = await openServedStore(dataDir, { ...host, onRestoring: (share) => (parts.restoredShare = share) })
-    parts.served = served
+    components.http = await listenHttp(components, waiting, config, log, names)
+    if (host.trustsDirectory !== true) await prepareDirectory(dataDir)
+    const served = await openServedStore(dataDir, {
+      ...host,
+      onRestoring: (share) => (components.restoredShare = share)
+    })
+    components.served = served
     const { store, database } = served
-    parts.stopLogging = logEngineEvents(database, log)
-    parts.stalls = watchStalls(database, log)
+    components.stopLogging = logEngineEvents(database, log)
+    components.stalls = watchStalls(database, log)
     const users = await untilAborted(
       Promise.race([openUsers(store.records, config.auth, signal), served.failed]),
       signal
     )
+    if (host.trustsDirectory !== true) reportDataDirectory(dataDir, restrictsClients(config, users.isOpen), log)
     const source: BackupSource = { database, catchUp: async () => store.reads.barrier() }
-    parts.stopRequests = await answerRequests(source, (err) =>
+    components.stopRequests = await answerRequests(source, (err) =>
       log.warn({ err }, 'requests of "varve backup" cannot be answered')
     )
-    parts.backups = await openBackups(source, served, config, log)
+    components.backups = await openBackups(source, served, config, log)
     const lost = rejectable()
-    parts.sharding = await shardingOf(parts, config, log, lost.reject)
-    if (parts.sharding?.ready) await untilAborted(Promise.race([lost.promise, parts.sharding.ready]), signal)
+    components.sharding = await shardingOf(components, config, log, lost.reject)
+    if (components.sharding?.ready) await untilAborted(Promise.race([lost.promise, components.sharding.ready]), signal)
     const given = {
       store,
-      shards: parts.sharding?.shards,
+      shards: components.sharding?.shards,
       users,
-      backups: parts.backups,
-      stalls: parts.stalls,
+      backups: components.backups,
+      stalls: components.stalls,
       configFile,
       ...(onShutdown && { onShutdown })
     }
     const server = await listen(given, config, log, names)
-    parts.server = server
+    components.server = server
     stopLoggingWaits()
     const stopped = host.onListening(users)
-    parts.console = await openConsole(server, served, config, log)
+    components.console = await openConsole(server, served, config, log)
     const [address, socket] = [config.server.hasTcp ? server.address : undefined, server.view.socket?.path]
-    const http = parts.http?.address
+    const http = components.http?.address
     log.info({ dataDir, ...address, socket, clusterPort: server.cluster?.ports.own, http }, 'listening')
     host.onServing({ server, served, dataDir, address, socket, http })
     drainAtRemoval(server, log)
@@ -117,44 +121,48 @@ export async function runServer(host: Host): Promise<void> {
   } finally {
     stopLoggingWaits()
     stopWatching()
-    await stop(parts)
+    await stop(components)
   }
   if (mustRejoin) return runServer(host)
   log.info('stopped')
 }
 
-async function stop(parts: Parts): Promise<void> {
-  parts.stalls?.stop()
-  await Promise.all([parts.server?.stop(), parts.backups?.close(), parts.stopRequests?.()])
-  await parts.sharding?.close()
-  await parts.http?.stop()
-  await parts.served?.close().finally(parts.stopLogging)
+async function stop(components: ServerComponents): Promise<void> {
+  components.stalls?.stop()
+  await Promise.all([components.server?.stop(), components.backups?.close(), components.stopRequests?.()])
+  await components.sharding?.close()
+  await components.http?.stop()
+  await components.served?.close().finally(components.stopLogging)
 }
 
 async function shardingOf(
-  parts: Parts,
+  components: ServerComponents,
   config: ServerConfig,
   log: Log,
   fail: (error: Error) => void
 ): Promise<Sharding | undefined> {
-  const node = parts.served?.node
+  const node = components.served?.node
   if (node === undefined) return undefined
   const { openSharding } = await import('../shards/sharding.ts')
-  const isOverQuota = (): boolean => parts.server?.view.activity.quota.isExceeded === true
+  const isOverQuota = (): boolean => components.server?.view.activity.quota.isExceeded === true
   const onLoss = (message: string): void => fail(failure('MEMBER_FAILED', message, undefined))
   return openSharding({ node, config: config.shards, log, isOverQuota, onLoss })
 }
 
 /** The directory of another store must stay as it is. All other errors are left to the code that opens it. */
-async function prepareDirectory(path: string, log: Log): Promise<void> {
+async function prepareDirectory(path: string): Promise<void> {
   try {
     const { checkNoOtherStore } = await import('../../lib/database/other-stores.ts')
     await checkNoOtherStore(path)
   } catch (error) {
     if (codeOf(error) === 'VARVE_OTHER_STORE') throw error
   }
-  protectDataDirectory(path, log)
+  protectDataDirectory(path)
 }
+
+/** Whether clients need a login, a certificate, or the right to open the Unix socket. */
+const restrictsClients = ({ auth, tls, server }: ServerConfig, isOpen: boolean): boolean =>
+  !isOpen || auth.password !== undefined || tls.clientAuth || (!server.hasTcp && server.socket !== undefined)
 
 function openBackups(
   source: BackupSource,

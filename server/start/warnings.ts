@@ -8,24 +8,37 @@ const dayMs = 86_400_000
 const warningDays = 21
 
 /** Access by the group is not reported: that is how systemd and Kubernetes give files to a service. */
-function isPublic(path: string): boolean {
+function rightsOfOthers(path: string): number {
   try {
-    return process.platform !== 'win32' && (statSync(path).mode & 0o004) !== 0
+    return process.platform === 'win32' ? 0 : statSync(path).mode & 0o007
   } catch {
     // The code that opens the file reports why it cannot be used.
-    return false
+    return 0
   }
 }
 
-/** Makes an empty data directory private. The mode of one with content is the choice of the operator. */
-export function protectDataDirectory(path: string, log: Log): void {
+const isPublic = (path: string): boolean => (rightsOfOthers(path) & 0o004) !== 0
+
+/** Makes an empty data directory private. One with content keeps its mode, on which other accounts may rely. */
+export function protectDataDirectory(path: string): void {
   if (!isPublic(path)) return
   try {
     if (readdirSync(path).every((name) => name === 'lost+found')) chmodSync(path, 0o700)
   } catch {
     // The directory belongs to another account.
   }
-  if (isPublic(path)) log.warn(`Every local account can read the data directory. Run: chmod 700 ${path}`)
+}
+
+/**
+ * The library follows the umask, so its directories are usually readable by all. That deserves a warning only if the
+ * server restricts its clients, because the files are then a way around the restriction.
+ */
+export function reportDataDirectory(path: string, restrictsClients: boolean, log: Log): void {
+  if (!isPublic(path)) return
+  const isWritable = (rightsOfOthers(path) & 0o002) !== 0
+  const command = `chmod o-rwx ${path}`
+  if (restrictsClients || isWritable) log.warn(`Every local account can read the data directory. Run: ${command}`)
+  else log.info(`To make the data directory private, run: ${command}`)
 }
 
 /** `file` is the configuration file, which is a secret if it contains one. */
