@@ -49,8 +49,12 @@ function commandPathsOf(command: Command, path: readonly string[] = []): Command
   return [here, ...command.commands.flatMap((child) => commandPathsOf(child, [...path, child.name()]))]
 }
 
+const shownOptions = (command: Command): Command['options'] => command.options.filter(({ hidden }) => !hidden)
+
 const optionsOf = (command: Command): string[] =>
-  [...command.options.flatMap(({ long }) => long ?? []), '--help'].filter((option, i, all) => all.indexOf(option) === i)
+  [...shownOptions(command).flatMap(({ long }) => long ?? []), '--help'].filter(
+    (option, i, all) => all.indexOf(option) === i
+  )
 
 const wordsOf = (command: Command): string =>
   [...command.commands.map((child) => child.name()), ...optionsOf(command)].join(' ')
@@ -87,7 +91,7 @@ function fishScript(program: Command): string {
     for (const child of command.commands) {
       lines.push(`complete -c varve -f${condition} -a ${child.name()} -d ${quoted(child.description())}`)
     }
-    for (const option of command.options) {
+    for (const option of shownOptions(command)) {
       const long = option.long?.replace(/^--/, '')
       const takes = option.required || option.optional ? ' -r' : ''
       if (long !== undefined)

@@ -2,6 +2,7 @@
 // `config check|print` (config-check.ts) concern the configuration of a server.
 import { Command, InvalidArgumentError } from 'commander'
 import { nearest } from '../../lib/base/nearest.ts'
+import { redisParameters } from '../config/redis-parameters.ts'
 import { checkSubcommand, printSubcommand } from './config-check.ts'
 import { addressOf, parsePort } from './connection/address.ts'
 import type { Settings } from './connection/settings.ts'
@@ -68,6 +69,12 @@ function parseSetting(name: string, value: string): Settings {
     case 'user':
       return { user: value }
     default: {
+      const advice = redisParameters.get(name.toLowerCase())?.advice
+      if (advice !== undefined)
+        throw exit(
+          exitCodes.usage,
+          `${name} concerns a server, and this command saves only how to reach one. ${advice}`
+        )
       const meant = nearest(name, settingNames)
       const hint = meant === undefined ? `There are ${settingNames.join(', ')}.` : `Did you mean ${meant}?`
       throw exit(exitCodes.usage, `There is no setting "${name}". ${hint}`)

@@ -1,6 +1,7 @@
 // The `varve` program: registers all commands, and turns their errors into messages and exit codes.
 import { Command, CommanderError } from 'commander'
 import { version } from '../config/version.ts'
+import { withAdvice, withOwnCommandName } from './habits.ts'
 import { exitCodes, isExit } from './terminal/exit.ts'
 import { withHelpSpeltOut } from './terminal/help-flags.ts'
 import { withFlagsLast } from './terminal/leading-flags.ts'
@@ -78,6 +79,7 @@ export async function createProgram(name = ''): Promise<Command> {
   program.commandsGroup('Tools:').helpCommand(true)
   for (const command of withSubcommands(program)) {
     command.helpOption('--help', 'print this help; so does -h without other arguments')
+    command.configureOutput({ outputError: (error, write) => write(withAdvice(pathOf(command).trim(), error)) })
     command.exitOverride().showHelpAfterError(`(varve ${pathOf(command)}--help shows how it is called)`)
   }
   return program
@@ -91,8 +93,8 @@ export async function runProgram(argv: readonly string[]): Promise<number> {
     return exitCodes.done
   }
   try {
-    const program = await createProgram(withFlagsLast(argv)[2])
-    await program.parseAsync(withFlagsLast(withHelpSpeltOut(program, argv)))
+    const program = await createProgram(normalized(argv)[2])
+    await program.parseAsync(normalized(withHelpSpeltOut(program, withOwnCommandName(argv))))
     return typeof process.exitCode === 'number' ? process.exitCode : exitCodes.done
   } catch (error) {
     // commander has already printed the message.
@@ -102,6 +104,8 @@ export async function runProgram(argv: readonly string[]): Promise<number> {
     return error.exitCode
   }
 }
+
+const normalized = (argv: readonly string[]): readonly string[] => withOwnCommandName(withFlagsLast(argv))
 
 function withSubcommands(command: Command): Command[] {
   return [command, ...command.commands.flatMap(withSubcommands)]

@@ -5,6 +5,7 @@ import { Document, isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, 
 import { nearest } from '../../lib/base/nearest.ts'
 import { childrenOf, isKey, type KeyName, type LayerResult, type Setting, table } from './keys.ts'
 import { isList, type ListReader, type Reader, shown, speltValue } from './readers.ts'
+import { redisConfFaults } from './redis-parameters.ts'
 import { yamlHint } from './yaml-hint.ts'
 
 /** Reads the text of a file. `file` is only used in messages. */
@@ -20,7 +21,8 @@ export function readFileLayer(text: string, file: string): LayerResult {
   }
   if (reader.faults.length === 0) reader.resolveAliases(document)
   if (reader.faults.length === 0 && document.contents !== null) reader.map(document.contents, '')
-  return reader
+  const ofRedis = reader.faults.length === 0 ? undefined : redisConfFaults(text, file)
+  return ofRedis === undefined ? reader : { layer: new Map(), faults: ofRedis, notes: [] }
 }
 
 /** Reads an object with the keys of a file. `origin` is only used in messages. */
@@ -93,7 +95,9 @@ class FileReader implements LayerResult {
     }
     // An empty section is the same as a missing one.
     if (isScalar(node) && node.value === null) return
-    this.fault(offsetOf(node), `${path || 'the file'} must be a map, not ${shown(contentOf(node))}.`)
+    // A file that was named by mistake may hold a password.
+    const found = path === '' && isScalar(node) ? 'a single value' : shown(contentOf(node))
+    this.fault(offsetOf(node), `${path || 'the file'} must be a map, not ${found}.`)
   }
 
   #pair(pair: ResolvedPair, path: string): void {

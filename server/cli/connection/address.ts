@@ -32,6 +32,11 @@ const defaultAddress: Address = { host: '127.0.0.1', port: 9000 }
 
 /** Adds the flags that all commands with a connection to a server share. */
 export function addClientFlags(command: Command): Command {
+  // As in redis-benchmark, -n of `varve bench` is the number of requests.
+  const hasShortDb = command.name() !== 'bench'
+  // The name of --ca in redis-cli.
+  command.addOption(new Option('--cacert <file>').hideHelp())
+  command.on('option:cacert', (file: string) => command.setOptionValue('ca', file))
   return command
     .option(
       '-h, --host <host>',
@@ -49,9 +54,9 @@ export function addClientFlags(command: Command): Command {
         'redis://[user@]host:port[/database], or rediss:// for TLS; flags override its parts'
       ).conflicts('dir')
     )
-    .addOption(databaseOption())
+    .addOption(databaseOption(hasShortDb))
     .addOption(
-      new Option('--socket <path>', 'Unix socket of the server, instead of host and port').conflicts([
+      new Option('-s, --socket <path>', 'Unix socket of the server, instead of host and port').conflicts([
         'host',
         'port',
         'url'

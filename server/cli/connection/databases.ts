@@ -8,8 +8,8 @@ import type { Wire } from './wire.ts'
 export const databaseOf = (text: string, count = databaseIndexes.length): number | undefined =>
   /^(0|[1-9]\d*)$/.test(text) && Number(text) < count ? Number(text) : undefined
 
-export const databaseOption = (): Option =>
-  new Option('--db <number>', 'number of the database, as in SELECT (default: 0)')
+export const databaseOption = (hasShortFlag: boolean): Option =>
+  new Option(`${hasShortFlag ? '-n, ' : ''}--db <number>`, 'number of the database, as in SELECT (default: 0)')
     .conflicts('space')
     .argParser((text) => {
       const database = databaseOf(text)

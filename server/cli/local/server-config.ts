@@ -1,6 +1,6 @@
 // Loads the configuration of a server: from the configuration file, the environment and the flags of `varve serve`.
 import type { Effective, FlagValues } from '../../config/load.ts'
-import { exit, exitCodes, messageOf } from '../terminal/exit.ts'
+import { codeOf, exit, exitCodes, messageOf } from '../terminal/exit.ts'
 import { readTextFile } from './text-file.ts'
 
 export interface ConfigUse {
@@ -31,6 +31,7 @@ export function readConfigFile(file: string): string {
   try {
     return readTextFile(file)
   } catch (error) {
-    throw exit(exitCodes.usage, `The configuration cannot be read: ${messageOf(error)}.`)
+    const hint = codeOf(error) === 'EISDIR' ? ' "varve serve --data-dir" takes a data directory.' : ''
+    throw exit(exitCodes.usage, `The configuration cannot be read: ${messageOf(error)}.${hint}`)
   }
 }

@@ -22,6 +22,7 @@ export function printBanner({ address, socket, dataDir, http, hasConsole, isTls 
   if (address !== undefined && socket !== undefined) print(`  socket ${socket}`)
   print(`  data   ${dataDir}`)
   if (http !== undefined) print(`  http   ${urlOf(http)}/readyz and ${urlOf(http)}/metrics`)
+  else if (hasConsole) print('  http   off; --http-port 9080 serves the console, health checks and metrics')
   if (http !== undefined && hasConsole) print(`  open   ${urlOf(http)}/ in a browser for the console`)
   const commands =
     address === undefined

@@ -5,7 +5,9 @@ import type { Effective, FlagValues } from '../../config/load.ts'
 import { fileMode } from '../../config/readers.ts'
 import { parseEndpointFlag, parseHost, parsePort } from '../connection/address.ts'
 import { effectiveConfig } from '../local/server-config.ts'
+import { exit, exitCodes } from '../terminal/exit.ts'
 import { examples, outliveReaders } from '../terminal/output.ts'
+import { addRedisFlags, withRedisFlags } from './redis-flags.ts'
 import { exitAtSignal } from './signals.ts'
 
 interface ServeFlags {
@@ -23,8 +25,9 @@ interface ServeFlags {
 }
 
 export const serveCommand = (): Command =>
-  new Command('serve')
+  addRedisFlags(new Command('serve'))
     .description('serve a data directory over RESP and the line protocol; by default only to clients on this machine')
+    .argument('[config.yaml]', 'the same as --file')
     .option('-f, --file <config.yaml>', 'configuration file; environment variables and flags override it')
     .option('-h, --host <host>', `address to listen on (default: ${defaultConfig.server.host})`, parseHost)
     .option(
@@ -60,21 +63,24 @@ export const serveCommand = (): Command =>
         'VARVE_SERVER_PORT=9001 varve serve   # every key of the file is also a variable'
       )
     )
-    .action(async ({ file, host, port, advertise, dataDir, httpPort, insecure, logLevel, ...unix }: ServeFlags) => {
-      const flags = {
-        'server.host': host,
-        'server.port': port,
-        'server.socket': unix.socket,
-        'server.socket_mode': unix.socketMode,
-        'server.tcp': unix.tcp ? undefined : false,
-        'server.advertise': advertise,
-        'storage.data_dir': dataDir,
-        'http.port': httpPort,
-        'server.insecure': insecure,
-        'logging.level': logLevel
-      }
-      await serve(file, flags)
+    .action((argument: string | undefined, flags: ServeFlags, command: Command) => {
+      if (argument !== undefined && flags.file !== undefined)
+        throw exit(exitCodes.usage, 'Name only one configuration file.')
+      return serve(flags.file ?? argument, withRedisFlags(command, flagValues(flags)))
     })
+
+const flagValues = (flags: ServeFlags): FlagValues => ({
+  'server.host': flags.host,
+  'server.port': flags.port,
+  'server.socket': flags.socket,
+  'server.socket_mode': flags.socketMode,
+  'server.tcp': flags.tcp ? undefined : false,
+  'server.advertise': flags.advertise,
+  'storage.data_dir': flags.dataDir,
+  'http.port': flags.httpPort,
+  'server.insecure': flags.insecure,
+  'logging.level': flags.logLevel
+})
 
 const levels: readonly LogLevel[] = ['debug', 'info', 'warn', 'error']
 
@@ -98,6 +104,8 @@ async function serve(file: string | undefined, flags: FlagValues): Promise<void>
     import('../../start/warnings.ts')
   ])
   for (const note of effective.notes) opened.log.info(note)
+  if (flags['storage.max_size'])
+    opened.log.info('--maxmemory limits the data on disk. storage.cache_size limits the cache in memory.')
   warnOfReadableSecrets(effective, file, opened.log)
   try {
     await run({ effective, load, opened, file }, stopExitingAtSignal)

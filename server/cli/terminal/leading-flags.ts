@@ -6,10 +6,13 @@ const withValue = [
   '--port',
   '-u',
   '--url',
+  '-s',
   '--socket',
+  '-n',
   '--db',
   '--user',
   '--ca',
+  '--cacert',
   '--cert',
   '--key'
 ]

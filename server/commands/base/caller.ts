@@ -266,6 +266,7 @@ interface ServedLimits {
   requestBytesMax: number
   inputBytesTotalMax: number
   outputBytesTotalMax: number
+  idleMs: number
   /** Applies to new connections only. */
   keepAliveSeconds: number
   readonly connectionsMax: number

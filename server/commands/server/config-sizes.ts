@@ -1,6 +1,7 @@
 // The parameters of CONFIG that are sizes. They take the units of Redis: k, m and g for powers of 1 000, and kb, mb and
 // gb for powers of 1 024.
 import { totalmem } from 'node:os'
+import { redisBytes } from '../../config/redis-parameters.ts'
 import type { ServerView } from '../base/caller.ts'
 
 type Change = (server: ServerView) => void
@@ -11,13 +12,10 @@ interface SizeParameter {
   readonly set: (text: string) => Change | string
 }
 
-const units: Readonly<Record<string, number>> = { b: 1, k: 1e3, m: 1e6, g: 1e9, kb: 2 ** 10, mb: 2 ** 20, gb: 2 ** 30 }
-
 function sizeSetting(min: number, assign: (server: ServerView, bytes: number) => void): SizeParameter['set'] {
   return (text) => {
-    const [, count, unit] = /^(\d{1,16})([kmg]?b?)$/.exec(text.toLowerCase()) ?? []
-    const bytes = Number(count) * (units[unit || 'b'] ?? Number.NaN)
-    if (!Number.isSafeInteger(bytes)) return 'argument must be a memory value'
+    const bytes = redisBytes(text)
+    if (bytes === undefined) return 'argument must be a memory value'
     if (bytes < min) return `argument must be between ${min} and ${Number.MAX_SAFE_INTEGER} inclusive`
     return (server) => assign(server, bytes)
   }

@@ -2,6 +2,7 @@
 // that tools read to learn that a feature is off, or set to tune lists.
 
 import type { Thresholds } from '../../../lib/collections/structures/store.ts'
+import { redisParameters } from '../../config/redis-parameters.ts'
 import { type Arguments, argument } from '../../protocol/description.ts'
 import { globMatches } from '../../protocol/glob.ts'
 import { errorReply, ok, type Reply, textValue } from '../../protocol/reply.ts'
@@ -202,6 +203,19 @@ const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
     }
   ],
   [
+    'timeout',
+    {
+      get: ({ limits }) => Math.ceil(limits.idleMs / 1_000),
+      set: {
+        min: 0,
+        max: countMax,
+        assign: ({ limits }, seconds) => {
+          limits.idleMs = seconds * 1_000
+        }
+      }
+    }
+  ],
+  [
     'tracking-table-max-keys',
     {
       get: ({ trackingTable }) => trackingTable.keysMax,
@@ -268,19 +282,34 @@ function changesOf(args: Arguments, server: ServerView): readonly Change[] | Rep
     const name = spelt.toLowerCase()
     const parameter = parameters.get(name)
     if (parameter === undefined) {
-      return errorReply(`Unknown option or number of arguments for CONFIG SET - '${spelt}'`)
+      return errorReply(`Unknown option or number of arguments for CONFIG SET - '${spelt}'${equivalentText(name)}`)
     }
     if (changes.has(name)) return failed(name, 'duplicate parameter')
-    changes.set(name, changeOf(parameter, argument(args, i + 1), server))
+    changes.set(name, changeOf(name, parameter, argument(args, i + 1), server))
   }
   for (const [name, change] of changes) if (typeof change === 'string') return failed(name, change)
   return [...changes.values()] as Change[]
 }
 
+/** Redis cannot change these either, so the reply is the same as there. */
+const immutableInRedis = ['cluster-enabled', 'daemonize', 'databases', 'unixsocket', 'unixsocketperm']
+
+function equivalentText(name: string): string {
+  const advice = redisParameters.get(name)?.advice
+  return advice === undefined || immutableInRedis.includes(name) ? '' : `. ${advice}`
+}
+
 /** Returns the reason if the value is refused. Tools set `save ""` and the like, so a fixed value may be repeated. */
-function changeOf({ get: read, set: setting }: Parameter, bytes: Buffer, view: ServerView): Change | string {
+function changeOf(
+  name: string,
+  { get: read, set: setting }: Parameter,
+  bytes: Buffer,
+  view: ServerView
+): Change | string {
   if (setting === undefined)
-    return bytes.equals(Buffer.from(String(read(view)))) ? () => {} : "can't set immutable config"
+    return bytes.equals(Buffer.from(String(read(view))))
+      ? () => {}
+      : `can't set immutable config${equivalentText(name)}`
   if (typeof setting === 'function') return setting(bytes.toString('latin1'))
   const number = wholeNumberOf(bytes)
   if (number === undefined) return "argument couldn't be parsed into an integer"

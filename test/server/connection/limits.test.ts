@@ -186,6 +186,16 @@ describe('time limits over sockets', () => {
     expect(server.activeConnections).toBe(1)
   })
 
+  test('CONFIG SET timeout applies to open connections', async () => {
+    const clock = new FakeClock()
+    const idle = await clientOf(await served({ clock }))
+    expect(await idle.ask(respOf('CONFIG', 'SET', 'timeout', '60').toString(), '+OK\r\n')).toBe('+OK\r\n')
+    clock.pass(58)
+    expect(await idle.ask(ping, pong)).toBe(pong)
+    clock.pass(62)
+    expect(await idle.rest()).toBe('')
+  })
+
   test('a client that does not read a reply is disconnected', async () => {
     const store = new MemoryStore()
     store.set('k', Buffer.alloc(64 * 2 ** 20))

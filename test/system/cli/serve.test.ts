@@ -29,6 +29,24 @@ test('keeps serving after its stdout and stderr are closed', async () => {
   expect(await exited).toEqual([0, null])
 })
 
+test('a first start with the flags of redis-server has no warning, and names the way to the console', async () => {
+  const flags = '--port 0 --bind 127.0.0.1 --maxmemory 100mb --timeout 3600 --maxclients 50 --appendonly yes'.split(' ')
+  await using server = await ServerProcess.start([
+    ...flags,
+    '--save',
+    '',
+    '--loglevel',
+    'notice',
+    '--dir',
+    dataDir('redis')
+  ])
+  expect(server.output).toContain(`  data   ${dataDir('redis')}\n  http   off; --http-port 9080 serves the console`)
+  expect(server.output).not.toMatch(/"level":("warn"|40)/)
+  expect(await talk(server.port, 'CONFIG GET maxclients maxmemory timeout\r\nQUIT\r\n')).toMatch(
+    /\b50\b.*\b104857600\b.*\b3600\b/s
+  )
+})
+
 test('the banner shows the addresses, the data directory and example commands', async () => {
   await using server = await startServerProcess(['--port', '0', '--data-dir', dataDir('banner'), '--http-port', '0'])
   const { port } = server

@@ -1,0 +1,37 @@
+// The flags of redis-server that `varve serve` accepts. `--help` shows only varve's own.
+import { type Command, Option } from 'commander'
+import { table } from '../../config/keys.ts'
+import type { FlagValues } from '../../config/load.ts'
+import { speltValue } from '../../config/readers.ts'
+import { redisParameters } from '../../config/redis-parameters.ts'
+import { exit, exitCodes } from '../terminal/exit.ts'
+
+/** As in Redis, the value of `--bind` and `--save` can consist of several arguments. */
+export function addRedisFlags(command: Command): Command {
+  for (const [name, { key, fixed }] of redisParameters) {
+    const value = name === 'bind' || name === 'save' ? '<values...>' : '<value>'
+    if ((key ?? fixed) !== undefined) command.addOption(new Option(`--${name} ${value}`).hideHelp())
+  }
+  return command
+}
+
+/** Adds the keys that the flags of redis-server set to those of varve's own flags. */
+export function withRedisFlags(command: Command, own: FlagValues): FlagValues {
+  const flags: Record<string, unknown> = { ...own }
+  for (const option of command.options.filter(({ hidden }) => hidden)) {
+    const given: string | string[] | undefined = command.getOptionValue(option.attributeName())
+    const parameter = redisParameters.get(option.name())
+    if (given === undefined || parameter === undefined) continue
+    const { key, fixed, advice, convert = String } = parameter
+    const text = [given].flat().join(' ')
+    if (text.toLowerCase() === fixed) continue
+    const converted = convert(text)
+    const refusal = exit(exitCodes.usage, `varve does not take this value of ${option.long}. ${advice}`)
+    if (key === undefined || converted === undefined) throw refusal
+    if (flags[key] !== undefined)
+      throw exit(exitCodes.usage, `${option.long} and another flag both set ${key}: leave one out.`)
+    flags[key] = table[key].reader.read(converted) ?? table[key].reader.read(speltValue(converted))
+    if (flags[key] === undefined) throw refusal
+  }
+  return flags as FlagValues
+}
