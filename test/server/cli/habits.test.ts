@@ -27,7 +27,7 @@ afterAll(() => server[Symbol.asyncDispose]())
 test('other names of commands, and the flags of redis-cli', async () => {
   expect(await varve('put k v -n 2')).toEqual({ code: 0, stdout: 'OK\n', stderr: '' })
   expect((await varve('-n 2 GET k')).stdout).toBe('v\n')
-  expect((await varve('cli --db 2', 'GET k')).stdout).toBe('v\n')
+  expect((await varve('cli --db 2', 'GET k')).stdout).toBe('"v"\n')
   expect((await varve('delete k -n 2')).code).toBe(0)
   expect((await varve('get k -n 2')).code).toBe(1)
   expect((await varve('start -h')).stdout).toContain('Usage: varve serve')

@@ -189,9 +189,9 @@ describe('time limits over sockets', () => {
   test('CONFIG SET timeout applies to open connections', async () => {
     const clock = new FakeClock()
     const idle = await clientOf(await served({ clock }))
-    expect(await idle.ask(respOf('CONFIG', 'SET', 'timeout', '60').toString(), '+OK\r\n')).toBe('+OK\r\n')
+    expect(await idle.exchange(respOf('CONFIG', 'SET', 'timeout', '60').toString(), '+OK\r\n')).toBe('+OK\r\n')
     clock.pass(58)
-    expect(await idle.ask(ping, pong)).toBe(pong)
+    expect(await idle.exchange(ping, pong)).toBe(pong)
     clock.pass(62)
     expect(await idle.rest()).toBe('')
   })

@@ -2,8 +2,9 @@
 import { chmodSync, statSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
+import { scratch } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
-import { directory, served } from './support.ts'
+import { served } from './support.ts'
 
 describe.runIf(skipUnless('POSIX modes', process.platform !== 'win32', 'Windows has no POSIX modes'))(
   'a directory of the library',
@@ -15,7 +16,7 @@ describe.runIf(skipUnless('POSIX modes', process.platform !== 'win32', 'Windows 
       ['777', undefined, 'warn'],
       ['2770', 'a password', undefined]
     ])('keeps the mode %s, which with the password %s is logged as %s', async (mode, password, level) => {
-      const path = directory()
+      const path = scratch()
       await (await open(path)).close()
       chmodSync(path, Number.parseInt(mode, 8))
       const before = statSync(path).mode
