@@ -18,7 +18,7 @@ export class SharedHandle {
   constructor(database: unknown, listener: WriteListener) {
     if (!(database instanceof Database)) {
       throw invalid(
-        "db must be a result of open() from the same copy of varve. Load 'varve' and 'varve/server' both by import or both by require."
+        'db must be a result of open() from the same copy of varve. Check whether the package is installed twice.'
       )
     }
     const components = Database.componentsOf(database)
