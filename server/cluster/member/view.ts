@@ -1,4 +1,4 @@
-// MemberView: the state of the cluster as this member sees it, for its server and clients (cluster/view.ts).
+// MemberView: the state of the cluster as this member sees it, for its server and clients (topology/view.ts).
 
 import type { Clock } from '../../../lib/base/clock.ts'
 import { PeerDispatcher } from '../../peers/dispatcher.ts'
