@@ -45,6 +45,7 @@ export interface LogRecord extends Pick<LogEntry, 'kind' | 'index' | 'timeMs' | 
 
 export class History {
   readonly context: HistoryContext
+  readonly #translate: (error: unknown) => unknown
   /** For each cursor, the index of the next record that it reads. */
   readonly #needed = new Map<object, number>()
   /** For each of these indexes, the number of its cursors. Thousands of feeds may need the same record. */
@@ -55,7 +56,9 @@ export class History {
   /** The last record that is known to be on disk. */
   #syncedIndex = 0
 
-  constructor(context: HistoryContext) {
+  /** `translate` chooses the error that a failed read of the log reports. */
+  constructor(context: HistoryContext, translate = (error: unknown): unknown => error) {
+    this.#translate = translate
     this.context = context
     context.closing.signal.addEventListener('abort', this.wake)
   }
@@ -110,13 +113,17 @@ export class History {
 
   /** Returns at least one record, and further ones up to `bytesMax`. REQUIRES: the log has the first one. */
   read(index: number, bytesMax: number): LogRecord[] {
-    const records = attempt(() => native.readRecords(this.context.engine, index, bytesMax))
-    return entriesOf(records)
-      .slice(0, (this.context.applier?.position.index ?? Number.POSITIVE_INFINITY) - index + 1)
-      .map((entry) => {
-        const { kind, index, timeMs, payload } = entry
-        return { kind, index, timeMs, payload, sequence: firstSequenceOf(records, entry) }
-      })
+    try {
+      const records = attempt(() => native.readRecords(this.context.engine, index, bytesMax))
+      return entriesOf(records)
+        .slice(0, (this.context.applier?.position.index ?? Number.POSITIVE_INFINITY) - index + 1)
+        .map((entry) => {
+          const { kind, index, timeMs, payload } = entry
+          return { kind, index, timeMs, payload, sequence: firstSequenceOf(records, entry) }
+        })
+    } catch (error) {
+      throw this.#translate(error)
+    }
   }
 
   gone(since: number): VarveError {

@@ -44,40 +44,43 @@ export interface ChangeSource {
 export const waitMs = 1000
 
 export class LocalSource implements ChangeSource {
-  protected readonly history: History
+  readonly #history: History
+  readonly #waitForWrite: () => Promise<unknown>
 
-  constructor(history: History) {
-    this.history = history
+  /** `waitForWrite` resolves when the log may have grown. */
+  constructor(history: History, waitForWrite = (): Promise<unknown> => history.sleep(waitMs)) {
+    this.#waitForWrite = waitForWrite
+    this.#history = history
   }
 
   get lineage(): Lineage {
-    return this.history.lineage
+    return this.#history.lineage
   }
 
   get start(): number {
-    return this.history.start
+    return this.#history.start
   }
 
   now(): number {
-    const { applier, writer } = this.history.context
+    const { applier, writer } = this.#history.context
     return applier?.position.sequence ?? writer.lastSequence()
   }
 
   open(since: Position | 'start'): LogReader {
-    return new LocalReader(this.history, since === 'start' ? { sequence: this.start, lineage: this.lineage } : since)
+    return new LocalReader(this.#history, since === 'start' ? { sequence: this.start, lineage: this.lineage } : since)
   }
 
   sync(index: number): Promise<void> {
-    return this.history.sync(index)
+    return this.#history.sync(index)
   }
 
   async wait(sequence: number): Promise<void> {
     this.checkOpen()
-    if (this.history.end.sequence <= sequence) await this.history.sleep(waitMs)
+    if (this.#history.end.sequence <= sequence) await this.#waitForWrite()
   }
 
   checkOpen(): void {
-    this.history.context.checkOpen()
+    this.#history.context.checkOpen()
   }
 }
 

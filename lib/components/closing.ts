@@ -37,7 +37,9 @@ async function closeOnce(components: Components): Promise<void> {
   await components.spaces.blocked.lastOf()
   await Promise.all(components.sweeps)
   await writer.close()
-  let failure = components.endSharing && (await components.endSharing().catch((error: unknown) => error))
+  // A database either depends on an owner or is one.
+  const endSharing = components.mode.close ?? components.stopServing
+  let failure = endSharing && (await endSharing().catch((error: unknown) => error))
   await components.applier?.close()
   if (components.archiver !== undefined) await components.archiver.close()
   await Promise.all(components.pins.live().map((pinned) => pinned.release()))

@@ -1,26 +1,25 @@
 // Components: creates the components of an open database and connects them. All spaces of the database share them.
+// Its open mode (open-mode.ts) supplies what differs if another thread or process writes the files.
 
 import { EventEmitter } from 'node:events'
 import native from '#native'
 import type { Archiver } from '../backup/archive/archiver.ts'
-import { invalid, VarveError } from '../base/errors.ts'
-import { type Emit, type HealthState, logEvent } from '../base/events.ts'
+import { VarveError } from '../base/errors.ts'
+import { type Emit, logEvent } from '../base/events.ts'
 import { Dispatcher } from '../changes/dispatcher.ts'
-import { History } from '../changes/history.ts'
+import type { History } from '../changes/history.ts'
 import { KeyCounts } from '../changes/key-counts.ts'
-import { type ChangeSource, LocalSource } from '../changes/source.ts'
-import { CollectionCalls } from '../collections/calls/calls.ts'
+import type { CollectionCalls } from '../collections/calls/calls.ts'
 import { OrphanGc } from '../collections/calls/orphan-gc.ts'
 import { IdleMaintenance } from '../engine/compaction/idle-maintenance.ts'
 import { Layout } from '../engine/compaction/layout.ts'
 import { LeveledPicker } from '../engine/compaction/leveled.ts'
-import { compactSpan } from '../engine/compaction/manual.ts'
 import type { Picker } from '../engine/compaction/picker.ts'
 import { Scheduler } from '../engine/compaction/scheduler.ts'
 import { Log } from '../engine/log/log.ts'
 import { Time } from '../engine/log/time.ts'
 import { EntryReader } from '../engine/read/entry.ts'
-import { Pins } from '../engine/read/pins.ts'
+import type { Pins, Point } from '../engine/read/pins.ts'
 import { Slabs } from '../engine/read/slabs.ts'
 import { Snapshot } from '../engine/read/snapshot.ts'
 import { Turn } from '../engine/read/turn.ts'
@@ -34,14 +33,14 @@ import { MemtableSize } from '../engine/tree/memtable-size.ts'
 import { type FlushedState, withoutMembership } from '../engine/tree/version.ts'
 import { Applier } from '../engine/write/applier.ts'
 import { Checker } from '../engine/write/checks.ts'
-import { Conditional } from '../engine/write/conditional.ts'
 import { Decisions } from '../engine/write/decisions.ts'
-import { type KnownSpace, Spaces, type SpacesContext } from '../engine/write/spaces/spaces.ts'
-import { Transactions, type TransactionsContext } from '../engine/write/transactions/transactions.ts'
-import { Writer, type WriterContext } from '../engine/write/writer.ts'
-import { type CompressionName, type Environment, limits, type Settings } from '../options/options.ts'
+import type { Spaces, SpacesContext } from '../engine/write/spaces/spaces.ts'
+import type { Transactions, TransactionsContext } from '../engine/write/transactions/transactions.ts'
+import type { Writer, WriterContext } from '../engine/write/writer.ts'
+import { type Environment, limits, type Settings } from '../options/options.ts'
 import { settingsWith } from '../options/stored-options.ts'
 import { budgetOf } from './memory-budget.ts'
+import type { AccessRules, Admin, ConditionalWrites, OpenMode } from './open-mode.ts'
 import type { Recovered } from './recovery.ts'
 import { hasQuickCompactions, shrinkWhileIdle } from './shrinking.ts'
 import { SpaceCompressions } from './space-compressions.ts'
@@ -52,6 +51,9 @@ export class Components {
   readonly environment: Environment
   readonly recovered: Recovered
   readonly engine: native.Engine
+  readonly mode: OpenMode
+  readonly access: AccessRules
+  readonly admin: Admin
   readonly tree: LsmTree
   readonly cacheSize: CacheSizing
   readonly layout: Layout
@@ -68,7 +70,7 @@ export class Components {
   readonly time: Time
   readonly entries: EntryReader
   readonly decisions: Decisions
-  readonly conditional: Conditional
+  readonly conditional: ConditionalWrites
   readonly transactions: Transactions
   readonly spaces: Spaces
   readonly orphanGc: OrphanGc = new OrphanGc(this)
@@ -85,8 +87,8 @@ export class Components {
   archiver: Archiver | undefined
   isClosed = false
   closed: Promise<void> | undefined
-  /** Ends the work for or with other threads and processes, when the database closes. */
-  endSharing: (() => Promise<void>) | undefined
+  /** In an owner: stops serving other threads or processes when the database closes. */
+  stopServing: (() => Promise<void>) | undefined
   readonly #picker: Picker
   #nextNumber: number
   #dispatcher: Dispatcher | undefined
@@ -96,7 +98,14 @@ export class Components {
   #keyCounts: KeyCounts | undefined
   #closing: AbortController | undefined
 
-  constructor(directory: string, asked: Settings, environment: Environment, recovered: Recovered) {
+  /** `createMode` runs before the components exist. It may keep its argument, but read only the fields above `mode`. */
+  constructor(
+    directory: string,
+    asked: Settings,
+    environment: Environment,
+    recovered: Recovered,
+    createMode: (components: Components) => OpenMode
+  ) {
     const { options } = recovered.version
     const settings = settingsWith(asked, options)
     this.directory = directory
@@ -104,6 +113,10 @@ export class Components {
     this.environment = environment
     this.recovered = recovered
     this.engine = recovered.engine
+    this.mode = createMode(this)
+    const { factories, access, admin } = this.mode
+    this.access = access
+    this.admin = admin
     this.#nextNumber = recovered.nextNumber
     for (const [name, listener] of Object.entries(settings.events)) this.events.on(name, listener)
     const { memtableBytes, tableBytes } = settings
@@ -126,7 +139,7 @@ export class Components {
     this.log = this.#makeLog()
     const { timeMs } = this.#isMember ? recovered.version.flushed : this.log.state()
     this.time = new Time(settings.clock, timeMs, this.#isMember)
-    this.pins = new Pins({
+    this.pins = factories.pins({
       clock: this.time.local,
       ageMsMax: settings.limits.snapshotAgeMaxMs,
       emit: this.emit,
@@ -138,20 +151,22 @@ export class Components {
     this.spaceCompressions = new SpaceCompressions(this.layout, recovered.manifest && this.installer)
     this.scheduler = this.#makeScheduler()
     this.idleMaintenance = this.#makeIdleMaintenance()
-    this.writer = new Writer(this.writerContext())
+    this.writer = factories.writer(this.#writerContext())
     this.applier = this.#makeApplier()
     this.entries = new EntryReader(this.engine)
-    this.spaces = new Spaces(this.spacesContext())
+    this.spaces = factories.spaces(this.#spacesContext())
     const { engine, writer, spaces, entries, time } = this
     this.decisions = new Decisions(writer, spaces.blocked, new Checker(engine, entries, time))
-    this.conditional = new Conditional({ spaces, decisions: this.decisions, entries, time, turn: this.turn })
-    this.transactions = new Transactions(this.transactionsContext())
-    if (recovered.manifest !== undefined) {
-      if (this.#isMember) void this.log.prepare().catch(() => undefined)
-      if (this.#isMember || this.tree.pressure() > 0 || hasQuickCompactions(this)) this.scheduler.wake()
-      else this.scheduler.wakeSoon()
-      this.idleMaintenance.wake()
-    }
+    this.conditional = factories.conditional({ spaces, decisions: this.decisions, entries, time, turn: this.turn })
+    this.transactions = factories.transactions(this.#transactionsContext())
+    if (recovered.manifest !== undefined) this.#startBackgroundWork()
+  }
+
+  #startBackgroundWork(): void {
+    if (this.#isMember) void this.log.prepare().catch(() => undefined)
+    if (this.#isMember || this.tree.pressure() > 0 || hasQuickCompactions(this)) this.scheduler.wake()
+    else this.scheduler.wakeSoon()
+    this.idleMaintenance.wake()
   }
 
   #makeLog(): Log {
@@ -265,7 +280,7 @@ export class Components {
     })
   }
 
-  protected writerContext(): WriterContext {
+  #writerContext(): WriterContext {
     const { engine, tree, log, scheduler, idleMaintenance, health, turn, settings, emit, time } = this
     const { durability, memtableBytes } = settings
     const rules = {
@@ -277,13 +292,13 @@ export class Components {
     return { engine, tree, log, scheduler, idleMaintenance, health, turn, clock: time.now, emit, ...rules }
   }
 
-  protected spacesContext(): SpacesContext {
+  #spacesContext(): SpacesContext {
     const { engine, tree, writer, turn, slabs, time } = this
     const isFollowing = this.recovered.lock === undefined
     return { engine, tree, writer, turn, slabs, clock: time.now, isReplicated: this.#isMember, isFollowing }
   }
 
-  protected transactionsContext(): TransactionsContext {
+  #transactionsContext(): TransactionsContext {
     const { engine, writer, spaces, decisions, turn, time, settings } = this
     const snapshot = (): Snapshot => this.snapshot(this.snapshot)
     const lastSequence = (): number => native.visibleSequence(engine)
@@ -315,12 +330,8 @@ export class Components {
   }
 
   get history(): History {
-    this.#history ??= this.makeHistory()
+    this.#history ??= this.mode.factories.history()
     return this.#history
-  }
-
-  protected makeHistory(): History {
-    return new History(this)
   }
 
   get keyCounts(): KeyCounts {
@@ -342,13 +353,9 @@ export class Components {
 
   get collections(): CollectionCalls {
     if (this.#collections !== undefined) return this.#collections
-    this.#collections = this.makeCollections()
+    this.#collections = this.mode.factories.collections()
     if (this.isClosed) this.#collections.endWaits()
     return this.#collections
-  }
-
-  protected makeCollections(): CollectionCalls {
-    return new CollectionCalls(this)
   }
 
   /** Refuses further calls, ends those that wait, and cancels the running copies. */
@@ -360,12 +367,8 @@ export class Components {
 
   /** Serves the change feeds. */
   get dispatcher(): Dispatcher {
-    this.#dispatcher ??= new Dispatcher(this.changeSource(), this)
+    this.#dispatcher ??= new Dispatcher(this.mode.factories.changeSource(), this)
     return this.#dispatcher
-  }
-
-  protected changeSource(): ChangeSource {
-    return new LocalSource(this.history)
   }
 
   /** Allocates a file number. */
@@ -396,41 +399,42 @@ export class Components {
     return this.applier === undefined ? syncedIndex : Math.min(syncedIndex, this.applier.position.index)
   }
 
-  get viewNumber(): number {
-    return this.tree.viewNumber
+  get declarations(): OpenMode['declarations'] {
+    return this.mode.declarations
   }
 
   get allowsCollections(): boolean {
-    return this.tree.version.allowsCollections === true
+    return this.access.allowsCollections
   }
 
-  async prepareCollections(): Promise<void> {
-    if (this.allowsCollections) return
-    this.checkOwner()
-    if (this.writer.failure !== undefined) throw this.writer.failure
-    // Closing waits for it, so that no manifest is written after the lock is released.
-    const raising = this.installer.requireFormat3()
-    this.copies.add(raising)
-    await raising.finally(() => this.copies.delete(raising))
-    this.orphanGc.start()
+  prepareCollections(): Promise<void> {
+    return this.access.prepareCollections()
   }
 
-  /** Throws if the tables and the log belong to another thread. */
-  checkNotAttached(): void {}
+  now(): Point {
+    return this.access.now()
+  }
 
+  /** Precedes each read. Unlike `checkNotClosed`, it may also catch up with the owner. */
   checkOpen(): void {
-    if (this.isClosed) throw new VarveError('VARVE_CLOSED', 'The database is closed.')
+    this.access.beforeRead()
   }
 
   checkWritable(): void {
-    this.checkOwner()
+    this.access.beforeWrite()
+    if (this.settings.readOnly) throw readOnlyRefusal()
     if (this.applier !== undefined) throw memberRefusal()
   }
 
   /** Throws if the files must not be changed. A cluster member passes this check, but not `checkWritable`. */
   checkOwner(): void {
-    this.checkOpen()
-    if (this.settings.readOnly) throw new VarveError('VARVE_READ_ONLY', 'The database was opened with readOnly.')
+    this.access.checkNotAttached()
+    this.checkNotClosed()
+    if (this.settings.readOnly) throw readOnlyRefusal()
+  }
+
+  checkNotClosed(): void {
+    if (this.isClosed) throw new VarveError('VARVE_CLOSED', 'The database is closed.')
   }
 
   /** `opened`: the public method that was called. Its caller is recorded for the report of old snapshots. */
@@ -439,61 +443,10 @@ export class Components {
     return new Snapshot(this.pins, this.now(), opened)
   }
 
-  /**
-   * The current point for reads: the sequence of the last write call, and the time. Reads at this point wait until that
-   * write is applied.
-   */
-  now(): { readonly sequence: number; readonly timeMs: number } {
-    return { sequence: this.writer.lastSequence(), timeMs: this.time.now() }
-  }
-
-  /** Writes the memtable to a table. Resolves when the table is on disk. */
-  async flush(): Promise<void> {
-    this.checkOwner()
-    await this.writer.drain()
-    await this.writer.whenFree(() => this.rotate())
-    await this.scheduler.drainFlushes()
-  }
-
-  async drain(): Promise<void> {
-    await this.scheduler.drain()
-    await this.fileGc.collect()
-  }
-
-  /** Merges the tables of a span of stored keys. */
-  async compact(span: { readonly first: Buffer; readonly last: Buffer }): Promise<void> {
-    await this.log.shrink(this.tree.version.flushed.index)
-    await compactSpan(this, span)
-  }
-
-  resume(): Promise<void> {
-    return this.health.resume()
-  }
-
-  dropSpace(name: unknown, sync: boolean): Promise<void> {
-    return this.spaces.drop(name, sync)
-  }
-
-  setCompression({ id }: KnownSpace, compression: CompressionName): void {
-    this.spaceCompressions.set(id, compression)
-  }
-
-  get healthState(): HealthState {
-    return this.health.state
-  }
-
-  async flushArchive(): Promise<void> {
-    this.checkOwner()
-    const { archiver, writer } = this
-    if (archiver === undefined) throw invalid('flushArchive needs a database that was opened with the option archive.')
-    await writer.drain()
-    await archiver.flush()
-    if (writer.failure !== undefined) throw writer.failure
-  }
-
   /** Starts a flush of the memtable. Returns false if the database cannot flush. */
   flushSoon(): boolean {
-    if (this.isClosed || this.settings.readOnly || this.writer.failure !== undefined) return false
+    const { readOnly, attach } = this.settings
+    if (this.isClosed || readOnly || attach || this.writer.failure !== undefined) return false
     this.writer.whenFree(() => this.rotate()).catch(this.#onPoison)
     return true
   }
@@ -511,6 +464,8 @@ export class Components {
     this.events.emit(event, detail)
   }
 }
+
+const readOnlyRefusal = (): VarveError => new VarveError('VARVE_READ_ONLY', 'The database was opened with readOnly.')
 
 const memberRefusal = (): VarveError =>
   new VarveError('VARVE_READ_ONLY', 'This database belongs to a cluster member. Write to it through the server.')

@@ -20,7 +20,7 @@ export function copySourceOf(components: Components): CopySource {
   }
 }
 
-/** Like `Components.flush`, but waits only for writes that were made before the call. */
+/** Like `Admin.flush`, but waits only for writes that were made before the call. */
 export async function flushVisible(components: Components): Promise<void> {
   await components.writer.drain()
   await components.writer.whenFree(() => components.rotate())

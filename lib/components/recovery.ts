@@ -377,3 +377,20 @@ async function removeOrphans(
 }
 
 export { manifestName }
+
+/** Completes the state of a database that has no lock and writes no files. */
+export function unlocked(
+  state: Pick<Recovered, 'disk' | 'engine' | 'version' | 'tables' | 'memtable' | 'cut'>
+): Recovered {
+  const retention = new Retention([], 0)
+  return {
+    ...state,
+    role: 'standalone',
+    lock: undefined,
+    manifest: undefined,
+    damaged: new Map(),
+    nextNumber: 0,
+    segmentBytes: 0,
+    retention
+  }
+}

@@ -1,10 +1,7 @@
 // The statistics that `db.stats()` returns.
 
-import native from '#native'
 import type { ArchiveStats } from '../backup/archive/types.ts'
 import type { HealthState, Ownership } from '../base/events.ts'
-import { valueSizesOf } from '../engine/tree/version.ts'
-import type { Components } from './components.ts'
 
 /** Statistics of snapshots or iterators. */
 export interface OpenReads {
@@ -134,50 +131,4 @@ export interface Stats {
   readonly iterators: OpenReads
   /** Only with the option `shared`. */
   readonly shared?: Ownership
-}
-
-/** @internal */
-export function statsOf(components: Components): Stats {
-  const { tree, writer, scheduler, log, health } = components
-  const engine = native.engineStats(components.engine)
-  const { counts } = scheduler
-  const payload = writer.counts.payloadBytes
-  const written = engine.walBytesAppended + counts.flushBytes + counts.compactionBytesWritten
-  const { index, sequence, syncedIndex, term } = log.state()
-  return {
-    health: health.state,
-    ...(components.archiver && { archive: components.archiver.stats() }),
-    disk: { freeBytes: health.freeBytes, reserveBytes: health.reserveBytes, stops: health.counts.stops },
-    log: {
-      lastIndex: index,
-      lastSequence: sequence,
-      syncedIndex,
-      term,
-      bytes: log.bytes,
-      bytesAppended: engine.walBytesAppended,
-      syncs: engine.walSyncs,
-      syncPendingMs: log.syncPendingMs
-    },
-    writes: {
-      ...writer.counts,
-      isStalled: writer.isStalled,
-      bytesWritten: written,
-      amplification: payload === 0 ? 0 : written / payload
-    },
-    background: { ...counts, yields: scheduler.yields },
-    upkeep: { ...components.idleMaintenance.counts },
-    transactions: { ...components.transactions.counts },
-    levels: tree.levelSizes(),
-    values: valueSizesOf(tree.version),
-    memory: {
-      memtableBytes: tree.memtableBytes(),
-      frozen: tree.frozen.length,
-      pinnedBytes: tree.pinnedBytes(),
-      cacheBytes: engine.cacheBytes
-    },
-    reads: engine,
-    spaces: components.spaces.count,
-    snapshots: components.pins.stats('snapshot'),
-    iterators: components.pins.stats('iterator')
-  }
 }

@@ -4,7 +4,6 @@ import native from '#native'
 import { type Backup, type BackupOptions, backup } from '../backup/copies/backup.ts'
 import type { CopyOptions } from '../backup/copies/cancellation.ts'
 import { type Checkpoint, checkpoint } from '../backup/copies/checkpoint.ts'
-import type { CopySource } from '../backup/copies/source.ts'
 import { invalid } from '../base/errors.ts'
 import { checkListener, type EventName, type Events, type HealthState } from '../base/events.ts'
 import type { Batch } from '../bytes/batch.ts'
@@ -22,15 +21,12 @@ import {
 } from '../bytes/encodings.ts'
 import { closeComponents } from '../components/closing.ts'
 import type { Components } from '../components/components.ts'
-import { runCopy } from '../components/copying.ts'
-import { type Stats, statsOf } from '../components/stats.ts'
+import type { Stats } from '../components/stats.ts'
 import { slabValueBytesMax } from '../engine/read/slabs.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
 import type { TransactionOptions } from '../engine/write/transactions/transactions.ts'
 import { type SourceOptions, StoredSource } from '../engine/write/workspace/stored-source.ts'
 import { compressionOf } from '../options/options.ts'
-import type { SharedComponents } from '../sharing/processes/components.ts'
-import { FollowingComponents } from '../sharing/readers/components.ts'
 import { describeTree } from './describe.ts'
 import { Space } from './space.ts'
 import type { SpaceOptions } from './space-options.ts'
@@ -87,7 +83,8 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   space(name: string, options?: CallEncodings<KeyEncoding, ValueEncoding> & SpaceOptions): Space<unknown, unknown> {
     this.components.checkOpen()
     const known = this.components.spaces.of(name)
-    if (options?.compression !== undefined) this.components.setCompression(known, compressionOf(options.compression))
+    if (options?.compression !== undefined)
+      this.components.admin.setCompression(known, compressionOf(options.compression))
     return new Space(this.components, known, encodingsOf(options, this.encodings))
   }
 
@@ -207,7 +204,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    */
   async dropSpace(name: string, options?: { readonly sync?: boolean }): Promise<void> {
     this.components.checkWritable()
-    await this.components.dropSpace(name, options?.sync === true)
+    await this.components.admin.dropSpace(name, options?.sync === true)
   }
 
   /**
@@ -224,7 +221,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    */
   async refresh(): Promise<void> {
     this.components.checkOpen()
-    if (this.components instanceof FollowingComponents) await this.components.refresh()
+    await this.components.mode.refresh?.()
   }
 
   /**
@@ -235,8 +232,8 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * - 'poisoned': all writes are refused until the database is opened again, because its files could not be written.
    */
   get health(): HealthState {
-    this.components.checkNotAttached()
-    return this.components.healthState
+    this.components.access.checkNotAttached()
+    return this.components.admin.health
   }
 
   /** The error of puts while the disk is full. @internal */
@@ -252,7 +249,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    */
   async resume(): Promise<void> {
     this.components.checkOwner()
-    await this.components.resume()
+    await this.components.admin.resume()
   }
 
   /**
@@ -285,16 +282,16 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * also does this by itself.
    */
   flush(): Promise<void> {
-    return this.components.flush()
+    return this.components.admin.flush()
   }
 
   /** Resolves when no flush or compaction is due. */
   async drain(): Promise<void> {
-    this.components.checkNotAttached()
+    this.components.access.checkNotAttached()
     this.components.checkOpen()
     // A read-only database never flushes or compacts, whatever its tables look like.
     if (this.components.settings.readOnly) return
-    await this.components.drain()
+    await this.components.admin.drain()
   }
 
   /**
@@ -307,7 +304,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * const { bytes, linkMs } = await db.checkpoint('./checkpoint')
    */
   async checkpoint(directory: string, options: CopyOptions = {}): Promise<Checkpoint> {
-    return this.#copy((source) => checkpoint(source, directory, options))
+    return this.components.admin.copy((source) => checkpoint(source, directory, options))
   }
 
   /**
@@ -321,15 +318,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * const { id, tablesCopied } = await db.backup('./backups')
    */
   async backup(dest: string, options: BackupOptions = {}): Promise<Backup> {
-    return this.#copy((source) => backup(source, dest, options))
-  }
-
-  #copy<Result>(work: (source: CopySource) => Promise<Result>): Promise<Result> {
-    return this.#shared?.copy(work) ?? runCopy(this.components, work)
-  }
-
-  get #shared(): SharedComponents | undefined {
-    return this.components.settings.shared ? (this.components as SharedComponents) : undefined
+    return this.components.admin.copy((source) => backup(source, dest, options))
   }
 
   /**
@@ -339,22 +328,22 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    * @throws VarveError: VARVE_BUCKET, VARVE_ARCHIVE_CONFLICT, VARVE_INVALID_ARGUMENT
    */
   flushArchive(): Promise<void> {
-    return this.components.flushArchive()
+    return this.components.admin.flushArchive()
   }
 
   /** Statistics of all components of the database, as plain data. */
   stats(): Stats {
-    this.components.checkNotAttached()
+    this.components.access.checkNotAttached()
     this.components.checkOpen()
-    return this.#shared?.stats() ?? statsOf(this.components)
+    return this.components.admin.stats()
   }
 
   /** A readable summary of the log, the memtable, the spaces and the levels. */
   describe(): string {
-    this.components.checkNotAttached()
+    this.components.access.checkNotAttached()
     this.components.checkOpen()
-    const { tree, log, spaces } = this.components
-    return describeTree(tree, this.#shared?.logState() ?? log.state(), spaces)
+    const { tree, admin, spaces } = this.components
+    return describeTree(tree, admin.logState(), spaces)
   }
 
   /**

@@ -8,7 +8,7 @@ import type { Version } from '../engine/tree/version.ts'
 import { hasMark, type IndexRecord, recordsNow } from '../indexes/records.ts'
 import { IndexStore } from '../indexes/store.ts'
 import { realEnvironment } from '../options/options.ts'
-import { FollowedSource } from '../sharing/readers/followed-source.ts'
+import { LogPoller } from '../sharing/readers/log-poller.ts'
 import { Database } from './database.ts'
 import { openComponents } from './open.ts'
 import { Space } from './space.ts'
@@ -29,12 +29,12 @@ const blockCacheBytes = 16 * 2 ** 20
 export class ReadOnlyInspector {
   readonly database: Database<Buffer, Buffer>
   readonly #components: Components
-  readonly #source: FollowedSource
+  readonly #poller: LogPoller
 
   private constructor(components: Components) {
     this.#components = components
     this.database = new Database(components)
-    this.#source = new FollowedSource(components.history, () => this.database.refresh())
+    this.#poller = new LogPoller(components.history, () => this.database.refresh())
   }
 
   static async open(path: string): Promise<ReadOnlyInspector> {
@@ -53,7 +53,7 @@ export class ReadOnlyInspector {
 
   /** Refreshes the database if its files may have changed. Resolves to the pause that bounds the cost of that. */
   poll(): Promise<number> {
-    return this.#source.poll()
+    return this.#poller.poll()
   }
 
   indexes(): StoredIndex[] {

@@ -8,6 +8,7 @@ import { ExpiryLogger } from '../changes/expiry-logger.ts'
 import { startArchiver } from '../components/archiving.ts'
 import { closeComponents } from '../components/closing.ts'
 import { Components } from '../components/components.ts'
+import { localMode } from '../components/local-mode.ts'
 import { type Role, recover } from '../components/recovery.ts'
 import { shrinkAtOpen } from '../components/shrinking.ts'
 import { Disk } from '../disk/fs.ts'
@@ -16,10 +17,10 @@ import { OpenLogs } from '../engine/log/open-logs.ts'
 import { IndexedSpace } from '../indexes/indexed-space.ts'
 import { IndexStore } from '../indexes/store.ts'
 import { type Environment, type OpenOptions, realEnvironment, type Settings, settingsOf } from '../options/options.ts'
-import { SharedComponents } from '../sharing/processes/components.ts'
-import { FollowingComponents } from '../sharing/readers/components.ts'
+import { openSharingProcess } from '../sharing/processes/sharing-process.ts'
+import { openLiveReader } from '../sharing/readers/live-reader.ts'
 import { sharedName } from '../sharing/rpc/messages.ts'
-import { AttachedComponents } from '../sharing/threads/components.ts'
+import { openAttachedThread } from '../sharing/threads/attached-thread.ts'
 import { ThreadOwner } from '../sharing/threads/owner.ts'
 import { Database } from './database.ts'
 
@@ -67,7 +68,7 @@ export async function openShared<Key, Value>(
   checkPath(path)
   const openOwned = (directory: string, given: OpenOptions) => openMaintained(directory, given, realEnvironment)
   return new Database<Key, Value>(
-    await SharedComponents.open(path, settingsOf({ ...options, shared: true }), { openOwned, isGuest })
+    await openSharingProcess(path, settingsOf({ ...options, shared: true }), { openOwned, isGuest })
   )
 }
 
@@ -118,7 +119,7 @@ export async function openComponents(
     native.release(environment.executor)
     throw error
   }
-  await closingOnError(components, load)
+  await closingOnError(components, () => components.mode.load())
   if (components.recovered.manifest !== undefined) {
     await shrinkAtOpen(components)
     components.health.check()
@@ -148,27 +149,19 @@ async function createComponents(
   environment: Environment,
   role: Role
 ): Promise<Components> {
-  if (settings.attach) return AttachedComponents.open(directory, settings, environment)
+  if (settings.attach) return openAttachedThread(directory, settings, environment)
   const follows = !settings.lock && !settings.errorIfExists && (role === 'standalone' || role === 'inspector')
-  const following = follows ? await FollowingComponents.open(directory, settings, environment, role) : undefined
-  return (
-    following ?? new Components(directory, settings, environment, await recover(directory, settings, environment, role))
-  )
-}
-
-// Reads the names of the spaces and the records of the indexes.
-async function load(components: Components): Promise<void> {
-  if (components.settings.attach) return (components as AttachedComponents).greet()
-  await components.spaces.load()
-  if (components.spaces.isLoaded) components.spaceCompressions.prune(components.spaces)
-  if (components.recovered.version.member === undefined) await IndexedSpace.load(components)
+  const following = follows ? await openLiveReader(directory, settings, environment, role) : undefined
+  if (following !== undefined) return following
+  const recovered = await recover(directory, settings, environment, role)
+  return new Components(directory, settings, environment, recovered, localMode)
 }
 
 // Lets other threads attach, and counts the log among those of this thread.
 async function share(components: Components): Promise<void> {
   components.log.shareDescriptors(openLogs)
   const owner = new ThreadOwner(components, await sharedName(components.recovered.disk, components.directory))
-  components.endSharing = () => owner.close()
+  components.stopServing = () => owner.close()
 }
 
 async function closingOnError(components: Components, step: (components: Components) => Promise<void>): Promise<void> {

@@ -66,7 +66,7 @@ export class RangeReads {
   }
 
   estimateCount(range: RangeOptions<unknown> & CollectionsOption): number {
-    this.#components.checkNotAttached()
+    this.#components.access.checkNotAttached()
     const { engine, writer, time, tree } = this.#components
     this.#checkReadable()
     writer.drainSync()
@@ -115,7 +115,7 @@ export class RangeReads {
         keyEncoding: encodings.keyEncoding,
         valueEncoding: encodings.valueEncoding,
         clock: time.local,
-        view: own === undefined ? () => components.viewNumber : () => 0,
+        view: own === undefined ? () => components.access.viewNumber : () => 0,
         turn,
         slabs,
         drain: () => writer.drain(),
@@ -141,7 +141,7 @@ export class RangeReads {
   }
 
   approximateSize(range: RangeOptions<unknown>): number {
-    this.#components.checkNotAttached()
+    this.#components.access.checkNotAttached()
     this.#checkReadable()
     const { tree } = this.#components
     const { first, last } = this.storedSpan(range)

@@ -725,9 +725,11 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   async compact(range?: RangeOptions<Input<Key>>): Promise<void> {
     this.components.checkOwner()
     checkNotDropped(this.knownSpace)
-    await this.components.flush()
+    await this.components.admin.flush()
     const isWhole = range === undefined && this.knownSpace.id === defaultSpaceId
-    await this.components.compact(isWhole ? everySpace : this.#ranges.storedSpan(range === undefined ? {} : range))
+    await this.components.admin.compact(
+      isWhole ? everySpace : this.#ranges.storedSpan(range === undefined ? {} : range)
+    )
   }
 }
 

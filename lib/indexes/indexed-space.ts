@@ -37,7 +37,7 @@ export interface Declarations {
   drop(space: KnownSpace, name: string): Promise<void>
 }
 
-type Context = IndexContext & { readonly declarations?: Declarations }
+type Context = IndexContext & { readonly declarations?: Declarations | undefined }
 
 export class IndexedSpace implements Derived {
   readonly store: IndexStore

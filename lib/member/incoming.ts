@@ -50,7 +50,7 @@ export async function installSnapshot(
     `a snapshot up to entry ${flushed.index} is older than what is applied`
   )
   // The memtable must be empty. Otherwise its old entries would hide those of the new tables, or be flushed later.
-  await components.flush()
+  await components.admin.flush()
   await components.scheduler.exclusively(() => switchTo(components, log, incoming))
   await components.log.dropAll(flushed.index)
   await components.spaces.load()
@@ -73,7 +73,7 @@ export async function replaceTables(components: Components, log: EntryLog, incom
   }
   const { index, sequence } = components.position()
   assert(index === flushed.index && sequence === flushed.sequence, `a snapshot up to entry ${flushed.index} is too old`)
-  await components.flush()
+  await components.admin.flush()
   await components.scheduler.exclusively(() => switchTo(components, log, incoming, true))
   await components.spaces.load()
 }

@@ -98,7 +98,7 @@ async function flushOrFail(components: Components): Promise<void> {
     components.events.once('background-error', ({ error }: { readonly error: Error }) => reject(error))
   })
   failed.catch(() => undefined)
-  await Promise.race([components.flush(), failed])
+  await Promise.race([components.admin.flush(), failed])
 }
 
 // REQUIRES: no writes, so that the log ends where the tables end.
@@ -323,7 +323,7 @@ export class Member {
   /** Flushes everything that is applied at the call, and truncates the log. */
   async flush(): Promise<void> {
     const { applied } = this
-    await this.#components.flush()
+    await this.#components.admin.flush()
     if (this.flushed.index >= applied.index) return
     // The last entries stored nothing in the memtable, so only the new position has to be recorded.
     await this.#components.installer.install({ add: [], remove: [], flushed: applied }, [], [])

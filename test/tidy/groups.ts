@@ -43,13 +43,13 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/repair/files': lib('base disk options engine/log engine/tree backup/copies'),
   'lib/components': [
     ...lib('base disk options engine/log engine/tree engine/compaction engine/read engine/write changes'),
-    ...lib('collections/calls backup/buckets backup/copies backup/archive')
+    ...lib('indexes collections/calls backup/buckets backup/copies backup/archive')
   ],
   'lib/backup': lib('bytes engine/write backup/copies backup/archive'),
   'lib/sharing/readers': lib('base disk options engine/log engine/tree engine/read indexes changes components'),
   'lib/sharing/rpc': [
     ...lib('base bytes disk options collections/api engine/log engine/tree engine/read engine/write changes'),
-    ...lib('collections/calls components sharing/readers')
+    ...lib('collections/calls components')
   ],
   'lib/sharing/threads': lib(
     'base disk options engine/tree engine/compaction engine/read indexes components sharing/rpc'

@@ -61,6 +61,13 @@ export interface PinsOptions {
   readonly onClosed: () => void
   /** Called after iterators have released old views. */
   readonly onRefreshed: () => void
+  readonly observer?: PinObserver
+}
+
+/** Is told of each pin before it is added or deleted. `at` is the object that was passed to `Pins.add`. */
+export interface PinObserver {
+  add(pin: Pin, at: Point): void
+  delete(pin: Pin): void
 }
 
 const tickMs = 1_000
@@ -110,6 +117,7 @@ export class Pins {
       calls: 0,
       index: this.#live.length
     }
+    this.#options.observer?.add(pin, at)
     this.#live.push(pin)
     if (!this.#isTicking) this.#wake()
     return pin
@@ -130,6 +138,7 @@ export class Pins {
 
   delete(pin: Pin): void {
     if (this.#live[pin.index] !== pin) return
+    this.#options.observer?.delete(pin)
     const last = this.#live.pop() as Pin
     if (last !== pin) this.#live[pin.index] = last
     last.index = pin.index

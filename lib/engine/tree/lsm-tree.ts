@@ -214,12 +214,19 @@ export class LsmTree {
 
   /**
    * Takes a version that another process has installed, and the handles of all its tables. Only the `kept` frozen
-   * memtables stay.
+   * memtables stay. If a `memtable` is given, it replaces the present one.
    */
-  follow(version: Version, tables: ReadonlyMap<number, OpenedTable>, kept: readonly FrozenMemtable[]): void {
+  follow(
+    version: Version,
+    tables: ReadonlyMap<number, OpenedTable>,
+    kept: readonly FrozenMemtable[],
+    memtable: native.Memtable = this.#memtable
+  ): void {
     for (const [number, table] of this.#tables) if (tables.get(number) !== table) this.forget(number)
     for (const [number, table] of tables) this.#tables.set(number, table)
     for (const one of this.#frozen) if (!kept.includes(one)) native.release(one.memtable)
+    if (memtable !== this.#memtable) native.release(this.#memtable)
+    this.#memtable = memtable
     this.#version = version
     this.#frozen = kept
     this.#publish()

@@ -12,9 +12,11 @@ import { agreesWithFunction, agreesWithIndex } from '../../indexes/sample.ts'
 import { type IndexContext, IndexStore } from '../../indexes/store.ts'
 import type { SentIndex, Task } from './messages.ts'
 
-interface Context extends IndexContext {
+/** What this file needs of SharingProcess. */
+interface DeclaringProcess {
   readonly isOwner: boolean
   ask(task: Task): Promise<unknown>
+  announceFunctions(functions: SentIndex[]): void
 }
 
 export const indexKey = ({ space, name }: Pick<SentIndex, 'space' | 'name'>): string => JSON.stringify([space, name])
@@ -26,15 +28,15 @@ function sentIndex({ space, definition }: LiveIndex): SentIndex {
 }
 
 export class DeclaredIndexes implements Declarations {
-  readonly #context: Context
+  readonly #context: IndexContext
   readonly #store: IndexStore
-  readonly #onFunctions: (functions: SentIndex[]) => void
+  readonly #process: DeclaringProcess
   readonly #live = new Map<string, LiveIndex>()
 
-  constructor(context: Context, onFunctions: (functions: SentIndex[]) => void) {
+  constructor(context: IndexContext, process: DeclaringProcess) {
     this.#context = context
     this.#store = new IndexStore(context)
-    this.#onFunctions = onFunctions
+    this.#process = process
   }
 
   of(space: KnownSpace): LiveIndex[] {
@@ -67,7 +69,7 @@ export class DeclaredIndexes implements Declarations {
       const isOther = fields === undefined && definition.keysOf !== known.definition.keysOf
       known.redeclare(definition)
       // The function may differ for entries that are written later.
-      if (isOther && this.#context.isOwner) this.#context.ask({ type: 'build', index: sentIndex(known) }).catch(noop)
+      if (isOther && this.#process.isOwner) this.#process.ask({ type: 'build', index: sentIndex(known) }).catch(noop)
       return known
     }
     this.#remove(key)
@@ -75,9 +77,9 @@ export class DeclaredIndexes implements Declarations {
     const record = stored ?? { id: 0, space: space.name, spaceId: space.id, name, fingerprint }
     const live = new LiveIndex(this.#store, space, record, definition)
     this.#live.set(key, live)
-    if (fields === undefined) this.#onFunctions(this.functions)
+    if (fields === undefined) this.#process.announceFunctions(this.functions)
     if (fields !== undefined && stored !== undefined && this.#isComplete(stored)) live.resume()
-    else this.#awaitOwner(live, this.#context.ask({ type: 'declare', index: sentIndex(live) }))
+    else this.#awaitOwner(live, this.#process.ask({ type: 'declare', index: sentIndex(live) }))
     return live
   }
 
@@ -86,13 +88,13 @@ export class DeclaredIndexes implements Declarations {
       await declared
       let record: IndexRecord | undefined
       do {
-        await this.#context.ask({ type: 'build', index: sentIndex(live) })
+        await this.#process.ask({ type: 'build', index: sentIndex(live) })
         checkNotDropped(live.space)
         record = this.#recordFor(live)
         if (record === undefined || live.failure !== undefined) throw droppedIndexError(live.record.name)
       } while (!this.#isComplete(record))
       use(record)
-      if (live.definition.fields !== undefined || this.#context.isOwner || agreesWithIndex(live, live.isOrphanFree))
+      if (live.definition.fields !== undefined || this.#process.isOwner || agreesWithIndex(live, live.isOrphanFree))
         return
       throw invalid(
         `The function of the index '${record.name}' returns other keys here than in the process that owns the database. Give each variant of the function its own version.`
@@ -102,7 +104,7 @@ export class DeclaredIndexes implements Declarations {
 
   async drop(space: KnownSpace, name: string): Promise<void> {
     this.#remove(indexKey({ space: space.name, name }))
-    await this.#context.ask({ type: 'dropIndex', space: space.name, name })
+    await this.#process.ask({ type: 'dropIndex', space: space.name, name })
   }
 
   /** Is called when the records of the indexes have been read again. */
@@ -130,7 +132,7 @@ export class DeclaredIndexes implements Declarations {
     if (live === undefined) return
     live.failure ??= droppedIndexError(live.record.name)
     this.#live.delete(key)
-    this.#onFunctions(this.functions)
+    this.#process.announceFunctions(this.functions)
   }
 }
 

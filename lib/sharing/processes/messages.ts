@@ -18,7 +18,7 @@ export interface SentIndex {
 /**
  * Each of these may be repeated at the next owner. The keys of `compact` are latin1 text. `pin` flushes, and answers with
  * a manifest whose tables stay until `unpin`. `build` is answered when the stored index of that declaration is complete,
- * or if there is none.
+ * or if there is none. `takeTurn` and `endTurn` take and end a commit lease.
  */
 export type Task =
   | { readonly type: 'flush' | 'flushArchive' | 'drain' | 'resume' | 'prepareCollections' | 'takeTurn' | 'endTurn' }

@@ -26,7 +26,8 @@ export interface Candidacy {
   readonly isGuest: boolean
 }
 
-interface Context extends Components {
+/** What this file needs of SharingProcess. */
+interface Candidate {
   readonly declarations: DeclaredIndexes
   readonly outbox: Outbox
   noteOwner(wire: Wire, isOwner: boolean): void
@@ -46,7 +47,9 @@ export class OwnerElection {
   obstacle: VarveError | undefined
   /** Is set while a writer without `shared` has the directory, whose writes the mirror does not see. */
   refusal: VarveError | undefined
-  readonly #context: Context
+  /** The components that the user holds. */
+  readonly #components: Components
+  readonly #process: Candidate
   readonly #candidacy: Candidacy
   readonly #alarm = new Alarm(() => this.#begin(false, 0))
   readonly #exitWatch = new ExitWatch(
@@ -59,8 +62,9 @@ export class OwnerElection {
   #isExiting = false
   #isClosed = false
 
-  constructor(context: Context, candidacy: Candidacy) {
-    this.#context = context
+  constructor(components: Components, process: Candidate, candidacy: Candidacy) {
+    this.#components = components
+    this.#process = process
     this.#candidacy = candidacy
   }
 
@@ -72,12 +76,12 @@ export class OwnerElection {
   get rank(): number {
     if (this.#isUnable) return ranks.unable
     if (this.#candidacy.isGuest) return ranks.guest
-    return this.#context.settings.given.archive === undefined ? ranks.plain : ranks.archiving
+    return this.#components.settings.given.archive === undefined ? ranks.plain : ranks.archiving
   }
 
   /** Finds the first owner. */
   async start(): Promise<void> {
-    const { directory, settings, recovered } = this.#context
+    const { directory, settings, recovered } = this.#components
     const limitMs = settings.lockTimeoutMs || settings.ownerTimeoutMs
     const ownFromMs = this.#ownFromMs(false)
     for (let endMs = timers.monotonicMs() + limitMs; ; await sleep(keepAliveTimers, pausesMs.locked)) {
@@ -98,13 +102,14 @@ export class OwnerElection {
 
   /** Finds the next owner, unless that is under way. */
   search(defers: boolean): void {
-    const { outbox, settings } = this.#context
+    const { settings } = this.#components
+    const { outbox } = this.#process
     if (this.#isExiting && !outbox.isNeeded) this.#alarm.set(pausesMs.idle)
     else this.#begin(defers, settings.ownerTimeoutMs)
   }
 
   #begin(defers: boolean, limitMs: number): void {
-    const { outbox } = this.#context
+    const { outbox } = this.#process
     if (this.#isClosed || !outbox.isVacant) return
     this.#isExiting = false
     this.#searching ??= this.#search(defers, limitMs).then(() => {
@@ -116,7 +121,8 @@ export class OwnerElection {
 
   // It keeps the process alive, so it ends after `limitMs` unless a call waits.
   async #search(defers: boolean, limitMs: number): Promise<void> {
-    const { outbox, emit } = this.#context
+    const { emit } = this.#components
+    const { outbox } = this.#process
     await this.#owner?.leave().catch(noop)
     this.#owner = undefined
     const startMs = timers.monotonicMs()
@@ -147,8 +153,8 @@ export class OwnerElection {
 
   #lacksFunction(): boolean {
     try {
-      if (!this.#context.isClosed) this.#context.checkOpen()
-      return this.#context.declarations.lacksFunction
+      if (!this.#components.isClosed) this.#components.checkOpen()
+      return this.#process.declarations.lacksFunction
     } catch {
       // Opening reports what is wrong with the files.
       return false
@@ -157,7 +163,7 @@ export class OwnerElection {
 
   // The mirror reads the directory that was opened, but the socket and the lock are found by its path.
   async #checkPlace(): Promise<void> {
-    const { directory, recovered, environment } = this.#context
+    const { directory, recovered, environment } = this.#components
     const outside = new Disk(environment.fs, environment.executor)
     const [held, named] = await Promise.all([recovered.disk.statIfThere(directory), outside.statIfThere(directory)])
     if (named !== undefined && held?.inode === named.inode && held.device === named.device) return
@@ -167,7 +173,7 @@ export class OwnerElection {
 
   /** Resolves to false if no owner listens. */
   async #connect(): Promise<boolean> {
-    const { directory, settings } = this.#context
+    const { directory, settings } = this.#components
     const channel = await connect(directory, Math.min(connectMsMax, settings.ownerTimeoutMs))
     if (channel === 'silent') {
       const text = `The owner of ${directory} does not answer: it is stopped or hangs. Let it continue, or end it. The file LOCK names its process.`
@@ -178,16 +184,17 @@ export class OwnerElection {
   }
 
   async #own(options: OpenOptions): Promise<void> {
-    const { directory, settings, declarations } = this.#context
+    const { directory, settings } = this.#components
+    const { declarations } = this.#process
     const events = Object.fromEntries(published.map((name) => [name, this.#pass.bind(this, name as EventName)]))
-    const components = await this.#candidacy.openOwned(directory, {
+    const owned = await this.#candidacy.openOwned(directory, {
       ...settings.given,
       ...options,
       events,
       lockTimeoutMs: 0
     })
     this.#isUnable = false
-    const owner = new Owner(components, declarations, this.rank)
+    const owner = new Owner(owned, declarations, this.rank)
     await owner.start().catch(async (error: unknown) => {
       await owner.leave().catch(noop)
       throw error
@@ -200,19 +207,19 @@ export class OwnerElection {
 
   #use(wire: Wire, isOwner: boolean): void {
     this.obstacle = this.refusal = undefined
-    this.#context.noteOwner(wire, isOwner)
+    this.#process.noteOwner(wire, isOwner)
   }
 
   // Passes an event of the owned database to all processes.
   #pass(name: EventName, detail: { readonly error?: Error }): void {
     const { error, ...rest } = detail
     this.#owner?.announce({ notice: 'event', name, detail: rest, error: error && sentError(error) })
-    warnIfUnheard(this.#context, name, detail)
-    this.#context.events.emit(name, detail)
+    warnIfUnheard(this.#components, name, detail)
+    this.#components.events.emit(name, detail)
   }
 
   #activity(): Activity | undefined {
-    const { isNeeded, posts } = this.#context.outbox
+    const { isNeeded, posts } = this.#process.outbox
     const all = this.owned?.writer.counts.records
     return isNeeded || all === undefined || !this.#owner?.hasOthers ? undefined : { own: posts, all }
   }
@@ -229,8 +236,8 @@ export class OwnerElection {
     this.#alarm.end()
     this.#exitWatch.close()
     await this.#searching
-    if (this.#owner === undefined) await this.#context.outbox.finish()
-    this.#context.outbox.close()
+    if (this.#owner === undefined) await this.#process.outbox.finish()
+    this.#process.outbox.close()
     await this.#owner?.leave()
   }
 }

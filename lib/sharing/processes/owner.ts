@@ -6,7 +6,6 @@ import { bytesOf } from '../../base/key-text.ts'
 import { closeComponents } from '../../components/closing.ts'
 import type { Components } from '../../components/components.ts'
 import { flushVisible } from '../../components/copying.ts'
-import { statsOf } from '../../components/stats.ts'
 import { currentName, positionName, socketName } from '../../disk/files.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
 import type { PinnedVersion } from '../../engine/tree/lsm-tree.ts'
@@ -145,7 +144,7 @@ export class Owner {
   }
 
   #sendStats(peer: Peer): void {
-    if (!this.components.isClosed) send(peer, { notice: 'stats', stats: statsOf(this.components) })
+    if (!this.components.isClosed) send(peer, { notice: 'stats', stats: this.components.admin.stats() })
   }
 
   #receive(peer: Peer, message: ToOwner, bytes: Buffer): void {
@@ -224,18 +223,19 @@ export class Owner {
       case 'flushArchive':
       case 'drain':
       case 'resume':
+        return components.admin[task.type]()
       case 'prepareCollections':
-        return components[task.type]()
+        return components.prepareCollections()
       case 'takeTurn':
         return this.#commitLeases.take(peer)
       case 'endTurn':
         return this.#commitLeases.end(peer)
       case 'compact':
-        return components.compact({ first: bytesOf(task.first), last: bytesOf(task.last) })
+        return components.admin.compact({ first: bytesOf(task.first), last: bytesOf(task.last) })
       case 'compress': {
         const space = components.spaces.of(task.space)
         this.#compressed.set(task.space, space)
-        return components.setCompression(space, task.compression)
+        return components.admin.setCompression(space, task.compression)
       }
       case 'pin': {
         const pinning = flushVisible(components).then(() => components.tree.pin())
@@ -304,7 +304,7 @@ export class Owner {
     for (const peer of this.#peers) this.#forget(peer)
     await Promise.allSettled(closing)
     for (const peer of this.#peers) send(peer, { notice: 'farewell', defers: peer !== (successor ?? peer) })
-    this.components.endSharing = async () => this.#endPublishing()
+    this.components.stopServing = async () => this.#endPublishing()
     try {
       await closeComponents(this.components)
     } finally {

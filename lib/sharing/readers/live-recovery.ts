@@ -15,7 +15,6 @@ import { noDatabase } from '../../disk/directory.ts'
 import { join } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { replay } from '../../engine/log/replay.ts'
-import { Retention } from '../../engine/log/retention.ts'
 import type { OpenedTable } from '../../engine/tree/lsm-tree.ts'
 import { currentManifest } from '../../engine/tree/manifest.ts'
 import type { ManifestTail } from '../../engine/tree/manifest-tail.ts'
@@ -150,22 +149,5 @@ export class LiveRecovery {
     })
     await Promise.allSettled(opening)
     return new Map(await Promise.all(opening))
-  }
-}
-
-/** Completes the state of a database that has no lock and writes no files. */
-export function unlocked(
-  state: Pick<Recovered, 'disk' | 'engine' | 'version' | 'tables' | 'memtable' | 'cut'>
-): Recovered {
-  const retention = new Retention([], 0)
-  return {
-    ...state,
-    role: 'standalone',
-    lock: undefined,
-    manifest: undefined,
-    damaged: new Map(),
-    nextNumber: 0,
-    segmentBytes: 0,
-    retention
   }
 }

@@ -6,9 +6,9 @@ import { CacheMiss, putFlags } from '../../base/source.ts'
 import { Batch } from '../../bytes/batch.ts'
 import { type LoggedOperation, operationsOf } from '../../bytes/batch-reader.ts'
 import type { CollectionRequest } from '../../collections/api/backend.ts'
+import type { ConditionalWrites } from '../../components/open-mode.ts'
 import type { Time } from '../../engine/log/time.ts'
 import type { Turn } from '../../engine/read/turn.ts'
-import type { Conditional } from '../../engine/write/conditional.ts'
 import type { Decisions } from '../../engine/write/decisions.ts'
 import { never } from '../../engine/write/expiry.ts'
 import { isPlain, type KnownSpace, type Spaces } from '../../engine/write/spaces/spaces.ts'
@@ -25,7 +25,7 @@ interface WaitLimits {
 export interface OwnerCallsContext {
   readonly writer: Writer
   readonly spaces: Spaces
-  readonly conditional: Conditional
+  readonly conditional: ConditionalWrites
   readonly decisions: Decisions
   readonly time: Time
   readonly turn: Turn

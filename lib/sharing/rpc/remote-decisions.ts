@@ -3,10 +3,10 @@
 
 import type { Batch } from '../../bytes/batch.ts'
 import { textOfKey } from '../../bytes/codec.ts'
+import type { ConditionalWrites } from '../../components/open-mode.ts'
 import type { StoredEntry } from '../../engine/read/entry.ts'
 import type { Expected } from '../../engine/write/checks.ts'
 import {
-  Conditional,
   type ConditionalContext,
   type ConditionalOutcome,
   checkAddend,
@@ -47,16 +47,15 @@ export function commitRemotely(
   )
 }
 
-export class RemoteConditional extends Conditional {
+export class RemoteConditional implements ConditionalWrites {
   readonly #context: RemoteContext
   #deciding: Promise<unknown> = Promise.resolve()
 
   constructor(context: RemoteContext) {
-    super(context)
     this.#context = context
   }
 
-  override putIf(
+  putIf(
     place: SpaceKey,
     expected: Expected,
     value: string | Uint8Array,
@@ -66,7 +65,7 @@ export class RemoteConditional extends Conditional {
     return this.#writeIf(place, expected, sync, (batch) => batch.put(place.space.id, place.key, value, expiresAtMs))
   }
 
-  override delIf(place: SpaceKey, expected: Expected, sync: boolean): Promise<boolean> {
+  delIf(place: SpaceKey, expected: Expected, sync: boolean): Promise<boolean> {
     return this.#writeIf(place, expected, sync, (batch) => batch.del(place.space.id, place.key))
   }
 
@@ -85,12 +84,12 @@ export class RemoteConditional extends Conditional {
     return this.#request(space, { type: 'writeIf', expected: isValue ? 'value' : expected }, each, sync)
   }
 
-  override increment(place: SpaceKey, by: number, sync: boolean): Promise<number> {
+  increment(place: SpaceKey, by: number, sync: boolean): Promise<number> {
     checkAddend(by)
     return this.#onKey({ type: 'increment', by }, place, sync)
   }
 
-  override expireAt(place: SpaceKey, timeMs: number, sync: boolean): Promise<boolean> {
+  expireAt(place: SpaceKey, timeMs: number, sync: boolean): Promise<boolean> {
     return this.#onKey({ type: 'expireAt', timeMs }, place, sync)
   }
 
@@ -114,7 +113,7 @@ export class RemoteConditional extends Conditional {
   }
 
   /** Calls `decide` again if another thread has changed an entry. Decisions of this thread run one after the other. */
-  override decide<Result>(
+  decide<Result>(
     space: KnownSpace,
     keys: readonly SpaceKey[],
     decide: (entries: readonly (StoredEntry | undefined)[], nowMs: number) => ConditionalOutcome<Result>,

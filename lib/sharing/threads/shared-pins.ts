@@ -1,15 +1,14 @@
-// SharedPins: the snapshots and iterators of an attached thread. Its port shows them to the owner's compactions.
+// SharedPins: shows the snapshots and iterators of an attached thread to the owner's compactions, through its port.
 
 import native from '#native'
-import { type Pin, Pins, type PinsOptions, type Point } from '../../engine/read/pins.ts'
+import type { Pin, PinObserver, Point } from '../../engine/read/pins.ts'
 
-export class SharedPins extends Pins {
+export class SharedPins implements PinObserver {
   readonly #port: native.Port
   readonly #shared = new Set<Pin>()
   #reserved: Point | undefined
 
-  constructor(options: PinsOptions, port: native.Port) {
-    super(options)
+  constructor(port: native.Port) {
     this.#port = port
   }
 
@@ -26,18 +25,14 @@ export class SharedPins extends Pins {
     this.#reserved = undefined
   }
 
-  override add(...given: Parameters<Pins['add']>): Pin {
-    const [, at] = given
+  add(pin: Pin, at: Point): void {
     if (at === this.#reserved) this.#reserved = undefined
     else native.pin(this.#port, at.sequence, at.timeMs)
-    const pin = super.add(...given)
     this.#shared.add(pin)
-    return pin
   }
 
-  override delete(pin: Pin): void {
+  delete(pin: Pin): void {
     if (this.#shared.delete(pin)) native.unpin(this.#port, pin.sequence, pin.timeMs)
-    super.delete(pin)
   }
 
   /** The port is released, and all of its pins with it. */

@@ -1,8 +1,10 @@
 // Dropping a space removes all of its entries at once and nothing else, also when the disk is full.
+
 import { describe, expect, test } from 'vitest'
 import native from '#native'
 import { closeComponents } from '../../../../../lib/components/closing.ts'
 import { Components } from '../../../../../lib/components/components.ts'
+import { localMode } from '../../../../../lib/components/local-mode.ts'
 import { recover } from '../../../../../lib/components/recovery.ts'
 import { tiers } from '../../../../../lib/engine/read/reader.ts'
 import { open } from '../../../../../lib/index.ts'
@@ -190,7 +192,8 @@ describe('when writes fail', () => {
   async function keysUnder(fs: native.FileSystem, ids: readonly number[]): Promise<string[]> {
     const settings = settingsOf({})
     const environment = { ...realEnvironment(), fs }
-    const components = new Components('/data', settings, environment, await recover('/data', settings, environment))
+    const recovered = await recover('/data', settings, environment)
+    const components = new Components('/data', settings, environment, recovered, localMode)
     const found = ids.flatMap((id) =>
       ['old', 'between', 'new']
         .filter((key) => native.has(components.engine, id, key, -1, 1, tiers.mayBlock) === 1)

@@ -1,10 +1,12 @@
 // The stored names of spaces: their format, damage, crashes, and random operations compared with a model.
+
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import native from '#native'
 import { closeComponents } from '../../../../../lib/components/closing.ts'
 import { Components } from '../../../../../lib/components/components.ts'
+import { localMode } from '../../../../../lib/components/local-mode.ts'
 import { recover } from '../../../../../lib/components/recovery.ts'
 import { open, repair, type Space } from '../../../../../lib/index.ts'
 import { realEnvironment, settingsOf } from '../../../../../lib/options/options.ts'
@@ -17,7 +19,8 @@ import { byBytes, failureOf, idsOf, openMemory } from '../../../support/database
 async function writeSystem(path: string, entries: Readonly<Record<string, string>>): Promise<void> {
   const settings = settingsOf({})
   const environment = realEnvironment()
-  const components = new Components(path, settings, environment, await recover(path, settings, environment))
+  const recovered = await recover(path, settings, environment)
+  const components = new Components(path, settings, environment, recovered, localMode)
   await components.writer.batch((batch) => {
     for (const [key, value] of Object.entries(entries)) batch.put(0, key, value)
   }, false)

@@ -1,9 +1,8 @@
-// FollowedSource: the changes of a read-only database whose writer is another process. While feeds follow it, it polls
-// the files of the log, and refreshes the database when they have changed.
+// LogPoller: notices the writes of another process for a read-only database. It polls the files of the log, and
+// refreshes the database when they have changed.
 
 import { timers } from '../../base/timers.ts'
 import type { History } from '../../changes/history.ts'
-import { LocalSource } from '../../changes/source.ts'
 import { join, parseName } from '../../disk/files.ts'
 
 const pollMs = 50
@@ -14,7 +13,8 @@ const resolutionMs = 2000
 /** Windows and network file systems may not report the modification of a file that its writer keeps open. */
 const trustedMs = 10_000
 
-export class FollowedSource extends LocalSource {
+export class LogPoller {
+  readonly #history: History
   readonly #refresh: () => Promise<void>
   #files = ''
   #changedMs = 0
@@ -22,20 +22,20 @@ export class FollowedSource extends LocalSource {
   #pauseMs = pollMs
 
   constructor(history: History, refresh: () => Promise<void>) {
-    super(history)
+    this.#history = history
     this.#refresh = refresh
   }
 
-  override async wait(sequence: number): Promise<void> {
-    this.checkOpen()
-    if (this.history.end.sequence > sequence) return
-    await this.history.sleep(this.#pauseMs)
+  /** Pauses, and then polls once. */
+  async wait(): Promise<void> {
+    const { context } = this.#history
+    await this.#history.sleep(this.#pauseMs)
     try {
-      this.checkOpen()
+      context.checkOpen()
       this.#pauseMs = await this.poll()
     } catch (error) {
       // Closing does not wait for a feed, and releases the directory.
-      this.checkOpen()
+      context.checkOpen()
       throw error
     }
   }
@@ -57,7 +57,7 @@ export class FollowedSource extends LocalSource {
 
   // The writer appends to one of the two newest segments, because it creates the next one in advance.
   async #describeFiles(): Promise<string> {
-    const { directory, recovered } = this.history.context
+    const { directory, recovered } = this.#history.context
     const segments = (await recovered.disk.list(directory)).filter((name) => parseName(name).kind === 'wal')
     const newest = segments.sort((a, b) => parseName(a).number - parseName(b).number).slice(-2)
     const stats = await Promise.all(newest.map((name) => recovered.disk.statIfThere(join(directory, name))))

@@ -1,0 +1,121 @@
+// LocalAdmin: flushes, compacts, copies and measures a database through its own components.
+
+import native from '#native'
+import type { CopySource } from '../backup/copies/source.ts'
+import { invalid } from '../base/errors.ts'
+import type { HealthState } from '../base/events.ts'
+import { compactSpan } from '../engine/compaction/manual.ts'
+import { valueSizesOf } from '../engine/tree/version.ts'
+import type { KnownSpace } from '../engine/write/spaces/spaces.ts'
+import type { CompressionName } from '../options/options.ts'
+import type { Components } from './components.ts'
+import { runCopy } from './copying.ts'
+import type { Admin, CompactedSpan } from './open-mode.ts'
+import type { Stats } from './stats.ts'
+
+export class LocalAdmin implements Admin {
+  readonly #components: Components
+
+  constructor(components: Components) {
+    this.#components = components
+  }
+
+  async flush(): Promise<void> {
+    this.#components.checkOwner()
+    await this.#components.writer.drain()
+    await this.#components.writer.whenFree(() => this.#components.rotate())
+    await this.#components.scheduler.drainFlushes()
+  }
+
+  async drain(): Promise<void> {
+    await this.#components.scheduler.drain()
+    await this.#components.fileGc.collect()
+  }
+
+  async compact(span: CompactedSpan): Promise<void> {
+    await this.#components.log.shrink(this.#components.tree.version.flushed.index)
+    await compactSpan(this.#components, span)
+  }
+
+  resume(): Promise<void> {
+    return this.#components.health.resume()
+  }
+
+  dropSpace(name: unknown, sync: boolean): Promise<void> {
+    return this.#components.spaces.drop(name, sync)
+  }
+
+  setCompression({ id }: KnownSpace, compression: CompressionName): void {
+    this.#components.spaceCompressions.set(id, compression)
+  }
+
+  get health(): HealthState {
+    return this.#components.health.state
+  }
+
+  async flushArchive(): Promise<void> {
+    this.#components.checkOwner()
+    const { archiver, writer } = this.#components
+    if (archiver === undefined) throw invalid('flushArchive needs a database that was opened with the option archive.')
+    await writer.drain()
+    await archiver.flush()
+    if (writer.failure !== undefined) throw writer.failure
+  }
+
+  copy<Result>(work: (source: CopySource) => Promise<Result>): Promise<Result> {
+    return runCopy(this.#components, work)
+  }
+
+  logState(): native.LogState {
+    return this.#components.log.state()
+  }
+
+  stats(): Stats {
+    return statsOf(this.#components)
+  }
+}
+
+function statsOf(components: Components): Stats {
+  const { tree, writer, scheduler, log, health } = components
+  const engine = native.engineStats(components.engine)
+  const { counts } = scheduler
+  const payload = writer.counts.payloadBytes
+  const written = engine.walBytesAppended + counts.flushBytes + counts.compactionBytesWritten
+  const { index, sequence, syncedIndex, term } = log.state()
+  return {
+    health: health.state,
+    ...(components.archiver && { archive: components.archiver.stats() }),
+    disk: { freeBytes: health.freeBytes, reserveBytes: health.reserveBytes, stops: health.counts.stops },
+    log: {
+      lastIndex: index,
+      lastSequence: sequence,
+      syncedIndex,
+      term,
+      bytes: log.bytes,
+      bytesAppended: engine.walBytesAppended,
+      syncs: engine.walSyncs,
+      syncPendingMs: log.syncPendingMs
+    },
+    writes: {
+      ...writer.counts,
+      isStalled: writer.isStalled,
+      bytesWritten: written,
+      amplification: payload === 0 ? 0 : written / payload
+    },
+    background: { ...counts, yields: scheduler.yields },
+    upkeep: { ...components.idleMaintenance.counts },
+    transactions: { ...components.transactions.counts },
+    levels: tree.levelSizes(),
+    values: valueSizesOf(tree.version),
+    memory: {
+      memtableBytes: tree.memtableBytes(),
+      frozen: tree.frozen.length,
+      pinnedBytes: tree.pinnedBytes(),
+      cacheBytes: engine.cacheBytes
+    },
+    reads: engine,
+    spaces: components.spaces.count,
+    snapshots: components.pins.stats('snapshot'),
+    iterators: components.pins.stats('iterator')
+  }
+}

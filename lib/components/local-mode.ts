@@ -1,0 +1,85 @@
+// The open mode of a database that holds the lock of its directory, and so needs no other thread or process.
+
+import { History } from '../changes/history.ts'
+import { LocalSource } from '../changes/source.ts'
+import { CollectionCalls } from '../collections/calls/calls.ts'
+import { Pins, type Point } from '../engine/read/pins.ts'
+import { Conditional } from '../engine/write/conditional.ts'
+import { Spaces } from '../engine/write/spaces/spaces.ts'
+import { Transactions } from '../engine/write/transactions/transactions.ts'
+import { Writer } from '../engine/write/writer.ts'
+import { IndexedSpace } from '../indexes/indexed-space.ts'
+import type { Components } from './components.ts'
+import { LocalAdmin } from './local-admin.ts'
+import type { AccessRules, Factories, OpenMode } from './open-mode.ts'
+
+export function localMode(components: Components): OpenMode {
+  return {
+    factories: localFactories(components),
+    access: new LocalAccess(components),
+    admin: new LocalAdmin(components),
+    load: () => load(components)
+  }
+}
+
+export function localFactories(components: Components): Factories {
+  return {
+    pins: (options) => new Pins(options),
+    writer: (context) => new Writer(context),
+    spaces: (context) => new Spaces(context),
+    conditional: (context) => new Conditional(context),
+    transactions: (context) => new Transactions(context),
+    collections: () => new CollectionCalls(components),
+    history: () => new History(components),
+    changeSource: () => new LocalSource(components.history)
+  }
+}
+
+async function load(components: Components): Promise<void> {
+  await components.spaces.load()
+  if (components.spaces.isLoaded) components.spaceCompressions.prune(components.spaces)
+  if (components.recovered.version.member === undefined) await IndexedSpace.load(components)
+}
+
+class LocalAccess implements AccessRules {
+  readonly #components: Components
+
+  constructor(components: Components) {
+    this.#components = components
+  }
+
+  beforeRead(): void {
+    this.#components.checkNotClosed()
+  }
+
+  beforeWrite(): void {
+    this.#components.checkNotClosed()
+  }
+
+  checkNotAttached(): void {}
+
+  now(): Point {
+    const { writer, time } = this.#components
+    return { sequence: writer.lastSequence(), timeMs: time.now() }
+  }
+
+  get viewNumber(): number {
+    return this.#components.tree.viewNumber
+  }
+
+  get allowsCollections(): boolean {
+    return this.#components.tree.version.allowsCollections === true
+  }
+
+  async prepareCollections(): Promise<void> {
+    if (this.allowsCollections) return
+    const components = this.#components
+    components.checkOwner()
+    if (components.writer.failure !== undefined) throw components.writer.failure
+    // Closing waits for it, so that no manifest is written after the lock is released.
+    const raising = components.installer.requireFormat3()
+    components.copies.add(raising)
+    await raising.finally(() => components.copies.delete(raising))
+    components.orphanGc.start()
+  }
+}

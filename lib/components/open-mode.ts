@@ -1,0 +1,91 @@
+// OpenMode: what differs between the ways to open a database. `Components` gets one, and is otherwise the same.
+//
+//   option     writes go to         reads see                          file
+//   none       its own log          its own memtables and tables       local-mode.ts
+//   readOnly                        the files at the last refresh      sharing/readers/live-reader.ts
+//   attach     the owning thread    the owner's memtables and tables   sharing/threads/attached-thread.ts
+//   shared     the owning process   a mirror of the files              sharing/processes/sharing-process.ts
+
+import type native from '#native'
+import type { CopySource } from '../backup/copies/source.ts'
+import type { HealthState } from '../base/events.ts'
+import type { History } from '../changes/history.ts'
+import type { ChangeSource } from '../changes/source.ts'
+import type { CollectionCalls } from '../collections/calls/calls.ts'
+import type { Pins, PinsOptions, Point } from '../engine/read/pins.ts'
+import type { Conditional, ConditionalContext } from '../engine/write/conditional.ts'
+import type { KnownSpace, Spaces, SpacesContext } from '../engine/write/spaces/spaces.ts'
+import type { Transactions, TransactionsContext } from '../engine/write/transactions/transactions.ts'
+import type { Writer, WriterContext } from '../engine/write/writer.ts'
+import type { Declarations } from '../indexes/indexed-space.ts'
+import type { CompressionName } from '../options/options.ts'
+import type { Stats } from './stats.ts'
+
+export interface OpenMode {
+  readonly factories: Factories
+  readonly access: AccessRules
+  readonly admin: Admin
+  /** Keeps the declared indexes where another process may have to build them. */
+  readonly declarations?: Declarations
+  /** Completes the opening. Afterwards the names of the spaces and the records of the indexes are known. */
+  load(): Promise<void>
+  /** Only a database that does not follow its writer at each read has this. */
+  readonly refresh?: () => Promise<void>
+  /** Runs when the database closes, after its last write is answered. */
+  readonly close?: () => Promise<void>
+}
+
+export type ConditionalWrites = Pick<Conditional, keyof Conditional>
+
+/** Creates the components that have several implementations. Each function is called at most once. */
+export interface Factories {
+  pins(options: PinsOptions): Pins
+  writer(context: WriterContext): Writer
+  spaces(context: SpacesContext): Spaces
+  conditional(context: ConditionalContext): ConditionalWrites
+  transactions(context: TransactionsContext): Transactions
+  // These three are called at the first use of their results, because they load further bundles.
+  collections(): CollectionCalls
+  history(): History
+  changeSource(): ChangeSource
+}
+
+/** Decides whether a call may begin, and which state it sees. */
+export interface AccessRules {
+  /** Throws if the database is closed. With `attach` or `shared` it also catches up with the owner. */
+  beforeRead(): void
+  /** Throws if the database is closed. */
+  beforeWrite(): void
+  /** Throws if the tables and the log belong to another thread. */
+  checkNotAttached(): void
+  /** The sequence of the last write call, and the time. Reads at this point wait until that write is applied. */
+  now(): Point
+  /** Increases whenever reads get other memtables or tables. */
+  readonly viewNumber: number
+  /** Whether the manifest durably states format 3, which the first head of a collection needs. */
+  readonly allowsCollections: boolean
+  /** Resolves when `allowsCollections` is true. */
+  prepareCollections(): Promise<void>
+}
+
+/** Stored keys, with both ends included. */
+export interface CompactedSpan {
+  readonly first: Buffer
+  readonly last: Buffer
+}
+
+/** The calls that concern the files of the whole database. `Database` describes them. */
+export interface Admin {
+  readonly health: HealthState
+  stats(): Stats
+  logState(): native.LogState
+  flush(): Promise<void>
+  flushArchive(): Promise<void>
+  drain(): Promise<void>
+  compact(span: CompactedSpan): Promise<void>
+  resume(): Promise<void>
+  dropSpace(name: unknown, sync: boolean): Promise<void>
+  setCompression(space: KnownSpace, compression: CompressionName): void
+  /** Runs a checkpoint or backup. */
+  copy<Result>(work: (source: CopySource) => Promise<Result>): Promise<Result>
+}

@@ -1,0 +1,122 @@
+// RemoteAdmin: sends the calls that concern the files of a shared database to its owner, as tasks.
+
+import type native from '#native'
+import type { CopySource } from '../../backup/copies/source.ts'
+import { noop } from '../../base/empty.ts'
+import type { HealthState, Ownership } from '../../base/events.ts'
+import { textOf } from '../../base/key-text.ts'
+import type { Components } from '../../components/components.ts'
+import { LocalAdmin } from '../../components/local-admin.ts'
+import type { Admin, CompactedSpan } from '../../components/open-mode.ts'
+import type { Stats } from '../../components/stats.ts'
+import { isNotFound } from '../../disk/fs.ts'
+import { readManifest } from '../../engine/tree/manifest.ts'
+import { emptyVersion } from '../../engine/tree/version.ts'
+import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
+import type { CompressionName } from '../../options/options.ts'
+import type { Task } from './messages.ts'
+import type { Outbox } from './outbox.ts'
+
+/** What this file needs of SharingProcess. */
+interface AdminContext {
+  readonly outbox: Outbox
+  readonly ownership: Ownership
+  readonly owned: Components | undefined
+  ask(task: Task): Promise<Buffer>
+  checkView(): void
+}
+
+export class RemoteAdmin implements Admin {
+  readonly #directory: string
+  readonly #local: LocalAdmin
+  readonly #process: AdminContext
+  readonly #compressions = new WeakMap<KnownSpace, CompressionName>()
+  #ownerStats: Stats | undefined
+  #nextCopy = 0
+
+  constructor(components: Components, process: AdminContext) {
+    this.#directory = components.directory
+    this.#local = new LocalAdmin(components)
+    this.#process = process
+  }
+
+  noteOwnerStats(stats: Stats): void {
+    this.#ownerStats = stats
+  }
+
+  async dropSpace(name: unknown, sync: boolean): Promise<void> {
+    // The objects of a space notice the drop only if the mirror has seen the space.
+    this.#process.checkView()
+    await this.#local.dropSpace(name, sync)
+    this.#process.checkView()
+  }
+
+  async flush(): Promise<void> {
+    await this.#process.ask({ type: 'flush' })
+  }
+
+  async flushArchive(): Promise<void> {
+    await this.#process.ask({ type: 'flushArchive' })
+  }
+
+  async drain(): Promise<void> {
+    await this.#process.ask({ type: 'drain' })
+  }
+
+  async resume(): Promise<void> {
+    await this.#process.ask({ type: 'resume' })
+  }
+
+  async compact({ first, last }: CompactedSpan): Promise<void> {
+    await this.#process.ask({ type: 'compact', first: textOf(first), last: textOf(last) })
+  }
+
+  setCompression(space: KnownSpace, compression: CompressionName): void {
+    if (this.#compressions.get(space) === compression) return
+    this.#compressions.set(space, compression)
+    this.#process
+      .ask({ type: 'compress', space: space.name, compression })
+      .catch(() => this.#compressions.delete(space))
+  }
+
+  /** Runs a checkpoint or backup in this process, with its rights and credentials. The owner keeps the tables. */
+  async copy<Result>(work: (source: CopySource) => Promise<Result>): Promise<Result> {
+    const [copy, ownership] = [this.#nextCopy++, this.#process.ownership]
+    let version = emptyVersion
+    const flush = async (): Promise<void> => {
+      version = readManifest(this.#directory, await this.#process.ask({ type: 'pin', copy })).version
+    }
+    const tree = { pin: () => ({ version, unpin: noop }) }
+    try {
+      return await this.#local.copy((source) => work({ ...source, flush, tree }))
+    } catch (error) {
+      // The pin has ended with its owner, and a table was removed.
+      if (isNotFound(error) && (ownership !== this.#process.ownership || !this.#process.outbox.isOpen))
+        return this.copy(work)
+      throw error
+    } finally {
+      this.#process.ask({ type: 'unpin', copy }).catch(noop)
+    }
+  }
+
+  get health(): HealthState {
+    return this.#process.owned?.admin.health ?? (this.#ownerStats ?? this.#local).health
+  }
+
+  /** The reads and transactions are those of this process, and the rest is the owner's. */
+  stats(): Stats {
+    const { owned } = this.#process
+    const local = this.#local.stats()
+    const owner = owned?.admin.stats() ?? structuredClone(this.#ownerStats) ?? local
+    const { reads, levels, values, spaces, transactions, snapshots, iterators } = local
+    const { walBytesAppended, walSyncs } = owner.reads
+    const own = { reads: { ...reads, walBytesAppended, walSyncs }, transactions, snapshots, iterators }
+    const shared = { ...this.#process.ownership, isOwner: owned !== undefined }
+    return { ...owner, ...own, levels, values, spaces, shared }
+  }
+
+  logState(): native.LogState {
+    const { lastIndex, lastSequence, term, syncedIndex } = this.stats().log
+    return { ...this.#local.logState(), index: lastIndex, sequence: lastSequence, term, syncedIndex }
+  }
+}

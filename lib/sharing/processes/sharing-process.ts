@@ -1,0 +1,242 @@
+// SharingProcess: the open mode of a database that was opened with `shared`. It is the same in every process, also in
+// the owner, so the user's objects outlast a takeover. Reads use a mirror, which catches up at the start of each call.
+
+import native from '#native'
+import { noop } from '../../base/empty.ts'
+import type { Ownership } from '../../base/events.ts'
+import { timers } from '../../base/timers.ts'
+import { closeComponents } from '../../components/closing.ts'
+import { Components } from '../../components/components.ts'
+import { createEngine } from '../../components/memory-budget.ts'
+import type { AccessRules, OpenMode } from '../../components/open-mode.ts'
+import { enter } from '../../components/recovery.ts'
+import type { Stats } from '../../components/stats.ts'
+import { Disk } from '../../disk/fs.ts'
+import { refuseOtherStore } from '../../disk/other-stores.ts'
+import type { Point } from '../../engine/read/pins.ts'
+import { Alarm } from '../../engine/tree/alarm.ts'
+import { IndexedSpace } from '../../indexes/indexed-space.ts'
+import { realEnvironment, type Settings } from '../../options/options.ts'
+import { Link } from '../rpc/link.ts'
+import { receivedError } from '../rpc/messages.ts'
+import { emptyState, remoteFactories } from '../rpc/remote-factories.ts'
+import { RemoteSource } from '../rpc/remote-source.ts'
+import { DeclaredIndexes } from './declared-indexes.ts'
+import type { News, SentIndex, Task, TaskCall } from './messages.ts'
+import { Mirror } from './mirror.ts'
+import { Outbox } from './outbox.ts'
+import { type Candidacy, OwnerElection } from './owner-election.ts'
+import { RemoteAdmin } from './remote-admin.ts'
+import type { Wire } from './wire.ts'
+
+/** The mirror also follows between reads, so that a read has little to apply, and removed files are released. */
+const followMs = { busy: 4, idle: 64 } as const
+const sliceMs = 3
+
+export async function openSharingProcess(path: string, settings: Settings, candidacy: Candidacy): Promise<Components> {
+  const environment = realEnvironment(settings)
+  const createMode = (components: Components): OpenMode => new SharingProcess(components, candidacy).mode
+  let components: Components | undefined
+  try {
+    const outside = new Disk(environment.fs, environment.executor)
+    const directory = outside.absolute(path)
+    await refuseOtherStore(outside, directory)
+    const disk = await enter(outside, directory, settings)
+    const empty = emptyState(disk, createEngine(disk, settings))
+    components = new Components(directory, { ...settings, attach: true }, environment, empty, createMode)
+    await components.mode.load()
+    return components
+  } catch (error) {
+    if (components === undefined) native.release(environment.executor)
+    else await closeComponents(components).catch(noop)
+    throw error
+  }
+}
+
+class SharingProcess implements AccessRules {
+  readonly mode: OpenMode
+  readonly outbox: Outbox
+  readonly declarations: DeclaredIndexes
+  readonly #components: Components
+  readonly #link: Link
+  readonly #source: RemoteSource
+  readonly #mirror: Mirror
+  readonly #election: OwnerElection
+  readonly #admin: RemoteAdmin
+  readonly #alarm = new Alarm(() => void this.#tick())
+  #followMs: number = followMs.busy
+  #ownership: Ownership = { isOwner: false, ownerPid: 0 }
+  #hasMirror = true
+
+  constructor(components: Components, candidacy: Candidacy) {
+    const { directory, settings } = components
+    this.#components = components
+    this.outbox = new Outbox({
+      directory,
+      timeoutMs: settings.ownerTimeoutMs,
+      onAnswer: (message, bytes) => this.#link.receive(message, bytes),
+      onNews: (news) => this.#noteNews(news),
+      onVacant: (defers) => this.#election.search(defers),
+      obstacle: () => this.#election.obstacle
+    })
+    this.#link = new Link({
+      carrier: this.outbox,
+      isDurable: settings.durability === 'sync',
+      onReplies: (timeMs) => components.time.reach(timeMs)
+    })
+    this.#source = new RemoteSource(this.#link, components)
+    this.#mirror = new Mirror(components)
+    this.declarations = new DeclaredIndexes(components, this)
+    this.#election = new OwnerElection(components, this, candidacy)
+    this.#admin = new RemoteAdmin(components, this)
+    this.mode = {
+      factories: remoteFactories(components, {
+        link: this.#link,
+        source: this.#source,
+        checkView: () => this.checkView(),
+        withCommitLease: (attempt) => this.#withCommitLease(attempt)
+      }),
+      access: this,
+      admin: this.#admin,
+      declarations: this.declarations,
+      load: () => this.#load(),
+      close: () => this.#close()
+    }
+  }
+
+  async #load(): Promise<void> {
+    await this.#election.start()
+    await this.#source.greet()
+    await this.#followInSlices()
+    this.#alarm.set(followMs.busy)
+  }
+
+  #close(): Promise<void> {
+    return this.#election.close().finally(() => {
+      this.#hasMirror = false
+      this.#alarm.end()
+      this.#mirror.close()
+    })
+  }
+
+  /** The components that have the files, while this process is the owner. */
+  get owned(): Components | undefined {
+    return this.#election.owned
+  }
+
+  get isOwner(): boolean {
+    return this.owned !== undefined
+  }
+
+  /** Each connection to an owner has a new object. */
+  get ownership(): Ownership {
+    return this.#ownership
+  }
+
+  announceFunctions(functions: SentIndex[]): void {
+    this.outbox.notify({ notice: 'functions', functions })
+  }
+
+  noteOwner(wire: Wire, isOwner: boolean): void {
+    const ownership = { isOwner, ownerPid: wire.peerPid }
+    const { functions } = this.declarations
+    const { rank } = this.#election
+    const { durability } = this.#components.settings
+    const isOpening = this.#ownership.ownerPid === 0
+    this.#ownership = ownership
+    this.#mirror.closePosition()
+    this.outbox.connect(wire, { notice: 'hello', functions, durability, rank, isOpening })
+    callListener(() => this.#components.emit('owner-changed', ownership))
+  }
+
+  #noteNews(news: News): void {
+    if (news.notice === 'stats') this.#admin.noteOwnerStats(news.stats as Stats)
+    else if (news.notice === 'progress')
+      callListener(() => this.declarations.definitionOf(news.index)?.onProgress?.(news.done, news.total))
+    else {
+      const detail = { ...news.detail, ...(news.error && { error: receivedError(news.error) }) }
+      callListener(() => this.#components.events.emit(news.name, detail))
+    }
+  }
+
+  /** Resolves when the owner has done the task, and the mirror shows its effect. */
+  async ask(task: Task): Promise<Buffer> {
+    const [, bytes] = await this.#link.ask<undefined, TaskCall>({ type: 'task', task })
+    this.checkView()
+    return bytes
+  }
+
+  /** Resolves to whether the mirror was behind. */
+  async #followInSlices(): Promise<boolean> {
+    if (!this.#mirror.begin()) return false
+    for (let sinceMs = timers.monotonicMs(); this.#mirror.step(); ) {
+      if (timers.monotonicMs() - sinceMs < sliceMs) continue
+      await new Promise<void>((resolve) => timers.nextTurn(resolve))
+      sinceMs = timers.monotonicMs()
+    }
+    if (this.#hasMirror && !this.#mirror.hasGoneBack) this.#followSystem()
+    return true
+  }
+
+  async #tick(): Promise<void> {
+    // The next read reports an error.
+    const wasBehind = await this.#followInSlices().catch(() => false)
+    this.#followMs = wasBehind ? followMs.busy : Math.min(followMs.idle, 2 * this.#followMs)
+    this.#alarm.set(this.#followMs)
+  }
+
+  #followSystem(): void {
+    if (!this.#mirror.hasNewSystem) return
+    this.#components.spaces.follow()
+    IndexedSpace.follow(this.#components)
+    this.declarations.follow()
+    this.#mirror.hasNewSystem = false
+  }
+
+  /** Lets the mirror catch up. It also works while the database closes, for the calls that have begun before. */
+  checkView(): void {
+    if (!this.#hasMirror) this.#components.checkNotClosed()
+    if (this.#election.refusal !== undefined) throw this.#election.refusal
+    this.#mirror.catchUp()
+    this.#followSystem()
+  }
+
+  beforeRead(): void {
+    this.#components.checkNotClosed()
+    this.checkView()
+  }
+
+  // A write needs no mirror.
+  beforeWrite(): void {
+    this.#components.checkNotClosed()
+  }
+
+  async #withCommitLease<Result>(attempt: () => Promise<Result>): Promise<Result> {
+    await this.ask({ type: 'takeTurn' })
+    return attempt().finally(() => void this.ask({ type: 'endTurn' }).catch(noop))
+  }
+
+  async prepareCollections(): Promise<void> {
+    if (!this.allowsCollections) await this.ask({ type: 'prepareCollections' })
+  }
+
+  get allowsCollections(): boolean {
+    return this.#components.tree.version.allowsCollections === true
+  }
+
+  get viewNumber(): number {
+    return this.#components.tree.viewNumber
+  }
+
+  now(): Point {
+    const { writer, time } = this.#components
+    return { sequence: writer.lastSequence(), timeMs: time.now() }
+  }
+
+  checkNotAttached(): void {}
+}
+
+// An exception of the user's code must not end the connection.
+function callListener(call: () => void): void {
+  void Promise.resolve().then(call)
+}

@@ -1,0 +1,215 @@
+// AttachedThread: the open mode of a database that another thread owns. It has no files. Its engine shows the memtables
+// and tables of the owner, and moves to their latest state at the start of each call. Its writes go to the owner.
+
+import native from '#native'
+import { noop } from '../../base/empty.ts'
+import { VarveError } from '../../base/errors.ts'
+import { closeComponents } from '../../components/closing.ts'
+import { Components } from '../../components/components.ts'
+import { LocalAdmin } from '../../components/local-admin.ts'
+import type { AccessRules, OpenMode } from '../../components/open-mode.ts'
+import { Disk, isNotFound } from '../../disk/fs.ts'
+import { Pins, type Point } from '../../engine/read/pins.ts'
+import { Alarm } from '../../engine/tree/alarm.ts'
+import { IndexedSpace } from '../../indexes/indexed-space.ts'
+import type { Environment, Settings } from '../../options/options.ts'
+import { Link, ownerClosed } from '../rpc/link.ts'
+import { ownerPort, sharedName } from '../rpc/messages.ts'
+import { emptyState, remoteFactories } from '../rpc/remote-factories.ts'
+import { RemoteSource } from '../rpc/remote-source.ts'
+import { SharedPins } from './shared-pins.ts'
+
+/** The bits of `native.catchUp`. */
+const [newView, newSystem, closed] = [1, 2, 4]
+/** How often an idle thread releases the view that it has read last. */
+const tickMs = 1_000
+
+export async function openAttachedThread(
+  directory: string,
+  settings: Settings,
+  environment: Environment
+): Promise<Components> {
+  const outside = new Disk(environment.fs, environment.executor)
+  const name = await sharedName(outside, directory).catch((error) => {
+    throw isNotFound(error) ? noOwner(directory) : error
+  })
+  const disk = await outside.hold(directory)
+  const engine = native.createEngine(disk.executor, disk.fs, 0)
+  let thread: AttachedThread
+  const port = native.openPort(engine, name, false, () => thread.receive())
+  if (port === undefined) {
+    native.release(engine)
+    disk.release()
+    throw noOwner(directory)
+  }
+  return new Components(directory, settings, environment, emptyState(disk, engine), (components) => {
+    thread = new AttachedThread(components, port)
+    return thread.mode
+  })
+}
+
+class AttachedThread implements AccessRules {
+  readonly mode: OpenMode
+  readonly #components: Components
+  readonly #link: Link
+  readonly #source: RemoteSource
+  readonly #sharedPins: SharedPins
+  readonly #port: native.Port
+  readonly #alarm = new Alarm(() => this.#tick())
+  #viewNumber = 0
+  /** Whether the names of spaces and the records of indexes have to be read again. */
+  #isOutdated = true
+  #hasOwnerClosed = false
+  #hasPort = true
+  /** What the owner has answered last. */
+  #allowsCollections = false
+  /** Why the engine could not move to the state after the last replies. */
+  #lag: unknown
+
+  constructor(components: Components, port: native.Port) {
+    this.#components = components
+    this.#port = port
+    this.#sharedPins = new SharedPins(port)
+    this.#link = new Link({
+      carrier: {
+        post: (message, bytes) => native.postMessage(port, ownerPort, JSON.stringify(message), bytes),
+        keepAlive: (isOn) => native.refPort(port, isOn)
+      },
+      isDurable: components.settings.durability === 'sync',
+      onReplies: (timeMs) => {
+        components.time.reach(timeMs)
+        this.#catchUpQuietly()
+      }
+    })
+    this.#source = new RemoteSource(this.#link, components)
+    const factories = remoteFactories(components, {
+      link: this.#link,
+      source: this.#source,
+      checkView: () => this.#checkView(),
+      // Only processes take commit leases.
+      withCommitLease: (attempt) => attempt()
+    })
+    this.mode = {
+      factories: {
+        ...factories,
+        pins: (options) => new Pins({ ...options, onClosed: noop, onRefreshed: noop, observer: this.#sharedPins })
+      },
+      access: this,
+      // `checkNotAttached` refuses those of its calls that need the files.
+      admin: new LocalAdmin(components),
+      load: () => this.#greet(),
+      close: async () => this.#close()
+    }
+  }
+
+  #close(): void {
+    this.#alarm.end()
+    this.#sharedPins.forgetPort()
+    this.#hasPort = false
+    native.release(this.#port)
+  }
+
+  /** Resolves when the owner has answered. */
+  async #greet(): Promise<void> {
+    this.#alarm.set(tickMs)
+    const [allows] = await Promise.all([this.#link.request<boolean>({ type: 'attach' }, false), this.#source.greet()])
+    this.#allowsCollections = allows
+    this.#isOutdated = true
+    this.beforeRead()
+  }
+
+  receive(): void {
+    for (const { text, bytes } of this.#hasPort ? native.takeMessages(this.#port) : []) {
+      if (text === '') this.#noteOwnerClosed()
+      else this.#link.receive(JSON.parse(text), bytes)
+    }
+  }
+
+  #noteOwnerClosed(): void {
+    this.#link.abandon()
+    if (this.#components.isClosed) return
+    this.#hasOwnerClosed = true
+    void closeComponents(this.#components)
+    this.#components.emit('owner-closed', { error: ownerClosed() })
+  }
+
+  #catchUp(): void {
+    const news = native.catchUp(this.#port)
+    if (news & closed) throw ownerClosed()
+    if (news & newView) {
+      this.#viewNumber++
+      this.#components.pins.noteView()
+    }
+    if (news & newSystem) this.#isOutdated = true
+    if (!this.#isOutdated) return
+    this.#components.spaces.follow()
+    IndexedSpace.follow(this.#components)
+    this.#isOutdated = false
+  }
+
+  #catchUpQuietly(): void {
+    try {
+      this.#catchUp()
+      this.#lag = undefined
+    } catch (error) {
+      this.#lag = error
+    }
+  }
+
+  #tick(): void {
+    this.#sharedPins.dropReserved()
+    this.#catchUpQuietly()
+    this.#alarm.set(tickMs)
+  }
+
+  #checkView(): void {
+    if (this.#lag !== undefined) throw this.#lag
+  }
+
+  get viewNumber(): number {
+    return this.#viewNumber
+  }
+
+  get allowsCollections(): boolean {
+    return this.#allowsCollections
+  }
+
+  async prepareCollections(): Promise<void> {
+    if (this.#allowsCollections) return
+    this.#components.checkWritable()
+    await this.#link.request({ type: 'prepareCollections' }, false)
+    this.#allowsCollections = true
+  }
+
+  beforeRead(): void {
+    if (this.#hasOwnerClosed) throw ownerClosed()
+    this.#components.checkNotClosed()
+    this.#catchUp()
+  }
+
+  beforeWrite(): void {
+    this.beforeRead()
+  }
+
+  checkNotAttached(): never {
+    this.beforeRead()
+    throw new VarveError(
+      'VARVE_OWNER_ONLY',
+      'An attached thread only reads and writes entries. Make this call in the thread that opened the database without attach.'
+    )
+  }
+
+  now(): Point {
+    const point = this.#sharedPins.reserve(this.#components.time.now())
+    this.#components.time.reach(point.timeMs)
+    this.#catchUp()
+    return point
+  }
+}
+
+const noOwner = (directory: string): VarveError =>
+  new VarveError(
+    'VARVE_NOT_FOUND',
+    `No thread of this process has ${directory} open for writing. Open it without attach first. If it is open with shared, pass shared here, too, in place of attach.`,
+    { file: directory }
+  )
