@@ -135,6 +135,7 @@ export const readMixedSources = (): Map<string, string> =>
       'test/lib/support/machine.ts',
       'test/server/cli/support/in-process.ts',
       'test/support/cleanup.ts',
+      'test/support/directory.ts',
       'test/support/other-stores.ts',
       'test/support/random.mjs'
     ]
