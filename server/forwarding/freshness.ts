@@ -45,7 +45,7 @@ export class Freshness {
 
   #set(isStale: boolean): void {
     this.#isStale = isStale
-    const isStarting = !this.#wasFresh && this.#sweeps * 1_000 < startGraceMs
+    const isStarting = !this.#wasFresh && this.#sweeps * 1_000 <= startGraceMs
     if (!isStale) this.#wasFresh = true
     if (isStarting || isStale === this.#isReportedStale) return
     this.#isReportedStale = isStale
