@@ -182,8 +182,9 @@ export class ClusterClients {
   }
 
   /**
-   * Closes the connections of waiting clients, so that they go on with another member: once when this member is drained, and
-   * as long as it is cut off. A client that comes back to a drained member may wait there, because it has no other address.
+   * Closes the connections of waiting clients, so that they go on with another member: once when this member is
+   * drained, and as long as it is cut off. A client that comes back to a drained member may wait there, because it has
+   * no other address.
    */
   #releaseWaits(): void {
     const { view, connections, server } = this.#context

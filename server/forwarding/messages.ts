@@ -69,7 +69,8 @@ export const hasLongArray = (reply: Reply): boolean =>
 
 /**
  * Encodes the long arrays in the replies as RESP, a chunk in each turn. As JSON, each item would take 50 more bytes, and
- * both members would convert all items at once. The reply of a transaction stays an array, because the follower completes it.
+ * both members would convert all items at once. The reply of a transaction stays an array, because the follower
+ * completes it.
  */
 export async function encodeLongArrays(
   replies: readonly Reply[],

@@ -1,7 +1,8 @@
 // Databases: the numbered databases of SELECT, as key spaces of the engine.
 //
-// The 16 spaces have fixed positions. Position 0 is the default space, and position n is the space `redis-db<n>`. Database n uses position n until
-// SWAPDB exchanges the positions of two databases. The system space then holds the position of each database:
+// The 16 spaces have fixed positions. Position 0 is the default space, and position n is the space `redis-db<n>`.
+// Database n uses position n until SWAPDB exchanges the positions of two databases. The system space then holds the
+// position of each database:
 //
 //   databases    {"formatVersion":1,"slots":[1,0,2,3,4,5,6,7,8,9,10,11,12,13,14,15]}
 //   swapped:<n>  true; the sequence of this entry tells change feeds when database n was last swapped
@@ -194,8 +195,8 @@ export class Databases {
   }
 
   /**
-   * Encodes a workspace without a swap as one batch, in slices. `idOfIn` is called before the first write is added. `convert`
-   * may replace the writes of each slice.
+   * Encodes a workspace without a swap as one batch, in slices. `idOfIn` is called before the first write is added.
+   * `convert` may replace the writes of each slice.
    */
   async encodeInSlices(
     workspace: Workspace,

@@ -63,7 +63,9 @@ export interface ClusterTime {
   readonly offsets: ReadonlyMap<number, number>
 }
 
-/** Lets one member at a time stop. `drain` and `cancel` need the leader, and reject like the calls of MembershipControl. */
+/**
+ * Lets one member at a time stop. `drain` and `cancel` need the leader, and reject like the calls of MembershipControl.
+ */
 export interface DrainControl {
   /** The drained member, by the entries that are applied here. */
   readonly member: ClusterMember | undefined

@@ -1,6 +1,7 @@
 // Drains: lets one member at a time stop for maintenance.
 //
-// 1. A system record names the drained member and its incarnation (one start of its process), so a drain outlives a change of the leader.
+// 1. A system record names the drained member and its incarnation (one start of its process), so a drain outlives a
+//    change of the leader.
 // 2. Only the leader writes the record, one request at a time, and only in the term in which it has read it.
 // 3. The leader deletes the record once another incarnation of that member is healthy, or the member is removed.
 //

@@ -1,5 +1,6 @@
-// ClusterMember: a member of a cluster as a Store. It connects the parts of a member, and passes messages, ticks and applied
-// entries to each of them in a fixed order. Every member answers linearizable reads; only the leader accepts writes.
+// ClusterMember: a member of a cluster as a Store. It connects the parts of a member, and passes messages, ticks and
+// applied entries to each of them in a fixed order. Every member answers linearizable reads; only the leader accepts
+// writes.
 //
 //   write, decide ─▶ LeaderWrites ─▶ Driver (RawNode) ─▶ log and peers ─▶ applied ─▶ answered
 //   reads         ─▶ MemberReads ─▶ ReadIndex (the leader's commit index) ─▶ applied ─▶ database

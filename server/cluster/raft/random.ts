@@ -1,4 +1,5 @@
-// Random numbers for the election timeouts: a fixed sequence for each seed (splitmix), so that a simulation can be repeated.
+// Random numbers for the election timeouts: a fixed sequence for each seed (splitmix), so that a simulation can be
+// repeated.
 
 export class SeededRandom {
   #state: number

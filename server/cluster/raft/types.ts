@@ -79,8 +79,8 @@ export interface RaftConfig {
   readonly electionTicksMin?: number
   readonly heartbeatTicks: number
   /**
-   * The seed of the random election timeouts. It must differ between the nodes of a group, and between the incarnations of a
-   * node.
+   * The seed of the random election timeouts. It must differ between the nodes of a group, and between the incarnations
+   * of a node.
    */
   readonly electionSeed: number
   /**

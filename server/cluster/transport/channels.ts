@@ -1,5 +1,5 @@
-// Channels are separate connections between two members, so that long messages do not delay urgent ones. Each node dials its peers for the
-// messages that it sends, and receives theirs over the connections that they have dialled.
+// Channels are separate connections between two members, so that long messages do not delay urgent ones. Each node
+// dials its peers for the messages that it sends, and receives theirs over the connections that they have dialled.
 //
 //   control    heartbeats, votes, acknowledgements, reads: short messages that are useless when they arrive late
 //   log        appends, forwarded proposals and peer messages (server/peers/messages.ts), which may all be long.

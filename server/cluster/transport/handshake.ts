@@ -2,7 +2,8 @@
 // (welcome) or refuses it. Versions and features are negotiated only here.
 //
 //   both sides begin with the eight bytes "varvpeer"
-//   hello    := protocolMin varint · protocolMax varint · features varint · clusterId text · member · channel uint8 · recipient varint · [route]
+//   hello    := protocolMin varint · protocolMax varint · features varint · clusterId text · member ·
+//               channel uint8 · recipient varint · [route]
 //   route    := mapId text · fromId text · generation varint · toId text, only in the channel `shard`
 //   welcome  := protocol varint · features varint · clusterId text · member
 //   refusal  := code text · sentence text

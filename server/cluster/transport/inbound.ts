@@ -1,5 +1,5 @@
-// Receives the messages of the peers in the steady channels. If a peer opens a new connection in a channel, the previous one
-// is closed.
+// Receives the messages of the peers in the steady channels. If a peer opens a new connection in a channel, the
+// previous one is closed.
 //
 // The core trusts the `from` field of a message, so this field is set from the handshake, not from the received bytes.
 // Only `propose` carries its own `from`, which the core does not use except to forward it.

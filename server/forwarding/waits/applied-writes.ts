@@ -1,5 +1,5 @@
-// AppliedWrites: wakes the clients that wait in XREAD on a member that does not lead. They read what this member has applied,
-// so they need no leader and keep the ids for which `$` stood. A leader wakes them like all other waiters.
+// AppliedWrites: wakes the clients that wait in XREAD on a member that does not lead. They read what this member has
+// applied, so they need no leader and keep the ids for which `$` stood. A leader wakes them like all other waiters.
 import type { Change } from '../../store/changes.ts'
 import { leaderOf } from '../../topology/view.ts'
 import type { ForwarderContext } from '../context.ts'

@@ -1,5 +1,5 @@
-// ClusterWaits: connects the two sides of the waits in a cluster. The waits of the leader's own clients take the same way as
-// those of followers, without the network, so they too outlast its leadership.
+// ClusterWaits: connects the two sides of the waits in a cluster. The waits of the leader's own clients take the same
+// way as those of followers, without the network, so they too outlast its leadership.
 //
 //   dispatch ─▶ MemberWaits ─▶ MemberLink ─▶ message ─▶ LeaderWaits ─▶ Job, under the session of the member
 import type { Caller } from '../../commands/base/caller.ts'

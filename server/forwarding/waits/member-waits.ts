@@ -4,7 +4,8 @@
 // 1. A client gets an empty reply only if a leader has confirmed that the wait took nothing.
 // 2. A wait that has to end early is cancelled at the leader, and may have taken an element by then. If its client has
 //    gone, the element is put back.
-// 3. If no leader answers for long, the connection closes. The wait stays for an hour, so that its element can be put back.
+// 3. If no leader answers for long, the connection closes. The wait stays for an hour, so that its element can be put
+//    back.
 
 import type { Caller } from '../../commands/base/caller.ts'
 import type { AdmittedRequest, Blocking } from '../../commands/base/command.ts'
@@ -59,7 +60,10 @@ class Wait implements LinkedWait {
   isOnLink = false
   /** It puts elements back in another shard, so no link may send it again. */
   isRelayed = false
-  /** For a put-back, the number of its pop. The reply of that pop stays stored meanwhile, which delays the removal of a shard. */
+  /**
+   * For a put-back, the number of its pop. The reply of that pop stays stored meanwhile, which delays the removal of a
+   * shard.
+   */
   popNumber: number | undefined
   sentCount = 0
   /** Set when it is cancelled: the reply if it has taken nothing. */

@@ -1,9 +1,11 @@
 // PutBackRelay: puts elements back at the new owner of their key, if its slot has moved since the pop.
 //
-// 1. That shard stores the reply under the session of this member, so the request is repeated there until it has an answer.
-// 2. A request runs only in the epoch of the slot that it names. So a refusal holds for its late copies too, even if the slot
-//    returns, and the next owner can be asked.
-// 3. A shard with stored replies delays its removal (shards/moves/cleanup.ts), because it cannot call or answer afterwards.
+// 1. That shard stores the reply under the session of this member, so the request is repeated there until it has an
+//    answer.
+// 2. A request runs only in the epoch of the slot that it names. So a refusal holds for its late copies too, even if
+//    the slot returns, and the next owner can be asked.
+// 3. A shard with stored replies delays its removal (shards/moves/cleanup.ts), because it cannot call or answer
+//    afterwards.
 
 import { sleep } from '../../../lib/base/clock.ts'
 import { Caller } from '../../commands/base/caller.ts'

@@ -20,7 +20,10 @@ function add(key: Buffer, pairs: readonly (readonly ReplyValue[])[]): CommandReq
 
 export const isPutBack = ({ name }: CommandRequest): boolean => ['LPUSH', 'RPUSH', 'ZADD'].includes(name)
 
-/** The refusal of an admitted request. The quota and a busy script do not refuse a put-back, which would lose its elements. */
+/**
+ * The refusal of an admitted request. The quota and a busy script do not refuse a put-back, which would lose its
+ * elements.
+ */
 export function lastingRefusalOf(request: AdmittedRequest): AdmittedRequest['reply'] {
   const { reply } = request
   return reply?.kind === 'error' && ['OOM', 'BUSY'].includes(reply.code) && isPutBack(request) ? undefined : reply

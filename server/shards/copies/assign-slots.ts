@@ -111,7 +111,10 @@ export function obstacleTo(records: readonly ShardRecord[], { map, shards }: Liv
   )
 }
 
-/** Replaces lost shards of a living cluster; those named in `empty` have no copy. REQUIRES: there is no `obstacleTo` that. */
+/**
+ * Replaces lost shards of a living cluster; those named in `empty` have no copy. REQUIRES: there is no `obstacleTo`
+ * that.
+ */
 export function assignSlotsInCluster(
   records: readonly ShardRecord[],
   living: Living,

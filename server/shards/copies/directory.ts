@@ -1,7 +1,7 @@
 // The data directory of a shard, or a copy of it, outside a running member.
 //
-// A copy has the slots and addresses of its moment, so no server starts with it until its slots are assigned. The mark for that is
-// a file and not a record, because later copies must not inherit it.
+// A copy has the slots and addresses of its moment, so no server starts with it until its slots are assigned. The mark
+// for that is a file and not a record, because later copies must not inherit it.
 import { existsSync } from 'node:fs'
 import { readdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

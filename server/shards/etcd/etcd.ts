@@ -1,5 +1,6 @@
-// Etcd: the keys, transactions, leases and watches of etcd. Keys are relative to the configured prefix, and values are JSON.
-// The gateway writes bytes as base64 and 64-bit numbers as strings, and leaves out fields that are 0, false or empty.
+// Etcd: the keys, transactions, leases and watches of etcd. Keys are relative to the configured prefix, and values are
+// JSON. The gateway writes bytes as base64 and 64-bit numbers as strings, and leaves out fields that are 0, false or
+// empty.
 
 import type { Clock } from '../../../lib/base/clock.ts'
 import { type Fields, fieldsOf } from '../../../lib/base/fields.ts'

@@ -5,7 +5,8 @@
 // 2. Batches are numbered, so a receiver notices a gap. A member that may have missed one is told the number once a
 //    second until it answers, with the age of the loss: its subscribers have missed nothing from before its start.
 //
-//   request  { name: 'publish', member, run: incarnation, after, lostAgoMs } with the bytes (channel bytes · message bytes)*
+//   request  { name: 'publish', member, run: incarnation, after, lostAgoMs }
+//            with the bytes (channel bytes · message bytes)*
 
 import { randomBytes } from 'node:crypto'
 import { withinMs } from '../../../lib/base/clock.ts'

@@ -1,5 +1,5 @@
-// ShardConnections: the connections of this member to the members of all shards, and the rule for accepting theirs. A connection
-// is opened by its first call, and closed after a minute without one.
+// ShardConnections: the connections of this member to the members of all shards, and the rule for accepting theirs. A
+// connection is opened by its first call, and closed after a minute without one.
 import { hostsOf, parseAddress } from '../../cluster/transport/address.ts'
 import { TransportFault } from '../../cluster/transport/fault.ts'
 import type { ShardRoute } from '../../cluster/transport/handshake.ts'

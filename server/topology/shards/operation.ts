@@ -1,5 +1,5 @@
-// ShardOperation: the moves that lead to the wanted map. A cluster has one at a time. etcd and the record of each shard keep the
-// latest one, and the higher serial wins, so an old copy of etcd cannot start an operation again.
+// ShardOperation: the moves that lead to the wanted map. A cluster has one at a time. etcd and the record of each shard
+// keep the latest one, and the higher serial wins, so an old copy of etcd cannot start an operation again.
 import type { Slots } from './slot-set.ts'
 
 export interface PlannedMove {

@@ -18,7 +18,10 @@ export interface ShardLinks {
   readonly calls: ShardCalls
   /** Calls the listener after each change of the map, until the returned function is called. */
   onChange(listener: () => void): () => void
-  /** Merges a map of the same cluster, and ignores any other. A leader records it, and tells all shards of additions and removals. */
+  /**
+   * Merges a map of the same cluster, and ignores any other. A leader records it, and tells all shards of additions and
+   * removals.
+   */
   learn(map: ShardMap): void
   /** False if the leader of this group has not reached the leader of that shard for several seconds. */
   isReachable(shardId: string): boolean
@@ -26,7 +29,9 @@ export interface ShardLinks {
   found(name: string, isDryRun?: boolean): Promise<void>
   /** Makes this empty group a shard without slots. The others accept it once one of their leaders has learnt its map. */
   join(name: string, map: ShardMap, isDryRun?: boolean): Promise<void>
-  /** A shard without slots records its removal. The only shard of a cluster becomes an unsharded cluster, with its keys. */
+  /**
+   * A shard without slots records its removal. The only shard of a cluster becomes an unsharded cluster, with its keys.
+   */
   leave(): Promise<void>
 }
 

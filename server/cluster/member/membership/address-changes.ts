@@ -1,6 +1,7 @@
-// AddressChanges: tells the leader which new addresses of members it may record in the member list. The recorded address lets a node
-// return without a token, so an old copy of a directory must not change it. A member has really moved once it answers
-// a heartbeat from its new address, because an old copy takes no Raft message (acknowledgements.ts).
+// AddressChanges: tells the leader which new addresses of members it may record in the member list. The recorded
+// address lets a node return without a token, so an old copy of a directory must not change it. A member has really
+// moved once it answers a heartbeat from its new address, because an old copy takes no Raft message
+// (acknowledgements.ts).
 import type { NodeId } from '../../raft/types.ts'
 import type { MemberInfo } from '../../transport/identity.ts'
 

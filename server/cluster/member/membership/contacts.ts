@@ -1,8 +1,10 @@
 // Contacts: the members that a running node talks to, and their present addresses.
 //
-// 1. The member list is the newest one that this node has applied or heard of. A node that was away could not get it from the
-//    log, because it would refuse a leader that it does not know. It sends discovery requests while it misses a member or a leader.
-// 2. Each member states its own addresses, so they can change without a leader. The log follows later (address-changes.ts).
+// 1. The member list is the newest one that this node has applied or heard of. A node that was away could not get it
+//    from the log, because it would refuse a leader that it does not know. It sends discovery requests while it misses
+//    a member or a leader.
+// 2. Each member states its own addresses, so they can change without a leader. The log follows later
+//    (address-changes.ts).
 // 3. A node whose own address has changed dials only its configured peers and the addresses that they confirm. A copy
 //    of a whole cluster thus leaves the original alone.
 import { isDeepStrictEqual } from 'node:util'
@@ -37,7 +39,10 @@ export interface ContactsContext {
 }
 
 const discoveryEveryMs = 500
-/** A member that this node has reached dials back at once. After this many rounds of discovery requests it has failed to. */
+/**
+ * A member that this node has reached dials back at once. After this many rounds of discovery requests it has failed
+ * to.
+ */
 const undialledRoundsMax = 8
 const reportQueueBytesMax = 64 << 20
 

@@ -1,5 +1,6 @@
-// Join: makes a node that is not a member into one. It founds a cluster with its peers (bootstrap/bootstrapping.ts), unless it
-// has a join token, has been a member before, or finds that a peer belongs to a cluster already. Then it asks to join.
+// Join: makes a node that is not a member into one. It founds a cluster with its peers (bootstrap/bootstrapping.ts),
+// unless it has a join token, has been a member before, or finds that a peer belongs to a cluster already. Then it asks
+// to join.
 import { randomUUID } from 'node:crypto'
 import { type Clock, sleep } from '../../../../lib/base/clock.ts'
 import { becomeMember, type MemberOptions } from '../../../../lib/member/member.ts'
@@ -81,7 +82,10 @@ export class Join {
     return this.#bootstrapping.answer(statement, peer)
   }
 
-  /** Another node has sent a discovery request. A node without peers has no other way to learn of a cluster that it belongs to. */
+  /**
+   * Another node has sent a discovery request. A node without peers has no other way to learn of a cluster that it
+   * belongs to.
+   */
   askedBy({ addresses }: MemberInfo): void {
     if (this.#options.peers.length > 0 || this.#addresses.size >= addressesMax) return
     for (const address of addresses.peer.slice(0, 1)) this.#addresses.add(address)

@@ -26,7 +26,10 @@ export class TimedSource implements Snapshot {
   readonly #ordered: (() => Ownership | undefined) | undefined
   #opened: (Source & Partial<Snapshot>) | undefined
 
-  /** `open` returns the entries with their expiry times in log time. The first read calls it. `ordered` is for decisions. */
+  /**
+   * `open` returns the entries with their expiry times in log time. The first read calls it. `ordered` is for
+   * decisions.
+   */
   constructor(
     open: () => Source & Partial<Snapshot>,
     time: LogTime,
