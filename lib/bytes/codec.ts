@@ -30,27 +30,29 @@ export interface Encoding {
 export function encodeKey(encoding: Encoding, key: unknown): string | Uint8Array {
   if (encoding.kind === 'utf8') {
     if (typeof key === 'string') return key
-    throw invalid(`A key must be a string (keyEncoding 'utf8'), not ${nameOf(key)}.`)
+    throw invalid(`A key must be a string (keyEncoding 'utf8'), not ${describeType(key)}.`)
   }
   if (encoding.kind === 'codec') return encoding.encode(key)
   if (key instanceof Uint8Array) return key
-  throw invalid(`A key must be a Uint8Array or Buffer (keyEncoding '${encoding.name}'), not ${nameOf(key)}.`)
+  throw invalid(`A key must be a Uint8Array or Buffer (keyEncoding '${encoding.name}'), not ${describeType(key)}.`)
 }
 
 /** Returns the value as a string or bytes. Throws if the encoding does not accept it. */
 export function encodeValue(encoding: Encoding, value: unknown): string | Uint8Array {
   if (encoding.kind === 'utf8') {
     if (typeof value === 'string') return value
-    throw invalid(`A value must be a string (valueEncoding 'utf8'), not ${nameOf(value)}.`)
+    throw invalid(`A value must be a string (valueEncoding 'utf8'), not ${describeType(value)}.`)
   }
   if (encoding.kind === 'json') {
     const text = JSON.stringify(value) as string | undefined
-    if (text === undefined) throw invalid(`A value must be something JSON can hold, not ${nameOf(value)}.`)
+    if (text === undefined) throw invalid(`A value must be something JSON can hold, not ${describeType(value)}.`)
     return text
   }
   if (encoding.kind === 'codec') return encoding.encode(value)
   if (value instanceof Uint8Array) return value
-  throw invalid(`A value must be a Uint8Array or Buffer (valueEncoding '${encoding.name}'), not ${nameOf(value)}.`)
+  throw invalid(
+    `A value must be a Uint8Array or Buffer (valueEncoding '${encoding.name}'), not ${describeType(value)}.`
+  )
 }
 
 /** Returns the key as bytes, in an array of its own. */
@@ -147,7 +149,7 @@ export function mismatch(what: string, cause?: unknown): VarveError {
   })
 }
 
-export function nameOf(value: unknown): string {
+export function describeType(value: unknown): string {
   if (value === null) return 'null'
   if (Array.isArray(value)) return 'an array'
   if (typeof value === 'object') return `a ${value.constructor?.name ?? 'object'}`

@@ -1,7 +1,7 @@
 // Resolves the encodings that options and calls name, and derives the types of keys and values from them.
 
 import { invalid } from '../base/errors.ts'
-import { type Encoding, nameOf } from './codec.ts'
+import { describeType, type Encoding } from './codec.ts'
 import type { Input } from './input.ts'
 import { loadMsgpack } from './msgpack.ts'
 import { decodeOrdered, encodeOrdered, encodeOrderedPrefix, type OrderedKey } from './ordered.ts'
@@ -185,7 +185,7 @@ function codecOf(option: string, asked: unknown, names: string): Encoding {
   if (typeof codec.name !== 'string' || codec.name === '') throw invalid(`The codec of ${option} must have a name.`)
   for (const part of ['encode', 'decode'] as const) {
     if (typeof codec[part] !== 'function') {
-      throw invalid(`${part} of the codec '${codec.name}' must be a function, not ${nameOf(codec[part])}.`)
+      throw invalid(`${part} of the codec '${codec.name}' must be a function, not ${describeType(codec[part])}.`)
     }
   }
   const encoding = coded(
@@ -200,5 +200,5 @@ function codecOf(option: string, asked: unknown, names: string): Encoding {
 function encodedBy(codec: Codec<unknown>, value: unknown): string | Uint8Array {
   const encoded: unknown = codec.encode(value)
   if (typeof encoded === 'string' || encoded instanceof Uint8Array) return encoded
-  throw invalid(`encode of the codec '${codec.name}' must give a string or a Uint8Array, not ${nameOf(encoded)}.`)
+  throw invalid(`encode of the codec '${codec.name}' must give a string or a Uint8Array, not ${describeType(encoded)}.`)
 }

@@ -5,7 +5,7 @@
 
 import { createRequire } from 'node:module'
 import { invalid, VarveError } from '../base/errors.ts'
-import { mismatch, nameOf } from './codec.ts'
+import { describeType, mismatch } from './codec.ts'
 
 interface Packr {
   pack(value: unknown): Buffer
@@ -30,7 +30,7 @@ export function loadMsgpack(require: (name: string) => unknown = createRequire(i
   return {
     encode(value) {
       if (value === undefined || typeof value === 'function' || typeof value === 'symbol') {
-        throw invalid(`A value must be something MessagePack can hold, not ${nameOf(value)}.`)
+        throw invalid(`A value must be something MessagePack can hold, not ${describeType(value)}.`)
       }
       return packr.pack(value)
     },

@@ -26,7 +26,7 @@
 import { isUtf8 } from 'node:buffer'
 import { invalid, VarveError } from '../base/errors.ts'
 import { keyBytesMax } from '../base/keys.ts'
-import { isWellFormed, mismatch, nameOf } from './codec.ts'
+import { describeType, isWellFormed, mismatch } from './codec.ts'
 
 /** The type of keys with the encoding 'ordered'. Bytes come back as Buffers. */
 export type OrderedKey = null | boolean | number | string | Uint8Array | readonly OrderedKey[]
@@ -83,7 +83,7 @@ class Encoder {
     else if (value instanceof Uint8Array) this.#escaped(tags.bytes, value)
     else {
       throw invalid(
-        `An ordered key holds null, booleans, numbers, strings, bytes and arrays of them, not ${nameOf(value)}.`
+        `An ordered key holds null, booleans, numbers, strings, bytes and arrays of them, not ${describeType(value)}.`
       )
     }
   }

@@ -1,5 +1,5 @@
 // ChangePages: reads changes a page at a time, for readers that state their position with each request. The cursor of
-// a page is parked for the next one. That saves the search in the log, and keeps the records that its reader needs.
+// a page is kept for the next one. That saves the search in the log, and keeps the records that its reader needs.
 
 import type { Cancel } from '../base/clock.ts'
 import { timers } from '../base/timers.ts'
@@ -42,19 +42,19 @@ const encodings = { keyEncoding: keyEncodingOf('buffer'), valueEncoding: valueEn
 /** A page ends with the slice of operations that reaches one of these limits, also if none was in its range. */
 const pageBytes = 256 << 10
 const pageOperations = 2_048
-const parkedMs = 30_000
-const parkedMax = 256
-const parkedBytesMax = 64 << 20
+const idleMs = 30_000
+const idleMax = 256
+const idleBytesMax = 64 << 20
 
 export class ChangePages {
   readonly #history: History
-  /** In the order in which they were parked. */
-  readonly #parked = new Map<Cursor, Cancel>()
+  /** In the order in which they were kept. */
+  readonly #idle = new Map<Cursor, Cancel>()
 
   constructor(history: History) {
     this.#history = history
     history.context.closing.signal.addEventListener('abort', () => {
-      for (const cursor of this.#parked.keys()) this.#unpark(cursor).close()
+      for (const cursor of this.#idle.keys()) this.#takeIdle(cursor).close()
     })
   }
 
@@ -65,7 +65,7 @@ export class ChangePages {
       const cursor = this.#resume(request.since) ?? new Cursor(this.#history, request.since)
       try {
         const changes = changesOf(cursor, request)
-        this.#park(cursor)
+        this.#keepIdle(cursor)
         return { changes, position: cursor.sequence, isLast: cursor.isAtEnd, index: cursor.index }
       } catch (error) {
         cursor.close()
@@ -83,26 +83,26 @@ export class ChangePages {
 
   #resume(since: number): Cursor | undefined {
     // The newest cursor is the last one to lose its records.
-    const parked = [...this.#parked.keys()].findLast(({ sequence }) => sequence === since)
-    return parked && this.#unpark(parked)
+    const idle = [...this.#idle.keys()].findLast(({ sequence }) => sequence === since)
+    return idle && this.#takeIdle(idle)
   }
 
-  #park(cursor: Cursor): void {
+  #keepIdle(cursor: Cursor): void {
     let bytes = cursor.heldBytes
-    for (const [i, other] of [...this.#parked.keys()].reverse().entries()) {
+    for (const [i, other] of [...this.#idle.keys()].reverse().entries()) {
       bytes += other.heldBytes
-      if (i + 1 >= parkedMax) this.#unpark(other).close()
-      else if (bytes > parkedBytesMax) other.dropRecords()
+      if (i + 1 >= idleMax) this.#takeIdle(other).close()
+      else if (bytes > idleBytesMax) other.dropRecords()
     }
-    this.#parked.set(
+    this.#idle.set(
       cursor,
-      timers.after(parkedMs, () => this.#unpark(cursor).close())
+      timers.after(idleMs, () => this.#takeIdle(cursor).close())
     )
   }
 
-  #unpark(cursor: Cursor): Cursor {
-    this.#parked.get(cursor)?.()
-    this.#parked.delete(cursor)
+  #takeIdle(cursor: Cursor): Cursor {
+    this.#idle.get(cursor)?.()
+    this.#idle.delete(cursor)
     return cursor
   }
 }

@@ -35,7 +35,7 @@ async function closeOnce(components: Components): Promise<void> {
   components.applier?.end()
   scheduler.end()
   await components.spaces.blocked.lastOf()
-  await Promise.all(components.sweeps)
+  await Promise.all(components.orphanGcPasses)
   await writer.close()
   // A database either depends on an owner or is one.
   const endSharing = components.mode.close ?? components.stopServing

@@ -80,8 +80,8 @@ export class Components {
   readonly events = new EventEmitter()
   /** Running checkpoints, backups and changes of the format. Closing the database aborts or awaits them. */
   readonly copies = new Set<Promise<unknown>>()
-  /** Running sweeps of indexes and collections. Closing the database waits for them. */
-  readonly sweeps = new Set<Promise<void>>()
+  /** Running passes of the orphan GC of indexes and collections. Closing the database waits for them. */
+  readonly orphanGcPasses = new Set<Promise<void>>()
   /** Whether an index that cannot take a write is left to a rebuild, instead of refusing the write. */
   acceptsAllWrites = false
   archiver: Archiver | undefined

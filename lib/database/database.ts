@@ -7,7 +7,7 @@ import { type Checkpoint, checkpoint } from '../backup/copies/checkpoint.ts'
 import { invalid } from '../base/errors.ts'
 import { checkListener, type EventName, type Events, type HealthState } from '../base/events.ts'
 import type { Batch } from '../bytes/batch.ts'
-import { nameOf } from '../bytes/codec.ts'
+import { describeType } from '../bytes/codec.ts'
 import {
   type CallEncodings,
   type Encodings,
@@ -269,7 +269,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     options: TransactionOptions = {}
   ): Promise<Result> {
     this.components.checkWritable()
-    if (typeof work !== 'function') throw invalid(`transaction takes a function, not ${nameOf(work)}.`)
+    if (typeof work !== 'function') throw invalid(`transaction takes a function, not ${describeType(work)}.`)
     checkRetries(options.retries)
     return this.components.transactions.run(
       async (attempt) => work(new Transaction<Key, Value>(this.components, attempt, this)),

@@ -3,7 +3,7 @@
 import native from '#native'
 import { invalid } from '../base/errors.ts'
 import type { Spans } from '../base/spans.ts'
-import { type Encoding, encodeKey, nameOf } from '../bytes/codec.ts'
+import { describeType, type Encoding, encodeKey } from '../bytes/codec.ts'
 import {
   type Encodings,
   encodingsOf,
@@ -246,7 +246,7 @@ export class PointReads {
     read: SliceRead<Found>
   ): Promise<Found[]> {
     this.checkReadable()
-    if (!Array.isArray(keys)) throw invalid(`${method} takes an array of keys, not ${nameOf(keys)}.`)
+    if (!Array.isArray(keys)) throw invalid(`${method} takes an array of keys, not ${describeType(keys)}.`)
     const { keyEncoding } = encodingsOf(options, this.#encodings)
     const { length } = keys
     const isLong = length > limits.slicedOperations

@@ -5,7 +5,7 @@ import { noBytes } from '../base/empty.ts'
 import { invalid, VarveError } from '../base/errors.ts'
 import type { Spans } from '../base/spans.ts'
 import type { Batch } from '../bytes/batch.ts'
-import { encodeKey, encodeValue, nameOf } from '../bytes/codec.ts'
+import { describeType, encodeKey, encodeValue } from '../bytes/codec.ts'
 import {
   type carried,
   type Encodings,
@@ -377,7 +377,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     declarations: Declared
   ): Space<Key, Value, DeclaredIndexes<Value, Declared>> {
     if (typeof declarations !== 'object' || declarations === null || Array.isArray(declarations))
-      throw invalid(`withIndexes takes an object with the names of the indexes, not ${nameOf(declarations)}.`)
+      throw invalid(`withIndexes takes an object with the names of the indexes, not ${describeType(declarations)}.`)
     for (const [name, declared] of Object.entries<unknown>(declarations)) {
       const hasOptions = typeof declared === 'object' && !Array.isArray(declared)
       const { on, ...options } = (hasOptions ? { ...declared } : { on: declared }) as { readonly on: IndexFields }
@@ -506,7 +506,8 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   ): Promise<void> {
     try {
       this.components.checkWritable()
-      if (!Array.isArray(operations)) throw invalid(`batch takes an array of operations, not ${nameOf(operations)}.`)
+      if (!Array.isArray(operations))
+        throw invalid(`batch takes an array of operations, not ${describeType(operations)}.`)
       return this.components.spaces.write((batch, into) => {
         let left = operations.length
         for (const operation of operations as readonly AnyOperation[]) {
@@ -685,8 +686,8 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options?: WriteOptions
   ): Promise<Result> {
     this.components.checkWritable()
-    if (!Array.isArray(keys)) throw invalid(`decide takes an array of keys, not ${nameOf(keys)}.`)
-    if (typeof decide !== 'function') throw invalid(`decide takes a function, not ${nameOf(decide)}.`)
+    if (!Array.isArray(keys)) throw invalid(`decide takes an array of keys, not ${describeType(keys)}.`)
+    if (typeof decide !== 'function') throw invalid(`decide takes a function, not ${describeType(decide)}.`)
     const { valueEncoding } = this.encodings
     const keyed = keys.map((key) => this.#place(key, this.encodings))
     return this.components.conditional.decide(
@@ -738,7 +739,8 @@ const firstSample = { operations: 16, bytesMax: 32 << 20 } as const
 
 // Requires at least one bound, so that a forgotten bound cannot delete everything.
 function boundsOfSome(range: RangeOptions<unknown>, keyEncoding: Encodings['keyEncoding']): Bounds {
-  if (typeof range !== 'object' || range === null) throw invalid(`A range must be an object, not ${nameOf(range)}.`)
+  if (typeof range !== 'object' || range === null)
+    throw invalid(`A range must be an object, not ${describeType(range)}.`)
   if ([range.gt, range.gte, range.lt, range.lte, range.prefix].every((bound) => bound === undefined)) {
     throw invalid('deleteRange takes at least one bound; clear() removes everything.')
   }

@@ -2,7 +2,7 @@
 
 import { invalid } from '../base/errors.ts'
 import { textOf } from '../base/key-text.ts'
-import { encodeKey, encodeValue, keyBytes, nameOf, textOfKey } from '../bytes/codec.ts'
+import { describeType, encodeKey, encodeValue, keyBytes, textOfKey } from '../bytes/codec.ts'
 import {
   type CallEncodings,
   type Encodings,
@@ -76,7 +76,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
     keys: readonly Input<KeyOf<AskedKey, Key>>[],
     options?: CallEncodings<AskedKey, AskedValue>
   ): Promise<(ValueOf<AskedValue, Value> | undefined)[]> {
-    if (!Array.isArray(keys)) throw invalid(`getMany takes an array of keys, not ${nameOf(keys)}.`)
+    if (!Array.isArray(keys)) throw invalid(`getMany takes an array of keys, not ${describeType(keys)}.`)
     const values: (ValueOf<AskedValue, Value> | undefined)[] = []
     for (const key of keys) values.push(await this.get(key, options))
     return values
@@ -207,7 +207,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
   index<ItsKey, ItsValue, Wanted>(index: Index<ItsKey, ItsValue, Wanted>): IndexReads<ItsKey, ItsValue, Wanted>
   index(index: unknown): IndexReads<unknown, unknown, never> {
     if (index instanceof IndexReads) return new IndexReads(this.#scopeOf(index), index.live)
-    if (typeof index !== 'string') throw invalid(`index takes an index or its name, not ${nameOf(index)}.`)
+    if (typeof index !== 'string') throw invalid(`index takes an index or its name, not ${describeType(index)}.`)
     const scope = this.#scopeOf(this.#space)
     return new IndexReads(scope, scope.indexed.named(index))
   }

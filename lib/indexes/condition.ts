@@ -2,7 +2,7 @@
 
 import { invalid } from '../base/errors.ts'
 import { checkOptions } from '../base/known-options.ts'
-import { nameOf } from '../bytes/codec.ts'
+import { describeType } from '../bytes/codec.ts'
 import { explained, shown } from '../bytes/explained.ts'
 import type { LiveIndex } from './live-index.ts'
 import { boundNames, contains, everything, prefixed, type Span, termOf, termSpanOf } from './spans.ts'
@@ -74,5 +74,5 @@ const isEquality = (range: IndexRange): boolean =>
 function listedIn(range: IndexRange): readonly unknown[] | undefined {
   if (!('in' in range)) return range.eq === undefined ? undefined : [range.eq]
   if (Array.isArray(range.in)) return [...range.in]
-  throw invalid(`in takes an array of index keys, not ${nameOf(range.in)}.`)
+  throw invalid(`in takes an array of index keys, not ${describeType(range.in)}.`)
 }

@@ -5,7 +5,7 @@ import { invalid, VarveError } from '../base/errors.ts'
 import { bytesOf } from '../base/key-text.ts'
 import { keyBytesMax } from '../base/keys.ts'
 import { checkOptions } from '../base/known-options.ts'
-import { decodeBytes, nameOf } from '../bytes/codec.ts'
+import { decodeBytes, describeType } from '../bytes/codec.ts'
 import { type Encodings, keyEncodingOf, valueEncodingOf } from '../bytes/encodings.ts'
 import { explained, shown, shownKey } from '../bytes/explained.ts'
 import type { StoredEntry } from '../engine/read/entry.ts'
@@ -43,9 +43,9 @@ export class Definition {
     checkOptions(`The index '${name}'`, options, ['unique', 'version', 'onProgress'])
     const { unique = false, version, onProgress } = options
     if (typeof unique !== 'boolean')
-      throw invalid(`unique of the index '${name}' must be true or false, not ${nameOf(unique)}.`)
+      throw invalid(`unique of the index '${name}' must be true or false, not ${describeType(unique)}.`)
     if (onProgress !== undefined && typeof onProgress !== 'function')
-      throw invalid(`onProgress of the index '${name}' must be a function, not ${nameOf(onProgress)}.`)
+      throw invalid(`onProgress of the index '${name}' must be a function, not ${describeType(onProgress)}.`)
     this.name = name
     this.isUnique = unique
     this.version = version

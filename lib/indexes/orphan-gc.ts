@@ -58,12 +58,12 @@ export class IndexOrphanGc {
   }
 
   #add(task: Task): void {
-    const { sweeps } = this.#target.store.context
+    const { orphanGcPasses } = this.#target.store.context
     this.#tasks.push(task)
     if (this.running !== undefined) return
     // The orphan GC must not begin inside the write that asks for it.
     this.running = Promise.resolve().then(() => this.#run())
-    sweeps.add(this.running)
+    orphanGcPasses.add(this.running)
   }
 
   async #run(): Promise<void> {
@@ -81,7 +81,7 @@ export class IndexOrphanGc {
       if (!this.isDone) this.#tasks = [wholeIndex]
       report(store.context, `sweeping the index '${record.name}'`, error)
     } finally {
-      store.context.sweeps.delete(this.running as Promise<void>)
+      store.context.orphanGcPasses.delete(this.running as Promise<void>)
       this.running = undefined
     }
   }

@@ -2,7 +2,7 @@
 
 import { invalid } from '../base/errors.ts'
 import { checkOptions } from '../base/known-options.ts'
-import { nameOf } from '../bytes/codec.ts'
+import { describeType } from '../bytes/codec.ts'
 import {
   type CallEncodings,
   type Encodings,
@@ -54,9 +54,10 @@ export class Selection {
   constructor({ indexed, encodings }: Scope, query: AnyQuery) {
     checkOptions('query', query, queryNames)
     const { where = {}, range = {}, orderBy, filter, cursor } = query
-    if (typeof where !== 'object' || where === null) throw invalid(`where must be an object, not ${nameOf(where)}.`)
+    if (typeof where !== 'object' || where === null)
+      throw invalid(`where must be an object, not ${describeType(where)}.`)
     if (filter !== undefined && typeof filter !== 'function')
-      throw invalid(`filter must be a function, not ${nameOf(filter)}.`)
+      throw invalid(`filter must be a function, not ${describeType(filter)}.`)
     checkOptions('range', range, boundNames)
     this.conditions = Object.entries(where).map(([name, wanted]) => Condition.of(indexed.named(name), wanted))
     if (orderBy !== undefined && !Object.hasOwn(where, orderBy))

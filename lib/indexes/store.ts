@@ -33,7 +33,7 @@ export interface IndexContext {
   readonly slabs: Slabs
   readonly pins: Pins
   /** The running passes of the orphan GC, for which closing waits. */
-  readonly sweeps: Set<Promise<void>>
+  readonly orphanGcPasses: Set<Promise<void>>
   readonly isClosed: boolean
   readonly acceptsAllWrites: boolean
   readonly emit: Emit

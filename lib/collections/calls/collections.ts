@@ -2,7 +2,7 @@
 import { invalid, VarveError } from '../../base/errors.ts'
 import { keyBytesMax } from '../../base/keys.ts'
 import { checkOptions } from '../../base/known-options.ts'
-import { type Encoding, encodeKey, encodeValue, isWellFormed, nameOf } from '../../bytes/codec.ts'
+import { describeType, type Encoding, encodeKey, encodeValue, isWellFormed } from '../../bytes/codec.ts'
 import {
   type Codec,
   defaultEncodings,
@@ -172,7 +172,7 @@ function coderOf(place: BoundKey, what: string, encoding: Encoding): Coder<unkno
   const encode = (value: unknown): Buffer => {
     if (kind === 'utf8' ? typeof value !== 'string' : !isText && kind !== 'codec' && !(value instanceof Uint8Array)) {
       const wanted = kind === 'utf8' ? 'a string' : 'a Uint8Array or Buffer'
-      throw invalid(`A ${what} must be ${wanted} (${what}Encoding '${name}'), not ${nameOf(value)}.`)
+      throw invalid(`A ${what} must be ${wanted} (${what}Encoding '${name}'), not ${describeType(value)}.`)
     }
     return ownBytes(what, encodeValue(encoding, value))
   }

@@ -15,7 +15,7 @@ export interface CollectionsContext extends SourceContext {
   readonly health: Health
   readonly pins: Pins
   readonly turn: Turn
-  readonly sweeps: Set<Promise<void>>
+  readonly orphanGcPasses: Set<Promise<void>>
   readonly emit: Emit
   readonly isClosed: boolean
   readonly allowsCollections: boolean

@@ -24,9 +24,9 @@ export class OrphanGc {
   isPaused: (() => boolean) | undefined
   readonly #context: CollectionsContext
   readonly #alarm = new Alarm(() => {
-    const { sweeps } = this.#context
-    const running: Promise<void> = this.#ring().then(() => void sweeps.delete(running))
-    sweeps.add(running)
+    const { orphanGcPasses } = this.#context
+    const running: Promise<void> = this.#ring().then(() => void orphanGcPasses.delete(running))
+    orphanGcPasses.add(running)
   })
   #isStarted = false
   #pass: OrphanPass | undefined

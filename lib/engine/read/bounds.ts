@@ -1,7 +1,7 @@
 // Converts the range and limit of a call to byte bounds.
 
 import { invalid } from '../../base/errors.ts'
-import { type Encoding, keyBytes, nameOf, prefixBytes } from '../../bytes/codec.ts'
+import { describeType, type Encoding, keyBytes, prefixBytes } from '../../bytes/codec.ts'
 
 /** A range of keys. Without bounds it contains all keys. The names of the bounds are those of abstract-level. */
 export interface RangeOptions<Key> {
@@ -65,7 +65,7 @@ export function limitOf(limit: unknown): number {
   if (limit === undefined || limit === -1 || limit === Number.POSITIVE_INFINITY) return Number.MAX_SAFE_INTEGER
   if (typeof limit !== 'number' || !Number.isSafeInteger(limit) || limit < 0) {
     throw invalid(
-      `limit must be a whole number of at least 0, or -1 for all, not ${typeof limit === 'number' ? limit : nameOf(limit)}.`
+      `limit must be a whole number of at least 0, or -1 for all, not ${typeof limit === 'number' ? limit : describeType(limit)}.`
     )
   }
   return limit

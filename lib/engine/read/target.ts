@@ -1,14 +1,14 @@
 // The caller's buffer of `getInto`: its checks, and the copy of a value that was not read straight into it.
 
 import { invalid, VarveError } from '../../base/errors.ts'
-import { nameOf } from '../../bytes/codec.ts'
+import { describeType } from '../../bytes/codec.ts'
 import { shownKey } from '../../bytes/explained.ts'
 
 type Key = string | Uint8Array
 
 export function checkTarget(target: unknown): void {
   if (!(target instanceof Uint8Array))
-    throw invalid(`The target must be a Uint8Array or Buffer, not ${nameOf(target)}.`)
+    throw invalid(`The target must be a Uint8Array or Buffer, not ${describeType(target)}.`)
   if (target.length === 0 && isDetached(target.buffer))
     throw invalid('The memory of the target was transferred. Pass a buffer that this thread still owns.')
 }

@@ -19,7 +19,7 @@ import type native from '#native'
 import { noBytes } from '../../../base/empty.ts'
 import { invalid, VarveError } from '../../../base/errors.ts'
 import type { Batch } from '../../../bytes/batch.ts'
-import { isWellFormed, nameOf } from '../../../bytes/codec.ts'
+import { describeType, isWellFormed } from '../../../bytes/codec.ts'
 import { keyEncodingOf, valueEncodingOf } from '../../../bytes/encodings.ts'
 import { EntryIterator, type IteratorContext } from '../../read/iterator.ts'
 import { Reader } from '../../read/reader.ts'
@@ -417,7 +417,7 @@ const nameBytesMax = 255
 
 function checkName(name: unknown): asserts name is string {
   if (typeof name !== 'string' || name === '') {
-    const given = name === '' ? 'an empty one' : nameOf(name)
+    const given = name === '' ? 'an empty one' : describeType(name)
     throw invalid(`The name of a space must be a string that is not empty, not ${given}.`)
   }
   const bytes = Buffer.byteLength(name)
