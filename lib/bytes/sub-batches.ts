@@ -1,4 +1,5 @@
-// Cuts the payload of a log record into short payloads, so that it can be processed in slices. batch.ts describes the layout.
+// Cuts the payload of a log record into short payloads, so that it can be processed in slices. batch.ts describes the
+// layout.
 
 export interface SubBatch {
   readonly payload: Uint8Array

@@ -14,8 +14,8 @@ import { shrinkAtClose } from './shrinking.ts'
 const closeFlushBytes = 3 << 20
 
 /**
- * Closes all components, whatever fails. Rejects afterwards if something could not be written and no earlier error or event
- * has reported that.
+ * Closes all components, whatever fails. Rejects afterwards if something could not be written and no earlier error or
+ * event has reported that.
  */
 export function closeComponents(components: Components): Promise<void> {
   components.closed ??= closeOnce(components)

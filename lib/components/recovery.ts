@@ -57,8 +57,8 @@ export interface Recovered {
 
 /**
  * Whether the directory is opened as an independent database, as one that is about to join a cluster, as a cluster
- * member, only to see which of them it is, or by a ReadOnlyInspector. A member opens although tables are damaged or missing,
- * because it can replace them by those of another member.
+ * member, only to see which of them it is, or by a ReadOnlyInspector. A member opens although tables are damaged or
+ * missing, because it can replace them by those of another member.
  */
 export type Role = 'standalone' | 'joining' | 'member' | 'unknown' | 'inspector'
 

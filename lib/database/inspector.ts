@@ -1,6 +1,6 @@
-// ReadOnlyInspector: a directory as a tool sees it that knows nothing of the program: all spaces as bytes, and the stored
-// indexes. It takes no lock and writes nothing. Unlike `readOnly`, it also follows a cluster member, whose log may end
-// with writes that the cluster has not committed.
+// ReadOnlyInspector: shows a directory to a tool that does not know the program's options: all spaces as bytes, and the
+// stored indexes. It takes no lock and writes nothing. Unlike `readOnly`, it also follows a cluster member, whose log
+// may end with writes that the cluster has not committed.
 
 import { encodingsOf } from '../bytes/encodings.ts'
 import type { Components } from '../components/components.ts'

@@ -1,5 +1,5 @@
-// SharedHandle: the use of a database by a server, while the program that has opened it goes on using it. The database keeps its
-// encodings, its indexes keep refusing writes, and only the program closes it.
+// SharedHandle: the use of a database by a server, while the program that has opened it goes on using it. The database
+// keeps its encodings, its indexes keep refusing writes, and only the program closes it.
 
 import { invalid, VarveError } from '../base/errors.ts'
 import { encodingsOf } from '../bytes/encodings.ts'

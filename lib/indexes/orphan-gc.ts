@@ -1,5 +1,6 @@
-// IndexOrphanGc: removes the index entries of large deleted ranges in the background. A snapshot from before each delete shows
-// the deleted entries, and so their terms. Where a crash has lost that snapshot, the orphan GC passes over the whole index.
+// IndexOrphanGc: removes the index entries of large deleted ranges in the background. A snapshot from before each
+// delete shows the deleted entries, and so their terms. Where a crash has lost that snapshot, the orphan GC passes over
+// the whole index.
 
 import native from '#native'
 import { bytesOf, textOf } from '../base/key-text.ts'

@@ -9,7 +9,7 @@
 //   indexes            {"formatVersion":1}
 //   index:5            {"space":"users","spaceId":2,"name":"email","fingerprint":"…"}
 //   index-complete:5   true     no index entry is missing
-//   index-swept:5      true     no index entry is left over from a deleted range
+//   index-swept:5      true     the index has no orphans: entries that are left over from a deleted range
 //
 // The record of an index by field also has "definition":{"fields":"email","unique":true}. That of a unique index whose
 // build has found duplicates has "duplicates":"found" or "removed", and a "+" after its fingerprint. varve 0.2.0 knows

@@ -41,8 +41,8 @@ export async function checkSuccessor(chain: Chain, tail: Link, local: LocalLog, 
 }
 
 /**
- * The first log object of a timeline. The timeline needs no base of its own if the local log begins with the state at which the
- * archive ends. Its moments then begin at `openedMs`, or at its first write if it has been restarted since.
+ * The first log object of a timeline. The timeline needs no base of its own if the local log begins with the state at
+ * which the archive ends. Its moments then begin at `openedMs`, or at its first write if it has been restarted since.
  */
 export async function startOf(
   tail: Link | undefined,

@@ -89,7 +89,9 @@ export class LocalLog {
     return (await this.pack(index, index))?.firstTimeMs
   }
 
-  /** Whether the log object belongs to the history of this database. Its records are compared if the log still has them. */
+  /**
+   * Whether the log object belongs to the history of this database. Its records are compared if the log still has them.
+   */
   async has({ lineage, last, records }: Link): Promise<boolean> {
     const { end } = this
     if (last.index > end.index || !isInHistory(pointAt(lineage, last.sequence), this.lineage, end.sequence))

@@ -1,11 +1,11 @@
-// LogObject: one object of an archive's log. An archive is a repository of base backups (copies/repository/repository.ts) with a log:
+// LogObject: one object of an archive's log. An archive is a repository of base backups (copies/repository/) with a log:
 //
 //   log/000000000042            a log object; the numbers are consecutive from 1
 //   backups/000040.catalogue    the base backup that log object 40 has announced
 //   tables/<identity>.sst       the tables of all base backups
 //
-// A log object is a checked line (disk/checked-line.ts) with `"format":1` and the fields of LogObjectHeader as JSON. In a log object of
-// the kind 'records', packed records follow (native/core/archive/packed_records.h).
+// A log object is a checked line (disk/checked-line.ts) with `"format":1` and the fields of LogObjectHeader as JSON. In
+// one of the kind 'records', packed records follow (native/core/archive/packed_records.h).
 //
 // 1. A log object is only created if its name is free, and never changes. So only one writer can continue a log object.
 // 2. Each header has the checksum of the header before it, and that of its own records.
@@ -25,7 +25,7 @@ import type { Lineage } from '../../engine/tree/version.ts'
  * - 'records': the entries after the previous log object, up to `last`.
  * - 'base': announces a base backup, which may never be completed.
  * - 'gap': the entries up to `last` were lost before their upload.
- * - 'seal': ends the timeline. Only a 'start' may follow.
+ * - 'seal': a *fence*, which ends the timeline and so stops its writer. Only a 'start' may follow.
  */
 const kinds = ['start', 'records', 'base', 'gap', 'seal'] as const
 
@@ -37,6 +37,7 @@ export interface LogObjectHeader {
   readonly previous: number
   readonly kind: (typeof kinds)[number]
   readonly createdMs: number
+  /** The number of the *timeline*: the log objects that one lineage has written. */
   readonly series: number
   /** From the file IDENTITY of the database that has begun the timeline. */
   readonly database: string

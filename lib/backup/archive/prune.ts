@@ -8,7 +8,10 @@ import type { Archive } from './archive.ts'
 import { type Chain, logObjectName, requestsMax } from './chain.ts'
 import type { Link } from './log-object.ts'
 
-/** A replaced writer notices that by the name of its next log object. After this time it has read the chain's end instead. */
+/**
+ * A replaced writer notices that by the name of its next log object. After this time it has read the chain's end
+ * instead.
+ */
 const fenceMs = 1_800_000
 
 /** Keeps every moment from this time on. */

@@ -1,5 +1,5 @@
-// Replays log objects onto a restored base. The records go into a memtable, and each full memtable becomes a table of level 0.
-// So a restore has no log of its own, and becomes valid with its manifest like any other copy.
+// Replays log objects onto a restored base. The records go into a memtable, and each full memtable becomes a table of
+// level 0. So a restore has no log of its own, and becomes valid with its manifest like any other copy.
 
 import native from '#native'
 import { toVarveError, VarveError } from '../../base/errors.ts'

@@ -1,8 +1,8 @@
 // Uploader: appends the local log to the chain of an archive, one log object at a time.
 //
-// It stores nothing locally. At the start, after a failure, and when the name of its log object is taken, it reads the end of
-// the chain. If that belongs to its own history, it continues there. This covers a restart, a request that arrived
-// late, and the log objects of a former leader.
+// It stores nothing locally. At the start, after a failure, and when the name of its log object is taken, it reads the
+// end of the chain. If that belongs to its own history, it continues there. This covers a restart, a request that
+// arrived late, and the log objects of a former leader.
 
 import native from '#native'
 import { VarveError } from '../../base/errors.ts'

@@ -1,5 +1,5 @@
-// Makes a backup: a copy of the database in a directory or a bucket (repository/repository.ts). Tables that an earlier backup has stored
-// there are not copied again.
+// Makes a backup: a copy of the database in a directory or a bucket (repository/repository.ts). Tables that an earlier
+// backup has stored there are not copied again.
 //
 // The memtable is flushed first, so only tables have to be copied. Every copied table is verified before the catalogue
 // is written. The backup exists as soon as its catalogue does.

@@ -1,5 +1,6 @@
-// CommitLeases: gives one process at a time the exclusive right to commit. Without that, a busy owner would win every conflict, because its own
-// commits arrive first. A lease is limited in time, so a process that stops delays the others only once.
+// CommitLeases: gives one process at a time the exclusive right to commit. Without that, a busy owner would win every
+// conflict, because its own commits arrive first. A lease is limited in time, so a process that stops delays the others
+// only once.
 
 import { timers } from '../../base/timers.ts'
 

@@ -1,5 +1,6 @@
 // Mirror: the state that a process of a shared database reads. It opens the tables of the manifest, and applies the log
-// to memtables of its own. It needs only the files, so reads do not wait for the owner, and the owner keeps nothing for it.
+// to memtables of its own. It needs only the files, so reads do not wait for the owner, and the owner keeps nothing for
+// it.
 //
 // 1. The memtables have exactly the entries after the flushed ones, up to `#index`. They are frozen where those of the
 //    owner were, so a flush replaces whole memtables. If the mirror has missed that point, it starts again from the flush.

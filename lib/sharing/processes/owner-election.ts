@@ -1,5 +1,5 @@
-// OwnerElection: connects a process to the owner of a shared database, or makes it the owner. Only the lock of the directory
-// decides that, so there is never a second writer.
+// OwnerElection: connects a process to the owner of a shared database, or makes it the owner. Only the lock of the
+// directory decides that, so there is never a second writer.
 
 import { sleep } from '../../base/clock.ts'
 import { noop } from '../../base/empty.ts'

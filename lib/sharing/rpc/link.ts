@@ -124,8 +124,8 @@ export class Link {
   }
 
   /**
-   * Lets `send` make a request whose outcome comes later, as the answer to a question. The requests after it do not wait for
-   * that outcome, but `close` does.
+   * Lets `send` make a request whose outcome comes later, as the answer to a question. The requests after it do not
+   * wait for that outcome, but `close` does.
    */
   later<Answer>(send: (question: number) => Promise<unknown>): Promise<Answer> {
     const question = this.#nextQuestion++

@@ -1,5 +1,5 @@
-// The files of a repository in a directory. Its file LOCK is held exclusively while a backup is made or removed, and shared
-// while one is read.
+// The files of a repository in a directory. Its file LOCK is held exclusively while a backup is made or removed, and
+// shared while one is read.
 
 import native from '#native'
 import { invalid } from '../../../base/errors.ts'

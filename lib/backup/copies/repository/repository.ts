@@ -1,4 +1,4 @@
-// BackupRepository: backups that share their tables, in a directory or a bucket (repository/). Both have the same files:
+// BackupRepository: backups that share their tables, in a directory or a bucket. Both have the same files:
 //
 //   tables/<identity>.sst       a table, named by its 128-bit identity
 //   backups/000003.catalogue    one backup (catalogue.ts)
