@@ -36,7 +36,7 @@ const rules = [
   // The client and the command line use these without the addon.
   ['base', /^lib\/(base\/|bytes\/(codec|explained|json|ordered)$|collections\/structures\/(head|items|memory)$)/],
   ['structures', /^lib\/(collections\/structures\/|engine\/write\/workspace\/workspace$)/],
-  ['write-sets', /^lib\/engine\/write\/workspace\/(key-index|sorted-keys|write-set)$/],
+  ['write-sets', /^lib\/engine\/write\/workspace\/(key-index|write-set)$/],
   ['typed', /^lib\/collections\/api\//],
   ['collections', /^lib\/(collections\/|repair\/collections\/|database\/exclusive-writes$)/],
   ['collections', /^lib\/sharing\/rpc\/remote-collections$/],

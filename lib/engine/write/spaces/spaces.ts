@@ -18,6 +18,7 @@
 import type native from '#native'
 import { noBytes } from '../../../base/empty.ts'
 import { invalid, VarveError } from '../../../base/errors.ts'
+import { SortedKeys } from '../../../base/sorted-keys.ts'
 import type { Batch } from '../../../bytes/batch.ts'
 import { describeType, isWellFormed } from '../../../bytes/codec.ts'
 import { keyEncodingOf, valueEncodingOf } from '../../../bytes/encodings.ts'
@@ -30,7 +31,7 @@ import { type Blocked, BlockedWrites } from '../blocked-writes.ts'
 import type { Derived } from '../derived.ts'
 import type { Writer } from '../writer.ts'
 import { KnownSpaces } from './known-spaces.ts'
-import { SortedNames } from './sorted-names.ts'
+import { compareNames } from './name-order.ts'
 import {
   damaged,
   defaultSpaceId,
@@ -89,7 +90,7 @@ export class Spaces {
   readonly #context: SpacesContext
   readonly #known: KnownSpaces<KnownSpace>
   /** The names of the existing spaces. They are updated with each state, because `spaces()` must not sort them. */
-  readonly #names = new SortedNames()
+  readonly #names = new SortedKeys(compareNames)
   readonly #dropping = new Map<string, KnownSpace>()
   readonly default = this.#knownAs('', defaultSpaceId, 'stored')
   /** The space for varve's own entries. */

@@ -7,8 +7,8 @@
 import { bytesOf, isAscii, textOf } from '../../../base/key-text.ts'
 import { putFlags } from '../../../base/source.ts'
 import type { Batch } from '../../../bytes/batch.ts'
-import { KeyMap } from '../workspace/key-map.ts'
 import type { Write } from '../workspace/write-set.ts'
+import { KeyMap } from './key-map.ts'
 
 export type Pending =
   | { readonly type: 'put'; readonly value: string | Uint8Array; readonly expiresAtMs: number; readonly flags?: number }

@@ -1,10 +1,10 @@
 // WriteSet: writes in their order, which can be found by key and taken back from the end. The indexes are brought up to
 // date by the reads that need them, so a few writes that nothing reads cost one element of an array each.
 import { noBytes } from '../../../base/empty.ts'
+import { SortedKeys } from '../../../base/sorted-keys.ts'
 import { contains, type PageRange, putFlags, type Range } from '../../../base/source.ts'
 import type { Batch } from '../../../bytes/batch.ts'
-import { KeyIndex, none } from './key-index.ts'
-import { SortedKeys } from './sorted-keys.ts'
+import { compareKeys, KeyIndex, none } from './key-index.ts'
 
 export interface Put {
   readonly type: 'put'
@@ -48,7 +48,7 @@ const sortedAtOnceMax = { keys: 2_000, writes: 50_000 } as const
 
 /** The keys of the puts of one space below the position `end`. Some may be of puts that were taken back. */
 interface Sorted {
-  readonly keys: SortedKeys
+  readonly keys: SortedKeys<Uint8Array>
   end: number
 }
 
@@ -114,7 +114,7 @@ export class WriteSet {
 
   /** False if `visitPuts` has nothing to visit in the space. */
   hasSorted(space: number): boolean {
-    return this.#sorted?.get(space)?.keys.isEmpty === false
+    return (this.#sorted?.get(space)?.keys.size ?? 0) > 0
   }
 
   /** Sorts the next puts of a space. Returns whether all are sorted. */
@@ -122,7 +122,7 @@ export class WriteSet {
     const { writes } = this
     const index = this.#indexed()
     this.#sorted ??= new Map()
-    if (!this.#sorted.has(space)) this.#sorted.set(space, { keys: new SortedKeys(), end: 0 })
+    if (!this.#sorted.has(space)) this.#sorted.set(space, { keys: new SortedKeys(compareKeys), end: 0 })
     const sorted = this.#sorted.get(space) as Sorted
     const end = Math.min(writes.length, sorted.end + sortedAtOnceMax.writes)
     for (let left = sortedAtOnceMax.keys; sorted.end < end && left > 0; sorted.end++) {

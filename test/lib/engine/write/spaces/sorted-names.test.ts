@@ -1,15 +1,16 @@
 // The names of spaces stay sorted while spaces come and go, without work that grows with their number.
 import { expect, test, vi } from 'vitest'
-import { SortedNames } from '../../../../../lib/engine/write/spaces/sorted-names.ts'
+import { SortedKeys } from '../../../../../lib/base/sorted-keys.ts'
+import { compareNames } from '../../../../../lib/engine/write/spaces/name-order.ts'
 import { open } from '../../../../../lib/index.ts'
 import { scratch } from '../../../../support/directory.ts'
 import { drawsOf, randomOf } from '../../../../support/random.mjs'
 import { byBytes } from '../../../support/databases.ts'
 
-test('SortedNames holds what a Set holds, in the order of the bytes', () => {
+test('SortedKeys holds what a Set holds, in the order of the bytes', () => {
   const { below } = drawsOf(randomOf(11))
   const model = new Set<string>()
-  const names = new SortedNames()
+  const names = new SortedKeys(compareNames)
   expect(names.all()).toEqual([])
   for (let i = 0; i < 40_000; i++) {
     const name = `${['a', 'é', '\uffee', '😀'][below(4)]}${below(5000)}`
@@ -28,7 +29,7 @@ test('SortedNames holds what a Set holds, in the order of the bytes', () => {
 })
 
 test('adding or removing a name compares it with few others, and listing them with none', () => {
-  const names = new SortedNames()
+  const names = new SortedKeys(compareNames)
   for (let i = 0; i < 50_000; i++) names.add(`s${i}`)
   const read = vi.spyOn(String.prototype, 'charCodeAt')
   names.add('s12345x')

@@ -1,6 +1,6 @@
 // KeyMap behaves like a Map, also when its keys are distributed over many small Maps.
 import { expect, test } from 'vitest'
-import { KeyMap, partOf } from '../../../../../lib/engine/write/workspace/key-map.ts'
+import { KeyMap, partOf } from '../../../../../lib/engine/write/transactions/key-map.ts'
 import { drawsOf, randomOf } from '../../../../support/random.mjs'
 
 test('holds what a Map holds, below and above the size from which it is spread', () => {
