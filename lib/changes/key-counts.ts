@@ -6,30 +6,21 @@
 // 3. Snapshots may come in any order: each range has the sequence of its last write.
 
 import { textOf } from '../base/key-text.ts'
-import type { Range } from '../base/source.ts'
 import { type LoggedOperation, operationsOf } from '../bytes/batch-reader.ts'
 import {
   type CountedRange,
+  type CountRequest,
   holds,
   type KeyCount,
+  type KeyCounter,
   keysIn,
   markChanged,
   positionOf,
   recount,
   uncounted
 } from '../engine/read/counted-ranges.ts'
-import type { Snapshot } from '../engine/read/snapshot.ts'
 import type { Lineage } from '../engine/tree/lineage.ts'
 import type { History, LogEnd, LogRecord } from './history.ts'
-
-export interface CountRequest {
-  readonly space: number
-  /** REQUIRES: it is not empty. */
-  readonly range: Range
-  /** REQUIRES: its writes are applied. */
-  readonly snapshot: Snapshot
-  readonly nowMs: number
-}
 
 interface Known {
   readonly ranges: readonly CountedRange[]
@@ -50,7 +41,7 @@ interface SpaceCounts {
 const writeCost = { keys: 32, bytes: 1_024 } as const
 const readBytes = 64 << 10
 
-export class KeyCounts {
+export class KeyCounts implements KeyCounter {
   readonly #history: History
   readonly #spaces = new Map<number, SpaceCounts>()
 

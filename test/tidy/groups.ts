@@ -33,7 +33,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/collections/waits': lib('base engine/write'),
   'lib/collections/calls': [
     ...lib('base bytes options collections/structures collections/api engine/tree engine/read engine/write'),
-    ...lib('collections/waits engine/write/workspace/stored-source.ts')
+    ...lib('collections/waits')
   ],
   'lib/backup/buckets': lib('base disk options'),
   'lib/backup/copies': lib('base disk options engine/tree backup/buckets'),
@@ -62,11 +62,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...lib('base bytes disk options collections/structures engine/log engine/compaction engine/read engine/write'),
     ...lib('indexes changes collections/waits collections/calls backup/copies components'),
     ...lib('engine/tree sharing/readers sharing/rpc sharing/threads'),
-    ...lib('sharing/processes engine/write/workspace/stored-source.ts')
+    ...lib('sharing/processes')
   ],
-  'lib/engine/write/workspace/stored-source.ts': lib(
-    'base bytes collections/structures engine/log engine/tree engine/read engine/write changes'
-  ),
   'lib/repair': [
     ...lib('base disk options collections/structures engine/log engine/tree engine/read engine/write'),
     ...lib('collections/calls backup/copies repair/files components database')
@@ -97,7 +94,6 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/store': [
     'lib',
     ...lib('base bytes collections/structures engine/write changes collections/waits database'),
-    ...lib('engine/write/workspace/stored-source.ts'),
     ...server('protocol net topology')
   ],
   'server/auth': [...lib('base'), ...server('protocol net store')],

@@ -6,14 +6,31 @@
 // 3. Small neighbours are joined. That keeps about 2 × `rangesWanted` ranges, with a few hundred bytes for each.
 
 import native from '#native'
+import type { Range } from '../../base/source.ts'
 import { storedKey } from '../../bytes/codec.ts'
 import { type CountContext, countNext, withCountScan } from './counting.ts'
+import type { Snapshot } from './snapshot.ts'
 
 export interface KeyCount {
   readonly keys: number
   /** The number of keys that expire, and the sum of their times. */
   readonly expiring: number
   readonly expirySumMs: number
+}
+
+export interface CountRequest {
+  readonly space: number
+  /** REQUIRES: it is not empty. */
+  readonly range: Range
+  /** REQUIRES: its writes are applied. */
+  readonly snapshot: Snapshot
+  readonly nowMs: number
+}
+
+/** Counts the keys of snapshots. changes/key-counts.ts implements it, because it reads the log for the changed ranges. */
+export interface KeyCounter {
+  count(request: CountRequest): Promise<KeyCount>
+  countBriefly(request: CountRequest, readMax: number): Promise<KeyCount | undefined>
 }
 
 export interface CountedRange extends KeyCount {

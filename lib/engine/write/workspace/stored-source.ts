@@ -19,10 +19,9 @@ import {
   type Values
 } from '../../../base/source.ts'
 import { keyEncodingOf, valueEncodingOf } from '../../../bytes/encodings.ts'
-import type { CountRequest, KeyCounts } from '../../../changes/key-counts.ts'
 import { isPaged } from '../../../collections/structures/head.ts'
 import type { Time } from '../../log/time.ts'
-import { type KeyCount, noKeys } from '../../read/counted-ranges.ts'
+import { type CountRequest, type KeyCount, type KeyCounter, noKeys } from '../../read/counted-ranges.ts'
 import { EntryReader, longValue, type StoredEntry } from '../../read/entry.ts'
 import { PageReader } from '../../read/page-reader.ts'
 import { diskNeeded, type Tier, tiers } from '../../read/reader.ts'
@@ -44,7 +43,7 @@ export interface SourceContext {
   readonly fileGc: FileGc
   readonly writer: Writer
   readonly applier: Applier | undefined
-  readonly keyCounts: KeyCounts
+  readonly keyCounts: KeyCounter
   checkOpen(): void
 }
 
