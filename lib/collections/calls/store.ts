@@ -13,20 +13,13 @@ import type { Snapshot } from '../../engine/read/snapshot.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { type SourceOptions, StoredSource } from '../../engine/write/workspace/stored-source.ts'
-import type { Workspace } from '../../engine/write/workspace/workspace.ts'
+import type { KeyAccess, Workspace } from '../../engine/write/workspace/workspace.ts'
 import { type CollectionStore, defaultThresholds, unitsOfPage } from '../structures/store.ts'
 import type { CollectionsContext } from './context.ts'
 
 /** A read counts as about two microseconds. */
 const sliceUnits = 300
 const randomNumberBytes = 6
-
-/** Where the heads are, if not in the workspace. */
-export interface Heads {
-  get(key: Uint8Array, wantsValue: boolean): Entry | undefined
-  put(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void
-  del(key: Uint8Array): void
-}
 
 export class LocalStore implements CollectionStore {
   readonly thresholds = defaultThresholds
@@ -35,11 +28,12 @@ export class LocalStore implements CollectionStore {
   units = 0
   readonly #parts: CollectionsContext
   readonly #space: KnownSpace
-  readonly #heads: Heads | undefined
+  readonly #heads: KeyAccess
   #random = noBytes
   #randomAt = 0
 
-  constructor(parts: CollectionsContext, space: KnownSpace, workspace: Workspace, heads?: Heads) {
+  /** A transaction passes `heads`, because it keeps them with its other writes and not in the workspace. */
+  constructor(parts: CollectionsContext, space: KnownSpace, workspace: Workspace, heads: KeyAccess = workspace) {
     this.#parts = parts
     this.#space = space
     this.workspace = workspace
@@ -81,17 +75,15 @@ export class LocalStore implements CollectionStore {
 
   get(key: Uint8Array, wantsValue = true): Entry | undefined {
     this.units += 2
-    return this.#heads ? this.#heads.get(key, wantsValue) : this.workspace.get(this.#space.id, key, wantsValue)
+    return this.#heads.get(this.#space.id, key, wantsValue)
   }
 
   putHead(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void {
-    if (this.#heads) this.#heads.put(key, value, expiresAt, flags)
-    else this.workspace.put(this.#space.id, key, value, expiresAt, flags)
+    this.#heads.put(this.#space.id, key, value, expiresAt, flags)
   }
 
   delHead(key: Uint8Array): void {
-    if (this.#heads) this.#heads.del(key)
-    else this.workspace.del(this.#space.id, key)
+    this.#heads.del(this.#space.id, key)
   }
 
   getSubEntry(key: Uint8Array, wantsValue: boolean): Buffer | undefined {

@@ -11,13 +11,13 @@ import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Attempt } from '../../engine/write/transactions/attempt.ts'
 import { type Draft, isPendingHead, type Pending } from '../../engine/write/transactions/pending.ts'
 import type { StoredSource } from '../../engine/write/workspace/stored-source.ts'
-import { unwritten, Workspace } from '../../engine/write/workspace/workspace.ts'
+import { type KeyAccess, unwritten, Workspace } from '../../engine/write/workspace/workspace.ts'
 import type { CollectionRequest, Cursor } from '../api/backend.ts'
 import type { CollectionsContext } from './context.ts'
 import { cursorOn, type Frozen } from './cursor.ts'
 import { begin } from './operations.ts'
 import { runAtOnce, runInSlices, slicesAtOnceMax, tooLong } from './running.ts'
-import { type Heads, LocalStore, sourceOf } from './store.ts'
+import { LocalStore, sourceOf } from './store.ts'
 
 const ofAttempts = new WeakMap<Attempt, TransactionCalls>()
 const sliceWrites = 256
@@ -51,7 +51,7 @@ export class TransactionCalls {
     const { turn } = this.#parts
     const drafts = this.#draftsOf(space, request)
     const attempt = (): [LocalStore, (answer: unknown) => unknown] => {
-      const heads = this.#headsOf(space, drafts)
+      const heads = this.#headsOf(drafts)
       const keep = (answer: unknown): unknown => {
         for (const [text, write] of heads.written)
           this.#attempt.pendingOf(space).setDraft(text, drafts.get(text) as Draft, write)
@@ -74,7 +74,7 @@ export class TransactionCalls {
     const drafts = this.#draftsOf(space, request)
     const freeze = async (): Promise<Frozen> => {
       const copies = new Map([...drafts].map(([text, draft]) => [text, { ...draft }]))
-      const store = new LocalStore(this.#parts, space, this.#top(false), this.#headsOf(space, copies))
+      const store = new LocalStore(this.#parts, space, this.#top(false), this.#headsOf(copies))
       const readers = this.#readers.add(store)
       return { store, check: () => this.#attempt.check(), close: () => readers.delete(store) }
     }
@@ -119,22 +119,22 @@ export class TransactionCalls {
     return new Map(keys.map(textOf).map((text) => [text, pending.draftOf(text)]))
   }
 
-  #headsOf(space: KnownSpace, drafts: ReadonlyMap<string, Draft>): Heads & { readonly written: Map<string, Pending> } {
+  #headsOf(drafts: ReadonlyMap<string, Draft>): KeyAccess & { readonly written: Map<string, Pending> } {
     const { readSet, timeMs } = this.#attempt
     const written = new Map<string, Pending>()
     return {
       written,
-      get: (key, wantsValue) => {
+      get: (space, key, wantsValue = true) => {
         const text = textOf(key)
         const own = drafts.get(text)?.write
         if (own !== undefined) return entryOf(own, timeMs)
-        const entry = this.#source.get(space.id, key, wantsValue)
-        readSet.noteKey(space.id, text, key, entry?.sequence, entry?.expiresAt !== undefined)
+        const entry = this.#source.get(space, key, wantsValue)
+        readSet.noteKey(space, text, key, entry?.sequence, entry?.expiresAt !== undefined)
         return entry
       },
-      put: (key, value, expiresAtMs = never, flags) =>
+      put: (_, key, value, expiresAtMs = never, flags = 0) =>
         written.set(textOf(key), { type: 'put', value, expiresAtMs, flags }),
-      del: (key) => written.set(textOf(key), { type: 'del' })
+      del: (_, key) => written.set(textOf(key), { type: 'del' })
     }
   }
 }

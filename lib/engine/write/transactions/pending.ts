@@ -3,6 +3,9 @@
 //
 // Keys are stored as latin1 text of their bytes, which compares like the bytes. Deleting a range discards earlier
 // writes in it; later ones are kept in `writes`. So writing the deleted ranges first gives the same result.
+//
+// A Workspace would keep every write, each as an object with two buffers. This class keeps only the last write of a
+// key, and strings as they are. So its memory grows only with the number of different keys.
 
 import { bytesOf, isAscii, textOf } from '../../../base/key-text.ts'
 import { putFlags } from '../../../base/source.ts'
@@ -17,7 +20,10 @@ export type Pending =
 export const isPendingHead = (write: Pending): boolean =>
   write.type === 'put' && ((write.flags ?? 0) & putFlags.typed) !== 0
 
-/** A key as the calls of collections see it. A later put or delete replaces it, even if these calls have not ended. */
+/**
+ * A key as the calls of collections see it. A later put or delete detaches this object from the key. Calls that have
+ * not ended go on with it, but what they write to the key is not committed.
+ */
 export interface Draft {
   write: Pending | undefined
   /** Resolves when the calls have ended. */

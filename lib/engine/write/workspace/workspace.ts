@@ -42,6 +42,9 @@ export interface WorkspaceOptions {
   readonly checkRoom?: (bytes: number) => void
 }
 
+/** The reads and writes of single keys. */
+export type KeyAccess = Pick<Workspace, 'get' | 'put' | 'del'>
+
 export class Workspace implements Source {
   readonly #source: Source
   readonly #set: WriteSet
