@@ -93,9 +93,9 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
 
   async #stored(key: Uint8Array, text: string): Promise<Pick<StoredEntry, 'value' | 'isTyped'> | undefined> {
     this.#attempt.check()
-    const draft = this.#pending.busyDraft(text)
-    if (draft !== undefined) await draft.busy
-    const own = draft === undefined ? this.#pending.get(text) : draft.write
+    const state = this.#pending.busyState(text)
+    if (state !== undefined) await state.busy
+    const own = state === undefined ? this.#pending.get(text) : state.write
     if (own === undefined) return this.#attempt.read(this.#access, key, text)
     const value = this.#ownValue(own)
     return value && { value, isTyped: isPendingHead(own) || undefined }

@@ -85,7 +85,7 @@ export const refusedOfOthers: readonly Refused[] = [
   { names: 'BF.* CF.* CMS.* TOPK.* TDIGEST.*', reason: 'varve has no module for probabilistic filters and sketches' }
 ]
 
-export interface CommandRefusal {
+export interface UnsupportedCommand {
   readonly reason: string
   /** Whether Redis 7.0 has the command. */
   readonly isOfRedis7: boolean
@@ -94,17 +94,17 @@ export interface CommandRefusal {
 const byName = (rows: readonly Refused[], isOfRedis7: boolean) =>
   rows.flatMap(({ names, reason }) => names.split(' ').map((name) => [name, { reason, isOfRedis7 }] as const))
 
-const refusals: ReadonlyMap<string, CommandRefusal> = new Map([
+const refusals: ReadonlyMap<string, UnsupportedCommand> = new Map([
   ...byName(refusedOfRedis7, true),
   ...byName(refusedOfOthers, false)
 ])
 
 /** Finds a name such as `DEBUG` or `config|rewrite`. The refusal of a command covers its subcommands. */
-export function refusalNamed(text: string): CommandRefusal | undefined {
+export function refusalNamed(text: string): UnsupportedCommand | undefined {
   const name = text.toUpperCase()
   return refusals.get(name) ?? refusals.get(name.replace(/\|.*/s, '')) ?? refusals.get(name.replace(/\..*/s, '.*'))
 }
 
 /** REQUIRES: the command is refused. `name` is in upper case, with a space before a subcommand. */
 export const refusalText = (name: string): string =>
-  `${name} is not supported, because ${(refusalNamed(name.replace(' ', '|')) as CommandRefusal).reason}`
+  `${name} is not supported, because ${(refusalNamed(name.replace(' ', '|')) as UnsupportedCommand).reason}`

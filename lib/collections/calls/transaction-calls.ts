@@ -9,7 +9,7 @@ import { CacheMiss, type Entry } from '../../base/source.ts'
 import { never } from '../../engine/write/expiry.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Attempt } from '../../engine/write/transactions/attempt.ts'
-import { type Draft, isPendingHead, type Pending } from '../../engine/write/transactions/pending.ts'
+import { isPendingHead, type KeyState, type Pending } from '../../engine/write/transactions/pending.ts'
 import type { StoredSource } from '../../engine/write/workspace/stored-source.ts'
 import { type KeyAccess, unwritten, Workspace } from '../../engine/write/workspace/workspace.ts'
 import type { CollectionRequest, Cursor } from '../api/backend.ts'
@@ -49,12 +49,12 @@ export class TransactionCalls {
 
   run(space: KnownSpace, request: CollectionRequest, isWrite: boolean): Promise<unknown> {
     const { turn } = this.#parts
-    const drafts = this.#draftsOf(space, request)
+    const states = this.#statesOf(space, request)
     const attempt = (): [LocalStore, (answer: unknown) => unknown] => {
-      const heads = this.#headsOf(drafts)
+      const heads = this.#headsOf(states)
       const keep = (answer: unknown): unknown => {
         for (const [text, write] of heads.written)
-          this.#attempt.pendingOf(space).setDraft(text, drafts.get(text) as Draft, write)
+          this.#attempt.pendingOf(space).setState(text, states.get(text) as KeyState, write)
         return answer
       }
       return [new LocalStore(this.#parts, space, this.#top(isWrite), heads), keep]
@@ -64,21 +64,21 @@ export class TransactionCalls {
       const answer = runAtOnce(store, () => begin(store, request), slicesAtOnceMax)
       if (answer !== tooLong && !(answer instanceof CacheMiss)) return turn.answer(keep(answer), 4 + store.units)
     }
-    return this.#queue(drafts, async () => {
+    return this.#queue(states, async () => {
       const [store, keep] = attempt()
       return keep(await runInSlices(store, turn, () => begin(store, request)))
     })
   }
 
   iterate(space: KnownSpace, request: CollectionRequest): Cursor {
-    const drafts = this.#draftsOf(space, request)
+    const states = this.#statesOf(space, request)
     const freeze = async (): Promise<Frozen> => {
-      const copies = new Map([...drafts].map(([text, draft]) => [text, { ...draft }]))
+      const copies = new Map([...states].map(([text, state]) => [text, { ...state }]))
       const store = new LocalStore(this.#parts, space, this.#top(false), this.#headsOf(copies))
       const readers = this.#readers.add(store)
       return { store, check: () => this.#attempt.check(), close: () => readers.delete(store) }
     }
-    return cursorOn(this.#last === undefined ? freeze() : this.#queue(drafts, freeze), request, this.#parts.turn)
+    return cursorOn(this.#last === undefined ? freeze() : this.#queue(states, freeze), request, this.#parts.turn)
   }
 
   /** Waits for the calls, and adds the sub-entries to the writes of the attempt. */
@@ -95,14 +95,14 @@ export class TransactionCalls {
     }
   }
 
-  #queue<Answer>(drafts: ReadonlyMap<string, Draft>, work: () => Promise<Answer>): Promise<Answer> {
+  #queue<Answer>(states: ReadonlyMap<string, KeyState>, work: () => Promise<Answer>): Promise<Answer> {
     const answer = (this.#last ?? Promise.resolve()).then(work)
     const last: Promise<void> = answer.then(noop, noop).then(() => {
       if (this.#last === last) this.#last = undefined
-      for (const draft of drafts.values()) if (draft.busy === last) draft.busy = undefined
+      for (const state of states.values()) if (state.busy === last) state.busy = undefined
     })
     this.#last = last
-    for (const draft of drafts.values()) draft.busy = last
+    for (const state of states.values()) state.busy = last
     return last.then(() => answer)
   }
 
@@ -114,19 +114,19 @@ export class TransactionCalls {
     return this.#layers.at(-1) as Workspace
   }
 
-  #draftsOf(space: KnownSpace, { keys }: CollectionRequest): Map<string, Draft> {
+  #statesOf(space: KnownSpace, { keys }: CollectionRequest): Map<string, KeyState> {
     const pending = this.#attempt.pendingOf(space)
-    return new Map(keys.map(textOf).map((text) => [text, pending.draftOf(text)]))
+    return new Map(keys.map(textOf).map((text) => [text, pending.stateOf(text)]))
   }
 
-  #headsOf(drafts: ReadonlyMap<string, Draft>): KeyAccess & { readonly written: Map<string, Pending> } {
+  #headsOf(states: ReadonlyMap<string, KeyState>): KeyAccess & { readonly written: Map<string, Pending> } {
     const { readSet, timeMs } = this.#attempt
     const written = new Map<string, Pending>()
     return {
       written,
       get: (space, key, wantsValue = true) => {
         const text = textOf(key)
-        const own = drafts.get(text)?.write
+        const own = states.get(text)?.write
         if (own !== undefined) return entryOf(own, timeMs)
         const entry = this.#source.get(space, key, wantsValue)
         readSet.noteKey(space, text, key, entry?.sequence, entry?.expiresAt !== undefined)

@@ -24,7 +24,7 @@ export const isPendingHead = (write: Pending): boolean =>
  * A key as the calls of collections see it. A later put or delete detaches this object from the key. Calls that have
  * not ended go on with it, but what they write to the key is not committed.
  */
-export interface Draft {
+export interface KeyState {
   write: Pending | undefined
   /** Resolves when the calls have ended. */
   busy: Promise<unknown> | undefined
@@ -48,7 +48,7 @@ export class PendingWrites {
   readonly #writes = new KeyMap<Kept>()
   readonly #ranges: DeletedRange[] = []
   #sorted: string[] | undefined
-  #drafts: Map<string, Draft> | undefined
+  #states: Map<string, KeyState> | undefined
 
   get size(): number {
     return this.#writes.size
@@ -59,7 +59,7 @@ export class PendingWrites {
   }
 
   set(key: string, write: Pending): void {
-    this.#drafts?.delete(key)
+    this.#states?.delete(key)
     if (this.#sorted !== undefined && !this.#writes.has(key)) this.#sorted.splice(this.#position(key), 0, key)
     this.#writes.set(key, write.type === 'put' && write.expiresAtMs === 0 && !write.flags ? write.value : write)
   }
@@ -76,29 +76,29 @@ export class PendingWrites {
     }
   }
 
-  draftOf(key: string): Draft {
-    this.#drafts ??= new Map()
-    const draft = this.#drafts.get(key) ?? { write: this.get(key), busy: undefined }
-    this.#drafts.set(key, draft)
-    return draft
+  stateOf(key: string): KeyState {
+    this.#states ??= new Map()
+    const state = this.#states.get(key) ?? { write: this.get(key), busy: undefined }
+    this.#states.set(key, state)
+    return state
   }
 
-  setDraft(key: string, draft: Draft, write: Pending): void {
-    draft.write = write
-    if (this.#drafts?.get(key) !== draft) return
+  setState(key: string, state: KeyState, write: Pending): void {
+    state.write = write
+    if (this.#states?.get(key) !== state) return
     this.set(key, write)
-    this.#drafts.set(key, draft)
+    this.#states.set(key, state)
   }
 
-  /** The draft of a key on which calls of collections are running. */
-  busyDraft(key: string): Draft | undefined {
-    const draft = this.#drafts?.get(key)
-    return draft?.busy && draft
+  /** The state of a key on which calls of collections are running. */
+  busyState(key: string): KeyState | undefined {
+    const state = this.#states?.get(key)
+    return state?.busy && state
   }
 
   deleteRange(range: DeletedRange): void {
     for (const key of this.#writes.keys()) if (isIn(key, range)) this.#writes.delete(key)
-    for (const key of this.#drafts?.keys() ?? []) if (isIn(key, range)) this.#drafts?.delete(key)
+    for (const key of this.#states?.keys() ?? []) if (isIn(key, range)) this.#states?.delete(key)
     this.#ranges.push(range)
     this.#sorted = undefined
   }
