@@ -1,4 +1,5 @@
-// ClientConnection: serves one connection. It owns the socket, and it answers requests in the order in which they arrived.
+// ClientConnection: serves one connection. It owns the socket, and it answers requests in the order in which they
+// arrived.
 //
 //   socket ─▶ RequestReader ─▶ Requests ─▶ Answering ─▶ ReplyWriter ─▶ socket
 //

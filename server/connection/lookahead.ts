@@ -1,5 +1,6 @@
-// Lookahead: reads the short GETs of all connections of a turn in one call of the store, before any of these connections is
-// served. The call overlaps the memory latency of many keys; a call for a single key waits for each access to memory.
+// Lookahead: reads the short GETs of all connections of a turn in one call of the store, before any of these
+// connections is served. The call overlaps the memory latency of many keys; a call for a single key waits for each
+// access to memory.
 //
 //   turn ─▶ prepare() of each connection ─▶ add(burst) ─▶ lookUp() ─▶ lookedUp() of each ─▶ serve() of each, for what is left
 //
@@ -95,7 +96,8 @@ export class Lookahead {
   }
 
   /**
-   * Returns how many keys, from the first on, were answered. An error is reported when its connection reads the key again.
+   * Returns how many keys, from the first on, were answered. An error is reported when its connection reads the key
+   * again.
    */
   #read(): number {
     const framed = { target: this.#target, missing: framings[this.#version].missing, ends: this.#ends }

@@ -1,6 +1,6 @@
 // Outbox: the output of a connection, which consists of replies and published messages in order. While the connection is
-// being served, the output is held back until the end of the turn, so that all connections send together. A message for an
-// idle connection is sent at the end of the turn, too.
+// being served, the output is held back until the end of the turn, so that all connections send together. A message for
+// an idle connection is sent at the end of the turn, too.
 import type { Connection } from '../net/connection.ts'
 import { type HeldOutput, turn } from '../net/turn.ts'
 import type { Reply } from '../protocol/reply.ts'

@@ -1,6 +1,6 @@
-// ReadBarrier: serves connections whose store needs a read barrier (a round trip to other members) before it can read. All
-// connections that wait for the same barrier are served in one turn once it has completed, so that their keys are looked
-// up in one call and their replies are sent together.
+// ReadBarrier: serves connections whose store needs a read barrier (a round trip to other members) before it can read.
+// All connections that wait for the same barrier are served in one turn once it has completed, so that their keys are
+// looked up in one call and their replies are sent together.
 
 import { type Servable, turn } from '../net/turn.ts'
 

@@ -22,7 +22,10 @@ function isUnsent(reply: Reply, stage: Stage): boolean {
   return stage === stages.leaving && isRefused(reply)
 }
 
-/** Returns the replies that CLIENT REPLY leaves. The confirmations of subscriptions are messages, which it does not drop. */
+/**
+ * Returns the replies that CLIENT REPLY leaves. The confirmations of subscriptions are messages, which it does not
+ * drop.
+ */
 export function dropUnwanted(replies: readonly Reply[], caller: Caller): Reply[] {
   const kept = replies.filter(({ kind }, i) => i >= caller.repliesToDrop || kind === 'push' || kind === 'many')
   caller.repliesToDrop = Math.max(0, caller.repliesToDrop - replies.length)

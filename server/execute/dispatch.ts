@@ -1,7 +1,15 @@
-// dispatch: answers a group of admitted requests, here or at the leader. This is the only place that forwards.
+// dispatch: chooses where and how a group of admitted requests runs. The requests of a group have the same kind:
 //
-// A member can lose the leadership between the admission of a write and its execution, as in every handover. The store then
-// refuses the write, and it goes to the new leader like the writes after it.
+//   answered       the reply is already known, for example an error of `admit`
+//   serve          a command about the connection or the server, such as SELECT; its function `serve` is called
+//   local, read    a job on this server (job.ts); `local` commands use no keys
+//   write          a job on this server, unless this is a follower that forwards the writes to the leader
+//
+// A blocking command such as BLPOP goes through waiting.ts. In a cluster, one that writes is first passed to the
+// forwarding, which keeps it waiting across changes of the leader. This file is the only place that forwards.
+//
+// A member can lose the leadership between the admission of a write and its execution, as in every handover. The store
+// then refuses the write, and it goes to the new leader like the writes after it.
 import type { Caller } from '../commands/base/caller.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import type { CommandRequest } from '../protocol/description.ts'
@@ -13,17 +21,23 @@ import { wrapOnce } from './once.ts'
 import type { Output } from './sliced-execution.ts'
 import { mayWait, runWaiting } from './waiting.ts'
 
-/** Whether a request can be in one group with the first one. A `serve` request may change the meaning of the next. */
+/** Whether `next` can be in the group that begins with `first`. */
 export const joins = (first: AdmittedRequest, next: AdmittedRequest): boolean =>
   first.kind === next.kind &&
   !standsAlone(first) &&
   first.requestId?.sessionId === next.requestId?.sessionId &&
   !mayWait(next)
 
-/** Whether the next request must not even be admitted before this one is answered. */
+/**
+ * Whether the next request must not even be admitted before this one is answered. A `serve` request can change its
+ * database or its user, and a blocking one may wait for any time.
+ */
 export const standsAlone = (request: AdmittedRequest): boolean => request.kind === 'serve' || mayWait(request)
 
-/** Returns the replies to the first requests, at least one, also if the store fails. */
+/**
+ * Returns the replies to the first requests, at least one. The caller dispatches the others again. A failure of the
+ * store becomes an error reply.
+ */
 export function dispatch(
   requests: readonly AdmittedRequest[],
   caller: Caller,

@@ -1,9 +1,17 @@
-// execute: runs one admitted command on a workspace. Clients, transactions, scripts, client sessions and forwarded requests
-// all come here. An Execution is one attempt to run a group of requests, or one long request.
+// Runs commands on a workspace. Requests of clients, transactions, scripts, client sessions and forwarded requests all
+// come here.
 //
-// An attempt is *short* if it runs within one call: on the latest state, or on the workspace of a batch. It is given up
-// after a few slices of work, and the request is then run as a *long* one (sliced-execution.ts). Work is counted in units of
-// about a microsecond, so the choice does not depend on the speed of the machine.
+// - `execute` calls the function of one admitted command.
+// - `DatabaseView` is the keyspace that this function gets. It checks rights and hash slots, and counts the work.
+// - `Execution` is the state of one *attempt* to run the requests of a job (job.ts).
+//
+// The first attempt is *short*: it is synchronous, so no other client runs meanwhile. If a request cannot finish in
+// that way, it throws. Its writes are rolled back, and it starts again, if necessary in another `Mode`.
+//
+// Work is counted in *units* of about a microsecond, and is never timed, so the course of a request does not depend on
+// the speed of the machine. A *slice* is 1 000 units. A command that may take long is a generator (`Steps`), which
+// yields after each slice. A short attempt gives up after four slices. A sliced execution (sliced-execution.ts) lets
+// the event loop continue after each.
 
 import { cacheBuckets } from '../../lib/base/hash.ts'
 import { CacheMiss, type Page, type PageLimits, type PageRange } from '../../lib/base/source.ts'
@@ -42,10 +50,17 @@ import { CommandCollections } from './collections.ts'
 import { countKeys } from './counting.ts'
 import { abortMove } from './slots.ts'
 
-/** `snapshot` and `streaming` attempts only read. A `locked` one holds the write lock. */
+/**
+ * How an attempt runs. All but the first are modes of a sliced execution.
+ * - `short`: synchronously, on the latest state or on the workspace of a batch.
+ * - `snapshot`: it only reads, from a snapshot.
+ * - `streaming`: like `snapshot`, and it sends its reply in chunks while it runs.
+ * - `locked`: it holds the write lock, and may write.
+ */
 export type Mode = 'short' | 'snapshot' | 'streaming' | 'locked'
 
-/** These end an attempt, and ask for one in another mode. */
+// These are signals, not failures. A request throws one to end its attempt, and job.ts or sliced-execution.ts starts
+// the kind of attempt that it asks for.
 export const tooLong = new Error('The request needs a sliced execution.')
 export const needsLock = new Error('The request needs the write lock.')
 export const wantsWrite = new Error('The read would like to refresh a value.')
@@ -69,13 +84,13 @@ export const transactionBytesMax = ({ server }: Caller): number =>
 const effectBytes = 200
 const keptDrawsMax = 1_000
 
-/** The parts of an execution that depend on its job. */
+/** What an execution needs of its job. It lasts over all attempts. */
 export interface Runner {
   readonly caller: Caller
   readonly first: AdmittedRequest
   /** Whether chunks of a reply can be sent before it is complete. */
   readonly canStream: boolean
-  /** The request has run as a write because of `wantsWrite`, and that has failed. */
+  /** The read was tried as a write (`wantsWrite`), and the store has refused that. It must not ask again. */
   readonly isWriteRefused: boolean
   /** The random numbers that earlier attempts have drawn. */
   readonly draws: number[]
@@ -111,7 +126,10 @@ function replyOf(error: unknown): Reply {
   throw error
 }
 
-/** Runs a command, and again after each CacheMiss. A short attempt does not go on then; it ends with the CacheMiss. */
+/**
+ * Runs a command. After a CacheMiss it rolls the command back, yields the miss for the caller to fetch, and runs the
+ * command again. A short attempt cannot wait, so it ends at the yield.
+ */
 export function* retrying<Result = Reply>(
   { execution }: Pick<DatabaseView, 'execution'>,
   attempt: () => Reply | Steps<Result>
@@ -136,7 +154,7 @@ export function* retrying<Result = Reply>(
 export class Execution implements Executed {
   readonly runner: Runner
   readonly mode: Mode
-  /** No request changes which slots are served. */
+  /** The hash slots of this shard; undefined without shards. It is read once, because no request changes it. */
   readonly ownership: Ownership | undefined
   workspace: Workspace
   /** Stores the workspace and replaces it. Only a `locked` attempt has it. */
@@ -148,6 +166,7 @@ export class Execution implements Executed {
   // The following concern the present request of the client.
   hits = 0
   misses = 0
+  /** The position of its first write in the workspace. */
   firstWrite = 0
   /** Set while `varve shards check` counts. */
   usedSlots: UsedSlots | undefined
@@ -159,7 +178,10 @@ export class Execution implements Executed {
   #strings: WholeStrings | undefined
   readonly #unitsMax: number
 
-  /** A short attempt takes on further requests for one slice, or for its `share` of a batch that few clients need. */
+  /**
+   * A short attempt begins further requests of its job until it has done one slice of work. If few jobs are in the
+   * batch, the queue grants each a larger `share` of units, and the attempt uses up to three slices of that.
+   */
   constructor(runner: Runner, workspace: Workspace, mode: Mode, share = 0) {
     this.#unitsMax = Math.max(sliceUnits, Math.min(share, (shortSlicesMax - 1) * sliceUnits))
     this.runner = runner
@@ -173,7 +195,7 @@ export class Execution implements Executed {
     return this.units >= sliceUnits
   }
 
-  /** Whether a short attempt has done enough for one call. */
+  /** Whether a short attempt has used up its units, and should begin no further request. */
   get isSpent(): boolean {
     return this.totalUnits >= this.#unitsMax
   }
@@ -182,7 +204,10 @@ export class Execution implements Executed {
     return this.#slices * sliceUnits + this.units
   }
 
-  /** Each attempt begins with the same numbers, so that it reads what was fetched for the one before. */
+  /**
+   * Each attempt of a job draws the same numbers. Otherwise a command such as SPOP would choose other elements after a
+   * CacheMiss, and miss the cache again.
+   */
   random(): number {
     const { caller, draws } = this.runner
     if (this.#drawn === keptDrawsMax) return caller.server.random()
@@ -193,7 +218,8 @@ export class Execution implements Executed {
   /** @see Keyspace.whole */
   whole(key: Key, entry: Entry): Entry {
     if (!isPaged(entry)) return entry
-    // A script that runs briefly is undone before its CacheMiss, which would then miss the bitmap pages that it has written.
+    // A long bitmap is assembled by a fetch. A synchronous attempt is rolled back before its fetch runs, so the result
+    // would lack the pages that the attempt has written itself.
     if (isLongPaged(entry) && this.#slicesMax !== Number.POSITIVE_INFINITY) throw tooLong
     this.#strings ??= new WholeStrings()
     const whole = this.#strings.of(this.workspace, key, entry)
@@ -201,6 +227,7 @@ export class Execution implements Executed {
     return whole
   }
 
+  /** Frees the results of fetches that were kept for a repeated read. */
   forget(): void {
     this.workspace.forget()
     this.#strings?.forget()
@@ -213,8 +240,8 @@ export class Execution implements Executed {
   }
 
   /**
-   * Has to be called between the commands of a transaction or script that began with the write `start`. Each of them copies
-   * the pages that it changes, and only the last copy is needed.
+   * Has to be called between the commands of a transaction or script that began with the write `start`. Each of them
+   * copies the pages that it changes, and only the last copy is needed.
    */
   compact(start: number): void {
     if (this.mode !== 'short') this.bytes -= this.workspace.compact(start)
@@ -227,7 +254,10 @@ export class Execution implements Executed {
     if (this.#slices >= this.#slicesMax) throw tooLong
   }
 
-  /** Runs a part of a long attempt within the call, with the limit of a short one. Its work counts to the present slice. */
+  /**
+   * Within a sliced execution, runs `run` under the limit of a short attempt, beyond which it throws `tooLong`. Scripts
+   * use it to try the main thread first. The work is added to the current slice.
+   */
   briefly<Result>(run: () => Result): Result {
     const [slices, slicesMax] = [this.#slices, this.#slicesMax]
     this.#slicesMax = slices + shortSlicesMax
@@ -240,7 +270,10 @@ export class Execution implements Executed {
     }
   }
 
-  /** Runs steps to their end within the call. Whatever they cannot wait for is thrown into them. */
+  /**
+   * Runs a generator to its end synchronously. If it yields something to wait for, or exceeds the limit of work, the
+   * CacheMiss or `tooLong` is thrown at its `yield`, so that it can clean up.
+   */
   finish<Result>(steps: Steps<Result>): Result {
     for (let step = steps.next(); ; ) {
       if (step.done === true) return step.value
@@ -269,6 +302,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   version: 2 | 3
   /** The command has called `waitFor`, so its reply does not count. */
   isWaiting = false
+  /** The next request has the same command and key, so this one may leave the saving of its collection to it. */
   isContinued = false
   /** Set for the calls of a script that may not write. */
   isReadOnly = false
@@ -405,6 +439,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     this.workspace.put(this.database, key, value, expiresAt, flags)
   }
 
+  /** Whether a read may store a value that it has computed, as PFCOUNT does. It may throw `wantsWrite` for that. */
   mayRefresh(): boolean {
     const { runner, mode } = this.execution
     const { server, tracking } = this.caller

@@ -1,5 +1,5 @@
-// The fast path: answers a burst of plain GET or SET requests (protocol/resp-bursts.ts) with one call of the store and one
-// buffer of replies. Whether it applies follows from `admit` and the observers, so it knows no single feature.
+// The fast path: answers a burst of plain GET or SET requests (protocol/resp-bursts.ts) with one call of the store and
+// one buffer of replies. Whether it applies follows from `admit` and the observers, so it knows no single feature.
 
 import type { Caller } from '../commands/base/caller.ts'
 import { missing, ok, type Reply } from '../protocol/reply.ts'

@@ -1,13 +1,22 @@
-// Job: a group of requests of one client that run on this server, as reads of its latest state or as one decision. Each
-// request has a savepoint of its own. A job answers its first requests, as many as fit into one short attempt; the others
-// come again in the next job.
+// Job: runs consecutive reads, or consecutive writes, of one client on this server.
 //
-// Consecutive requests with the same command and key save their collection once, and so share a savepoint. If one of them
-// fails, they run again, each with its own save.
+// It begins with a short attempt, which is synchronous (execution.ts). Reads run at once on the latest state. Writes
+// enter the store's queue as one decision (store/queue.ts), which calls `decide`. The job answers as many requests as
+// fit into that attempt, and its caller puts the rest into the next job.
 //
-// A job that writes waits for the disk outside of the store's queue, and is then decided again, so the writes of other
-// clients overtake it. Those of its own client cannot: a client has one job at a time. It waits for the fence of a
-// move in the same way.
+// A request that throws is rolled back to its savepoint. If it is not the first one, the job ends before it, so that it
+// becomes the first of the next job. Only the first request is therefore ever retried:
+//
+//   it takes too long             it runs in slices (sliced-execution.ts)
+//   a read needs the disk         it runs in slices, too, because a snapshot keeps what is fetched
+//   a write needs the disk        the job leaves the queue, waits for the fetch, and enters the queue again
+//   its hash slot is fenced       the job waits until the move of the slot lifts the fence, and begins again
+//
+// While a job waits outside of the queue, the writes of other clients overtake it. Those of its own client cannot,
+// because a client has one job at a time.
+//
+// Consecutive writes with the same command and key change their collection in memory and save it to the workspace once,
+// so they share a savepoint. If one of them throws, they run again, each with its own save.
 
 import { setImmediate } from 'node:timers/promises'
 import { CacheMiss, type Source } from '../../lib/base/source.ts'
@@ -30,21 +39,24 @@ import { checkConnected, executeInSlices, type Output, type SlicedJob } from './
 
 /** The keys of so many requests are prefetched when the first of them needs the disk. */
 const prefetchedRequests = 32
-/** A lookup of a member is done together with those of so many further requests. */
+/** A request that looks up a member of a collection also reads the members of up to this many following requests. */
 const readAheadMax = 31
-/** A script that only reads is tried again so often after a CacheMiss, because long scripts wait for each other. */
+/**
+ * A read-only script gets this many further short attempts after cache misses. A sliced execution is the last resort,
+ * because it runs only one script at a time.
+ */
 const scriptFetchesMax = 8
 
 /**
- * A write becomes a sliced execution once its attempts before fetches have done this much work. A fetch counts as `fetchUnits`,
- * so that there are a few hundred at most.
+ * A write starts again after each fetch. Once its attempts have wasted this much work, it becomes a sliced execution.
+ * Each fetch adds `fetchUnits`, which limits their number to a few hundred.
  */
 const repeatedUnitsMax = 100_000
 const fetchUnits = 200
 /** The first fetch of a write also loads up to this many of the keys of its job. */
 const prefetchedKeysMax = 1_000
 
-/** Ends a decision whose job has begun a fetch. */
+/** Thrown to the queue in place of a CacheMiss, for which the queue would make all other decisions wait. */
 const needsFetch = new Error('The request waits for the disk.')
 
 /** The fetches of one write. */
@@ -57,9 +69,12 @@ interface Fetches {
   stalls: number
 }
 
-/** For a job of one request that may wait. */
+/** Connects a job with waiting.ts, if its one request is a blocking command such as BLPOP. */
 export interface Waiting {
-  /** The request has found nothing. `isInOrder`: its run has seen all writes that the store has ordered. */
+  /**
+   * The request has found nothing, and wants to wait. `isInOrder`: it ran as a decision, so it has seen all earlier
+   * writes. Otherwise it may have missed one, and has to look again.
+   */
   onWait(wait: Wait, isInOrder: boolean): void
   /** Set if it has waited: the key that was written. */
   readonly readyKey?: Buffer
@@ -69,6 +84,7 @@ function refuse(): never {
   throw new Error('A command that uses keys needs the flag read or write.')
 }
 
+/** The source for requests of the kind `local`, which use no keys. */
 const noSource: Source = { nowMs: 0, get: refuse, page: refuse, prefetch: refuse, forget: () => {} }
 
 export class Job implements Decision<Reply[]>, SlicedJob {
@@ -87,7 +103,9 @@ export class Job implements Decision<Reply[]>, SlicedJob {
   #bytes: number | undefined
   #fetches: Fetches | undefined
   #isSpent = false
-  /** Its writes may have woken waiters that are served after its batch. */
+  /**
+   * Its writes may have woken blocked clients that it could not serve itself. Its replies wait until they are served.
+   */
   #leavesWaiters = false
 
   /** REQUIRES: the requests have the same kind, which is `local`, `read` or `write`, and the same client session. */
@@ -141,15 +159,19 @@ export class Job implements Decision<Reply[]>, SlicedJob {
     }
   }
 
+  /** Executes requests until the attempt has done enough work. Short attempts and sliced executions both run this. */
   *steps(execution: Execution, requests = [this.first] as readonly AdmittedRequest[]): Steps<Reply[]> {
     const { caller, first } = this
+    // A client session records its replies, so that a request that is sent again is answered without running twice.
     const session = first.requestId && stepOf(execution.workspace, first.requestId)
     const db = new DatabaseView(execution, this.database, session && 'session')
-    // An index of the program may refuse a write, which must not take other requests with it.
+    // A program that shares the database may have a unique index, which can refuse a whole decision when it is stored.
+    // So that no other request fails with it, the job then runs only one.
     const isAlone = first.kind === 'write' && caller.server.store.library?.hasIndexes === true
     const replies: Reply[] = []
     let sharesSaves = first.kind === 'write' && session === undefined && !isAlone
     let savepoint = execution.workspace.savepoint()
+    // The number of requests whose writes lie before the savepoint.
     let saved = 0
     while (replies.length < requests.length) {
       const request = requests[replies.length] as AdmittedRequest
@@ -173,13 +195,14 @@ export class Job implements Decision<Reply[]>, SlicedJob {
         execution.workspace.rollback(savepoint)
         this.#begun = replies.length
         if (saved === replies.length) break
+        // The rollback has also undone requests that shared their save with this one. They run again.
         replies.length = saved
         db.postponed = undefined
         sharesSaves = false
         continue
       }
       if (db.postponed !== undefined) continue
-      // A swap ends its batch, so that watches see each one.
+      // A swap of databases ends its batch, so that WATCH sees each swap.
       const isLast = isAlone || execution.workspace.order !== undefined
       if (first.kind === 'write' && caller.server.waits.waiters.count > 0) this.#serveWaiters(execution, isLast)
       if (isLast || execution.isSpent || this.#leavesWaiters) break
@@ -198,7 +221,7 @@ export class Job implements Decision<Reply[]>, SlicedJob {
     return all
   }
 
-  /** A waiter on the key has to be served between the two requests. */
+  /** Two requests share no save if a client may be blocked on their key, because it has to be served between them. */
   #mayShareSave(request: AdmittedRequest, next: AdmittedRequest | undefined): boolean {
     if (!continues(request, next)) return false
     const { waiters } = this.caller.server.waits
@@ -206,8 +229,9 @@ export class Job implements Decision<Reply[]>, SlicedJob {
     return waiters.count === 0 || !waiters.mayHave(key, 0, key.length)
   }
 
+  /** Lets the clients that are blocked on the keys just written run on the same workspace, before the next request. */
   #serveWaiters(execution: Execution, isLast: boolean): void {
-    // What a waiter writes is served by its line.
+    // This job is itself a woken request. The loop that serves it also serves those that it wakes.
     if (this.waiting?.readyKey !== undefined) return
     const { workspace, firstWrite, mode } = execution
     const units = isLast || mode !== 'short' ? undefined : this.caller.server.waits.serveAfter(workspace, firstWrite)
@@ -215,7 +239,7 @@ export class Job implements Decision<Reply[]>, SlicedJob {
     this.#leavesWaiters = units === undefined
   }
 
-  /** Runs within the call. Throws whatever it cannot wait for. */
+  /** Makes a short attempt. Throws a CacheMiss or a signal such as `tooLong` if the first request cannot finish. */
   attempt(workspace: Workspace, share = 0): Reply[] {
     const execution = new Execution(this, workspace, 'short', share)
     try {
@@ -226,6 +250,7 @@ export class Job implements Decision<Reply[]>, SlicedJob {
     }
   }
 
+  /** Waits for what the commands have to load, and for the read barrier of a cluster. Then it reads or writes. */
   #begin(): Reply[] | Promise<Reply[]> {
     try {
       const prepared = this.#prepare()
@@ -257,7 +282,7 @@ export class Job implements Decision<Reply[]>, SlicedJob {
       const workspace = new Workspace(this.caller.reads.latest(output?.hasRoom === false))
       const replies = this.attempt(workspace)
       workspace.written()
-      // The other clients get a turn after a slice of work.
+      // After a slice of work the replies wait for the next turn of the event loop, so that other clients are served.
       return this.#isSpent ? setImmediate(replies) : replies
     } catch (obstacle) {
       if (obstacle === fenced) return Promise.reject(fenced)
@@ -267,7 +292,7 @@ export class Job implements Decision<Reply[]>, SlicedJob {
         const fetched = [obstacle.fetch(), this.caller.reads.latest().prefetch(this.database, keysIn([first]))]
         return Promise.allSettled(fetched).then(() => this.#read(fetches + 1))
       }
-      // Whatever the obstacle was, a snapshot overcomes it or meets it again.
+      // A sliced execution can wait for the disk and take long. A real error occurs there again, and is then reported.
       const ahead = obstacle instanceof CacheMiss ? keysIn(this.#requests.slice(1, prefetchedRequests)) : []
       const read = () => executeInSlices(this, ahead)
       const isLookup = first.command.keys !== undefined && !isHeavy(first)
@@ -276,7 +301,10 @@ export class Job implements Decision<Reply[]>, SlicedJob {
     }
   }
 
-  /** Runs the first requests with the same command in the order of the writes. If that fails, they only read. */
+  /**
+   * Runs reads that want to store a computed value (`wantsWrite`) as writes: the first request, and those after it with
+   * the same command. If the store refuses that, they run as plain reads.
+   */
   #readAsWrite(): Promise<Reply[]> {
     const writes: AdmittedRequest[] = []
     for (const request of this.#requests) {
@@ -297,7 +325,10 @@ export class Job implements Decision<Reply[]>, SlicedJob {
     })
   }
 
-  /** Returns false if fetches do not help, because the cache drops what they load. A snapshot keeps it. */
+  /**
+   * Starts the fetch for a write. Returns false instead if the attempts cost too much, or get no further because the
+   * cache drops what was fetched. The write then needs a sliced execution, whose snapshot keeps the fetched entries.
+   */
   #beginFetch({ fetch }: CacheMiss, source: Source): boolean {
     this.#fetches ??= { last: undefined, units: 0, furthest: -1, stalls: 0 }
     const fetches = this.#fetches
@@ -336,7 +367,10 @@ export class Job implements Decision<Reply[]>, SlicedJob {
     }
   }
 
-  /** Turns a failure into replies. The next request of the client must not see what waiters are about to take. */
+  /**
+   * Turns a failure into error replies. It also delays the replies until woken clients are served, so that the next
+   * request of this client cannot see or take the elements that are due to them.
+   */
   async #complete(pending: Promise<Reply[]>): Promise<Reply[]> {
     const { caller } = this
     try {

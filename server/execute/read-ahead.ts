@@ -1,5 +1,6 @@
-// The script of a job queue pops an id, and reads the key that ends with it. In a backlog that key is on disk, so each job
-// would wait for a read of its own and run twice. When such a script needs the disk, the keys of the next ids are read with it.
+// The script of a job queue pops an id, and reads the key that ends with it. In a backlog that key is on disk, so each
+// job would wait for a read of its own and run twice. When such a script needs the disk, the keys of the next ids are
+// read with it.
 import { CacheMiss, type Source } from '../../lib/base/source.ts'
 import { idOf, typeOf } from '../../lib/collections/structures/head.ts'
 import { StoredList } from '../../lib/collections/structures/list.ts'

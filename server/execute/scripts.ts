@@ -1,6 +1,7 @@
-// Runs a Lua script. Its calls pass through `admit` and `execute` like the requests of its user, so a new command works in
-// scripts without code here. A short attempt runs the interpreter on this thread, a long one on the worker thread.
-// A long transaction chooses for each of its scripts, because a call from the worker thread costs two switches of threads.
+// Runs a Lua script. Its calls pass through `admit` and `execute` like the requests of its user, so a new command works
+// in scripts without code here. A short attempt runs the interpreter on this thread, a long one on the worker thread. A
+// long transaction chooses for each of its scripts, because a call from the worker thread costs two switches of
+// threads.
 
 import { CacheMiss } from '../../lib/base/source.ts'
 import { isRefusal, refusalOf } from '../auth/permission.ts'
@@ -23,9 +24,11 @@ const sliceMs = 2
 const shortBytesMax = 2 ** 20
 /** The work of one call besides that of its command. */
 const callUnits = { short: 1, long: 5 }
-/** A script of a long transaction begins again after each read from disk. After so many attempts it moves to the worker. */
+/**
+ * A script of a long transaction begins again after each read from disk. After so many attempts it moves to the worker.
+ */
 const shortAttemptsMax = 8
-/** Makes `retrying` undo an attempt, and lets other clients have a turn. */
+/** Makes `retrying` undo an attempt, and lets the event loop serve other clients. */
 const needsWorker = new CacheMiss(async () => {}, true)
 
 export function runScript(outer: DatabaseView, invocation: Invocation, isReadOnly: boolean): ReplyOrSteps {

@@ -1,9 +1,16 @@
-// executeInSlices: runs one request on a snapshot, in slices between which other clients are served.
+// Sliced execution: runs one request that could not finish synchronously, because it takes long or needs the disk. It
+// runs on a snapshot, in slices of about a millisecond, between which other clients are served.
 //
-// A snapshot is enough as long as the request only reads. At its first write it begins again under the write lock: its new
-// snapshot then stays the state of the store until its workspace is stored. Reads of other clients go on meanwhile. A
-// request whose reply turns out long begins again too, and sends it in chunks. A program that shares the database ignores
-// the lock: if it changes what the request has read, the request begins again.
+// It is not known beforehand what the request will do. So it begins in the cheapest mode, and starts again from its
+// beginning if it needs another:
+//
+//   snapshot ─┬─ it writes ─────────▶ locked      takes the write lock, runs on a new snapshot, and commits
+//             └─ its reply is long ─▶ streaming   sends the reply in chunks, as fast as the client reads them
+//
+// Under the write lock no other client writes, so the snapshot remains the latest state until the commit, and the
+// request is atomic. Reads of other clients go on. The commit checks for the two writers that the lock cannot stop.
+// After a change of the leader the request fails. If a program that shares the database has changed what the request
+// has read (store/isolation.ts), the request starts again.
 
 import { setImmediate } from 'node:timers/promises'
 import { CacheMiss, type Source } from '../../lib/base/source.ts'
@@ -26,7 +33,7 @@ export interface Output {
   readonly hasRoom: boolean
   /** Runs a read that does not complete within the call, once the memory allows it. */
   lookUp<Result>(isLong: boolean, read: () => Promise<Result>): Promise<Result>
-  /** Sends the next parts of a reply. Resolves when the client is ready for more. */
+  /** Sends the next chunks of a reply. Resolves when the client is ready for more. */
   send(chunks: Reply[]): Promise<void>
   /** Sends the replies so far, and resolves like `ended`. The connection counts as blocked meanwhile. */
   wait<Result>(ended: Promise<Result>): Promise<Result>
@@ -40,9 +47,10 @@ export interface SlicedJob extends Runner {
   steps(execution: Execution): Steps<Reply[]>
 }
 
-/** Long calculations run one after the other, which bounds their memory and their share of each turn. */
+/** The end of the queue of heavy commands (`isHeavy`). They run one at a time, which bounds their memory and load. */
 let calculating: Promise<unknown> = Promise.resolve()
 
+/** After this many conflicts with a program that shares the database, the client gets the error. */
 const attemptsMax = 5
 
 /** `ahead` are the keys of the next requests, which are prefetched meanwhile. */
@@ -56,7 +64,10 @@ export async function executeInSlices(job: SlicedJob, ahead: readonly Key[]): Pr
   }
 }
 
-/** The client may have gone on with another connection, whose writes a late request must not overwrite. */
+/**
+ * Keeps a delayed request from running after its connection has closed. The client may have reconnected and written
+ * newer values, which the request would overwrite.
+ */
 export function checkConnected({ link }: Runner['caller']): void {
   if (link.isGone) throw new Error('The request did not run, because its connection is closed.')
 }
@@ -73,7 +84,9 @@ function attempt(job: SlicedJob, ahead: readonly Key[]): Promise<Reply[]> {
 
 class SlicedExecution {
   readonly #job: SlicedJob
+  /** Only for a script. Its signal aborts the execution, as after SCRIPT KILL. */
   readonly #supervision: Supervision | undefined
+  /** A batch with visible writes of the request is stored, so the request cannot start again. */
   #isPartlyStored = false
 
   constructor(job: SlicedJob, supervision: Supervision | undefined) {
@@ -84,7 +97,7 @@ class SlicedExecution {
   async run(ahead: readonly Key[]): Promise<Reply[]> {
     const { caller, first, database } = this.#job
     checkConnected(caller)
-    // Under the lock, the record of a session cannot change between its check and the write.
+    // A request of a client session always writes the session's record, which must not change after it was checked.
     if (first.requestId !== undefined) return this.#runLocked()
     const reads = first.kind === 'read' ? caller.reads : caller.server.store.reads
     if (first.kind === 'write') await reads.barrier()
@@ -101,7 +114,8 @@ class SlicedExecution {
     try {
       return await this.#read(source, 'streaming')
     } catch (error) {
-      // The client has a part of the reply, so an error cannot take its place. A fence is met before the first part.
+      // The client may have a part of the reply, so it cannot get an error reply, and the connection is closed. Only
+      // `fenced`, the signal that a hash slot is being moved, always comes before the first chunk.
       if (error !== fenced) caller.link.destroy()
       throw error
     } finally {
@@ -130,6 +144,7 @@ class SlicedExecution {
       if (isolation?.hasConflict === true) throw new Conflict(!this.#isPartlyStored)
     }
     try {
+      // This empty decision takes the lock. When it resolves, all earlier writes are stored.
       const term = await store.decide({ keys: [], lock, decide: () => store.status().term })
       const commit = ({ workspace }: Execution): Promise<void> => {
         const decide = (): void => {
@@ -143,8 +158,9 @@ class SlicedExecution {
       }
       return await onSnapshot(store.reads, async (source) => {
         const execution = new Execution(this.#job, workspaceOn(source), 'locked')
+        // A command with a very large result calls this to store its writes so far, and continues on a new snapshot.
         execution.flush = async () => {
-          // The request goes on, and may need its arguments again.
+          // The store would free long values after the write, but the request goes on and may still need them.
           execution.workspace.keepValues()
           await commit(execution)
           // Sub-entries without a head are invisible, and the orphan GC deletes them.
@@ -155,7 +171,8 @@ class SlicedExecution {
           execution.firstWrite = 0
         }
         const replies = await this.#drive(execution).catch((error: unknown) => {
-          // The parts in a newer snapshot may not fit the head that was read before.
+          // The error may only be the symptom of a conflict: if the program has changed a collection, its sub-entries
+          // in the new snapshot do not match the head that was read from the old one.
           if (flushed !== undefined) checkIsolation()
           throw error
         })
@@ -169,6 +186,7 @@ class SlicedExecution {
     }
   }
 
+  /** Runs the generator of the request to its end, and waits for whatever it yields. */
   async #drive(execution: Execution): Promise<Reply[]> {
     this.#supervision?.signal.throwIfAborted()
     const steps = retrying({ execution }, () => {
@@ -188,6 +206,7 @@ class SlicedExecution {
     }
   }
 
+  /** Waits for a fetch or a promise. `undefined` marks the end of a slice, and waits for the next turn. */
   async #await(awaited: CacheMiss | Promise<unknown> | undefined, execution: Execution): Promise<void> {
     const { caller, first, output } = this.#job
     if (awaited instanceof CacheMiss) await Promise.all([awaited.fetch(), awaited.isLong && setImmediate()])

@@ -1,5 +1,5 @@
-// The checks of a shard that depend on the kind of request. A job checks the keys that each request names, in the state on
-// which it runs, and its keyspace checks each key again when it is used.
+// The checks of a shard that depend on the kind of request. A job checks the keys that each request names, in the state
+// on which it runs, and its keyspace checks each key again when it is used.
 import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import { checkAllSlots, crossSlot, fenced, notLocal, redirectTo } from '../commands/base/slots.ts'
@@ -15,7 +15,10 @@ import { commonSlotOf } from '../topology/slots.ts'
 export const noCluster = errorReply("Can not run script on cluster, 'no-cluster' flag is set.")
 const otherSlot = errorReply('Script attempted to access keys that do not hash to the same slot')
 
-/** A refusal by the applied record, for a request that is not executed at once. It does not replace the check of its job. */
+/**
+ * A refusal by the applied record, for a request that is not executed at once. It does not replace the check of its
+ * job.
+ */
 export function earlyRefusal(command: CommandDescription, args: Arguments, caller: Caller): Reply | undefined {
   const ownership = caller.server.store.shard?.ownership
   if (ownership === undefined) return undefined

@@ -1,8 +1,13 @@
-// runWaiting: executes a request that may wait. If its first run finds nothing, it stands in the wait queues of its
-// keys, and runs again in the batch of each write that makes it the first of a ready wait queue.
+// runWaiting: executes a blocking command, such as BLPOP or XREAD BLOCK.
 //
-// A wait that the server cannot continue gets no reply, and its connection closes. Clients then send the request again,
-// whereas they would take an empty reply for a timeout, and log an error reply.
+// The request first runs as an ordinary job. If it finds nothing, it becomes a *waiter*, and enters a wait queue at
+// each of its keys (lib/collections/waits/waiters.ts). After a write of such a key, the waiters of the key run their
+// commands again in the order of their arrival, until one finds nothing. They usually run in the batch of that write,
+// so no other request can take the element first. A wait also ends with its timeout, with CLIENT UNBLOCK, or when the
+// user loses the right to the command.
+//
+// If the server cannot continue a wait, as at a shutdown, it *releases* it: the connection closes without a reply.
+// Clients then send the request again, whereas they would take an empty reply for a timeout, and log an error reply.
 
 import type {
   Wait as QueuedWait,
@@ -31,7 +36,7 @@ import type { Output } from './sliced-execution.ts'
 
 export const unblocked = errorReply('client unblocked via CLIENT UNBLOCK', 'UNBLOCKED')
 
-/** A waiter enters and leaves all its wait queues at once. */
+/** A waiter enters and leaves all its wait queues synchronously. This limit keeps that from blocking the event loop. */
 const keysMax = 10_000
 
 export const mayWait = ({ command, args, reply }: AdmittedRequest): boolean =>
@@ -82,7 +87,10 @@ class WaitingRequest implements QueuedWait<Reply>, ClientWait {
     if (caller.link.isDraining) this.end('release')
   }
 
-  /** `first` is the reply of the first run, whose batch may have failed. */
+  /**
+   * Resolves to the reply when the wait has ended. `first` is the reply of the first attempt. It is nil unless the
+   * batch of that attempt has failed, which ends the wait at once.
+   */
   async complete(first: Reply, output: Output | undefined): Promise<Reply[]> {
     if (!isNil(first)) this.#waiter.end({ answer: first })
     let reply: Reply
@@ -90,10 +98,10 @@ class WaitingRequest implements QueuedWait<Reply>, ClientWait {
       reply = await (output?.wait(this.#waiter.result) ?? this.#waiter.result)
     } finally {
       this.#unregister()
-      // Those behind it in its wait queues may not know of the expiry.
+      // The waiters behind this one may have relied on its timer. They run again, and so set their own.
       if (this.#expiry !== undefined) this.#wake()
     }
-    // A session has to record that the request has ended.
+    // A client session has to record each reply. No job has run for a timeout or CLIENT UNBLOCK, so one runs here.
     const isRecorded = this.#request.requestId === undefined || !(isNil(reply) || reply === unblocked)
     return isRecorded ? [reply] : new Job([{ ...this.#request, reply }], this.#caller).run()
   }
@@ -103,6 +111,7 @@ class WaitingRequest implements QueuedWait<Reply>, ClientWait {
     return this.#waiter.end({ answer: { release: unanswered, timeout: timeoutReply, error: unblocked }[ending] })
   }
 
+  /** Ends the wait with an error if the user has lost the right to the command or its keys. */
   checkAccess(): void {
     const refusal = this.#refusal()
     if (refusal !== undefined && this.#waiter.end({ answer: refusal }) && isRefusal(refusal))
@@ -117,8 +126,9 @@ class WaitingRequest implements QueuedWait<Reply>, ClientWait {
     this.#caller.server.waits.plan()
   }
 
+  /** Runs the command again, synchronously, in the batch that has written `readyKey`. Undefined: it has no reply. */
   attempt(workspace: Workspace, readyKey: Buffer, work: Work): Reply | undefined {
-    // A waiter that has ended here has left its wait queues.
+    // These two cases remove the waiter from its wait queues, so returning undefined does not hold up those behind it.
     if (this.#caller.link.isDraining) return void this.end('release')
     if (this.#refusal() !== undefined) return void this.checkAccess()
     if (this.#isPaused) return undefined
@@ -126,7 +136,7 @@ class WaitingRequest implements QueuedWait<Reply>, ClientWait {
     try {
       return replyOf(job.attempt(workspace))
     } catch (error) {
-      // The end of the fence wakes all waiters.
+      // The hash slot is being moved. All waiters are woken when its fence is lifted.
       if (error === fenced) return undefined
       throw error
     } finally {
@@ -134,6 +144,7 @@ class WaitingRequest implements QueuedWait<Reply>, ClientWait {
     }
   }
 
+  /** Runs the command as a job of its own, if `attempt` could not finish because it needs the disk or much time. */
   async runSeparately(readyKey: Buffer): Promise<Reply | undefined> {
     if (this.#caller.link.isDraining) return unanswered
     if (this.#isPaused) return undefined
@@ -141,12 +152,14 @@ class WaitingRequest implements QueuedWait<Reply>, ClientWait {
     return this.#refusal() ?? replyOf(await job.run())
   }
 
+  /** The batch in which it was served has failed. It runs again, unless it may have removed an element. */
   failed(error: unknown): WaitOutcome<Reply> | undefined {
     return writtenNothing(error) || !this.takes
       ? undefined
       : { answer: errorReplyTo(this.#request, error, this.#caller) }
   }
 
+  /** Sets the timer for the expiry of a key, unless an earlier one is set. */
   #expect({ expiresInMs = Number.POSITIVE_INFINITY }: Wait): void {
     const { waits, nowMs } = this.#caller.server
     const atMs = nowMs() + expiresInMs
@@ -171,6 +184,7 @@ class WaitingRequest implements QueuedWait<Reply>, ClientWait {
     return access === noAccess ? noAuth : refusalOf(access, this.#request.command, this.#request.args)
   }
 
+  /** A job for one more attempt. `replyOf` returns undefined if the command has found nothing again. */
   #jobFor(readyKey: Buffer): { job: Job; replyOf(replies: Reply[]): Reply | undefined } {
     let waits = false
     const onWait = (wait: Wait): void => {
@@ -179,7 +193,7 @@ class WaitingRequest implements QueuedWait<Reply>, ClientWait {
     }
     const replyOf = ([reply]: Reply[]): Reply | undefined => {
       if (waits && isNil(reply as Reply)) return undefined
-      // An invalidation of its keys has to follow the reply.
+      // With client-side caching, an invalidation of these keys must not reach the client before this reply.
       this.#caller.tracking?.admitted(this.#request)
       return reply
     }

@@ -125,7 +125,10 @@ export class ReplyParser {
   #done: ReplyValue[] = []
   #fault: Error | undefined
 
-  /** `keepsTypes` is for showing replies: they may then contain SetItems and Doubles, and keys of maps that are no text stay bytes. */
+  /**
+   * `keepsTypes` is for showing replies: they may then contain SetItems and Doubles, and keys of maps that are no text
+   * stay bytes.
+   */
   constructor(limits: Partial<ReplyLimits> = {}, keepsTypes = false) {
     this.#keepsTypes = keepsTypes
     this.#limits = { ...defaultReplyLimits, ...limits }

@@ -13,8 +13,8 @@ export const forEachShard: ReadonlyMap<string, RegExp> = new Map([
 ])
 
 /**
- * The word IF of APPLY, as a client spells it that adds EPOCH once entries have one. Only `varve shards check` tells it from
- * other spellings. Earlier servers would refuse a new word.
+ * The word IF of APPLY, as a client spells it that adds EPOCH once entries have one. Only `varve shards check` tells it
+ * from other spellings. Earlier servers would refuse a new word.
  * @internal
  */
 export const ifWithEpoch = 'If'

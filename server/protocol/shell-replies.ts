@@ -62,7 +62,10 @@ function mapLines(pairs: ReadonlyMap<ReplyValue, ReplyValue>): string[] {
 const indented = (head: string, lines: readonly string[]): string[] =>
   lines.map((line, i) => (i === 0 ? head : ' '.repeat(head.length)) + line)
 
-/** A reply as a JSON value. Bytes that are not valid UTF-8 become {"base64": …}, and a map with such a key a list of pairs. */
+/**
+ * A reply as a JSON value. Bytes that are not valid UTF-8 become {"base64": …}, and a map with such a key a list of
+ * pairs.
+ */
 export function replyJson(reply: ReplyValue): unknown {
   if (Buffer.isBuffer(reply)) {
     const { text, isBase64 } = textOrBase64(reply)

@@ -1,4 +1,5 @@
-// Runs decisions on the workspace of their batch.
+// Runs one decision, an atomic read-modify-write, on the workspace that it shares with the other decisions of its batch
+// (queue.ts). A savepoint keeps its failure from affecting them.
 import { CacheMiss } from '../../lib/base/source.ts'
 import type { Spans } from '../../lib/base/spans.ts'
 import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
@@ -16,11 +17,15 @@ import {
 
 export type DecisionOutcome = { readonly result: unknown } | { readonly error: unknown }
 
-/** A decision that throws leaves no trace. If it threw a CacheMiss, it has to run again. */
+/**
+ * If the decision throws, its writes are rolled back. After a CacheMiss the caller has to fetch and run it again.
+ * `share` is the work that it may do in this batch, in units of about a microsecond.
+ */
 export function runDecision(workspace: Workspace, decision: Decision, share = 0): DecisionOutcome | CacheMiss {
   const savepoint = workspace.savepoint()
   try {
     const result = decision.decide(new View(workspace, decision.database ?? 0, share))
+    // A sliced execution has made its writes beforehand. Its `decide` has only checked that they are still valid.
     if (decision.workspace !== undefined) workspace.absorb(decision.workspace)
     return { result }
   } catch (error) {
@@ -29,7 +34,7 @@ export function runDecision(workspace: Workspace, decision: Decision, share = 0)
   }
 }
 
-/** One database of a workspace. */
+/** What a decision reads and writes through: one numbered database of the workspace. */
 export class View implements DecisionView {
   readonly workspace: Workspace
   readonly share: number
@@ -66,12 +71,15 @@ export class View implements DecisionView {
   }
 }
 
-/** The database would refuse the other writes of the batch, too. */
+/**
+ * Refuses a key that is too long. If it reached the database, the whole batch would fail, and not only this decision.
+ */
 function checked(key: Key): Key {
   if (key.length <= keyBytesMax) return key
   throw new StoreError('TOO_LARGE', `A key has at most ${keyBytesMax} bytes.`)
 }
 
+/** A decision that makes the given writes and reads nothing. */
 export function writeDecision(operations: readonly Operation[]): Decision<void> {
   const decide = (own: DecisionView): void => {
     for (const operation of operations) {

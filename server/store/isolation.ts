@@ -1,7 +1,11 @@
-// Isolation: a snapshot that knows whether later writes have changed what was read from it. If they have not, a request
-// that has run on the snapshot can be stored as if it had run at that moment.
+// Isolation: detects conflicts between a sliced execution and a program that shares its database with the server. The
+// write lock stops other clients, but not the writes that this program makes through the library.
 //
-// In doubt there is a conflict: the ranges of a database count as one that covers them all, and so do its keys above a limit.
+// It wraps the snapshot of the execution and records what is read from it. library-writes.ts tells it what the program
+// writes. If the two do not overlap at the commit, the request has the same result as if it had run at that moment.
+// Otherwise the commit throws a Conflict.
+//
+// To bound its memory it may report a false conflict, but it never misses a real one.
 
 import { textOf } from '../../lib/base/key-text.ts'
 import type { Entry, Page, PageLimits, PageRange, Range, Source } from '../../lib/base/source.ts'
@@ -22,7 +26,10 @@ export class Conflict extends Error {
   }
 }
 
-/** Keys of one database, as latin1 text. */
+/**
+ * The keys of one database that were read, or written, as latin1 text. It lists single keys up to a limit. All further
+ * keys and all ranges widen one span, which also covers the keys between them.
+ */
 class Footprint {
   readonly #keys = new Set<string>()
   #bytes = 0
@@ -71,8 +78,9 @@ function footprintAt(footprints: Map<number, Footprint>, database: number): Foot
 }
 
 export class Isolation implements Source {
+  /** Stops the reports of the program's writes. */
   readonly end: () => void
-  /** A newer one may take its place. What was read before still counts. */
+  /** A request that stores its result in several batches sets a new snapshot after each. Earlier reads still count. */
   snapshot: Source
   readonly #ignored: number
   readonly #read = new Map<number, Footprint>()
@@ -93,6 +101,7 @@ export class Isolation implements Source {
     return [...this.#written].some(([database, written]) => this.#read.get(database)?.meets(written))
   }
 
+  /** Records writes of the program. */
   written(changes: readonly Change[]): void {
     for (const change of changes) {
       if (change.type === 'deleteRange') footprintAt(this.#written, change.database).addRange(change.range)

@@ -1,6 +1,6 @@
 // LibraryWrites: what a store has to know of a database that its program also writes to, through the library.
 //
-// 1. Watches and changes get all writes from the log's tap, so those of clients and of the program keep one order.
+// 1. Watches and changes get all writes from the write observer, so those of clients and of the program keep one order.
 // 2. The write lock does not hold back the program. A request that runs under it reads through an Isolation instead.
 // 3. An index may refuse a write, and with it the whole batch. While there are indexes, each request has its own batch.
 import type { Source } from '../../lib/base/source.ts'

@@ -1,16 +1,23 @@
-// DecisionQueue: collects the decisions of one turn of the event loop and executes them as one batch.
+// DecisionQueue: puts the writes of all clients into one order, and stores them in batches.
 //
-//   decide ─▶ queue ─▶ (end of the turn) run each decision on the workspace of the batch ─▶ write the batch
+// A *decision* is a synchronous function that reads and writes atomically, usually the job of one connection. The queue
+// collects the decisions of one turn of the event loop, and runs them one after the other on one workspace, so each
+// sees the writes of those before it. It stores the workspace as one batch, and then resolves their promises. Bursts of
+// plain SETs read nothing, and usually skip the workspace.
 //
-// Group commit: while a synced batch is being written to disk, further synced writes are collected for the next batch.
-// They would have to wait for another sync anyway, and many requests then share one record of the write-ahead log.
+//   decide ─▶ #waiting ─▶ (end of the turn) run each on the workspace ─▶ write the batch ─▶ resolve
+//                                             └─▶ #postponed, if the batch ends early ─▶ the next batch
 //
-// Decisions take effect in the order of their calls, whether they are synced or not. A batch ends early at a decision that
-// needs the disk, after a swap of databases, and when it has no more room. The other decisions are postponed until it is
-// written, and all later calls wait for them. A batch also ends after a slice of work, but then the others wait only for
-// the next turn of the event loop. The commands of clients do not hold up the queue for the disk (execute/job.ts).
-//
-// An observer may put an urgent decision before the next one, unless the write lock is held by then.
+// 1. Decisions take effect in the order of their calls, whether they are synced or not.
+// 2. While a synced batch is being written, further synced writes gather for the next one (group commit). They would
+//    have to wait for another sync anyway.
+// 3. A batch ends early when it is too large, after a swap of databases, and before a decision that needs the disk. The
+//    remaining decisions are *postponed* until it is written and the fetch has ended, and all later calls wait behind
+//    them. The jobs of clients leave the queue to wait for the disk, so they delay no others (execute/job.ts).
+// 4. A batch also ends after a few milliseconds of work. The remaining decisions then wait only for the next turn.
+// 5. While a sliced execution holds the write lock, all other calls wait outside of the queue (write-lock.ts).
+// 6. An observer may insert an *urgent* decision ahead of those that wait, except under the write lock. Clients that
+//    are blocked in a command such as BLPOP are served in this way, before a later request can take their element.
 
 import { noop } from '../../lib/base/empty.ts'
 import { CacheMiss, type Source } from '../../lib/base/source.ts'
@@ -38,35 +45,38 @@ export interface QueuedDatabase {
   /** Puts of keys and values that lie in chunks of bytes, each of them a write of its own. */
   putPlaced(bursts: readonly Spans[]): Promise<unknown>
   /**
-   * Calls `run` once, on a source that shows all earlier batches, and writes the result. With `mayBlock`, the reads of the
-   * source wait for the disk.
+   * Calls `run` once, on a source that shows all earlier batches, and writes the result. With `mayBlock`, the reads of
+   * the source wait for the disk.
    */
   decide(
     run: (source: Source) => DecidedBatch,
     options: { readonly sync: boolean; readonly mayBlock: boolean }
   ): Promise<unknown>
-  /** Encodes a long workspace in slices, calls `check` when all earlier batches are visible, and writes it unless that throws. */
+  /**
+   * Encodes a long workspace in slices, calls `check` when all earlier batches are visible, and writes it unless that
+   * throws.
+   */
   commitInSlices(workspace: Workspace, check: () => void, sync: boolean): Promise<unknown>
   /** The error for puts of this total size; undefined if the disk has room for them. Removals are never refused. */
   refusalOf(bytes: number): Error | undefined
   /** Once a batch has this size, further decisions are postponed. */
   roomBytes(): number
-  /** The ownership after all earlier batches. It requires `isAlwaysSynced`. */
+  /** The hash slots of this shard after all earlier batches. A database that has this needs `isAlwaysSynced`. */
   ownership?(): Ownership | undefined
 }
 
 export interface DecidedBatch {
-  /** What the log gets if the batch is stored atomically. */
+  /** The writes for the log, if the batch is stored as one atomic unit. */
   readonly writes: readonly Write[]
   /** An upper bound for the size of `writes` in the log. */
   readonly bytes: number
-  /** What the log gets of each decision if they are not stored together. */
+  /** The writes for the log, divided by decision, for a database that stores each decision separately. */
   byDecision(): (readonly Write[])[]
   /** After the writes, database `i` gets the content of database `order[i]`. Undefined if there was no swap. */
   readonly order: readonly number[] | undefined
   /** False if all decisions failed or were postponed, so that no client depends on what they read. */
   readonly hasResults: boolean
-  /** Whether a reply may refer to the value of a write. */
+  /** Whether a reply may refer to the value of a write. If so, the memory of the values must not be freed early. */
   readonly isRead: boolean
 }
 
@@ -92,7 +102,7 @@ const countMax = 1_000
 const bytesMax = 256 * 2 ** 10
 /** A batch of this size is executed in a turn of its own. */
 const veryLongBytes = 2 ** 20
-/** The work after which a batch ends. @see Decision.units */
+/** A batch ends after this much work, in units of about a microsecond. */
 const unitsMax = 4_000
 /** The keys of postponed decisions are prefetched up to this number. */
 const prefetchedMax = 1_000
@@ -102,7 +112,9 @@ export class DecisionQueue {
   readonly #atEnd: (call: () => void) => void
   readonly #isAlwaysSynced: boolean
   readonly #observers: Iterable<WriteObserver>
-  /** These come before the decisions in `#waiting`. */
+  /**
+   * Bursts of plain SETs. They are written before `#waiting`, so a burst that follows a decision becomes one itself.
+   */
   #placed: Placed[] = []
   #waiting: Waiting[] = []
   #postponed: Waiting[] = []
@@ -157,6 +169,7 @@ export class DecisionQueue {
     })
   }
 
+  /** Resolves to the result of the decision when its batch is stored. */
   decide<Result>(decision: Decision<Result>, sync: boolean): Promise<Result> {
     if (this.#lock?.isReleased === false && decision.lock !== this.#lock)
       return this.#after(this.#lock, decision.bytes ?? 0, () => this.decide(decision, sync))
@@ -186,6 +199,7 @@ export class DecisionQueue {
     }
   }
 
+  /** Repeats a call when the lock is released. */
   #after<Result>(lock: WriteLock, bytes: number, call: () => Promise<Result>): Promise<Result> {
     this.#heldBytes += bytes
     return lock.after(() => {
@@ -200,6 +214,7 @@ export class DecisionQueue {
     this.#sync = this.#placed.length + this.#waiting.length > 0 ? this.#sync || sync : sync
   }
 
+  /** Counts a new call, and schedules the batch: for the end of the turn, or earlier if it is full. */
   #added(count: number, bytes: number): void {
     this.#count += count
     this.#bytes += bytes
@@ -252,7 +267,10 @@ export class DecisionQueue {
     }
   }
 
-  /** REQUIRES: the decision holds the lock, and its earlier decisions have run. So the queue is empty. */
+  /**
+   * Stores the large workspace of a sliced execution as a batch by itself (sliced-commit.ts). REQUIRES: the decision
+   * holds the write lock, and the decision that took the lock has run. So the queue is empty.
+   */
   async #commitInSlices<Result>(decision: Decision<Result>, workspace: Workspace, sync: boolean): Promise<Result> {
     const refusal = workspace.grows ? this.#database.refusalOf(workspace.bytes) : undefined
     if (refusal !== undefined) throw refusal
@@ -269,9 +287,14 @@ export class DecisionQueue {
     return decided?.result as Result
   }
 
-  /** `fetches`: how often the first decision has needed the disk. */
+  /**
+   * Runs decisions as one batch, writes it, answers them, and continues with those that were postponed. `fetches`
+   * counts how often the first decision has needed the disk. From `fetchesMax` on its reads block, so that it is sure
+   * to end.
+   */
   async #decideAll(waiting: Waiting[], sync: boolean, fetches = 0): Promise<void> {
-    // Usually the decisions run within the call of `decide`, which ends the block.
+    // No other batch may begin until the database has called `run`. It usually does so within `decide`, but later
+    // (`isLate`) if earlier writes are not applied yet. `blocks`: the queue stays blocked until this batch is written.
     this.#isBlocked = true
     let [blocks, isLate] = [true, false]
     let ran: Ran | undefined
@@ -283,7 +306,8 @@ export class DecisionQueue {
       blocks = !ran.isSpent && (ran.batch.order !== undefined || this.#postponed.length > 0)
       this.#isBlocked = blocks || ran.isSpent
       if (ran.isSpent) void this.#track(this.#resumeNextTurn(sync))
-      // A full batch runs at once. It must not be written before this one is.
+      // Schedules the calls that have arrived meanwhile. Without the microtask, a full batch of them would run at once
+      // and be written before this one.
       if (isLate) queueMicrotask(() => this.#added(0, 0))
       return ran.batch
     }
@@ -303,22 +327,24 @@ export class DecisionQueue {
     }
     if (!blocks) return
     const fault = await ran?.fetched
-    // An error of the store would fail each decision after the same wait. Any other concerns only the entry that was read.
+    // If the fetch has failed with a StoreError, all postponed decisions would fail in the same way. Any other error,
+    // such as a damaged block, concerns only the decision that made the read.
     if (fault !== undefined) this.rejectPostponed(fault.error, fault.error instanceof StoreError ? undefined : 1)
     const isSame = waiting.length === 0 && fault === undefined
     return this.#resume(sync, isSame ? fetches + 1 : 0)
   }
 
+  /** Unblocks the queue. The postponed decisions run first. */
   #resume(sync: boolean, fetches: number): Promise<void> | undefined {
     this.#isBlocked = false
     const work = this.#postponed.length > 0 ? this.#decideAll(this.#postponed.splice(0), sync, fetches) : undefined
-    // The calls that came during the block have no other reason to run.
+    // Schedules the calls that have arrived while the queue was blocked.
     this.#added(0, 0)
     return work
   }
 
   async #resumeNextTurn(sync: boolean): Promise<void> {
-    // Within a turn, `atEnd` would mean the end of the same one.
+    // Leaves the current callback first. Called from within it, `atEnd` could call back in the same turn.
     await undefined
     await new Promise<void>((resolve) => this.#atEnd(resolve))
     return this.#resume(sync, 0)
@@ -369,6 +395,7 @@ export class DecisionQueue {
     }
   }
 
+  /** Reports writes to the observers, except those of the system space. */
   #show(writes: readonly Write[], start: number, end: number): void {
     const shown: Write[] = []
     for (let at = start; at < end; at++) if (writes[at]?.space !== systemDatabase) shown.push(writes[at] as Write)
@@ -396,10 +423,11 @@ export class DecisionQueue {
   }
 }
 
+/** The result of running the decisions of a batch, before the batch is written. */
 interface Ran {
   readonly workspace: Workspace
   readonly batch: DecidedBatch
-  /** Those of the first decisions. */
+  /** One for each decision that has run, in their order. The decisions after these are postponed. */
   readonly outcomes: readonly DecisionOutcome[]
   /** The batch has ended only because it has done enough work for one turn. */
   readonly isSpent: boolean
@@ -421,6 +449,7 @@ function placedDecision(puts: Spans): Decision<void> {
 const bytesIn = (waiting: readonly Waiting[]): number =>
   waiting.reduce((sum, { decision }) => sum + (decision.bytes ?? 0), 0)
 
+/** Loads what a decision has missed, and with it the keys of the postponed decisions. Never rejects. */
 async function fetchFor(
   { fetch }: CacheMiss,
   source: Source,

@@ -1,5 +1,8 @@
-// A workspace is the workspace of a sliced execution. A long one is stored in slices, between which other clients are served. The write
-// lock is held meanwhile, and the log gets one batch, so it is as atomic as any decision.
+// Functions for storing the workspace of a sliced execution (execute/sliced-execution.ts), which may have millions of
+// writes. Encoding them, or reporting them to observers, would block the event loop. So each such pass is divided into
+// slices, between which the reads of other clients are served.
+//
+// The commit is atomic all the same: the write lock keeps other writes out, and the log gets a single batch.
 import { setImmediate } from 'node:timers/promises'
 import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
 import type { Write } from '../../lib/engine/write/workspace/write-set.ts'
@@ -15,11 +18,14 @@ export function checkCommitSize({ bytes, writes }: Workspace): void {
   throw new StoreError('TOO_LARGE', `A request writes at most ${limits} at once. Nothing was written; divide it.`)
 }
 
-/** A swap has to be the last thing that its batch does within the call, so such a workspace is stored at once. */
+/**
+ * Whether a workspace is stored in slices. One that swaps databases never is, because the swap has to take effect in
+ * the same synchronous call as the writes.
+ */
 export const isLong = ({ bytes, writes, order }: Workspace): boolean =>
   order === undefined && (writes.length > sliceMax.writes || (writes.length > 1 && bytes > 4 * sliceMax.bytes))
 
-/** Visits ranges of the positions of the writes, each in a turn of its own. */
+/** Calls `visit` for consecutive ranges of `writes`, each in its own turn of the event loop. */
 export async function eachSlice({ writes }: Workspace, visit: (start: number, end: number) => void): Promise<void> {
   for (let start = 0, end = 0; start < writes.length; start = end) {
     await setImmediate()
@@ -31,11 +37,11 @@ export async function eachSlice({ writes }: Workspace, visit: (start: number, en
   }
 }
 
-/** Visits what the log gets of a workspace, in slices. */
+/** Like `eachSlice`, but passes the writes that the log needs (`Workspace.logged`). */
 export const eachLogged = (workspace: Workspace, visit: (writes: readonly Write[]) => void): Promise<void> =>
   eachSlice(workspace, (start, end) => visit(workspace.logged(start, end, workspace.writes.length)))
 
-/** `Workspace.written` in slices. */
+/** Makes the calls that have waited for the commit (`Workspace.afterWrite`), in slices. */
 export async function writtenInSlices(workspace: Workspace): Promise<void> {
   while (workspace.written(sliceMax.writes / 4)) await setImmediate()
 }

@@ -93,8 +93,8 @@ export class Watches {
 
   /**
    * Has to precede a decision that checks the watches. It examines the entries after `since` that were in the log before
-   * the watches began. A transaction from another member brings that member's `applied` as `since`. Returns undefined if there
-   * are none, so that the transaction keeps its place before the writes that have arrived after it.
+   * the watches began. A transaction from another member brings that member's `applied` as `since`. Returns undefined
+   * if there are none, so that the transaction keeps its place before the writes that have arrived after it.
    */
   catchUp(watches: readonly KeyWatch[], since = this.applied ?? 0): Promise<void> | undefined {
     const last = watches.reduce((max, { logged }) => Math.max(max, logged), 0)

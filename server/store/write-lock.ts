@@ -1,5 +1,8 @@
-// WriteLock: reserves the writes of a store for one owner. The first decision that carries the lock takes it. From then
-// on, writes and decisions without it wait until it is released. Reads go on.
+// WriteLock: keeps other clients from writing while a sliced execution reads and writes over many turns of the event
+// loop. Reads go on.
+//
+// A lock is used once. Its owner creates it and passes it with each of its decisions. The DecisionQueue treats it as
+// held from the first of these on, and hands every write without it to `after`, until the owner calls `release`.
 export class WriteLock {
   #waiting: (() => void)[] | undefined = []
 
@@ -7,7 +10,10 @@ export class WriteLock {
     return this.#waiting === undefined
   }
 
-  /** Makes the call during `release`, so that the waiting calls keep their order. REQUIRES: it is not released. */
+  /**
+   * Delays a call until `release`, which makes the calls synchronously and in their order, so that no new write
+   * overtakes them. REQUIRES: the lock is not released.
+   */
   after<Result>(call: () => Promise<Result>): Promise<Result> {
     return new Promise((resolve) => {
       // The inner promise turns an exception into a rejection of this call alone.

@@ -1,5 +1,5 @@
 // The operations of api/backend.ts on a store. An operation may throw a CacheMiss until its first step has succeeded, and is
-// then run again. Later it yields its Fetches.
+// then run again. Later it yields its cache misses.
 import { invalid } from '../../base/errors.ts'
 import type { Steps } from '../../base/source.ts'
 import { shownKey } from '../../bytes/explained.ts'

@@ -102,7 +102,7 @@ export function each<Item>(
   })
 }
 
-/** Resolves the Fetches of one read. */
+/** Resolves the cache misses of one read. */
 export function* fetched<Result>(store: CollectionStore, read: () => Result): Steps<Result> {
   for (;;) {
     try {

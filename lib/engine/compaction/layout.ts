@@ -36,7 +36,9 @@ export class Layout {
     return this.allowsFormat2() ? this.#settings.largeValueBytes : 0
   }
 
-  /** The options for a file that will probably stay for long. They have `compression` only if blocks may be compressed. */
+  /**
+   * The options for a file that will probably stay for long. They have `compression` only if blocks may be compressed.
+   */
   lastingOptions(): native.TableOptions {
     const { compression } = this.#settings
     const others = [...this.#spaces].filter(([, name]) => name !== compression)

@@ -143,7 +143,10 @@ export class Log {
     return native.walState(this.#options.engine)
   }
 
-  /** No later record that this process has appended is too long to be read within a turn. REQUIRES: no thread is writing. */
+  /**
+   * No later record that this process has appended is too long to be read within a turn. REQUIRES: no thread is
+   * writing.
+   */
   get longIndex(): number {
     this.#longIndex ??= this.state().index
     return this.#longIndex

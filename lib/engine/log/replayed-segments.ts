@@ -39,8 +39,8 @@ interface Replayed {
 }
 
 /**
- * Removes the segments up to the entry `droppable`, except for the history. An archived log is kept until the bucket tells
- * what it has. REQUIRES: files that are not part of the log were removed.
+ * Removes the segments up to the entry `droppable`, except for the history. An archived log is kept until the bucket
+ * tells what it has. REQUIRES: files that are not part of the log were removed.
  */
 export async function trimReplayed(
   replayed: Replayed,

@@ -1,6 +1,6 @@
-// WriteBuffering: decides whether records are held in memory until the next sync. This is possible while all writers wait for
-// the disk anyway. A sync is then a single direct write without a thread switch, if the file system supports it
-// (native/core/wal/file.h). Before a writer can be answered without a sync, the held records have to be written,
+// WriteBuffering: decides whether records are held in memory until the next sync. This is possible while all writers
+// wait for the disk anyway. A sync is then a single direct write without a thread switch, if the file system supports
+// it (native/core/wal/file.h). Before a writer can be answered without a sync, the held records have to be written,
 // because the operating system must have the record of that writer.
 //
 // Held records cannot be written while a sync is running. They then stay in memory until it ends, and later writes are

@@ -27,8 +27,9 @@ export function garbageShareOf(version: Version): number {
 }
 
 /**
- * The garbage beyond the limit, as the number of tables on level 0 that would delay writers as much. They are slowed down
- * from a twentieth of a large database on, but never stopped.
+ * How far the value GC is behind. Backpressure slows writers down by the number of tables on level 0, so the garbage
+ * above `garbageMax.busy` is converted to that scale. The result reaches `level0Slow` when this excess is a twentieth
+ * of the rest of a large database. It stays below `level0Stop`, so garbage never stops writers.
  */
 export function garbageBacklogOf(version: Version, memtableBytes: number): number {
   const { garbage, rest } = sizesOf(version)

@@ -1,10 +1,11 @@
 // Lineage: tells whether a position of a change feed belongs to the history of this database. A sequence alone does not,
 // because a copy of the database gives out the same sequences for other writes.
 //
-// 1. A *lineage* is one history of writes. Its random id is stored as `line`. A checkpoint, a restored backup and a repaired database begin a new lineage when
-//    they are first opened for writing. The lineage of a cluster is named after the cluster's id, which a recovery changes.
-// 2. A new lineage skips a wide, random range of sequences. So a bare sequence of another lineage is almost certainly before
-//    the start of the log or after its end.
+// 1. A *lineage* is one history of writes. Its random id is stored as `line`. A checkpoint, a restored backup and a
+//    repaired database begin a new lineage when they are first opened for writing. The lineage of a cluster is named
+//    after the cluster's id, which a recovery changes.
+// 2. A new lineage skips a wide, random range of sequences. So a bare sequence of another lineage is almost certainly
+//    before the start of the log or after its end.
 // 3. Each open for writing begins a *session* with a random id. A position names the session that has written its
 //    sequence. That reveals a directory that was copied or rolled back without varve, and writes that a crash has lost.
 //    A cluster has no sessions, because it never takes back a committed write.

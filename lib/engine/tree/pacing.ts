@@ -1,5 +1,5 @@
 // Pacing: slows down a compaction that is not urgent while the database is being written to, by letting it rest between
-// pieces of its work.
+// slices of its work.
 //
 // If writers wait for syncs, this leaves the disk to them. Otherwise it leaves the processors to the event loop and to
 // flushes, because together with a compaction these can need more processors than there are. The host of a virtual

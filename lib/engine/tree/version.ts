@@ -1,8 +1,8 @@
 // Version: the immutable set of tables on each level. VersionEdit: the difference between two versions.
 //
 // Tables of level 0 may overlap and are sorted from newest to oldest. On deeper levels they are disjoint and sorted by
-// key. After the last level, `levels` has the value files (native/core/table/value_files.h), sorted by their sequences. They
-// have the format of tables, so code that copies, verifies or removes files need not tell them apart.
+// key. After the last level, `levels` has the value files (native/core/table/value_files.h), sorted by their sequences.
+// They have the format of tables, so code that copies, verifies or removes files need not tell them apart.
 
 import type native from '#native'
 import { assert } from '../../base/assert.ts'
@@ -73,7 +73,10 @@ export interface Lineage {
   readonly sessions: readonly (readonly [id: string, after: number])[]
   /** In a copy: the position at which it left the original, and the sequence of the same state in this lineage. */
   readonly fork?: { readonly origin: ResumePoint; readonly sequence: number; readonly seal?: number }
-  /** In a copy that `restoreIfMissing` has made: the chunk that has sealed the archive. The new lineage keeps it in `fork`. */
+  /**
+   * In a copy that `restoreIfMissing` has made: the chunk that has sealed the archive. The new lineage keeps it in
+   * `fork`.
+   */
   readonly seal?: number
   /** If the data has been in a cluster: the lineages that it has come from, the newest first. */
   readonly origins?: readonly string[]

@@ -3,8 +3,8 @@
 //
 // 1. `position` describes the last applied entry, with the membership at that entry. Memtables are frozen at such a
 //    position, so a flushed table always ends with a complete entry.
-// 2. A record becomes visible as a whole. Between slices of records, and between the sub-batches of a long one, the event loop
-//    may continue. Applying waits while flushes do not keep up. Committed entries are never refused.
+// 2. A record becomes visible as a whole. Between slices of records, and between the sub-batches of a long one, the
+//    event loop may continue. Applying waits while flushes do not keep up. Committed entries are never refused.
 
 import native from '#native'
 import { assert } from '../../base/assert.ts'

@@ -1,10 +1,16 @@
-// BlockedWrites: the writes that wait for the build of a unique index, which cannot recognise a duplicate before its end.
-// They wait here and not in the write queue, because the build itself writes, and so that reads and other spaces go on.
+// BlockedWrites: holds writes back before they reach the Writer. Unlike the write queue, which delays all later reads
+// and writes, it delays only those of the spaces or keys concerned. There are two causes:
 //
-// 1. A write is blocked if it puts something and touches a guarded space, or if it touches a space of a blocked write.
-//    So the writes of each space keep their order.
-// 2. The write of a decision is never blocked: the decision waits before it reads (decisions.ts).
-// 3. Long calls of collections wait and run here, too (`hold`). A write is also blocked if it touches one of their keys.
+// - A *guard* lies on a space while a unique index of it is built, because the index cannot detect a duplicate until it
+//   is complete. A batch with a put that touches the space is blocked.
+// - *Held work* is a long call of a collection, which runs over many turns of the event loop (`hold`). It *claims* its
+//   keys, and a batch that touches one of them is blocked.
+//
+// 1. Blocked writes and held work form one chain of promises, and run in the order of their calls.
+// 2. A batch is also blocked if it touches a space that has a blocked write. So the writes of a space keep their order.
+// 3. A read of a key waits for the blocked writes and the held work on that key (`blockedAt`).
+// 4. Writes within `pass` are never blocked. Held work writes in this way. So does a decision, which must write at
+//    once, and therefore waits before it reads (decisions.ts).
 
 import { noop } from '../../base/empty.ts'
 import { textOf } from '../../base/key-text.ts'
@@ -13,7 +19,7 @@ import { operationsOf } from '../../bytes/batch-reader.ts'
 import { textOfKey } from '../../bytes/codec.ts'
 import type { Turn } from '../read/turn.ts'
 
-/** The blocked writes of one space. */
+/** The blocked writes and the held work of one space. Each is represented by a promise of its end. */
 export interface Blocked {
   /** Resolves when they have been submitted or refused. */
   last: Promise<void>
@@ -21,10 +27,11 @@ export interface Blocked {
   readonly keys: Map<string, Promise<void>>
   /** The last of them that deletes a range. */
   range: Promise<void> | undefined
-  /** The last of them that is no held work. Only held work lets the writes of other keys pass. */
+  /** The last blocked write. Undefined if there is only held work, which writes of other keys may overtake. */
   write: Promise<void> | undefined
 }
 
+/** A space, as far as this file uses it. */
 export interface Blockable {
   readonly id: number
   blocked: Blocked | undefined
@@ -39,6 +46,7 @@ const operationWeight = 8
 export class BlockedWrites {
   readonly #turn: Turn
   readonly #guards = new Map<Promise<void>, Blockable>()
+  /** The end of the chain; undefined if nothing is blocked or held. */
   #last: Promise<void> | undefined
   /** The last held work. */
   #held: { readonly last: Promise<void>; readonly claims: Claims; isJoinable: boolean } | undefined
@@ -48,7 +56,7 @@ export class BlockedWrites {
     this.#turn = turn
   }
 
-  /** Whether a write has to go through `write`. */
+  /** Whether a write might be blocked. If not, its caller can skip `write` and use the Writer directly. */
   get isActive(): boolean {
     return (this.#guards.size > 0 || this.#last !== undefined) && !this.#isPassing
   }
@@ -71,7 +79,10 @@ export class BlockedWrites {
     return undefined
   }
 
-  /** Resolves when the blocked writes of the spaces have been submitted; undefined if there are none. Default: all spaces. */
+  /**
+   * Resolves when the blocked writes of the spaces have been submitted; undefined if there are none. Default: all
+   * spaces.
+   */
   lastOf(spaces?: readonly Blockable[]): Promise<void> | undefined {
     if (this.#last === undefined) return undefined
     if (spaces?.some(({ blocked }) => blocked !== undefined) === false) return undefined
@@ -92,7 +103,10 @@ export class BlockedWrites {
     return last
   }
 
-  /** Whether this result of `hold` is the last work, and nothing waits for it. */
+  /**
+   * Whether the caller of `hold` may add further calls to its work; `last` is what `hold` has returned. It may not once
+   * anything waits for the work, because the added calls would overtake that.
+   */
   isJoinable(last: Promise<void>): boolean {
     return last === this.#last && this.#held?.isJoinable === true
   }
@@ -134,6 +148,7 @@ export class BlockedWrites {
     return submitted.then(({ written }) => written)
   }
 
+  /** Appends to the chain. The claims are released when `submitted` settles. */
   #add(claims: Claims, submitted: Promise<unknown>): Promise<void> {
     const end = (): void => {
       if (this.#last === last) this.#last = undefined
@@ -145,6 +160,7 @@ export class BlockedWrites {
     return last
   }
 
+  /** Records the last element of the chain as the newest writer of these keys. */
   #claim(claims: Claims, space: Blockable, keys: readonly string[]): Blocked {
     const last = this.#last as Promise<void>
     space.blocked ??= { last, keys: new Map(), range: undefined, write: undefined }
@@ -158,6 +174,7 @@ export class BlockedWrites {
     return space.blocked
   }
 
+  /** Appends a blocked write to the chain, and claims its keys. */
   #note(batch: Batch, spaces: readonly Blockable[], submitted: Promise<unknown>): void {
     const claims: Claims = new Map()
     const last = this.#add(claims, submitted)
@@ -178,6 +195,7 @@ function release(space: Blockable, keys: readonly string[], ended: Promise<void>
   if (blocked.write === ended) blocked.write = undefined
 }
 
+/** Whether the batch has to wait for an earlier blocked write, or for held work. */
 function isBehind(batch: Batch, spaces: readonly Blockable[]): boolean {
   if (spaces.every(({ blocked }) => blocked === undefined)) return false
   if (spaces.some(({ blocked }) => blocked?.write !== undefined)) return true

@@ -1,5 +1,8 @@
-// Completion: adds the derived operations to a batch. That reads the entries which the batch replaces. If these are not
-// in memory, the batch waits in the write queue while read threads fetch them.
+// Completion: completes a batch with its *derived* operations, which update the indexes of the spaces that it writes.
+//
+// To remove the old index entries, it has to read the values that the batch replaces. `prepare` tries that without
+// waiting. If a value is not in memory, it starts a fetch and takes the added operations back, and the batch waits in
+// the write queue for the next round. `finish` is called just before the batch is written.
 
 import type { Batch } from '../../bytes/batch.ts'
 import { addDerived, type Derived, type Fetches } from './derived.ts'
@@ -13,6 +16,7 @@ export class Completion {
   #fetching: Promise<unknown> | undefined
   #rounds = 0
   #isDone = false
+  /** The error of the last round, such as a duplicate in a unique index. Only that of the final round counts. */
   #failure: { readonly error: unknown } | undefined
 
   constructor(batch: Batch, spaces: ReadonlyMap<number, Derived>) {
@@ -21,8 +25,8 @@ export class Completion {
   }
 
   /**
-   * Completes the batch from memory, or else returns a promise after which to try again. Unless `isNext`, earlier
-   * writes are not applied yet, so it only fetches what it will probably need.
+   * Makes one round. Returns a promise if it has to be called again after a fetch. `isNext` says that all earlier
+   * writes are applied. Without it the values may still change, so the round only warms the cache.
    */
   prepare(isNext: boolean): Promise<unknown> | undefined {
     if (this.#fetching !== undefined || this.#rounds++ >= roundsMax) return this.#fetching

@@ -1,6 +1,10 @@
-// Decisions: runs functions that read the latest state and write operations that depend on it, with no other write in
-// between. This works without locks, because there is only one writer and these functions are synchronous. If a
-// function needs a block from the disk, the block is fetched first, and the function runs again from the start.
+// Decisions: runs atomic read-modify-writes, such as `putIf`, `increment` and the commit of a transaction.
+//
+// A *decision* is a synchronous function that reads the latest state and writes depending on it. It needs no lock: it
+// runs when all earlier writes are applied, and no other code can write before it returns. For the same reason it
+// cannot wait for the disk. If a block is not in memory, it returns a CacheMiss without having written. The block is
+// then fetched into the cache, and the function runs again from its start. Other writes may happen between two
+// attempts.
 
 import { CacheMiss } from '../../base/source.ts'
 import { diskNeeded, type Tier, tiers } from '../read/reader.ts'
@@ -26,8 +30,9 @@ export class Decisions {
   }
 
   /**
-   * Runs `decide` when all earlier writes are visible. If `decide` writes, this is the next record in the log. `spaces`
-   * are those into which it may write; undefined if they are not known.
+   * Runs `decide` when all earlier writes are visible. If it writes, that is the next record in the log. `tier` tells
+   * its reads whether they may block on the disk. `spaces` are those into which it may write, or undefined for any: it
+   * waits for their blocked writes and for the builds of their unique indexes (blocked-writes.ts).
    */
   async run<Result>(
     spaces: readonly Blockable[] | undefined,
@@ -40,7 +45,7 @@ export class Decisions {
     for (let fetches = 0; ; fetches++) {
       for (let waiting = obstacle(); waiting !== undefined; waiting = obstacle()) {
         await waiting
-        // Writes that wait for the disk could follow one another without end.
+        // New deferred writes could keep the write queue busy forever and starve the decision, so they are forced.
         this.#writer.drainDeferred()
       }
       // The database may have been closed while this decision waited.

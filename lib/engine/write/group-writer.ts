@@ -1,8 +1,11 @@
-// GroupWriter: writes a submitted group with one native call, which appends it to the write-ahead log, applies it to
-// the memtable and makes it visible. It then answers the callers as soon as the durability that each asked for is
-// reached.
+// GroupWriter: writes a group that the Writer has submitted. One native call appends it to the write-ahead log, inserts
+// it into the memtable and makes it visible to reads.
 //
-// After an error of the log nothing more is written: `failure` is the error for all later calls.
+// The callers are answered separately from that. Those that asked for a sync wait for it, and backpressure.ts delays
+// all of them while flushes and compactions do not keep up.
+//
+// A full disk fails only the groups that meet it. After another I/O error the content of the log is unknown, so the
+// database is *poisoned*: all later writes fail with `failure`.
 
 import native from '#native'
 import { nativeCode, poisoned, toVarveError } from '../../base/errors.ts'
@@ -39,7 +42,7 @@ export class GroupWriter {
   readonly counts = { operations: 0, records: 0, payloadBytes: 0 }
   /** The error after which nothing more is written. A plain field, because each put reads it. */
   failure: Error | undefined = undefined
-  /** Whether the process has read since the last group. Reads set it. */
+  /** Set by each read. It tells the next sync that the process does more than wait for its writes. */
   hasRead = false
 
   constructor(context: GroupWriterContext, isThreadWriting: () => boolean) {
@@ -73,7 +76,10 @@ export class GroupWriter {
     this.answer(group)
   }
 
-  /** Writes the group on a thread. Never rejects. The returned function ends the write on the event loop. */
+  /**
+   * Writes the group on a thread. Never rejects. It resolves to a function that answers the callers. The write queue
+   * calls that after it has marked the thread as finished, so that a full memtable can be replaced.
+   */
   async writeOnThread(group: WriteGroup, batch: Batch): Promise<() => void> {
     const { engine, log, clock } = this.#context
     const { frame, payloadBytes, operations } = batch
@@ -101,6 +107,7 @@ export class GroupWriter {
     if (nativeCode(error) === 'NO_SPACE') this.#context.log.sealActive()
   }
 
+  /** Reports a written group to the counters and the background work, and freezes the memtable if it is full. */
   #noteWritten({ durable }: WriteGroup, { payloadBytes, operations }: Batch, memtableBytes: number): void {
     const { log, tree, scheduler, idleMaintenance, durability, budget } = this.#context
     idleMaintenance.noteWrite()
@@ -145,7 +152,10 @@ export class GroupWriter {
     if (!isHeld) this.backpressure.admit(group)
   }
 
-  // The number of operations that only wait for the sync; 0 if the process has also read since the last group.
+  /**
+   * The hint for `Log.sync`, which may sync on the event loop if that has nothing else to do: the number of operations
+   * that wait, or 0 if the process has also read since the last hint.
+   */
   #writesAlone({ weight }: WriteGroup): number {
     const { hasRead } = this
     this.hasRead = false

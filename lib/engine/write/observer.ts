@@ -1,5 +1,10 @@
-// WriteObservers: shows every operation that reaches the log to one listener, in order, whichever thread has made the write.
-// An operation is shown once it is visible, and before a decision can run on it. A watcher sees those of some keys.
+// WriteObservers: reports written operations to at most two observers.
+//
+// - The *listener* gets all operations. It is a server that shares the database with a program.
+// - The *watcher* needs only those of some keys. It wakes the calls that wait for an element of a collection.
+//
+// Operations are reported in the order of the log, once they are visible and before a decision can read them. Those of
+// a large group, which a thread writes, are reported in slices.
 
 import type { Batch } from '../../bytes/batch.ts'
 import { type KeyFilter, type LoggedOperation, operationsOf } from '../../bytes/batch-reader.ts'

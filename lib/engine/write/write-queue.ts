@@ -1,15 +1,20 @@
-// WriteQueue: applies large write groups on a thread, one at a time, so that they do not block the event loop. Later
-// groups wait behind them, which keeps the order. Between two groups no thread uses the log or the memtable, so both
-// can be replaced at that moment, even if large groups follow one another.
+// WriteQueue: the write groups that could not be applied at once, in their order. It is usually empty. It holds:
+//
+// - large groups, which a thread writes so that they do not block the event loop (`start`);
+// - deferred writes, which have to read before their operations are known (`prepare`);
+// - ordinary groups that were submitted after one of these, and must not overtake it.
+//
+// The groups are written one at a time. Two kinds of work run between them: reads that were called at that point of the
+// order (`inOrder`), and work that needs the log or the memtable while no thread uses them (`whenFree`).
 
 import type { Turn } from '../read/turn.ts'
 
 export interface QueuedGroup {
-  /** The number of operations. */
+  /** The cost of writing it on the event loop, in point reads (read/turn.ts). */
   readonly weight: number
-  /** Only for a large group: writes it on a thread. Never rejects. The returned function ends the write. */
+  /** Only for a large group: writes it on a thread. Never rejects. The returned function answers the callers. */
   readonly start?: (() => Promise<() => void>) | undefined
-  /** Called when the group is the next one. Returns a promise if `writeNow` would have to wait for the disk. */
+  /** Called when the group is at the front. It returns a promise while it is not ready, and is then called again. */
   readonly prepare?: () => Promise<unknown> | undefined
   /** Writes the group on the event loop. */
   writeNow(): void
@@ -32,6 +37,7 @@ export class WriteQueue {
   #isOccupied = false
   /** The group that a thread is writing. */
   #onThread: Queued | undefined
+  /** The calls of `whenFree` that wait. */
   #between: (() => void)[] = []
 
   constructor(turn: Turn) {
@@ -64,7 +70,7 @@ export class WriteQueue {
       const { group } = next
       const preparing = group.prepare?.()
       if (preparing !== undefined) {
-        // The group stays in the queue, so `writeNow` can still write it in its place.
+        // The group stays in the queue meanwhile, so that a synchronous read can still force its write (`writeNow`).
         await preparing
         continue
       }
@@ -76,7 +82,8 @@ export class WriteQueue {
         this.#end(next, end)
         for (const work of this.#between.splice(0)) work()
       } else this.#end(next, () => group.writeNow())
-      // Even without a pause, the calls that have waited for this group continue before the next one is written.
+      // This lets the event loop continue after much work. In any case it yields one microtask, in which the code that
+      // awaits this group continues before the next group is written.
       await this.#turn.spend(group.start === undefined ? group.weight : 1)
     }
     this.#isProcessing = false
@@ -89,15 +96,16 @@ export class WriteQueue {
     resolve()
   }
 
-  /** Writes all waiting groups on the event loop. REQUIRES: no thread is writing. */
+  /** For a synchronous read: writes all waiting groups on the event loop. REQUIRES: the thread has finished. */
   writeNow(): void {
-    // The group of the thread is applied, although the event loop has not heard of that yet.
+    // The thread has applied its group, but its promise has not resolved yet. Its reads precede the next group.
     if (this.#onThread !== undefined) runAll(this.#onThread.reads)
     while (this.#queue.length > 0) {
       const next = this.#queue.shift() as Queued
       this.#end(next, () => next.group.writeNow())
     }
-    // Only the group on the thread is left. A loop that waited for a resolved promise would never let it end.
+    // `#last` has resolved, but the thread's group still counts in `#left`. A caller that awaits `last` in a loop would
+    // spin in microtasks, and the event loop would never deliver the thread's result. So `last` gets a new promise.
     if (this.isWriting) this.#last = this.whenFree(() => undefined)
   }
 
@@ -106,7 +114,10 @@ export class WriteQueue {
     return runFrom(this.isWriting || this.#isOccupied ? this.#between : undefined, work)
   }
 
-  /** Makes `whenFree` wait for other work. REQUIRES: the write queue has no groups, as in a member of a cluster. */
+  /**
+   * Makes `whenFree` wait until `work` has ended. A cluster member uses it while it applies a long entry in slices
+   * (applier.ts). REQUIRES: the queue is empty, as it always is in a member.
+   */
   async occupy(work: () => Promise<void>): Promise<void> {
     this.#isOccupied = true
     try {

@@ -1,8 +1,16 @@
-// Writer: the start of the write path. The operations of one event-loop turn are collected in a batch (the write
-// group). A microtask submits the group, and group-writer.ts writes it and answers the callers.
+// Writer: the start of the write path. It makes reads and writes take effect in the order of their calls.
 //
-// A read that begins after a write call submits the open group first, so it sees that write. Large groups are written
-// on a thread (write-queue.ts), and later groups wait behind them.
+// A write call only encodes its operations into a batch, which it shares with the calls around it: the *open group*.
+// The group is *submitted* by the next microtask, when it has grown large, or when a read begins (`drain`). Later
+// writes then open a new group. A submitted group takes one of two ways:
+//
+// - Usually group-writer.ts writes it at once to the log and the memtable. It is then *applied*: reads see it.
+// - It waits in the write queue (write-queue.ts) if it is so large that a thread has to write it, or if that queue is
+//   not empty.
+//
+// Some writes have to read first: those into a space with indexes, and the calls of collections. If they cannot read at
+// once, they are *deferred*: they take a place in the write queue, and compute their operations when they reach its
+// front.
 
 import native from '#native'
 import { VarveError } from '../../base/errors.ts'
@@ -25,26 +33,30 @@ export interface WriterContext extends GroupWriterContext {
 // per call.
 const resolved = Promise.resolve()
 
-/** The cost of an operation on an indexed space, in point reads. */
+/** The cost of an operation on an indexed space. Weights are counted in point reads (read/turn.ts). */
 const deferredWeight = 8
 
 export class Writer {
   readonly #context: WriterContext
   #batch = new Batch()
+  /** The promises of the open group, whose operations are in `#batch`. Undefined if no group is open. */
   #group: WriteGroup | undefined
   /** Groups that are too large for the event loop, and the groups behind them. */
   readonly #queue: WriteQueue
   readonly #groups: GroupWriter
-  /** The last sequence of the groups in the write queue. */
+  /** The last sequence of the groups in the write queue. A deferred write counts once its operations are known. */
   #queuedSequence = 0
-  /** The number of batches in the write queue whose derived operations are not known yet. */
+  /** The number of deferred writes in the write queue. */
   #deferred = 0
   #isOwn = false
   #closed = false
-  /** Whether work that was deferred is running. Everything before it is applied, and its writes bypass the write queue. */
+  /** True while the work of `defer` runs. It is at the front of the write queue, so its own writes skip the queue. */
   #isAtFront = false
   #frontBatch: Batch | undefined
-  /** Is called once, before the next read or write. It submits the writes that its owner has held back. */
+  /**
+   * A caller that gathers writes outside of the writer, as the calls of collections do, sets this to a function that
+   * hands them over. The writer calls it once, before the next read or write, which therefore cannot overtake them.
+   */
   beforeNext: (() => void) | undefined = undefined
 
   constructor(context: WriterContext) {
@@ -134,7 +146,10 @@ export class Writer {
     return this.#join(sync)
   }
 
-  /** `batch` in a database with indexes. `each` returns the indexed spaces that it has written into. */
+  /**
+   * `batch` in a database with indexes: it adds the changes of the index entries (completion.ts). `each` returns the
+   * indexed spaces that it has written into.
+   */
   derivedBatch(
     each: (batch: Batch) => ReadonlyMap<number, Derived> | undefined,
     sync: boolean,
@@ -142,7 +157,7 @@ export class Writer {
   ): Promise<void> {
     const refusal = this.#refusal()
     if (refusal !== undefined) return Promise.reject(refusal)
-    // Deriving reads the result of the open group.
+    // The index entries depend on the values that the batch replaces, so all earlier writes have to be applied first.
     const isNext = this.drain() === undefined
     const batch = begun ?? this.#batch
     if (begun === undefined) batch.beginBatch()
@@ -165,7 +180,10 @@ export class Writer {
     return this.#join(sync)
   }
 
-  /** Gives the writes of the call groups of their own, which the listener of the observers recognises. */
+  /**
+   * Puts the writes that `write` makes into separate groups, which are marked `isOwn`. A server that shares the
+   * database with a program uses the mark to tell its own writes from those of the program (observer.ts).
+   */
   own<Result>(write: () => Result): Result {
     this.#submit()
     this.#isOwn = true
@@ -177,6 +195,7 @@ export class Writer {
     }
   }
 
+  /** Queues a batch whose index entries cannot be computed yet, as a group by itself. */
   #defer(completion: Completion, sync: boolean): Promise<void> {
     const { batch } = completion
     const group = newGroup()
@@ -197,7 +216,7 @@ export class Writer {
         group.rejectDurable(error as Error)
       }
     }
-    // Many small batches may wait at once.
+    // The queue keeps the old batch. The new one starts small, because many deferred batches may wait at once.
     this.#batch = new Batch(512)
     this.#queuedSequence = this.#submittedSequence()
     this.#deferred++
@@ -206,8 +225,9 @@ export class Writer {
   }
 
   /**
-   * Gives work that reads and writes its place in the write queue. It is called when the earlier writes are applied, and again
-   * after each promise that it returns. With `isForced` it has to finish, because a synchronous read waits for it.
+   * Queues work that reads and then writes. `work(false)` is called when all earlier writes are applied. If it has to
+   * wait, it returns a promise and is called again after that. The last call is always `work(true)`, which has to
+   * finish what is left, even by blocking on the disk. A synchronous read can bring that call forward.
    */
   defer(work: (isForced: boolean) => Promise<unknown> | undefined): void {
     this.drain()
@@ -220,7 +240,7 @@ export class Writer {
     this.#groups.track(this.#queue.add({ weight: 1, prepare: () => this.#atFront(() => work(false)), writeNow }))
   }
 
-  // The writes of later calls are set aside meanwhile.
+  /** Runs deferred work. The open group belongs to later calls, so it is set aside, and the work gets a new one. */
   #atFront<Result>(work: () => Result): Result {
     const [batch, group, { beforeNext }] = [this.#batch, this.#group, this]
     this.#frontBatch ??= new Batch()
@@ -239,7 +259,7 @@ export class Writer {
     }
   }
 
-  /** @see beforeNext */
+  /** Calls `beforeNext`, if it is set. */
   interrupt(): void {
     const { beforeNext } = this
     if (beforeNext === undefined) return
@@ -248,8 +268,8 @@ export class Writer {
   }
 
   /**
-   * Submits the open group, so that a read that begins next sees it. Returns a promise if a thread still has to apply
-   * it.
+   * Has to precede a read: submits the open group. Returns undefined if all earlier writes are applied, or else a
+   * promise that resolves when they are. It does not wait for a sync.
    */
   drain(): Promise<unknown> | undefined {
     this.interrupt()
@@ -259,8 +279,9 @@ export class Writer {
   }
 
   /**
-   * For a read to which `drain` has just returned a promise: runs it after the earlier writes and before all later
-   * ones. A reaction to that promise could come too late, because a synchronous read applies all writes at once.
+   * Runs a read after all earlier writes and before all later ones. Awaiting `drain` does not ensure the second part,
+   * because `drainSync` may apply later writes before the awaiting code continues. REQUIRES: `drain` has just returned
+   * a promise.
    */
   inOrder<Result>(read: () => Result | Promise<Result>, _snapshot: object | undefined): Promise<Result> {
     return this.#queue.inOrder(read)
@@ -276,7 +297,7 @@ export class Writer {
     this.#queue.writeNow()
   }
 
-  /** Blocks until the batches are applied that wait for their derived operations. */
+  /** `drainSync`, but only if the write queue has deferred writes. */
   drainDeferred(): void {
     if (this.#deferred > 0) this.drainSync()
   }
@@ -314,12 +335,14 @@ export class Writer {
     if (this.#closed) throw new VarveError('VARVE_CLOSED', 'The database is closed.')
   }
 
+  /** Every write call begins here. Returns the error with which it has to fail, if there is one. */
   #refusal(): Error | undefined {
     this.interrupt()
     if (this.#closed && !this.#isAtFront) return new VarveError('VARVE_CLOSED', 'The database is closed.')
     return this.#groups.failure ?? this.#context.refusal
   }
 
+  /** Returns the promise for the operations that were just added to `#batch`, and opens a group if none is open. */
   #join(sync: boolean): Promise<void> {
     let group = this.#group
     if (group === undefined) {
@@ -336,6 +359,7 @@ export class Writer {
     return result
   }
 
+  /** Ends the open group, and writes it or adds it to the write queue. */
   #submit(): void {
     const group = this.#group
     const batch = this.#batch

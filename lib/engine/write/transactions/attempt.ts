@@ -1,4 +1,4 @@
-// Attempt: one run of the function of a transaction: its snapshot, its reads and its writes.
+// Attempt: one call of the function of a transaction, with its snapshot, its reads and its writes.
 //
 // Transactions are serializable. The read set contains the sequence of each key that was read (or its absence), and for
 // ranges the consumed part with its number of entries. At the commit the writer checks that all of this is unchanged,

@@ -153,7 +153,10 @@ export class KeyIndex {
   }
 }
 
-/** The rows are not initialized. Few of them come from the pool of Buffer, which is much faster than memory of their own. */
+/**
+ * The rows are not initialized. Few of them come from the pool of Buffer, which is much faster than memory of their
+ * own.
+ */
 function rowsOf(count: number): Int32Array {
   const { buffer, byteOffset } = Buffer.allocUnsafe(4 * fields * count)
   return new Int32Array(buffer, byteOffset, fields * count)

@@ -1,6 +1,8 @@
-// StoredSource: the entries of a database as a Source. It shows either the latest state, and is then valid only until
-// the event loop continues, or a snapshot. A snapshot keeps what its fetches have read, so a repeated read succeeds
-// whatever the caches hold.
+// StoredSource: the stored entries of a database as a Source. It shows a snapshot, or else the latest state. A source
+// of the latest state is valid only until the event loop continues.
+//
+// A source of a snapshot keeps the result of each fetch. So the read that is repeated after a CacheMiss succeeds, even
+// if the block cache has dropped the block again.
 import native from '#native'
 import { isCorruption, type VarveError } from '../../../base/errors.ts'
 import { cacheBucketOf, cacheBuckets } from '../../../base/hash.ts'
@@ -50,20 +52,25 @@ export interface SourceContext {
 export interface SourceOptions {
   /** The id of the space with this number; undefined if nothing was ever written into it. */
   readonly idOf: (space: number) => number | undefined
-  /** The source closes it. */
+  /** Without a snapshot, the source shows the latest state. Closing the source closes the snapshot. */
   readonly snapshot?: Snapshot | undefined
-  /** `blocking`: reads wait for the disk instead of throwing a CacheMiss. `short`: they also throw one for a long value. */
+  /**
+   * `blocking`: reads wait for the disk instead of throwing a CacheMiss. `short`: they also throw one for a long value.
+   */
   readonly mode?: 'blocking' | 'short' | undefined
   /** Pages leave out the entries that expire up to this time, although `get` returns them. */
   readonly dueMs?: number | undefined
-  /** It may be read while the database closes, which waits for its user or closes its snapshot. */
+  /**
+   * Allows reads after `close` of the database was called, so that calls that were accepted before can finish. That is
+   * safe only if `close` waits for the code that uses the source, or closes the snapshot, which makes reads throw.
+   */
   readonly outlastsClose?: boolean
 }
 
 interface Fetched {
   readonly entry?: StoredEntry | undefined
   readonly page?: Page
-  /** The repeated read throws it, so that its caller can do without the page. */
+  /** The fetch has met a damaged block. The repeated read throws this error, so that its caller can handle it. */
   readonly damage?: VarveError
   isTaken: boolean
 }
@@ -77,7 +84,7 @@ interface Recent {
 const encodings = { key: keyEncodingOf('buffer'), value: valueEncodingOf('buffer') }
 const keysOnly = { key: encodings.key, value: undefined }
 const noBytes = Buffer.alloc(0)
-/** The fetch of such a page is like that of an entry: a few blocks, which the cache keeps. */
+/** A page of up to this many entries needs only a few blocks, so its CacheMiss does not count as long. */
 const shortPageEntriesMax = 64
 const lastPage: Page = { entries: [], rest: undefined }
 

@@ -38,7 +38,10 @@ export interface Savepoint {
 export interface WorkspaceOptions {
   /** Writes that were made before. */
   readonly writes?: WriteSet
-  /** Is called before each put that is not shrinking, with the size that all writes have with it. It throws to refuse it. */
+  /**
+   * Is called before each put that is not shrinking, with the size that all writes have with it. It throws to refuse
+   * it.
+   */
   readonly checkRoom?: (bytes: number) => void
 }
 
@@ -93,7 +96,9 @@ export class Workspace implements Source {
     return this.#merges ? this.#bytes - this.#set.replacedBytes : this.#bytes
   }
 
-  /** What the log gets of the writes from `start` up to `end`, if they are stored atomically with those up to `unitEnd`. */
+  /**
+   * What the log gets of the writes from `start` up to `end`, if they are stored atomically with those up to `unitEnd`.
+   */
   logged(start = 0, end: number = this.writes.length, unitEnd: number = end): readonly Write[] {
     return this.#set.logged(start, end, this.#merges ? unitEnd : 0)
   }
@@ -257,8 +262,8 @@ export class Workspace implements Source {
   }
 
   /**
-   * Takes over all that another workspace has done. REQUIRES: its source showed what this workspace shows, and this one has
-   * no swap. `spaceOf` translates the numbers of its spaces.
+   * Takes over all that another workspace has done. REQUIRES: its source showed what this workspace shows, and this one
+   * has no swap. `spaceOf` translates the numbers of its spaces.
    */
   absorb(other: Workspace, spaceOf?: (space: number) => number): void {
     if (other.grows) this.#checkRoom?.(this.bytes + other.bytes)

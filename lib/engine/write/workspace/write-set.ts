@@ -137,9 +137,9 @@ export class WriteSet {
   }
 
   /**
-   * Frees the values of the merged puts from `start` on that were replaced, and returns their size. The others are copied,
-   * because each may keep many replaced ones in memory. REQUIRES: the writes from `start` on are one atomic unit, and are
-   * taken back all or none.
+   * Frees the values of the merged puts from `start` on that were replaced, and returns their size. The others are
+   * copied, because each may keep many replaced ones in memory. REQUIRES: the writes from `start` on are one atomic
+   * unit, and are taken back all or none.
    */
   compact(start: number): number {
     const { writes } = this
