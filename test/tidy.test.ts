@@ -52,9 +52,9 @@ describe('layers', () => {
       `let tree: import('../engine/tree/lsm-tree.ts').LsmTree`
     ]
     for (const form of forms) expect(layerFaults([file('lib/bytes/batch.ts', form)])).toHaveLength(1)
-    expect(layerFaults([file('lib/engine/tree/lsm-tree.ts', `import { batch } from '../../bytes/batch.ts'`)])).toEqual(
-      []
-    )
+    expect(
+      layerFaults([file('lib/engine/tree/lsm-tree.ts', `import { invalid } from '../../base/errors.ts'`)])
+    ).toEqual([])
   })
 
   test('finds the core reaching up, a path that is not from native/, and a file without a group', () => {

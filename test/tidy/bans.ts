@@ -2,7 +2,7 @@
 import ts from 'typescript'
 import { blank } from './cpp.ts'
 import type { SourceFile } from './files.ts'
-import { lineAt } from './files.ts'
+import { lineAt, parse } from './files.ts'
 
 interface Ban {
   readonly what: string
@@ -123,8 +123,9 @@ export const bans: readonly Ban[] = [
 ]
 
 // Returns the text of a TypeScript file with spaces in place of comments and literals.
-function blankTypescript({ path, text }: SourceFile): string {
-  const source = ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true)
+function blankTypescript(file: SourceFile): string {
+  const { text } = file
+  const source = parse(file)
   const kept = new Array<string>(text.length).fill(' ')
   const keep = (node: ts.Node): void => {
     if (
@@ -144,9 +145,13 @@ function blankTypescript({ path, text }: SourceFile): string {
   return kept.join('')
 }
 
+const blanked = new WeakMap<SourceFile, string>()
+
 function codeOf(file: SourceFile): string {
-  if (typescript.test(file.path)) return blankTypescript(file)
-  return cpp.test(file.path) ? blank(file.text) : file.text
+  if (!typescript.test(file.path)) return cpp.test(file.path) ? blank(file.text) : file.text
+  const code = blanked.get(file) ?? blankTypescript(file)
+  blanked.set(file, code)
+  return code
 }
 
 /** Returns a message for each place in the file that matches a ban. */
@@ -162,8 +167,9 @@ export function banFaults(file: SourceFile, table: readonly Ban[] = bans): strin
 }
 
 /** Returns a message for each use of the type `any` in a TypeScript file. */
-export function anyFaults({ path, text }: SourceFile): string[] {
-  const source = ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true)
+export function anyFaults(file: SourceFile): string[] {
+  const { path, text } = file
+  const source = parse(file)
   const faults: string[] = []
   const visit = (node: ts.Node): void => {
     if (node.kind === ts.SyntaxKind.AnyKeyword) {

@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import ts from 'typescript'
 
 export const root = fileURLToPath(new URL('../..', import.meta.url))
 
@@ -40,5 +41,16 @@ export function filesMatching(pattern: RegExp): SourceFile[] {
 
 /** Returns the number of the line that contains the offset. The first line has the number 1. */
 export function lineAt(text: string, offset: number): number {
-  return text.slice(0, offset).split('\n').length
+  let line = 1
+  for (let at = text.indexOf('\n'); at >= 0 && at < offset; at = text.indexOf('\n', at + 1)) line++
+  return line
+}
+
+const syntaxTrees = new WeakMap<SourceFile, ts.SourceFile>()
+
+/** Parses a file of TypeScript or JavaScript, once for all checks. */
+export function parse(file: SourceFile): ts.SourceFile {
+  const tree = syntaxTrees.get(file) ?? ts.createSourceFile(file.path, file.text, ts.ScriptTarget.Latest, true)
+  syntaxTrees.set(file, tree)
+  return tree
 }

@@ -2,7 +2,7 @@
 import { posix } from 'node:path'
 import ts from 'typescript'
 import type { SourceFile } from './files.ts'
-import { lineAt } from './files.ts'
+import { lineAt, parse } from './files.ts'
 import { type Group, groupOf, groups } from './groups.ts'
 
 interface Edge {
@@ -10,8 +10,9 @@ interface Edge {
   readonly specifier: string
 }
 
-export const typescriptEdges = ({ path, text }: SourceFile): Edge[] => {
-  const source = ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true)
+export const typescriptEdges = (file: SourceFile): Edge[] => {
+  const { text } = file
+  const source = parse(file)
   const edges: Edge[] = []
   const add = (node: ts.Node | undefined) => {
     if (node && ts.isStringLiteral(node)) {

@@ -3,7 +3,10 @@ import type { SourceFile } from './files.ts'
 import { lineAt } from './files.ts'
 
 const traces: readonly (readonly [string, RegExp])[] = [
-  ['a path of one machine', /(?<![\w.~/-])\/(work|root|Users|home\/(?!node\b|varve\b|\$)\w+|tmp\/[\w.-]+\/)[\w./-]*/g],
+  [
+    'a path of one machine',
+    /(?<![\w.~/-]|\w\\)\/(work|root|Users|home\/(?!node\b|varve\b|\$)\w+|tmp\/[\w.-]+\/)[\w./-]*/g
+  ],
   ['a registry address in the lock', /"resolved": "(?!https:\/\/registry\.npmjs\.org\/)[^"]*"/g],
   [
     'a registry of one machine',

@@ -2,7 +2,7 @@
 import ts from 'typescript'
 import { blank } from './cpp.ts'
 import type { SourceFile } from './files.ts'
-import { lineAt } from './files.ts'
+import { lineAt, parse } from './files.ts'
 
 export const functionLinesMax = 70
 
@@ -16,8 +16,9 @@ const tooLong = (path: string, extents: readonly Extent[]): string[] =>
     .filter(({ lines }) => lines > functionLinesMax)
     .map(({ line, lines }) => `${path}:${line} a function of ${lines} lines, more than ${functionLinesMax}`)
 
-export function longTypescriptFunctions({ path, text }: SourceFile): string[] {
-  const source = ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true)
+export function longTypescriptFunctions(file: SourceFile): string[] {
+  const { path, text } = file
+  const source = parse(file)
   const extents: Extent[] = []
   const visit = (node: ts.Node): void => {
     if (ts.isFunctionLike(node)) {
