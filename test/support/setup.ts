@@ -3,6 +3,7 @@ import { afterAll, afterEach, expect, vi } from 'vitest'
 import { isolateFromAws } from './buckets/isolation.ts'
 import { isInstrumented } from './campaign.ts'
 import { cleanUpFile, cleanUpTest } from './cleanup.ts'
+import './equal-bytes.ts'
 
 /** What tests replace or change, and the next file of the same worker relies on. */
 const sharedState = () => ({
