@@ -1,10 +1,24 @@
-// Writes the numbers of passed, failed and skipped tests, and the names of the failed ones, to the file
-// VARVE_TEST_SUMMARY, for scripts/test.mjs and `.ci/run`.
+// Prints the slowest files. Writes the numbers of passed, failed and skipped tests, and the names of the failed ones, to
+// the file VARVE_TEST_SUMMARY, for scripts/test.mjs and `.ci/run`.
 import { writeFileSync } from 'node:fs'
 import type { Reporter, TestModule } from 'vitest/node'
 
+const slowestShown = 20
+
+function printSlowest(modules: readonly TestModule[]): void {
+  const timed = modules.map((module) => {
+    const { setupDuration, collectDuration, duration } = module.diagnostic()
+    return { path: module.relativeModuleId, seconds: (setupDuration + collectDuration + duration) / 1000 }
+  })
+  const total = timed.reduce((sum, { seconds }) => sum + seconds, 0)
+  console.log(`The slowest of ${timed.length} files, which took ${Math.round(total)} s together:`)
+  for (const { path, seconds } of timed.sort((a, b) => b.seconds - a.seconds).slice(0, slowestShown))
+    console.log(`${seconds.toFixed(1).padStart(7)} s  ${path}`)
+}
+
 export default class SummaryReporter implements Reporter {
   onTestRunEnd(modules: readonly TestModule[]): void {
+    if (modules.length > slowestShown) printSlowest(modules)
     const path = process.env['VARVE_TEST_SUMMARY']
     if (!path) return
     const summary = { passed: 0, failed: 0, skipped: 0, failures: [] as string[] }
