@@ -1,4 +1,5 @@
 // The schedule of the entries that expire, in the system space. A database and the leader of a cluster keep it alike.
+// Each has its own loop, because only a database can read its log to the end and log an expiry in the same turn.
 //
 //   expiry-due:<expiresAt><sequence>   stored key     a put that expires; both numbers have 14 hexadecimal digits
 //   expiry-key:<stored key>            the key above  the last such put of a key, unless the key was deleted since

@@ -1,6 +1,12 @@
-// Waits: the clients that wait in a blocking command, and the connection between their wait queues
-// (lib/collections/waits/) and the store. It sees the writes in their order, and puts a decision that serves the ready
-// wait queues before all other decisions.
+// Waits: connects a server to the wait queues (lib/collections/waits/waiters.ts, which explains the terms). It has two
+// tasks:
+//
+// 1. It knows which clients wait in a blocking command such as BLPOP, for timeouts, CLIENT UNBLOCK, INFO and the
+//    shutdown.
+// 2. It observes the writes of the store, and has the waiters of the written keys served before a later request can
+//    take their elements. A short request does that itself, in its own batch (`serveAfter`). In all other cases the
+//    store's queue gets a decision from `urgent`, which it runs before any other. A decision is a function that reads
+//    and writes atomically.
 import { afterAnyTime, type Clock } from '../../lib/base/clock.ts'
 import type { Spans } from '../../lib/base/spans.ts'
 import { type OpenBatch, Waiters } from '../../lib/collections/waits/waiters.ts'
@@ -32,21 +38,22 @@ export interface ClientWait {
   checkAccess(): void
 }
 
-/** The work of one decision that serves waiters. */
+/** Waiters are served for about a millisecond at a time. */
 const servingUnitsMax = 1_000
-/** Under load, some waiter may always be running separately. */
+/** Limits `served`, because under load some waiter may always be running separately. */
 const roundsMax = 8
+/** A dummy decision. It makes the store's queue run, and so ask `urgent`. */
 const nothing: Decision<void> = { keys: [], decide: () => {} }
 const ownSpaces = databaseIndexes.map(String)
 
 export class Waits implements WriteObserver {
   readonly waiters: Waiters
-  /** Set on a member that does not lead, and so cannot decide. It has to call `serveReads`. */
+  /** Set on a follower, which cannot run decisions. `plan` calls it instead, and it has to call `serveReads`. */
   serveInstead: (() => void) | undefined
   readonly #store: Store
   readonly #clock: Clock
   readonly #clients = new Map<Client, ClientWait>()
-  /** For each database, whether it has the space of a name. */
+  /** For each database, a test of whether a name is that of its space. */
   readonly #isSpace = databaseIndexes.map((database) => (space: string) => space === this.spaceOf(database))
   #isPlanned = false
   #isClosed = false
@@ -66,7 +73,7 @@ export class Waits implements WriteObserver {
     return this.#ofConnections.filter(({ hasTimeout }) => hasTimeout).length
   }
 
-  /** A leader also has the waits that members have sent it. Each is counted by the member of its connection. */
+  /** Leaves out the waits that followers have forwarded to this leader, because those followers count them. */
   get #ofConnections(): ClientWait[] {
     return [...this.#clients].flatMap(([{ link }, wait]) => (link.address === '' ? [] : wait))
   }
@@ -91,7 +98,7 @@ export class Waits implements WriteObserver {
     return afterAnyTime(this.#clock, ms, call)
   }
 
-  /** The name under which the waiters of a database are queued. */
+  /** The name of a database in the wait queues: that of its space if the library shares them, or else its index. */
   spaceOf(database: number): string {
     return this.#store.library?.spaceOf(database) ?? (ownSpaces[database] as string)
   }
@@ -100,32 +107,32 @@ export class Waits implements WriteObserver {
     for (const wait of this.#clients.values()) wait.checkAccess()
   }
 
-  /** Lets the first of each wait queue at these keys run. */
+  /** Has the waiters of these keys tried again, as if the keys had been written. */
   wake(database: number, keys: readonly Key[]): void {
     for (const key of keys) this.mark(database, key)
     this.plan()
   }
 
-  /** Lets the first of each wait queue run. */
+  /** `wake` for all keys. */
   wakeAll(): void {
     this.waiters.rangeWritten(() => true, {})
     this.plan()
   }
 
-  /** Makes sure that the ready wait queues are served, if the batch that is being built does not do that. */
+  /** Has the ready queues served in a microtask, unless the batch that is being built serves them before that. */
   plan(): void {
     if (this.#isPlanned || !this.waiters.isReady) return
     this.#isPlanned = true
     queueMicrotask(() => {
       this.#isPlanned = false
       if (!this.waiters.isReady) return
-      // If the store refuses it, the server's next sweep tries again.
+      // If the store refuses the decision, the server calls `plan` again within a second.
       if (this.serveInstead === undefined) this.#store.decide(nothing).catch(() => undefined)
       else this.serveInstead()
     })
   }
 
-  /** Serves the ready wait queues from the applied state. REQUIRES: no waiter can take anything. */
+  /** Serves the ready queues of a follower from its applied state. REQUIRES: all waiters only read, like XREAD. */
   serveReads(): void {
     const source = this.#store.reads.latest()
     const workspace = new Workspace(source)
@@ -134,7 +141,10 @@ export class Waits implements WriteObserver {
     if (this.waiters.isReady) setImmediate(() => this.plan())
   }
 
-  /** Resolves when the wait queues that are ready have been served, or when the store refuses that. */
+  /**
+   * Resolves when the ready queues have been served, or the store refuses that. A job awaits it after a write whose
+   * waiters it could not serve, so that the client's next request does not overtake them.
+   */
   async served(): Promise<void> {
     for (let round = 0; round < roundsMax; round++) {
       await this.waiters.separate
@@ -143,7 +153,10 @@ export class Waits implements WriteObserver {
     }
   }
 
-  /** Serves the waiters for the writes from `start` on. Returns the work, or undefined if some have to be served later. */
+  /**
+   * Serves the waiters of the keys that a request has just written. `start` is the index of its first write in the
+   * workspace. Returns the work done, or undefined if waiters are left or have begun to run separately.
+   */
   serveAfter(workspace: Workspace, start: number): number | undefined {
     const { waiters } = this
     const { separateStarts } = waiters
@@ -165,6 +178,7 @@ export class Waits implements WriteObserver {
     return decision
   }
 
+  /** `Spans` are the SETs of the fast path, in database 0. They matter only to waiters that must notice a lost key. */
   written(writes: readonly Write[] | Spans): void {
     const { waiters } = this
     if (waiters.count === 0) return
@@ -180,6 +194,7 @@ export class Waits implements WriteObserver {
     this.plan()
   }
 
+  /** After SWAPDB, any key may have other content. */
   reordered(): void {
     this.wakeAll()
   }
@@ -202,6 +217,7 @@ export class Waits implements WriteObserver {
     else this.waiters.written(isSpace, write.key)
   }
 
+  /** `wake` for one key, for a caller that calls `plan` itself. */
   mark(database: number, key: Key): void {
     this.waiters.written(this.#isSpace[database] as (space: string) => boolean, key)
   }

@@ -1,4 +1,6 @@
-// The backends of the library: one for a space, and one for a space within a transaction.
+// Connects the public classes of collections (api/) to a local database. Those classes turn each method call into a
+// request for a Backend. The backends here check that the database and the space are usable, and pass the request on:
+// that of a space to calls.ts, and that of a space within a transaction to transaction-calls.ts.
 import { checkSignal } from '../../base/abort.ts'
 import { invalid, type VarveError } from '../../base/errors.ts'
 import { timers } from '../../base/timers.ts'

@@ -1,11 +1,22 @@
-// CollectionCalls: runs the calls of collections outside of transactions, in the order of all reads and writes.
+// CollectionCalls: decides when each call of the library's collections runs, such as `db.list(key).push(value)`,
+// outside of transactions. A call has to see all earlier writes of its keys and no later ones, and must not stall the
+// event loop. What a call does is in operations.ts.
 //
-// 1. A short call runs at once, and the writes of consecutive calls share a batch.
-// 2. It takes its place in the write queue if earlier writes are not applied yet, if many calls have used up the turn of
-//    the event loop, or if it writes and needs the disk.
-// 3. A long write is blocked. It runs on a snapshot, and later writes of its key wait for it, so it rarely has a conflict.
-// 4. A read that is long or needs the disk continues on a snapshot, and delays nothing.
-// 5. The waiters whose keys were written are served before the next call runs.
+// A call takes one of four paths:
+//
+// 1. At once. A short call whose data is in memory runs synchronously. Consecutive writes share a batch
+//    (shared-batch.ts).
+// 2. Deferred. The call waits in the writer's write queue, and all later reads and writes wait behind it. This happens
+//    if a thread is still applying earlier writes, if calls have used up this turn of the event loop, or if a short
+//    write needs the disk.
+// 3. Blocked. A write that may be long and cannot finish at once must not hold up the whole database. It joins the
+//    blocked writes (engine/write/blocked-writes.ts) and runs in slices (long-write.ts). Later calls on its keys are
+//    blocked behind it, and those on other keys pass.
+// 4. On a snapshot. A read that is long or needs the disk takes a snapshot at its place in the order, and so delays no
+//    other call.
+//
+// A waiter is a call that waits for an element, such as a pop with `waitMs` (waits.ts). After a write of its key it is
+// served before the next call runs, so that this call cannot take its element.
 import { noBytes, noop } from '../../base/empty.ts'
 import { textOf } from '../../base/key-text.ts'
 import { CacheMiss } from '../../base/source.ts'
@@ -25,36 +36,44 @@ import { LocalStore, sourceOf } from './store.ts'
 import { LibraryWaits, type WaitLimits } from './waits.ts'
 
 export interface Call {
-  /** `range`: a read that may resolve to a cursor. `snapshot`: it resolves to a snapshot of its place in the order. */
+  /**
+   * `range` is a read that resolves to its elements, or to a cursor if it cannot finish at once. `snapshot` runs no
+   * operation, and resolves to a snapshot with all earlier writes.
+   */
   readonly kind: 'read' | 'range' | 'snapshot' | 'write'
   readonly space: KnownSpace
   readonly request: CollectionRequest
   readonly sync: boolean
   readonly resolve: (answer: unknown) => void
   readonly reject: (error: unknown) => void
-  /** Takes the place of its operation, unless the write is long. */
+  /** Runs instead of the request's operation. A write that runs in slices ignores it. */
   readonly begin?: typeof begin | undefined
-  /** For a call of an attached thread that waits. */
+  /** Only for a call that is sent to the owner of a shared database, and waits there. */
   readonly wait?: WaitLimits
 }
 
 /** The cost of a call in point reads. */
 const callWeight = 4
-/** A call may need several blocks for each of its elements. */
+/**
+ * The number of cache misses after which a deferred call reads the disk synchronously, because the cache drops its
+ * blocks before they are used. Each element may need several blocks.
+ */
 const fetchesMaxOf = ({ name, items, flags }: CollectionRequest): number =>
   fetchesMax * (4 + (name === 'pop' ? (items.at(0) as number) : (flags.stream?.limit ?? items.length)))
+/** This many calls still run at once after the time of a turn is used up. */
 const lateCallsMax = 100
-const settled = Promise.resolve()
+const resolved = Promise.resolve()
 
 export class CollectionCalls {
   readonly waits: LibraryWaits
   protected readonly context: CollectionsContext
+  /** The writes of calls that the writer has not received yet. */
   #batch: SharedBatch | undefined
-  /** The last calls in the lane, while further ones may join them. */
+  /** The deferred calls at the end of the write queue. Further calls join them until another read or write comes. */
   #deferred: Call[] | undefined
-  /** The last blocked calls, until they begin. */
+  /** The latest group of blocked calls. Further calls may join it until it begins. */
   #blocked: { readonly calls: Call[]; readonly ended: Promise<void> } | undefined
-  /** The next turn of the event loop, and the number of calls since it was requested. */
+  /** Once the time of this turn is used up: the promise of the next turn, and the number of calls since. */
   #pause: Promise<void> | undefined
   #lateCalls = 0
 
@@ -77,7 +96,9 @@ export class CollectionCalls {
     return this.#call('write', space, request, sync, more)
   }
 
-  /** Runs a request, and again until it finds something. Resolves to undefined when the time is over. */
+  /**
+   * Runs a request. If it finds nothing, it runs again when its key is written. Resolves to undefined after `waitMs`.
+   */
   wait(space: KnownSpace, request: CollectionRequest, sync: boolean, limits: WaitLimits): Promise<unknown> {
     return this.waits.run(space, request, sync, limits)
   }
@@ -87,8 +108,12 @@ export class CollectionCalls {
     this.waits.close()
   }
 
-  /** Serves the ready waiters, before later calls and ahead of blocked ones. */
+  /**
+   * Serves the waiters after a write that has not done so itself, such as the commit of a transaction. Each writing
+   * call serves them first, so this starts a dummy write, which goes ahead of all blocked calls.
+   */
   serveWaiters(): void {
+    // The request is never executed, because `begin` replaces it. It only has to count as short.
     const request: CollectionRequest = { name: 'size', type: 'list', keys: [noBytes], items: [], flags: {} }
     const space = this.context.spaces.default
     this.start({ kind: 'write', space, request, sync: false, resolve: noop, reject: noop, begin: noop })
@@ -99,19 +124,26 @@ export class CollectionCalls {
     return Promise.resolve(this.iterate(space, request, snapshot))
   }
 
+  /** Without a given snapshot, the cursor takes one of its own, and closes it at its end. */
   iterate(space: KnownSpace, request: CollectionRequest, given: Snapshot | undefined): Cursor {
     if (given !== undefined) return this.#cursorAt(space, request, Promise.resolve(given), false)
     return this.#cursorAt(space, request, this.#call('snapshot', space, request, false) as Promise<Snapshot>, true)
   }
 
-  /** Begins a call that no blocked write precedes. Returns false, without any effect, for a long write. */
+  /**
+   * Runs a call at once, or defers it. Returns false, without any effect, for a write that has to be blocked. REQUIRES:
+   * the call need not wait for a blocked write.
+   */
   protected start(call: Call): boolean {
     const { context } = this
     const isWrite = call.kind === 'write'
+    // The first collection of a database has to wait until the manifest states the format version for collections.
     if (isWrite && !context.allowsCollections && creates(call.request)) return false
     const mayBeLong = isWrite && !isBounded(call.request)
+    // The items are no array if there are so many that they are encoded on demand.
     if (mayBeLong && !Array.isArray(call.request.items)) return false
     const mayRun = this.#deferred === undefined && (mayBeLong || !this.#isTurnSpent())
+    // A write sees the earlier ones in the open shared batch. Otherwise `drain` has to make them visible first.
     if (mayRun && ((isWrite && this.#batch !== undefined) || context.writer.drain() === undefined)) {
       const obstacle = this.#run(call, mayBeLong ? slicesAtOnceMax : Number.POSITIVE_INFINITY, false)
       if (obstacle === undefined) return true
@@ -120,11 +152,12 @@ export class CollectionCalls {
     return !mayBeLong
   }
 
-  /** Resolves when the write has its place in the order of the log. */
+  /** Runs a blocked write that `start` has refused. Resolves when later writes can no longer overtake it. */
   protected async startLong(call: Call): Promise<void> {
     const { context } = this
     if (creates(call.request)) await context.prepareCollections()
     await context.writer.drain()
+    // The write may be short after all, if it only had to wait for the format or for earlier writes.
     if (this.start(call)) return
     const snapshot = (): Promise<unknown> =>
       new Promise((resolve, reject) => this.start({ ...call, kind: 'snapshot', resolve, reject }))
@@ -138,7 +171,7 @@ export class CollectionCalls {
     return turn.answer(await runInSlices(store, turn, () => begin(store, request)), callWeight)
   }
 
-  /** Answers a read from a snapshot, or with it. */
+  /** Takes a snapshot, and resolves the call to it, to a cursor on it, or to the answer that is read from it. */
   protected answerFromSnapshot({ kind, space, request, resolve }: Call): void {
     const snapshot = new Snapshot(this.context.pins, this.context.now(), this.answerFromSnapshot)
     if (kind === 'snapshot') resolve(snapshot)
@@ -155,7 +188,7 @@ export class CollectionCalls {
     return cursorOn(opening.then(freeze), request, this.context.turn)
   }
 
-  /** Whether so many calls have run since the event loop should have continued that further ones have to wait. */
+  /** Counts a call, and returns whether it has to wait for the next turn of the event loop. */
   #isTurnSpent(): boolean {
     const pause = this.context.turn.spend(callWeight)
     if (pause !== this.#pause) this.#lateCalls = 0
@@ -178,6 +211,8 @@ export class CollectionCalls {
       const call: Call = { kind, space, request, sync, resolve, reject }
       if (more !== undefined) Object.assign(call, more)
       const { blocked } = space
+      // A call stays behind the blocked writes of its keys. A write also stays behind a blocked put, delete or batch
+      // anywhere in its space, because those keep their order.
       const isBehind =
         blocked !== undefined &&
         ((kind === 'write' && blocked.write !== undefined) ||
@@ -186,6 +221,7 @@ export class CollectionCalls {
     })
   }
 
+  /** Queues the call behind all blocked writes, and makes later reads and writes of its keys wait for it. */
   #block(call: Call): void {
     const { blocked } = this.context.spaces
     if (this.#blocked === undefined || !blocked.isJoinable(this.#blocked.ended)) {
@@ -194,7 +230,7 @@ export class CollectionCalls {
     }
     this.#blocked.calls.push(call)
     blocked.claim(call.space, call.request.keys.map(textOf))
-    // This has to begin before the database is closed. `startLong` reports its error.
+    // The change of the format has to begin here, because `close` may follow. `startLong` reports its error.
     if (call.kind === 'write' && creates(call.request)) this.context.prepareCollections().catch(() => undefined)
   }
 
@@ -211,7 +247,11 @@ export class CollectionCalls {
     }
   }
 
-  /** Returns why a write has not run. REQUIRES: all earlier writes are applied, or are in the shared batch. */
+  /**
+   * Tries a call synchronously. Returns undefined if it has run or was rejected. Otherwise the call had no effect, and
+   * the result says why: a CacheMiss, or `tooLong` if the call or the work before it needs more time. With `mayBlock`,
+   * a write reads the disk synchronously. REQUIRES: all earlier writes are applied, or are in the shared batch.
+   */
   #run(call: Call, slicesMax: number, mayBlock: boolean): CacheMiss | typeof tooLong | undefined {
     try {
       checkNotDropped(call.space)
@@ -224,7 +264,7 @@ export class CollectionCalls {
     return undefined
   }
 
-  /** Returns whether all is served and visible. */
+  /** Returns whether all ready waiters are served, and a read would see their writes. */
   #serveBeforeRead(mayBlock: boolean): boolean {
     const isServed = this.waits.serve(this.#batch ?? this.#openBatch(false, mayBlock))
     return this.context.writer.drain() === undefined && isServed
@@ -248,8 +288,9 @@ export class CollectionCalls {
   #write(call: Call, slicesMax: number, mayBlock: boolean): CacheMiss | typeof tooLong | undefined {
     const { context } = this
     const { space, request, sync } = call
-    const isOther = this.#batch !== undefined && (this.#batch.sync !== sync || this.#batch.mayBlock !== mayBlock)
-    if (isOther && context.writer.drain() !== undefined) return tooLong
+    const needsOtherBatch =
+      this.#batch !== undefined && (this.#batch.sync !== sync || this.#batch.mayBlock !== mayBlock)
+    if (needsOtherBatch && context.writer.drain() !== undefined) return tooLong
     const batch = this.#batch ?? this.#openBatch(sync, mayBlock)
     const { waits } = this
     if (waits.isReady && !waits.serve(batch)) return tooLong
@@ -260,11 +301,12 @@ export class CollectionCalls {
     batch.answerLater(call.resolve, call.reject, answer)
     if (batch.workspace.writes.length > length) batch.spaces.add(space)
     waits.serveAfter(batch, space, length)
-    // A new space exists from the call on.
+    // The first write of a space creates it. It is submitted at once, so that the space exists when the call returns.
     if (batch.isFull || space.state !== 'stored') context.writer.interrupt()
     return undefined
   }
 
+  /** The batch is submitted before the database's next other read or write, and at the latest in a microtask. */
   #openBatch(sync: boolean, mayBlock: boolean): SharedBatch {
     const { writer } = this.context
     const batch = new SharedBatch(this.context, sync, mayBlock)
@@ -273,10 +315,11 @@ export class CollectionCalls {
       this.#batch = undefined
       batch.write()
     }
-    void settled.then(() => this.#batch === batch && writer.interrupt())
+    void resolved.then(() => this.#batch === batch && writer.interrupt())
     return batch
   }
 
+  /** Puts the call into the write queue. Consecutive calls share one entry of that queue. */
   #defer(call: Call): void {
     if (this.#deferred !== undefined) {
       this.#deferred.push(call)
@@ -285,12 +328,14 @@ export class CollectionCalls {
     const { writer, turn } = this.context
     const calls = [call]
     let [next, fetches] = [0, 0]
+    // The writer calls this when the earlier writes are applied, and again after each promise that it returns. With
+    // `isForced` a synchronous read is waiting, so all calls have to finish without a pause.
     const run = (isForced: boolean): Promise<unknown> | undefined => {
       if (this.#deferred === calls) this.#deferred = undefined
       for (let first = calls[next]; first !== undefined; first = calls[next]) {
         const obstacle = this.#run(first, Number.POSITIVE_INFINITY, isForced || fetches >= fetchesMaxOf(first.request))
         fetches = obstacle === undefined ? 0 : fetches + 1
-        // The last attempt blocks, and so reports the error of a fetch.
+        // An error of the fetch can be ignored: the last attempt reads synchronously, and rejects the call with it.
         if (obstacle instanceof CacheMiss && !isForced) return obstacle.fetch().catch(() => undefined)
         if (obstacle !== undefined) writer.interrupt()
         else next++
@@ -302,6 +347,7 @@ export class CollectionCalls {
     writer.interrupt()
     this.#deferred = calls
     writer.defer(run)
+    // Any other read or write closes the group, because a call that joined it later would overtake that one.
     if (this.#deferred !== calls) return
     writer.beforeNext = () => {
       this.#deferred = undefined

@@ -1,4 +1,5 @@
-// Collections: the calls that return a hash, list, set, sorted set or stream. Spaces and transactions inherit them.
+// Collections: the methods `hash`, `list`, `set`, `sortedSet` and `stream`, which spaces and transactions inherit. Each
+// binds a key and its encodings to a backend (backends.ts), and returns a public class of api/.
 import { invalid, VarveError } from '../../base/errors.ts'
 import { keyBytesMax } from '../../base/keys.ts'
 import { checkOptions } from '../../base/known-options.ts'
@@ -110,7 +111,9 @@ export class Collections<Key, Value> {
     key: Input<Key>,
     options?: { readonly memberEncoding?: AskedMember }
   ): SortedSet<MemberOf<AskedMember>>
-  /** Returns the sorted set at a key, with an explicit type: `db.sortedSet<number>('ids', { memberEncoding: 'json' })`. */
+  /**
+   * Returns the sorted set at a key, with an explicit type: `db.sortedSet<number>('ids', { memberEncoding: 'json' })`.
+   */
   sortedSet<Member>(key: Input<Key>, ...options: OptionsFor<MembersFor<'memberEncoding', Member>>): SortedSet<Member>
   sortedSet(key: unknown, options: Given = {}): SortedSet<unknown> {
     checkOptions('sortedSet', options, ['memberEncoding'])
@@ -186,11 +189,12 @@ function coderOf(place: BoundKey, what: string, encoding: Encoding): Coder<unkno
           : error
       }
     },
-    // The bytes may lie in a page that is still in use.
+    // The caller gets a copy, because the bytes may be a view into a page of the collection.
     decode: (bytes) => decodeValueAt(place.key, encoding, isText ? bytes : Buffer.from(bytes))
   }
 }
 
+/** Copies the bytes, because the caller may change its buffer before the call runs. */
 function ownBytes(what: string, encoded: string | Uint8Array): Buffer {
   if (typeof encoded !== 'string' || isWellFormed(encoded)) return Buffer.from(encoded)
   throw invalid(`A ${what} has a lone surrogate, which utf8 cannot hold.`)

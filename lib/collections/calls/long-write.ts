@@ -1,4 +1,9 @@
-// A long write runs in slices on a snapshot, and commits like a transaction that has read its head.
+// Runs a write that may be too long for one turn of the event loop, such as a push of a million values. It works like
+// an optimistic transaction: it runs in slices on a snapshot, and commits its writes as one batch if the head of the
+// collection has not changed meanwhile. Otherwise it begins again.
+//
+// Checking the head is enough, because each change of a collection rewrites it. Conflicts are rare, because later
+// writes of the key are blocked behind this one (calls.ts).
 import { CacheMiss } from '../../base/source.ts'
 import { Batch } from '../../bytes/batch.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
@@ -21,7 +26,10 @@ interface LongWrite {
 
 const sliceWrites = 256
 
-/** Resolves when the batch is submitted. `written` resolves to the answer. REQUIRES: the call is blocked. */
+/**
+ * Resolves when the writer has the batch, so that the next blocked call can begin. `written` resolves to the call's
+ * answer when the batch is stored. REQUIRES: it runs as a blocked call.
+ */
 export async function writeLong(
   context: CollectionsContext,
   { space, request, sync }: LongWrite,
@@ -41,12 +49,13 @@ export async function writeLong(
       const answer = await runInSlices(store, turn, () => begin(store, request))
       if (store.workspace.writes.length === 0) return { written: Promise.resolve(answer) }
       const batch = await batchOf(store.workspace, context)
-      // It names no space, because the blocked writes of its space wait for this one.
+      // A decision waits for the blocked writes of the spaces that it names. This is one of them, so it names none.
       const committed = await decisions.run([], (tier) => {
         const failed = decisions.firstFailed([check], tier)
         if (failed !== undefined) return failed instanceof CacheMiss ? failed : undefined
         checkNotDropped(space)
-        // No index has anything to derive from a collection, and looking through the batch would take long.
+        // `into` creates a new space, but also lets the indexes of the space look through the batch. They have nothing
+        // to derive from a collection, so an existing space skips it.
         const written = spaces.write((_, into) => space.state !== 'stored' && into(space), sync, batch)
         return { written: written.then(() => answer) }
       })

@@ -1,5 +1,9 @@
-// The operations of api/backend.ts on a store. An operation may throw a CacheMiss until its first step has succeeded, and is
-// then run again. Later it yields its cache misses.
+// What each request of the library (api/backend.ts) does: it opens the collection (structures/), reads or changes it,
+// and saves it. When it runs is decided by calls.ts and transaction-calls.ts.
+//
+// An operation returns its answer, or a generator (`Steps`) if it may take long. If it needs the disk, it either throws
+// a CacheMiss, and is then rolled back and run again, or its generator yields one, and continues after the fetch
+// (running.ts).
 import { invalid } from '../../base/errors.ts'
 import type { Steps } from '../../base/source.ts'
 import { shownKey } from '../../bytes/explained.ts'
@@ -27,10 +31,11 @@ type Keyed = StoredHash | StoredSet | StoredSortedSet
 export const isSteps = (outcome: unknown): outcome is Steps<unknown> =>
   typeof outcome === 'object' && outcome !== null && 'next' in outcome
 
+/** Starts the operation of a request. Returns its answer, or the steps that lead to it. */
 export const begin = (store: TimedStore, request: CollectionRequest): unknown =>
   operations[request.name](store, request)
 
-/** The reader of a `range`. */
+/** For an iteration: each call of the result reads the next page of a `range` request, or undefined at its end. */
 export function readerFor(store: CollectionStore, request: CollectionRequest): () => Steps<Elements | undefined> {
   const reader = rangeReader(store, request)
   return function* () {
@@ -61,7 +66,10 @@ export function isBounded({ name, items, flags }: CollectionRequest): boolean {
 export const creates = ({ name }: CollectionRequest): boolean =>
   name === 'add' || name === 'increment' || name === 'addEntry' || name === 'createGroup'
 
-/** How a request waits at its first key. The server has the same names of wait queues. @see Wait */
+/**
+ * The wait queue that a request joins at its first key. Commands of the server use the same names, so clients and calls
+ * that wait for the same thing share a queue. @see Wait
+ */
 export function waitQueueOf({ type, flags: { stream } }: CollectionRequest): {
   queue: string
   needsKey: boolean
@@ -83,6 +91,10 @@ function open<Kind extends PlainCollection>(
 const bytesAt = ({ items }: CollectionRequest, index: number): Buffer => items.at(index) as Buffer
 const numberAt = ({ items }: CollectionRequest, index: number): number => items.at(index) as number
 
+/**
+ * Answers are flat arrays: a field is followed by its value, and a member by its score. A row of a stream stays one
+ * item.
+ */
 function append(all: (Item | Row)[], element: Element): void {
   if (element instanceof Uint8Array) all.push(element)
   else if ('score' in element) all.push(element.member, element.score)
@@ -136,6 +148,9 @@ function saved<Answer>(collection: PlainCollection, answer: Answer): Answer {
   return answer
 }
 
+/**
+ * The positions that a request selects. Its items are the two bounds, and for scores or members an offset and a limit.
+ */
 function ranksOf(sequence: StoredList | StoredSortedSet, request: CollectionRequest): Ranks {
   const { by = 'rank', isLast, excludesMin = false, excludesMax = false } = request.flags
   const [min, max] = [request.items.at(0) as Item, request.items.at(1) as Item]

@@ -1,11 +1,14 @@
-// The wait of a call that only reads. A read-only database sees no write, so there it learns of them as change feeds do.
+// Waits for new entries of a stream, for a call that only reads them.
+//
+// In a writable database the call becomes an ordinary waiter (waits.ts). A read-only database has no writes of its own
+// that could wake one. There the call learns of the writer's progress as change feeds do, and reads again each time.
 import { checkSignal, unlessAborted } from '../../base/abort.ts'
 import { afterAnyTime } from '../../base/clock.ts'
 import { keepAliveTimers } from '../../base/timers.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { CollectionRequest } from '../api/backend.ts'
 import type { CollectionCalls } from './calls.ts'
-import { somethingOf, type WaitLimits } from './waits.ts'
+import { unlessEmpty, type WaitLimits } from './waits.ts'
 
 export interface ReadWaitContext {
   readonly collections: CollectionCalls
@@ -15,7 +18,7 @@ export interface ReadWaitContext {
   checkOpen(): void
 }
 
-/** All waits of a database share one wait for its source, which may poll files. */
+/** All calls of a database share one wait for the next write, because that wait may poll files. */
 const sourceWaits = new WeakMap<ReadWaitContext, Promise<void>>()
 
 function nextWrite(context: ReadWaitContext, sequence: number): Promise<void> {
@@ -38,11 +41,11 @@ export async function waitToRead(
     context.checkOpen()
     checkNotDropped(space)
     checkSignal('The call', signal)
-    return somethingOf(await context.collections.read(space, request, undefined))
+    return unlessEmpty(await context.collections.read(space, request, undefined))
   }
   if (waitMs === 0) return read()
   if (!context.settings.readOnly) {
-    // A long answer then does not hold up the writes of its key.
+    // A waiter runs as a write. Reading first keeps a long answer from blocking the writes of its key.
     const found = await read()
     context.checkOpen()
     return found ?? context.collections.wait(space, request, false, limits)
@@ -56,6 +59,7 @@ export async function waitToRead(
   try {
     for (;;) {
       context.checkOpen()
+      // The sequence is taken before the read, so that a write during the read is not missed.
       const sequence = context.dispatcher.source.now()
       const found = await read()
       if (found !== undefined || isOver) return found

@@ -1,4 +1,6 @@
-// Runs an operation: at once if it is short and needs no disk, or else on a snapshot, in slices.
+// The two ways to run an operation (operations.ts). `runAtOnce` is synchronous, and gives up if the operation needs the
+// disk or too much time. `runInSlices` waits for the disk, and lets the event loop continue. A slice is the work
+// between two yields of the operation's generator.
 import { CacheMiss, type Steps } from '../../base/source.ts'
 import type { Turn } from '../../engine/read/turn.ts'
 import { isSteps } from './operations.ts'
@@ -9,10 +11,13 @@ export const tooLong: unique symbol = Symbol('too long')
 
 /** About a millisecond. */
 export const slicesAtOnceMax = 4
-/** A slice in point reads. */
+/** The cost of a slice in point reads. */
 const sliceWeight = 150
 
-/** Returns the answer, a CacheMiss or `tooLong`. Unless it returns the answer, it leaves no trace in the workspace. */
+/**
+ * Returns the answer, a CacheMiss, or `tooLong` after `slicesMax` slices. Unless it returns the answer, its writes are
+ * rolled back. `mayBlock`: the store reads the disk synchronously.
+ */
 export function runAtOnce(store: LocalStore, begin: () => unknown, slicesMax: number, mayBlock = false): unknown {
   const savepoint = store.workspace.savepoint()
   try {
@@ -20,7 +25,8 @@ export function runAtOnce(store: LocalStore, begin: () => unknown, slicesMax: nu
     if (!isSteps(steps)) return steps
     for (let slices = 1, step = steps.next(); ; step = steps.next()) {
       if (step.done === true) return step.value
-      // Where reads may block, a CacheMiss only divides the sorting of the workspace.
+      // A workspace also uses a CacheMiss to pause while it sorts many keys. With `mayBlock` there is no other cause,
+      // so the operation can continue.
       if (step.value instanceof CacheMiss && !mayBlock) throw step.value
       if (++slices > slicesMax) throw tooLong
       store.units = 0
@@ -32,7 +38,9 @@ export function runAtOnce(store: LocalStore, begin: () => unknown, slicesMax: nu
   }
 }
 
-/** An error leaves no trace in the workspace. REQUIRES: it lies on a snapshot. */
+/**
+ * An error rolls the writes back. REQUIRES: the workspace reads from a snapshot, because other writes go on meanwhile.
+ */
 export async function runInSlices(store: LocalStore, turn: Turn, begin: () => unknown): Promise<unknown> {
   const savepoint = store.workspace.savepoint()
   for (;;) {

@@ -1,5 +1,6 @@
-// SharedBatch: the writes of consecutive calls on the latest state, which become one batch of the log. A head or page that
-// several of them change is logged once.
+// SharedBatch: collects the writes of consecutive calls in one workspace, and submits them as one batch. A head or page
+// that several calls change is logged only once. The calls resolve when the batch is stored, and all reject if it
+// fails.
 
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { Workspace } from '../../engine/write/workspace/workspace.ts'
@@ -11,8 +12,9 @@ import { sourceOf } from './store.ts'
 export class SharedBatch {
   readonly workspace: Workspace
   readonly sync: boolean
-  /** Its reads wait for the disk. */
+  /** Whether its reads wait for the disk synchronously instead of throwing a CacheMiss. */
   readonly mayBlock: boolean
+  /** The spaces in which the calls have written heads. */
   readonly spaces = new Set<KnownSpace>()
   readonly #context: CollectionsContext
   readonly #waiting: { resolve(answer: unknown): void; reject(error: unknown): void; readonly answer: unknown }[] = []
@@ -57,6 +59,7 @@ export class SharedBatch {
     const { spaces, turn } = this.#context
     if (this.workspace.writes.length === 0) return turn.answer(undefined, 2 * this.#waiting.length)
     try {
+      // The calls have waited for the blocked writes before them, so the batch must not be blocked again.
       return spaces.blocked.pass(() =>
         spaces.write((batch, into) => {
           for (const space of this.spaces) into(space)
@@ -69,7 +72,7 @@ export class SharedBatch {
   }
 }
 
-/** Throws if puts are refused. */
+/** Throws if the database refuses puts, as it does on a full disk. */
 export function checkRoom({ health }: CollectionsContext): void {
   if (health.refusal !== undefined) throw health.refusal
 }

@@ -1,4 +1,4 @@
-// The operations of api/streams/requests.ts on a store. The rules of operations.ts apply.
+// What each request for a stream (api/streams/requests.ts) does. operations.ts explains how operations run.
 import { invalid, VarveError } from '../../base/errors.ts'
 import type { Steps } from '../../base/source.ts'
 import { shownKey } from '../../bytes/explained.ts'
@@ -97,6 +97,10 @@ function* described<Element, Description>(
   return descriptions
 }
 
+/**
+ * The number of oldest entries that the request's trim removes. `added` is the id of an entry that is about to be
+ * added.
+ */
 function excessFor(stream: StoredStream, request: CollectionRequest, added?: StreamId): number {
   const { keep, isApproximate = false } = argumentsOf(request)
   if (keep === undefined) return 0
@@ -114,6 +118,7 @@ function* addEntry(store: TimedStore, request: CollectionRequest): Steps<string>
   return yield* saved(stream, textOfId(id))
 }
 
+/** Gives a consumer the new entries of its group, or with `after` those that it has received and not acknowledged. */
 function* deliver(store: TimedStore, request: CollectionRequest): Steps<Row[]> {
   const group = openGroup(store, request)
   const { consumer: name, after, limit: countMax = all } = argumentsOf(request)
@@ -141,6 +146,7 @@ function* pending(store: TimedStore, request: CollectionRequest): Steps<PendingE
   return entries
 }
 
+/** Hands pending entries that have been idle for `idleMs` to another consumer. */
 function* claimEach(store: TimedStore, request: CollectionRequest): Steps<Row[]> {
   const [group, { consumer: name, idleMs = 0 }, { nowMs }] = [openGroup(store, request), argumentsOf(request), store]
   const consumer = claimantOf(() => group.meet(nameBytes(name), nowMs).consumer)
@@ -152,6 +158,7 @@ function* claimEach(store: TimedStore, request: CollectionRequest): Steps<Row[]>
   return rows
 }
 
+/** The id after which a group continues. `$` is the end of the stream. */
 function positionOf(stream: StoredStream, request: CollectionRequest) {
   const { after } = argumentsOf(request)
   return { lastId: after === '$' ? stream.lastId : idOf(after), entriesRead: undefined }

@@ -1,5 +1,10 @@
-// LibraryWaits: the calls of the library that wait, and the connection between all waiters (waits/) and its writes. Calls of
-// collections serve them in their own batch. After any other write, such as a commit, a batch of its own does.
+// LibraryWaits: connects the library to the wait queues (waits/waiters.ts, which explains the terms). It has two tasks:
+//
+// 1. It turns a call with `waitMs` that finds nothing into a waiter, and ends that at its timeout, its signal or
+//    `close`.
+// 2. It reports the library's writes to all waiters, including the clients of a server on this database. A call of a
+//    collection then serves them in its own batch (`serveAfter`). Any other write, such as the commit of a transaction,
+//    is seen through the writer (`written`), and a new batch serves them.
 import { abortedError, checkSignal, onAbort } from '../../base/abort.ts'
 import { afterAnyTime } from '../../base/clock.ts'
 import { noop } from '../../base/empty.ts'
@@ -26,8 +31,9 @@ export interface WaitLimits {
   readonly waitMs: number
   readonly signal?: AbortSignal | undefined
   /**
-   * Only for the wait of another process, which does not keep this one alive. Is told when the call has found nothing,
-   * and with false before it may take something. If it throws then, the call takes nothing.
+   * Set only for a call of another process, whose wait does not keep this process alive. It is called with true when
+   * the call has found nothing, and with false before the call may take an element. If it throws then, nothing is
+   * taken.
    */
   readonly onIdle?: ((isIdle: boolean) => void) | undefined
 }
@@ -40,18 +46,21 @@ interface Calls {
 
 /** The answer of a waiter whose time is over. */
 const timedOut = Symbol('timed out')
+/** One `serve` works for about a millisecond. */
 const servingUnitsMax = 1_000
 
 export const closedWhileWaiting = (): VarveError =>
   new VarveError('VARVE_CLOSED', 'The database was closed while the call waited. The call has taken nothing.')
 
-export const somethingOf = (answer: unknown): unknown =>
+/** An operation that finds nothing answers with undefined or an empty array. This turns both into undefined. */
+export const unlessEmpty = (answer: unknown): unknown =>
   Array.isArray(answer) && answer.length === 0 ? undefined : answer
 
 export class LibraryWaits implements KeyWatcher {
   readonly #waiters = new Waiters()
   readonly #context: CollectionsContext
   readonly #calls: Calls
+  /** The waiters that are calls of the library, and not clients of a server. */
   readonly #own = new Set<Waiter<unknown>>()
   #isPlanned = false
 
@@ -62,11 +71,12 @@ export class LibraryWaits implements KeyWatcher {
     this.#calls = calls
   }
 
+  /** Whether waiters have to be served before the next call runs. */
   get isReady(): boolean {
     return this.#waiters.isReady
   }
 
-  /** Returns the waiters, which see the writes of the library from then on. */
+  /** Begins to watch the library's writes and dropped spaces, and returns the waiters. */
   open(): Waiters {
     const { writer, spaces } = this.#context
     writer.observers.watcher = this
@@ -83,9 +93,10 @@ export class LibraryWaits implements KeyWatcher {
     const wait = this.#waitOf(space, request, sync, limits)
     let waiter: Waiter<unknown> | undefined
     const orWait = (answer: unknown, isInOrder = true): unknown => {
-      if (somethingOf(answer) === undefined) waiter ??= this.#limited(waiters.add(wait, isInOrder), limits)
+      if (unlessEmpty(answer) === undefined) waiter ??= this.#applyLimits(waiters.add(wait, isInOrder), limits)
       return answer
     }
+    // The first attempt joins the wait queue in the same step in which it finds nothing, so it misses no write.
     const first: typeof begin = (store) => {
       checkSignal('The call', limits.signal)
       if (waiters.isBusy(space.name, request.keys[0], wait.queues[0] as string)) return orWait(undefined)
@@ -93,6 +104,7 @@ export class LibraryWaits implements KeyWatcher {
       return isSteps(outcome) ? then(outcome, orWait) : orWait(outcome)
     }
     try {
+      // A write that runs in slices does not use `first`. It joins the queue only here, and may have missed a write.
       const answer = orWait(await this.#calls.write(space, request, sync, { begin: first }), false)
       if (waiter === undefined) return answer
     } catch (error) {
@@ -101,7 +113,8 @@ export class LibraryWaits implements KeyWatcher {
     }
     const answer = await waiter.result
     if (answer === timedOut) return undefined
-    // The batch of another call has served it. Closing syncs, too.
+    // The batch that served the waiter may not have been synced, so an empty write syncs the log. `close` does so
+    // itself.
     if (sync && !this.#context.isClosed) await this.#context.spaces.write(noop, true)
     return answer
   }
@@ -110,7 +123,7 @@ export class LibraryWaits implements KeyWatcher {
     for (const waiter of this.#own) waiter.end({ error: closedWhileWaiting() })
   }
 
-  /** Serves ready waiters in the batch. Returns whether none are left. */
+  /** Lets ready waiters run, and adds their writes to the batch. Returns false if some are left for a later `serve`. */
   serve(batch: SharedBatch): boolean {
     const { spaces, turn } = this.#context
     const { workspace } = batch
@@ -124,12 +137,15 @@ export class LibraryWaits implements KeyWatcher {
     void turn.spend(this.#waiters.serve({ workspace, numbersOf }, servingUnitsMax))
     for (const { space } of workspace.writes.slice(start))
       if (used.has(space)) batch.spaces.add(used.get(space) as KnownSpace)
+    // A batch is submitted only if it has a call to answer, so this adds a dummy.
     batch.answerLater(noop, noop, undefined)
     this.#plan()
     return !this.isReady
   }
 
-  /** `serve` after a call whose writes begin at `start`. */
+  /**
+   * Serves the waiters of the keys that a call has just written. `start` is the index of its first write in the batch.
+   */
   serveAfter(batch: SharedBatch, { id, name }: KnownSpace, start: number): void {
     const waiters = this.#waiters
     if (waiters.count === 0) return
@@ -143,6 +159,7 @@ export class LibraryWaits implements KeyWatcher {
     if (this.isReady) this.serve(batch)
   }
 
+  /** Whether the writer has to decode this batch for `written`. */
   wants(batch: Batch): boolean {
     return this.#waiters.count > 0 && (batch.mayHaveHeads || this.#waiters.needsAllWrites)
   }
@@ -159,6 +176,7 @@ export class LibraryWaits implements KeyWatcher {
     this.#plan()
   }
 
+  /** Has the ready waiters served in a microtask, unless a call serves them before that. */
   readonly #plan = (): void => {
     if (this.#isPlanned || !this.isReady) return
     this.#isPlanned = true
@@ -168,7 +186,8 @@ export class LibraryWaits implements KeyWatcher {
     })
   }
 
-  #limited(waiter: Waiter<unknown>, { waitMs, signal, onIdle }: WaitLimits): Waiter<unknown> {
+  /** Ends the waiter at its timeout, at its signal, or when the database closes. */
+  #applyLimits(waiter: Waiter<unknown>, { waitMs, signal, onIdle }: WaitLimits): Waiter<unknown> {
     onIdle?.(true)
     const clock = onIdle === undefined ? keepAliveTimers : timers
     const cancelTimer = afterAnyTime(clock, waitMs, () => waiter.end({ answer: timedOut }))
@@ -199,17 +218,19 @@ export class LibraryWaits implements KeyWatcher {
         checkNotDropped(space)
         const store = new LocalStore(this.#context, space, workspace)
         const head = store.get(key, false)?.isTyped === true ? store.get(key) : undefined
+        // As in Redis, a waiter keeps waiting while its key holds another type.
         if (!needsKey && (head === undefined || typeOf(head) !== request.type)) return undefined
         const answer = runAtOnce(store, () => begin(store, request), slicesAtOnceMax)
         work.units += store.units + (Array.isArray(answer) ? answer.length : 0)
+        // Throwing makes the waiter run separately.
         if (answer === tooLong || answer instanceof CacheMiss) throw answer
-        if (somethingOf(answer) !== undefined) onIdle?.(false)
-        return somethingOf(answer)
+        if (unlessEmpty(answer) !== undefined) onIdle?.(false)
+        return unlessEmpty(answer)
       },
       runSeparately: async () => {
         if (this.#context.isClosed) throw closedWhileWaiting()
         onIdle?.(false)
-        const answer = somethingOf(await this.#calls.write(space, request, sync))
+        const answer = unlessEmpty(await this.#calls.write(space, request, sync))
         if (answer === undefined) onIdle?.(true)
         return answer
       },

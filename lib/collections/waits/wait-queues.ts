@@ -1,6 +1,7 @@
-// WaitQueues: the waiters of each key, in the order of their arrival. A key has one wait queue for each thing that is
-// awaited there, such as the element of a list or an entry for one consumer group. If the first of a wait queue finds
-// nothing, so would the rest.
+// WaitQueues: the waiters of each key, in the order of their arrival. A key has one queue for each thing that is
+// awaited there, such as an element of a list or an entry for one consumer group. So if the first waiter of a queue
+// finds nothing, the others need not be tried. A queue is a doubly linked list, because a timeout removes a waiter from
+// its middle.
 import { fnv1a } from '../../base/hash.ts'
 
 export interface WaitedKey<Waiter> {
@@ -24,15 +25,15 @@ export interface QueueNode<Waiter> {
 }
 
 export class WaitQueues<Waiter extends { readonly number: number }> {
-  /** By a small integer, which spares each write the string that a map by keys would need. */
+  /** The keys by their hash. A map by the keys themselves would need a string for each written key. */
   readonly #byHash = new Map<number, WaitedKey<Waiter>[]>()
 
-  /** False if no space has a wait queue for the key in this part of the bytes. */
+  /** A quick filter for the key from `start` to `end`. False means that it has no queue in any space. */
   mayHave(bytes: Uint8Array, start: number, end: number): boolean {
     return this.#byHash.has(hashOf(bytes, start, end))
   }
 
-  /** The key in all spaces, and perhaps other keys. */
+  /** The awaited keys of all spaces that have the same hash as this one. */
   candidates(key: Uint8Array): readonly WaitedKey<Waiter>[] | undefined {
     return this.#byHash.get(hashOf(key, 0, key.length))
   }
@@ -45,12 +46,12 @@ export class WaitQueues<Waiter extends { readonly number: number }> {
     for (const bucket of this.#byHash.values()) yield* bucket
   }
 
-  /** Puts the waiter behind those with lower numbers. The wait queue keeps `key`. */
+  /** Inserts the waiter by its `number`, which is its order of arrival. `key` is not copied. */
   add(waiter: Waiter, space: string, key: Buffer, name: string): QueueNode<Waiter> {
     const at = this.find(space, key) ?? this.#addKey(space, key)
     const queue = at.queues.get(name) ?? { at, name, first: undefined, last: undefined }
     at.queues.set(name, queue)
-    // A waiter is either new, or returns to the front.
+    // A new waiter goes to the end. One that returns belongs near the front, so the search begins there.
     let after = (queue.last?.waiter.number ?? -1) <= waiter.number ? undefined : queue.first
     while (after !== undefined && after.waiter.number <= waiter.number) after = after.after
     const node = { waiter, queue, before: after === undefined ? queue.last : after.before, after }
@@ -61,6 +62,7 @@ export class WaitQueues<Waiter extends { readonly number: number }> {
     return node
   }
 
+  /** Also removes the queue and its key if they become empty. */
   remove({ queue, before, after }: QueueNode<Waiter>): void {
     if (before === undefined) queue.first = after
     else before.after = after

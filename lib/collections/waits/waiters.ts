@@ -1,44 +1,62 @@
-// Waiters: the calls and commands that wait for a write of a collection. The library and a server that shares its database
-// have one instance. A write marks the wait queues of its key as ready, and whoever builds the next part of a batch
-// serves them.
+// Waiters: the calls and commands that wait for an element of a collection, such as BLPOP. The library (calls/waits.ts)
+// and a server on the same database (server/services/waits.ts) share one instance, and so one order.
 //
-//   waiting ─ found something in a batch ─▶ served ─ the batch is stored ─▶ ended
-//      ▲ │                                    │ it is rolled back or refused
-//      │ └─ needs the disk or much time ──▶ separate ◀┘
-//      └──────────── found nothing ───────────┴─ found something, or failed ─▶ ended
+// A waiter is in a wait queue at each of its keys. A write of a key marks its queues as *ready*. The code that builds a
+// batch then *serves* them: it runs the request of each waiter again, and adds the writes to that batch. So a push and
+// the pop that it allows are usually stored together. A waiter that cannot run within the batch runs *separately*, as
+// an ordinary request.
 //
-// 1. A wait queue is served from its start, until a waiter finds nothing.
-// 2. A waiter that is served or runs separately cannot be ended from outside. So what it has taken always reaches its
-//    owner.
-// 3. A waiter that runs separately keeps its nodes, and those behind it wait.
+//   from       event                                          to
+//   waiting    it finds something within a batch              served
+//   waiting    it needs the disk or much time, or throws      separate
+//   waiting    `end`: a timeout, signal or lost connection    ended
+//   served     the batch is stored, or `failed` ends it       ended
+//   served     the batch is rolled back or refused            separate
+//   separate   it finds nothing                               waiting
+//   separate   it finds something, or fails                   ended
+//
+// 1. A queue is served from its front, until a waiter finds nothing.
+// 2. `end` does not interrupt a waiter that is served or separate, because an element that it has popped would be lost.
+// 3. A separate waiter that takes elements stays in its queues, so the waiters behind it cannot overtake it.
 import { contains, type Range, type Source } from '../../base/source.ts'
 import { Workspace } from '../../engine/write/workspace/workspace.ts'
 import { type QueueNode, type WaitQueue, WaitQueues } from './wait-queues.ts'
 
 /** What a waiter waits for, and how it runs. An answer is never undefined. */
 export interface Wait<Answer> {
-  /** The name of the space. `regroup` has to follow a change. */
+  /** The name of the space of its keys. If that changes, as by SWAPDB, `regroup` has to be called. */
   space(): string
-  /** They must not change. */
+  /** The bytes are not copied, and must not change. */
   readonly keys: readonly Buffer[]
-  /** The name of its wait queue at each key. Waiters that can take each other's node have the same name. */
+  /** The name of its queue at each key. Waiters that wait for the same thing use the same name. */
   readonly queues: readonly string[]
-  /** Whether it also has to run when a key is deleted or gets a string. */
+  /** Whether it also runs when a key is deleted or overwritten by a string. A consumer of a group has to fail then. */
   readonly needsKey: boolean
-  /** False if it takes nothing away from others. It then does not hold up its wait queues while it runs separately. */
+  /** False if it only reads, like XREAD. It then does not hold up its queues while it runs separately. */
   readonly takes: boolean
-  /** The numbers of its space and of the parts of collections in the workspace of `attempt`. */
+  /** The numbers by which `attempt` addresses the spaces of its workspace. */
   readonly numbers: SpaceNumbers
-  /** Runs for a key that was written. Undefined: it has found nothing. After an exception it runs separately. */
+  /**
+   * Runs the request synchronously for a key that was written, and adds its cost to `work`. Returns undefined if it
+   * finds nothing. If it throws, the waiter runs separately.
+   */
   attempt(workspace: Workspace, key: Buffer, work: Work): Answer | undefined
-  /** Runs as a call of its own. Resolves to undefined if it has found nothing. */
+  /** Runs it as an ordinary request, which may wait for the disk. Resolves to undefined if it finds nothing. */
   runSeparately(key: Buffer): Promise<Answer | undefined>
-  /** The batch that has served it has failed. Returns undefined if that has certainly written nothing. */
+  /**
+   * Is called if the batch that served it has failed. Returns how the wait ends, or undefined to try again, which is
+   * safe only if the batch has certainly written nothing.
+   */
   failed(error: unknown): WaitOutcome<Answer> | undefined
   /** Has to make sure that `serve` is called soon. */
   plan(): void
 }
 
+/**
+ * The numbers that a workspace has for the space of a head and for the system space. The library uses the ids of
+ * spaces, and a server the indexes of its databases. They are translated, so a batch of either can serve a waiter of
+ * the other.
+ */
 export interface SpaceNumbers {
   readonly heads: number
   readonly subEntries: number
@@ -53,11 +71,17 @@ export type WaitOutcome<Answer> = { readonly answer: Answer } | { readonly error
 
 export interface Waiter<Answer> {
   readonly result: Promise<Answer>
-  /** Ends the wait, and returns true. If it is being served, the outcome counts only in case that it finds nothing. */
+  /**
+   * Ends the wait with this outcome, and returns true. If the waiter is served or separate, it returns false, and the
+   * outcome applies only if the waiter gets nothing.
+   */
   end(outcome: WaitOutcome<Answer>): boolean
 }
 
-/** A batch that is being built. Its workspace has to be told `written` or `failed`. */
+/**
+ * A batch that is being built. Its builder has to call `written` or `failed` of the workspace, which answers the
+ * waiters.
+ */
 export interface OpenBatch {
   readonly workspace: Workspace
   /** Undefined if it cannot write into the space. */
@@ -66,9 +90,11 @@ export interface OpenBatch {
 
 interface Entry {
   readonly wait: Wait<unknown>
+  /** Its order of arrival. */
   readonly number: number
   readonly settle: (outcome: WaitOutcome<unknown>) => void
   state: 'waiting' | 'served' | 'separate' | 'ended'
+  /** Its position in the queue of each key; empty while it is in no queue. */
   nodes: QueueNode<Entry>[]
   /** The outcome of an `end` that came while it was not waiting. */
   late: WaitOutcome<unknown> | undefined
@@ -81,6 +107,7 @@ export class Waiters {
   readonly #queues = new WaitQueues<Entry>()
   readonly #entries = new Set<Entry>()
   readonly #ready = new Set<WaitQueue<Entry>>()
+  /** The running requests of the separate waiters that take elements. */
   readonly #separate = new Set<Promise<void>>()
   #numbers = 0
   #needingKey = 0
@@ -100,17 +127,20 @@ export class Waiters {
     return this.#needingKey > 0
   }
 
-  /** How often a waiter that takes something has begun to run separately. */
+  /** Counts the starts of separate waiters that take elements. A caller compares it before and after `serve`. */
   get separateStarts(): number {
     return this.#separateStarts
   }
 
-  /** Resolves when the present runs of that kind have ended; undefined if there are none. */
+  /** Resolves when those waiters have finished their present requests; undefined if none is running. */
   get separate(): Promise<unknown> | undefined {
     return this.#separate.size === 0 ? undefined : Promise.all(this.#separate)
   }
 
-  /** `isInOrder`: it has just found nothing, on a state with all writes that `written` was told of. */
+  /**
+   * Adds a waiter at the end of its queues. `isInOrder`: no write has come since it found nothing. Otherwise it may
+   * have missed one, so its queues are marked as ready.
+   */
   add<Answer>(wait: Wait<Answer>, isInOrder: boolean): Waiter<Answer> {
     let settle: Entry['settle'] = () => {}
     const result = new Promise<Answer>((resolve, reject) => {
@@ -130,7 +160,10 @@ export class Waiters {
     return { result, end }
   }
 
-  /** Whether the wait queue is about to be served. A new call then has to wait in it, even if the key has elements. */
+  /**
+   * Whether earlier waiters of the queue are about to run. A new request then has to join it, even if the key has
+   * elements.
+   */
   isBusy(space: string, key: Uint8Array, name: string): boolean {
     if (this.#ready.size === 0 && this.#separate.size === 0) return false
     const queue = this.#queues.find(space, key)?.queues.get(name)
@@ -156,7 +189,7 @@ export class Waiters {
       if (isSpace(at.space) && contains(range, at.key)) for (const queue of at.queues.values()) this.#ready.add(queue)
   }
 
-  /** Moves the waiters whose space has changed to its wait queues, and marks these as ready. */
+  /** If the space of a waiter has changed, rebuilds all queues and marks them as ready. */
   regroup(): void {
     const spaceOf = ({ nodes }: Entry) => nodes[0]?.queue.at.space
     if (![...this.#entries].some((entry) => entry.nodes.length > 0 && spaceOf(entry) !== entry.wait.space())) return
@@ -166,7 +199,7 @@ export class Waiters {
     for (const entry of linked) this.#wake(entry)
   }
 
-  /** Serves ready wait queues until about so much work is done, and returns the work. */
+  /** Serves ready queues, and returns the work done. After about `unitsMax`, it plans another `serve` for the rest. */
   serve(batch: OpenBatch, unitsMax: number): number {
     const work = { units: 0 }
     for (const queue of this.#ready) {
@@ -183,7 +216,7 @@ export class Waiters {
     return work.units
   }
 
-  /** Returns whether the waiter has left the state `waiting`. */
+  /** Tries one waiter within the batch. Returns false if it has found nothing and keeps waiting. */
   #attempt(entry: Entry, { at: { space, key } }: WaitQueue<Entry>, batch: OpenBatch, work: Work): boolean {
     const { wait } = entry
     const { workspace } = batch
@@ -192,6 +225,7 @@ export class Waiters {
       if (numbers === undefined) throw otherSpace
       const inBatch = (number: number): number =>
         number === wait.numbers.subEntries ? numbers.subEntries : numbers.heads
+      // The waiter gets a workspace on top of the batch, so an attempt that fails leaves no writes behind.
       const own = new Workspace(renumbered(workspace, inBatch))
       const answer = wait.attempt(own, key, work)
       if (answer === undefined) return entry.state !== 'waiting'
@@ -202,17 +236,18 @@ export class Waiters {
         () => this.#finish(entry, { answer }),
         (error) => this.#takeBack(entry, key, error)
       )
-      // It may have added to another key.
+      // A move pushes to another key, which may have waiters of its own.
       for (const write of own.writes)
         if (write.type === 'put' && write.space !== wait.numbers.subEntries)
           this.written((name) => name === space, write.key)
     } catch {
-      // The run reports the error, if it is one.
+      // The waiter needs the disk or more time, or has a real error, which the separate request meets again and reports.
       if (entry.state === 'waiting') this.#runSeparately(entry, key)
     }
     return true
   }
 
+  /** The batch that served the waiter has failed with `error`, or without one was rolled back. */
   #takeBack(entry: Entry, key: Buffer, error: unknown): void {
     const outcome = (error === undefined ? undefined : entry.wait.failed(error)) ?? entry.late
     if (outcome === undefined) this.#runSeparately(entry, key)
@@ -231,7 +266,7 @@ export class Waiters {
       if (outcome === undefined) entry.state = 'waiting'
       else this.#finish(entry, outcome)
     }
-    // It must not begin while a batch is being built.
+    // The request begins in a microtask, because the caller may be in the middle of building a batch.
     const running: Promise<void> = Promise.resolve(key)
       .then((ready) => (entry.late === undefined ? wait.runSeparately(ready) : undefined))
       .then(
@@ -273,6 +308,7 @@ export class Waiters {
 
 const otherSpace = new Error('The batch cannot write into the space of the waiter.')
 
+/** A view of the batch's workspace under the space numbers of a waiter. */
 const renumbered = (source: Source, numberOf: (space: number) => number): Source => ({
   nowMs: source.nowMs,
   original: source,
