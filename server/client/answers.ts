@@ -14,7 +14,7 @@ export interface ServerStatus {
 }
 
 /** A request with the conversion of its reply. @internal */
-export type Command<Answer> = readonly [parts: readonly RequestArgument[], answerOf: (reply: ReplyValue) => Answer]
+export type Command<Answer> = readonly [args: readonly RequestArgument[], answerOf: (reply: ReplyValue) => Answer]
 
 /** @internal */
 export function bytesOrNone(reply: ReplyValue | undefined): Buffer | undefined {

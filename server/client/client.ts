@@ -437,16 +437,16 @@ export class Client<Key = string, Value = string> {
    * @example
    * const encoding = await client.call(['OBJECT', 'ENCODING', 'hello'])
    */
-  async call(parts: readonly RequestArgument[], options?: CallOptions): Promise<ReplyValue> {
-    const [name, word] = parts
+  async call(args: readonly RequestArgument[], options?: CallOptions): Promise<ReplyValue> {
+    const [name, word] = args
     if (typeof name !== 'string' || stateful.test(/^CLIENT$/i.test(name) ? `${name} ${word}` : name)) {
       throw invalid(`call takes a command that leaves its connection as it was, not ${String(name)}.`)
     }
-    if (blocking.test(name) || isBlockingRead(parts))
+    if (blocking.test(name) || isBlockingRead(args))
       throw invalid(
         `${name} would hold up all other calls. Use the option waitMs of list(key), sortedSet(key) or stream(key).`
       )
-    return this.#router.call(parts, options)
+    return this.#router.call(args, options)
   }
 
   /** Ends all waits, and closes the connections after all other calls are answered. Idempotent. */
@@ -460,17 +460,17 @@ export class Client<Key = string, Value = string> {
   }
 
   /**
-   * Sends a request whose parts are already encoded. All other calls use it.
+   * Sends a request whose arguments are already encoded. All other calls use it.
    * @internal
    */
   readonly send = (
-    parts: readonly RequestArgument[],
+    args: readonly RequestArgument[],
     isRead: boolean,
     options: CallOptions = {},
     key?: Uint8Array
   ): Promise<ReplyValue> => {
     try {
-      return this.#router.send(parts, isRead, options, key)
+      return this.#router.send(args, isRead, options, key)
     } catch (error) {
       return Promise.reject(error)
     }

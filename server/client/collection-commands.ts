@@ -4,7 +4,7 @@ import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestArgument } from '../protocol/resp-requests.ts'
 import { bytesOrNone, type Command, listOf, numberOf } from './answers.ts'
 import { streamCommands, streamRange, waitingStreamCommandOf } from './stream-commands.ts'
-import type { WaitingParts } from './waits.ts'
+import type { WaitingArguments } from './waits.ts'
 
 type Commands = { readonly [Name in keyof Answers]: (request: CollectionRequest) => Command<Answers[Name]> }
 
@@ -22,7 +22,7 @@ const words = { new: 'NX', existing: 'XX', up: 'GT', down: 'LT' } as const
 export const commandOf = <Name extends keyof Answers>(request: CollectionRequest<Name>): Command<Answers[Name]> =>
   commands[request.name](request)
 
-function partOf(item: Item | undefined): RequestArgument {
+function toArgument(item: Item | undefined): RequestArgument {
   if (typeof item !== 'number') return item as Buffer
   if (!Number.isFinite(item)) return item < 0 ? '-inf' : '+inf'
   return Object.is(item, -0) ? '-0' : item
@@ -30,9 +30,9 @@ function partOf(item: Item | undefined): RequestArgument {
 
 /** A command with the key, these words, and all items. */
 function withItems(name: string, { keys, items }: CollectionRequest, ...before: RequestArgument[]): RequestArgument[] {
-  const parts = [name, keys[0], ...before]
-  for (let i = 0; i < items.length; i++) parts.push(partOf(items.at(i)))
-  return parts
+  const args = [name, keys[0], ...before]
+  for (let i = 0; i < items.length; i++) args.push(toArgument(items.at(i)))
+  return args
 }
 
 /** RESP2 has scores as text. */
@@ -48,14 +48,14 @@ export function elementsOf({ type }: Pick<CollectionRequest, 'type'>, reply: Rep
   return all.map((item, i) => (type === 'sortedSet' && i % 2 === 1 ? scoreOf(item) : (bytesOrNone(item) as Buffer)))
 }
 
-const elements = (request: CollectionRequest, parts: readonly RequestArgument[]): Command<Elements> => [
-  parts,
+const elements = (request: CollectionRequest, args: readonly RequestArgument[]): Command<Elements> => [
+  args,
   (reply) => elementsOf(request, reply)
 ]
 
 function boundsOf({ items, flags }: CollectionRequest): [RequestArgument, RequestArgument] {
   const bound = (item: Item | undefined, isExclusive = false): RequestArgument => {
-    if (flags.by !== 'member') return isExclusive ? `(${partOf(item)}` : partOf(item)
+    if (flags.by !== 'member') return isExclusive ? `(${toArgument(item)}` : toArgument(item)
     if (typeof item === 'number') return item < 0 ? '-' : '+'
     return Buffer.concat([Buffer.from(isExclusive ? '(' : '['), item as Buffer])
   }
@@ -71,13 +71,13 @@ function range(request: CollectionRequest): Command<Elements> {
   const bounds = boundsOf(request)
   if (type === 'list') return elements(request, ['LRANGE', keys[0], ...bounds])
   const { by = 'rank', isLast } = flags
-  const selection = by === 'rank' ? [] : [rangeWords[by], 'LIMIT', partOf(items.at(2)), partOf(items.at(3))]
+  const selection = by === 'rank' ? [] : [rangeWords[by], 'LIMIT', toArgument(items.at(2)), toArgument(items.at(3))]
   if (isLast && by !== 'rank') bounds.reverse()
-  const parts = ['ZRANGE', keys[0], ...bounds, ...selection, ...(isLast ? ['REV'] : [])]
+  const args = ['ZRANGE', keys[0], ...bounds, ...selection, ...(isLast ? ['REV'] : [])]
   // Redis returns no scores with BYLEX.
   return by === 'member'
-    ? [parts, (reply) => elementsOf({ type: 'set' }, reply)]
-    : elements(request, [...parts, 'WITHSCORES'])
+    ? [args, (reply) => elementsOf({ type: 'set' }, reply)]
+    : elements(request, [...args, 'WITHSCORES'])
 }
 
 function add(request: CollectionRequest): Command<number> {
@@ -94,7 +94,9 @@ const nothing = (): undefined => undefined
 const sideOf = (isLast = false): string => (isLast ? 'RIGHT' : 'LEFT')
 
 /** The blocking command for a request that may wait. */
-export function waitingCommandOf(request: CollectionRequest): readonly [WaitingParts, (reply: ReplyValue) => unknown] {
+export function waitingCommandOf(
+  request: CollectionRequest
+): readonly [WaitingArguments, (reply: ReplyValue) => unknown] {
   const { name, type, keys, items, flags } = request
   if (type === 'stream') return waitingStreamCommandOf(request)
   const seconds = (ms: number): string => String(ms / 1_000)
@@ -102,7 +104,7 @@ export function waitingCommandOf(request: CollectionRequest): readonly [WaitingP
     return [(ms) => ['BLMOVE', ...keys, sideOf(flags.isLast), sideOf(flags.isToLast), seconds(ms)], bytesOrNone]
   const [command, end] = type === 'list' ? ['BLMPOP', sideOf(flags.isLast)] : ['BZMPOP', flags.isLast ? 'MAX' : 'MIN']
   return [
-    (ms) => [command, seconds(ms), 1, keys[0], end, 'COUNT', partOf(items.at(0))],
+    (ms) => [command, seconds(ms), 1, keys[0], end, 'COUNT', toArgument(items.at(0))],
     (reply) => elementsOf(request, listOf(reply)[1])
   ]
 }
@@ -125,11 +127,11 @@ const commands: Commands = {
       : [withItems('SMISMEMBER', request), (reply) => listOf(reply).map((found) => numberOf(found) === 1)],
   find(request) {
     const { isLast } = request.flags
-    const parts =
+    const args =
       request.type === 'list'
         ? [...withItems('LPOS', request), 'RANK', isLast ? -1 : 1]
         : withItems(isLast ? 'ZREVRANK' : 'ZRANK', request)
-    return [parts, (reply) => (reply === null ? undefined : numberOf(reply))]
+    return [args, (reply) => (reply === null ? undefined : numberOf(reply))]
   },
   range,
   count: (request) => [
@@ -155,7 +157,7 @@ const commands: Commands = {
   increment: (request) =>
     request.type === 'hash'
       ? [withItems('HINCRBY', request), numberOf]
-      : [['ZINCRBY', request.keys[0], partOf(request.items.at(1)), partOf(request.items.at(0))], scoreOf],
+      : [['ZINCRBY', request.keys[0], toArgument(request.items.at(1)), toArgument(request.items.at(0))], scoreOf],
   pop(request) {
     const { type, flags } = request
     const [first, last] =
@@ -168,7 +170,7 @@ const commands: Commands = {
     (reply) => numberOf(reply) > 0
   ],
   remove: ({ keys, items, flags }) => [
-    ['LREM', keys[0], (items.at(1) as number) * (flags.isLast ? -1 : 1), partOf(items.at(0))],
+    ['LREM', keys[0], (items.at(1) as number) * (flags.isLast ? -1 : 1), toArgument(items.at(0))],
     numberOf
   ],
   trim: (request) => [withItems('LTRIM', request), nothing],

@@ -26,7 +26,7 @@ import { afterRefusal, rangeAfter } from './stream-commands.ts'
 import type { Waits } from './waits.ts'
 
 type Send = (
-  parts: readonly RequestArgument[],
+  args: readonly RequestArgument[],
   isRead: boolean,
   options?: CollectionCallOptions,
   key?: Buffer
@@ -89,8 +89,8 @@ export class ClientBackend implements Backend {
       ? this.#run(request, true, options)
       : this.write(request as CollectionRequest<keyof Writes>, options))) as Answers[Name]
     if (waitMs === 0 || !(first === undefined || (Array.isArray(first) && first.length === 0))) return first
-    const [partsOf, answerOf] = waitingCommandOf(request)
-    const reply = await this.#wait(partsOf, isRead, { ...limits, waitMs, ...(signal && { signal }) }).catch(
+    const [argumentsFor, answerOf] = waitingCommandOf(request)
+    const reply = await this.#wait(argumentsFor, isRead, { ...limits, waitMs, ...(signal && { signal }) }).catch(
       (error) => answerAfter(error, request) as null
     )
     if (reply === null) return undefined
@@ -128,9 +128,9 @@ export class ClientBackend implements Backend {
       const size = await this.#run({ ...request, name: 'size' }, true, options)
       return (isRead ? [] : type === 'list' ? size : 0) as Answers[Name]
     }
-    const [parts, answerOf] = commandOf(request)
+    const [args, answerOf] = commandOf(request)
     try {
-      return answerOf(await this.#send(parts, isRead, options))
+      return answerOf(await this.#send(args, isRead, options))
     } catch (error) {
       return answerAfter(error, request) as Answers[Name]
     }
@@ -157,9 +157,9 @@ export class ClientBackend implements Backend {
   ): AsyncGenerator<Elements, void> {
     let cursor = '0'
     do {
-      const parts = [request.type === 'hash' ? 'HSCAN' : 'SSCAN', request.keys[0], cursor, 'COUNT', pageElements]
+      const args = [request.type === 'hash' ? 'HSCAN' : 'SSCAN', request.keys[0], cursor, 'COUNT', pageElements]
       const [next, elements] = listOf(
-        await this.#send(parts, true, options).catch((error) => Promise.reject(explained(error, request)))
+        await this.#send(args, true, options).catch((error) => Promise.reject(explained(error, request)))
       )
       cursor = String(next)
       yield elementsOf(request, elements)

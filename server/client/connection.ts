@@ -175,8 +175,8 @@ export class Connection {
   }
 
   /** Sends a request of the handshake. The promise resolves with the reply, even if that is an error. */
-  #ask(parts: readonly RequestArgument[]): Promise<ReplyValue> {
-    const call = new Call(encodeRequest(parts), false)
+  #ask(args: readonly RequestArgument[]): Promise<ReplyValue> {
+    const call = new Call(encodeRequest(args), false)
     this.send(call)
     return call.promise
   }

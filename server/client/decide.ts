@@ -9,7 +9,7 @@ import type { CallOptions } from './call.ts'
 import { ClientError } from './errors.ts'
 
 /** @internal */
-export type Send = (parts: readonly RequestArgument[], isRead: boolean, options: CallOptions) => Promise<ReplyValue>
+export type Send = (args: readonly RequestArgument[], isRead: boolean, options: CallOptions) => Promise<ReplyValue>
 
 /** @internal */
 export interface Made<Result> {

@@ -10,7 +10,7 @@ import { windowOf } from './session.ts'
 import { Waits } from './waits.ts'
 
 export interface Request {
-  readonly parts: readonly RequestArgument[]
+  readonly args: readonly RequestArgument[]
   readonly bytes: Buffer
   readonly isRead: boolean
   /** It goes to the leader in one piece, even if it is a read. */
@@ -50,12 +50,12 @@ export class Group {
     return this.leader.openConnections + (this.#follower?.openConnections ?? 0)
   }
 
-  send({ parts, bytes, isRead, needsLeader }: Request, options: CallOptions): Promise<ReplyValue> {
+  send({ args, bytes, isRead, needsLeader }: Request, options: CallOptions): Promise<ReplyValue> {
     const follower = needsLeader ? undefined : this.#follower
     // Only the connection of an unanswered write shows that write to a read.
-    const mayFollow = follower !== undefined && isRead && !this.leader.hasWrites && followerCommands.has(parts[0])
+    const mayFollow = follower !== undefined && isRead && !this.leader.hasWrites && followerCommands.has(args[0])
     if (mayFollow && follower.openConnections > 0) return follower.submit(bytes, true, options)
-    const window = isRead || !this.settings.exactlyOnce ? 0 : windowOf(parts[0])
+    const window = isRead || !this.settings.exactlyOnce ? 0 : windowOf(args[0])
     return this.leader.submit(bytes, isRead, options, window)
   }
 

@@ -10,7 +10,7 @@ import { Group, type Request } from './group.ts'
 import type { Settings } from './options.ts'
 import { Pool } from './pool.ts'
 import { Shards } from './shards/shards.ts'
-import type { WaitingParts, WaitOptions } from './waits.ts'
+import type { WaitingArguments, WaitOptions } from './waits.ts'
 
 export class Router {
   /** The open change feeds, which end with the client. */
@@ -48,31 +48,26 @@ export class Router {
     return this.#first.openConnections + (this.shards?.openConnections ?? 0)
   }
 
-  send(
-    parts: readonly RequestArgument[],
-    isRead: boolean,
-    options: CallOptions,
-    key?: Uint8Array
-  ): Promise<ReplyValue> {
-    return this.#send(this.#requestOf(parts, isRead, options, false, key))
+  send(args: readonly RequestArgument[], isRead: boolean, options: CallOptions, key?: Uint8Array): Promise<ReplyValue> {
+    return this.#send(this.#requestOf(args, isRead, options, false, key))
   }
 
   /** Sends a command of the user. No reply would tell that it has covered only one shard, so the server is asked first. */
-  call(parts: readonly RequestArgument[], options: CallOptions = {}): Promise<ReplyValue> {
-    if (this.shards === undefined && concernsAllShards(parts)) this.#first.leader.probeBeforeNext()
-    return this.send(parts, false, options)
+  call(args: readonly RequestArgument[], options: CallOptions = {}): Promise<ReplyValue> {
+    if (this.shards === undefined && concernsAllShards(args)) this.#first.leader.probeBeforeNext()
+    return this.send(args, false, options)
   }
 
-  readonly toLeader = (parts: readonly RequestArgument[], isRead: boolean, options: CallOptions): Promise<ReplyValue> =>
-    this.#send(this.#requestOf(parts, isRead, options, true))
+  readonly toLeader = (args: readonly RequestArgument[], isRead: boolean, options: CallOptions): Promise<ReplyValue> =>
+    this.#send(this.#requestOf(args, isRead, options, true))
 
-  async wait(partsOf: WaitingParts, isRead: boolean, options: WaitOptions): Promise<ReplyValue> {
+  async wait(argumentsFor: WaitingArguments, isRead: boolean, options: WaitOptions): Promise<ReplyValue> {
     const endMs = this.settings.environment.monotonicMs() + options.waitMs
     return (
-      this.shards?.wait(partsOf, isRead, options, endMs) ??
-      this.#first.waits.run(partsOf, isRead, options).catch((error: ClientError) => {
+      this.shards?.wait(argumentsFor, isRead, options, endMs) ??
+      this.#first.waits.run(argumentsFor, isRead, options).catch((error: ClientError) => {
         if (this.shards === undefined || !isRedirect(error)) throw error
-        return this.shards.wait(partsOf, isRead, options, endMs)
+        return this.shards.wait(argumentsFor, isRead, options, endMs)
       })
     )
   }
@@ -86,16 +81,16 @@ export class Router {
   }
 
   #requestOf(
-    parts: readonly RequestArgument[],
+    args: readonly RequestArgument[],
     isRead: boolean,
     options: CallOptions,
     needsLeader: boolean,
     key?: Uint8Array
   ): Request {
     const order = ++this.#lastOrder
-    if (!isRead && parts[0] !== 'CHANGES') this.lastWrite = order
+    if (!isRead && args[0] !== 'CHANGES') this.lastWrite = order
     const startMs = this.settings.environment.monotonicMs()
-    return { parts, bytes: encodeRequest(parts), isRead, needsLeader, key, options, order, startMs }
+    return { args, bytes: encodeRequest(args), isRead, needsLeader, key, options, order, startMs }
   }
 
   #send(request: Request): Promise<ReplyValue> {

@@ -8,10 +8,10 @@ import type {
   Decision,
   Entry,
   Key,
-  Operation,
   PageLimits,
   Pinned,
   Range,
+  StoreOperation,
   StoreStatus,
   WriteOptions
 } from '../store/store.ts'
@@ -49,7 +49,7 @@ export class ClientStore implements BasicStore {
     return this.#client.getEntries(keys)
   }
 
-  write(operations: readonly Operation[], { sync = false }: WriteOptions = {}): Promise<void> {
+  write(operations: readonly StoreOperation[], { sync = false }: WriteOptions = {}): Promise<void> {
     return this.#writes.write(operations, sync)
   }
 

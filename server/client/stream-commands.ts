@@ -12,7 +12,7 @@ import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestArgument } from '../protocol/resp-requests.ts'
 import { bytesOrNone, type Command, listOf, mapOf, numberOf } from './answers.ts'
 import { ClientError } from './errors.ts'
-import type { WaitingParts } from './waits.ts'
+import type { WaitingArguments } from './waits.ts'
 
 type Answers = StreamReads & StreamWrites
 type Commands = { readonly [Name in keyof Answers]: (request: CollectionRequest) => Command<Answers[Name]> }
@@ -42,7 +42,7 @@ function rowsUnderKey(reply: ReplyValue): Row[] {
   return rowsOf(reply instanceof Map ? [...reply.values()][0] : listOf(listOf(reply)[0])[1])
 }
 
-function readParts(request: CollectionRequest, ...more: RequestArgument[]): RequestArgument[] {
+function readArguments(request: CollectionRequest, ...more: RequestArgument[]): RequestArgument[] {
   const { group, consumer, after = '>', limit = all } = argumentsOf(request)
   const start = request.name === 'deliver' ? ['XREADGROUP', 'GROUP', group, consumer as string] : ['XREAD']
   return [...start, 'COUNT', limit, ...more, 'STREAMS', request.keys[0], after]
@@ -51,7 +51,10 @@ function readParts(request: CollectionRequest, ...more: RequestArgument[]): Requ
 /** The blocking command for a `readAfter` or a `deliver`. */
 export const waitingStreamCommandOf = (
   request: CollectionRequest
-): readonly [WaitingParts, (reply: ReplyValue) => Row[]] => [(ms) => readParts(request, 'BLOCK', ms), rowsUnderKey]
+): readonly [WaitingArguments, (reply: ReplyValue) => Row[]] => [
+  (ms) => readArguments(request, 'BLOCK', ms),
+  rowsUnderKey
+]
 
 export function streamRange(request: CollectionRequest): Command<Row[]> {
   const { first, last, limit = all } = argumentsOf(request)
@@ -72,14 +75,14 @@ export function rangeAfter(
   return { ...request, flags: { ...request.flags, stream } }
 }
 
-function trimParts(request: CollectionRequest): RequestArgument[] {
+function trimArguments(request: CollectionRequest): RequestArgument[] {
   const { keep, isApproximate } = argumentsOf(request)
   if (keep === undefined) return []
   const word = typeof keep === 'number' ? 'MAXLEN' : 'MINID'
   return isApproximate ? [word, '~', keep, 'LIMIT', 0] : [word, keep]
 }
 
-const groupParts = (word: string, request: CollectionRequest): RequestArgument[] => [
+const groupArguments = (word: string, request: CollectionRequest): RequestArgument[] => [
   'XGROUP',
   word,
   request.keys[0],
@@ -91,7 +94,7 @@ const idsOf = (request: CollectionRequest): RequestArgument[] =>
   request.items.length === 0 ? ['0-0'] : itemsOf(request)
 
 export const streamCommands: Commands = {
-  readAfter: (request) => [readParts(request), rowsUnderKey],
+  readAfter: (request) => [readArguments(request), rowsUnderKey],
   streamInfo: ({ keys }) => [
     ['XINFO', 'STREAM', keys[0]],
     (reply) => {
@@ -156,22 +159,25 @@ export const streamCommands: Commands = {
     ]
   },
   addEntry: (request) => [
-    ['XADD', request.keys[0], ...trimParts(request), argumentsOf(request).id ?? '*', ...itemsOf(request)],
+    ['XADD', request.keys[0], ...trimArguments(request), argumentsOf(request).id ?? '*', ...itemsOf(request)],
     textOf
   ],
   deleteEntries: (request) => [['XDEL', request.keys[0], ...idsOf(request)], numberOf],
-  trimEntries: (request) => [['XTRIM', request.keys[0], ...trimParts(request)], numberOf],
+  trimEntries: (request) => [['XTRIM', request.keys[0], ...trimArguments(request)], numberOf],
   createGroup: (request) => [
-    [...groupParts('CREATE', request), argumentsOf(request).after as string, 'MKSTREAM'],
+    [...groupArguments('CREATE', request), argumentsOf(request).after as string, 'MKSTREAM'],
     () => true
   ],
-  moveGroup: (request) => [[...groupParts('SETID', request), argumentsOf(request).after as string], () => undefined],
-  deleteGroup: (request) => [groupParts('DESTROY', request), (reply) => numberOf(reply) === 1],
+  moveGroup: (request) => [
+    [...groupArguments('SETID', request), argumentsOf(request).after as string],
+    () => undefined
+  ],
+  deleteGroup: (request) => [groupArguments('DESTROY', request), (reply) => numberOf(reply) === 1],
   deleteConsumer: (request) => [
-    [...groupParts('DELCONSUMER', request), argumentsOf(request).consumer as string],
+    [...groupArguments('DELCONSUMER', request), argumentsOf(request).consumer as string],
     numberOf
   ],
-  deliver: (request) => [readParts(request), rowsUnderKey],
+  deliver: (request) => [readArguments(request), rowsUnderKey],
   acknowledge: (request) => [['XACK', request.keys[0], argumentsOf(request).group, ...idsOf(request)], numberOf],
   claim(request) {
     const { group, consumer, idleMs } = argumentsOf(request)

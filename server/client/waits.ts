@@ -14,7 +14,7 @@ import { Pool } from './pool.ts'
 import { windowOf } from './session.ts'
 
 /** The request for a wait of so many milliseconds, at least 1. Its reply is nil when the time is over. */
-export type WaitingParts = (ms: number) => readonly RequestArgument[]
+export type WaitingArguments = (ms: number) => readonly RequestArgument[]
 
 export interface WaitOptions extends CallOptions {
   readonly waitMs: number
@@ -37,8 +37,8 @@ export class Waits {
   }
 
   /** Resolves to null when the time is over. */
-  run(partsOf: WaitingParts, isRead: boolean, options: WaitOptions): Promise<ReplyValue> {
-    const running = this.#run(partsOf, isRead, options)
+  run(argumentsFor: WaitingArguments, isRead: boolean, options: WaitOptions): Promise<ReplyValue> {
+    const running = this.#run(argumentsFor, isRead, options)
     const ended = () => this.#running.delete(running)
     this.#running.add(running)
     running.then(ended, ended)
@@ -57,7 +57,7 @@ export class Waits {
     await Promise.all(this.#idle.splice(0).map((pool) => pool.close()))
   }
 
-  async #run(partsOf: WaitingParts, isRead: boolean, options: WaitOptions): Promise<ReplyValue> {
+  async #run(argumentsFor: WaitingArguments, isRead: boolean, options: WaitOptions): Promise<ReplyValue> {
     const { monotonicMs } = this.#settings.environment
     const endMs = monotonicMs() + options.waitMs
     this.#checkWanted(options)
@@ -66,7 +66,10 @@ export class Waits {
     try {
       let reply: ReplyValue
       do {
-        reply = await this.#step(pool, partsOf, isRead, { ...options, waitMs: Math.min(endMs - monotonicMs(), stepMs) })
+        reply = await this.#step(pool, argumentsFor, isRead, {
+          ...options,
+          waitMs: Math.min(endMs - monotonicMs(), stepMs)
+        })
         if (reply === null) this.#checkWanted(options)
       } while (reply === null && monotonicMs() < endMs)
       isUsable = options.signal?.aborted !== true
@@ -80,14 +83,14 @@ export class Waits {
     }
   }
 
-  async #step(pool: Pool, partsOf: WaitingParts, isRead: boolean, options: WaitOptions): Promise<ReplyValue> {
+  async #step(pool: Pool, argumentsFor: WaitingArguments, isRead: boolean, options: WaitOptions): Promise<ReplyValue> {
     const { environment, exactlyOnce } = this.#settings
     const { waitMs, signal, timeoutMs = this.#settings.timeoutMs } = options
     const givingUp = new AbortController()
     let endMs = environment.monotonicMs() + waitMs
     let isSent = false
     let cancelTimer: (() => void) | undefined
-    const bytesOf = (): Buffer => encodeRequest(partsOf(Math.max(1, Math.ceil(endMs - environment.monotonicMs()))))
+    const bytesOf = (): Buffer => encodeRequest(argumentsFor(Math.max(1, Math.ceil(endMs - environment.monotonicMs()))))
     const remake = (): Buffer => {
       isSent = true
       return bytesOf()
@@ -106,7 +109,13 @@ export class Waits {
       signal: givingUp.signal
     }
     try {
-      return await pool.submit(bytesOf(), isRead, limits, isRead || !exactlyOnce ? 0 : windowOf(partsOf(1)[0]), remake)
+      return await pool.submit(
+        bytesOf(),
+        isRead,
+        limits,
+        isRead || !exactlyOnce ? 0 : windowOf(argumentsFor(1)[0]),
+        remake
+      )
     } finally {
       cancelTimer?.()
       for (const stop of listeners) stop?.()

@@ -10,7 +10,7 @@ import { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
 import type { Write } from '../../lib/engine/write/workspace/write-set.ts'
 import type { RequestArgument } from '../protocol/resp-requests.ts'
 import { type DecisionOutcome, runDecision, writeDecision } from '../store/decisions.ts'
-import { type Decision, type Key, keyBytesMax, type Operation } from '../store/store.ts'
+import { type Decision, type Key, keyBytesMax, type StoreOperation } from '../store/store.ts'
 import { appliedOf, type Entries } from './answers.ts'
 import { type Deciding, decide } from './decide.ts'
 import { ClientError } from './errors.ts'
@@ -19,7 +19,7 @@ import { boundsOf } from './ranges.ts'
 interface Waiting {
   readonly decision: Decision
   /** The operations of a plain write, which does not read entries; undefined for a decision. */
-  readonly operations: readonly Operation[] | undefined
+  readonly operations: readonly StoreOperation[] | undefined
   readonly sync: boolean
   readonly bytes: number
   readonly resolve: (result: unknown) => void
@@ -38,7 +38,7 @@ export class Writes {
     this.#deciding = deciding
   }
 
-  write(operations: readonly Operation[], sync: boolean): Promise<void> {
+  write(operations: readonly StoreOperation[], sync: boolean): Promise<void> {
     if (operations.length === 0) return Promise.resolve()
     return this.#add(writeDecision(operations), operations, sync) as Promise<void>
   }
@@ -52,7 +52,7 @@ export class Writes {
     while (this.#running !== undefined) await this.#running
   }
 
-  #add(decision: Decision, operations: readonly Operation[] | undefined, sync: boolean): Promise<unknown> {
+  #add(decision: Decision, operations: readonly StoreOperation[] | undefined, sync: boolean): Promise<unknown> {
     const fault = keyFault(decision.keys) ?? keyFault(operations?.flatMap(keysOf) ?? [])
     if (fault !== undefined) return Promise.reject(fault)
     return new Promise((resolve, reject) => {
@@ -126,7 +126,7 @@ function sourceOf(keys: readonly Key[], { nowMs, entries }: Entries): Source {
   return { nowMs, get, page: refuse, prefetch: refuse, forget: refuse }
 }
 
-function wordsOf(operation: Operation | Write): readonly RequestArgument[] {
+function wordsOf(operation: StoreOperation | Write): readonly RequestArgument[] {
   if (operation.type === 'del') return ['DEL', operation.key]
   if (operation.type === 'deleteRange') {
     // In requests an empty end means "no end", but here it means an empty range.
@@ -136,14 +136,14 @@ function wordsOf(operation: Operation | Write): readonly RequestArgument[] {
   return expiresAt === undefined ? ['PUT', key, value] : ['PUTPXAT', key, value, expiresAt]
 }
 
-const keysOf = (operation: Operation): readonly Key[] => (operation.type === 'deleteRange' ? [] : [operation.key])
+const keysOf = (operation: StoreOperation): readonly Key[] => (operation.type === 'deleteRange' ? [] : [operation.key])
 
 function keyFault(keys: readonly Key[]): ClientError | undefined {
   if (keys.every(({ length }) => length <= keyBytesMax)) return undefined
   return new ClientError('TOO_LARGE', `A key has at most ${keyBytesMax} bytes.`)
 }
 
-function sizeOf(operations: readonly Operation[]): number {
+function sizeOf(operations: readonly StoreOperation[]): number {
   let bytes = 0
   for (const operation of operations)
     if (operation.type === 'put') bytes += operation.key.length + operation.value.length

@@ -115,7 +115,7 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
     socket.on('close', () => {
       this.caller.leave()
       this.#writer.closed()
-      this.#settle()
+      this.#finishIfClosed()
     })
   }
 
@@ -368,7 +368,7 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
     this.#whenServed = this.#resolveServed = undefined
     if (this.#socket.isPaused()) this.#socket.resume()
     if (this.#stage !== stages.open || (this.#endsWithReply && this.#isBetweenCalls)) this.#end()
-    this.#settle()
+    this.#finishIfClosed()
   }
 
   get #isBetweenCalls(): boolean {
@@ -409,7 +409,7 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
     endAndLinger(socket, this.#context.limits.lingerMs)
   }
 
-  #settle(): void {
+  #finishIfClosed(): void {
     if (!this.#socket.destroyed || this.#isServing) return
     this.caller.watched.clear()
     this.#context.memory.forget(this)

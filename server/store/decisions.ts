@@ -10,9 +10,9 @@ import {
   type Entry,
   type Key,
   keyBytesMax,
-  type Operation,
   type Range,
-  StoreError
+  StoreError,
+  type StoreOperation
 } from './store.ts'
 
 export type DecisionOutcome = { readonly result: unknown } | { readonly error: unknown }
@@ -80,7 +80,7 @@ function checked(key: Key): Key {
 }
 
 /** A decision that makes the given writes and reads nothing. */
-export function writeDecision(operations: readonly Operation[]): Decision<void> {
+export function writeDecision(operations: readonly StoreOperation[]): Decision<void> {
   const decide = (own: DecisionView): void => {
     for (const operation of operations) {
       const view = operation.database === undefined ? own : own.in(operation.database)
@@ -93,7 +93,7 @@ export function writeDecision(operations: readonly Operation[]): Decision<void> 
 }
 
 /** An upper bound for the size of writes in the log. */
-export function bytesOf(writes: readonly (Write | Operation)[] | Spans): number {
+export function bytesOf(writes: readonly (Write | StoreOperation)[] | Spans): number {
   let bytes = 0
   if ('spans' in writes) {
     const { spans, from, count } = writes

@@ -33,8 +33,8 @@ import { eachSlice, isLong, writtenInSlices } from './sliced-commit.ts'
 import {
   type Decision,
   databaseIndexes,
-  type Operation,
   StoreError,
+  type StoreOperation,
   systemDatabase,
   type WriteObserver
 } from './store.ts'
@@ -436,7 +436,7 @@ interface Ran {
 }
 
 function placedDecision(puts: Spans): Decision<void> {
-  const decision = writeDecision(writesAt(puts) as readonly Operation[])
+  const decision = writeDecision(writesAt(puts) as readonly StoreOperation[])
   return {
     ...decision,
     decide: (view) => {

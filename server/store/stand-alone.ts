@@ -18,10 +18,10 @@ import type {
   Decision,
   Entry,
   Key,
-  Operation,
   Pinned,
   Reads,
   Store,
+  StoreOperation,
   StoreStatus,
   SystemRecords,
   WriteObserver,
@@ -134,7 +134,7 @@ export class DatabaseStore implements Store {
     return readEntries(this.reads, keys, database)
   }
 
-  write(operations: readonly Operation[], { sync = false }: WriteOptions = {}): Promise<void> {
+  write(operations: readonly StoreOperation[], { sync = false }: WriteOptions = {}): Promise<void> {
     return this.#queue.decide(writeDecision(operations), sync)
   }
 

@@ -52,7 +52,7 @@ export interface InDatabase {
   readonly database?: number
 }
 
-export type Operation = InDatabase &
+export type StoreOperation = InDatabase &
   (
     | { readonly type: 'put'; readonly key: Key; readonly value: Uint8Array; readonly expiresAt?: number }
     | { readonly type: 'del'; readonly key: Key }
@@ -209,7 +209,7 @@ export interface BasicStore {
   /** Like `getMany`, with the sequence and expiry of each entry. */
   getEntries(keys: readonly Key[], database?: number): Promise<readonly (Entry | undefined)[]>
   /** Executes all operations or none. Resolves when they have the durability that the store is configured for. */
-  write(operations: readonly Operation[], options?: WriteOptions): Promise<void>
+  write(operations: readonly StoreOperation[], options?: WriteOptions): Promise<void>
   /** Reads and writes atomically. Resolves like `write`. */
   decide<Result>(decision: Decision<Result>, options?: WriteOptions): Promise<Result>
   pin(database?: number): Pinned

@@ -73,7 +73,7 @@ export class Conditional {
   async #writeIf({ space, key }: SpaceKey, expected: Expected, write: () => Promise<void>): Promise<boolean> {
     const { decisions } = this.#context
     const check = { type: 'key', space: space.id, key, expected } as const
-    return this.#settled(
+    return this.#whenWritten(
       await decisions.run([space], (tier): CacheMiss | Decided<boolean> => {
         checkNotDropped(space)
         const failed = decisions.firstFailed([check], tier)
@@ -88,7 +88,7 @@ export class Conditional {
    */
   async increment(place: SpaceKey, by: number, sync: boolean): Promise<number> {
     checkAddend(by)
-    return this.#settled(
+    return this.#whenWritten(
       await this.#onEntry(place, (entry): Decided<number> => {
         // The head of a paged string is no number either.
         if (entry?.isTyped && !isPaged(entry)) throw holdsCollection(place.key)
@@ -101,7 +101,7 @@ export class Conditional {
 
   /** Sets the expiry of an entry (`never`: none). Resolves to whether the entry exists. */
   async expireAt(place: SpaceKey, expiresAtMs: number, sync: boolean): Promise<boolean> {
-    return this.#settled(
+    return this.#whenWritten(
       await this.#onEntry(place, (entry): Decided<boolean> => {
         if (entry === undefined) return { result: false }
         if (entry.expiresAt === expiresAtMs) return { result: true }
@@ -123,7 +123,7 @@ export class Conditional {
     sync: boolean
   ): Promise<Result> {
     const { spaces, decisions, time } = this.#context
-    return this.#settled(
+    return this.#whenWritten(
       await decisions.run(undefined, (tier): CacheMiss | Decided<Result> => {
         checkNotDropped(space)
         const nowMs = time.now()
@@ -136,7 +136,7 @@ export class Conditional {
   }
 
   // Writes take their own pauses. A loop of calls that write nothing needs them, too.
-  async #settled<Result>({ result, done }: Decided<Result>): Promise<Result> {
+  async #whenWritten<Result>({ result, done }: Decided<Result>): Promise<Result> {
     await (done ?? this.#context.turn.spend(1))
     return result
   }

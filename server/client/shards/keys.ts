@@ -3,53 +3,53 @@ import { keyBytesMax } from '../../../lib/base/keys.ts'
 import type { RequestArgument } from '../../protocol/resp-requests.ts'
 import { slotOf } from '../../topology/slots.ts'
 
-type Parts = readonly RequestArgument[]
+type Arguments = readonly RequestArgument[]
 
-const bytesOf = (part: RequestArgument = ''): Uint8Array =>
-  typeof part === 'object' ? part : Buffer.from(String(part))
+const bytesOf = (argument: RequestArgument = ''): Uint8Array =>
+  typeof argument === 'object' ? argument : Buffer.from(String(argument))
 
-export const wordOf = (part: RequestArgument = ''): string =>
-  String(typeof part === 'object' ? Buffer.from(part.subarray(0, 32)) : part).toUpperCase()
+export const wordOf = (argument: RequestArgument = ''): string =>
+  String(typeof argument === 'object' ? Buffer.from(argument.subarray(0, 32)) : argument).toUpperCase()
 
-const afterCount = (at: number) => (parts: Parts) => (wordOf(parts[at]) === '0' ? undefined : parts[at + 1])
+const afterCount = (at: number) => (args: Arguments) => (wordOf(args[at]) === '0' ? undefined : args[at + 1])
 
-const afterWord = (word: string, from: number) => (parts: Parts) =>
-  parts.find((_, at) => at > from && wordOf(parts[at - 1]) === word)
+const afterWord = (word: string, from: number) => (args: Arguments) =>
+  args.find((_, at) => at > from && wordOf(args[at - 1]) === word)
 
 const keylessLengths: Readonly<Record<string, number>> = { SYNC: 1, EPOCH: 2, DELRANGE: 3 }
 
 /** The ranges that an APPLY deletes before it names a key, and that key. */
-export function startOfApply(parts: Parts): { ranges: Parts[]; key: RequestArgument | undefined } {
-  const ranges: Parts[] = []
+export function startOfApply(args: Arguments): { ranges: Arguments[]; key: RequestArgument | undefined } {
+  const ranges: Arguments[] = []
   for (let at = 1; ; ) {
-    const word = wordOf(parts[at])
+    const word = wordOf(args[at])
     const length = keylessLengths[word]
-    if (length === undefined) return { ranges, key: parts[at + 1] }
-    if (word === 'DELRANGE') ranges.push(parts.slice(at + 1, at + length))
+    if (length === undefined) return { ranges, key: args[at + 1] }
+    if (word === 'DELRANGE') ranges.push(args.slice(at + 1, at + length))
     at += length
   }
 }
 
-const exceptions: Readonly<Record<string, (parts: Parts) => RequestArgument | undefined>> = {
+const exceptions: Readonly<Record<string, (args: Arguments) => RequestArgument | undefined>> = {
   'ACL BGSAVE CLIENT CLUSTER COMMAND CONFIG DEBUG ECHO FAILOVER FUNCTION INFO LATENCY MODULE PING PUBLISH PUBSUB': () =>
     undefined,
   'SCRIPT SENTINEL SHUTDOWN SLOWLOG VARVE.CLUSTER VARVE.SESSION VARVE.SHARDS WAIT WAITAOF': () => undefined,
-  'BITOP MEMORY OBJECT PFDEBUG XGROUP XINFO': (parts) => parts[2],
+  'BITOP MEMORY OBJECT PFDEBUG XGROUP XINFO': (args) => args[2],
   'LMPOP SINTERCARD ZDIFF ZINTER ZINTERCARD ZMPOP ZUNION': afterCount(1),
   'BLMPOP BZMPOP EVAL EVAL_RO EVALSHA EVALSHA_RO FCALL FCALL_RO': afterCount(2),
   XREAD: afterWord('STREAMS', 1),
   XREADGROUP: afterWord('STREAMS', 4),
-  MIGRATE: (parts) => afterWord('KEYS', 6)(parts) ?? parts[3],
-  APPLY: (parts) => startOfApply(parts).key
+  MIGRATE: (args) => afterWord('KEYS', 6)(args) ?? args[3],
+  APPLY: (args) => startOfApply(args).key
 }
 
 const finders = new Map(
   Object.entries(exceptions).flatMap(([names, find]) => names.split(' ').map((name) => [name, find] as const))
 )
 
-export function firstKeyOf(parts: Parts): RequestArgument | undefined {
-  const find = finders.get(wordOf(parts[0]))
-  return find === undefined ? parts[1] : find(parts)
+export function firstKeyOf(args: Arguments): RequestArgument | undefined {
+  const find = finders.get(wordOf(args[0]))
+  return find === undefined ? args[1] : find(args)
 }
 
 export const noSlot = -1
@@ -58,22 +58,22 @@ export const slotOfKey = (key: RequestArgument | undefined): number =>
   key === undefined ? noSlot : slotOf(bytesOf(key))
 
 /** Such texts have the order of their bytes, and are compared faster. */
-const textOf = (part?: RequestArgument): string => Buffer.from(bytesOf(part)).toString('latin1')
+const textOf = (argument?: RequestArgument): string => Buffer.from(bytesOf(argument)).toString('latin1')
 
-const mayBeKey = (part: RequestArgument, at: number): boolean =>
-  at > 0 && (typeof part === 'number' || part.length <= keyBytesMax)
+const mayBeKey = (argument: RequestArgument, at: number): boolean =>
+  at > 0 && (typeof argument === 'number' || argument.length <= keyBytesMax)
 
-const argumentTexts = new WeakMap<Parts, readonly string[]>()
+const argumentTexts = new WeakMap<Arguments, readonly string[]>()
 
 /** Selects the requests with any argument in one of the ranges. A value that is taken for a key only makes its request wait. */
-export function touching(ranges: readonly Parts[]): (request: { readonly parts: Parts }) => boolean {
+export function touching(ranges: readonly Arguments[]): (request: { readonly args: Arguments }) => boolean {
   const bounds = ranges.map(([from, to]) => ({ from: textOf(from), to: textOf(to) }))
   const isInside = (key: string): boolean => bounds.some(({ from, to }) => from <= key && (to === '' || key < to))
-  return ({ parts }) => {
-    let texts = argumentTexts.get(parts)
+  return ({ args }) => {
+    let texts = argumentTexts.get(args)
     if (texts === undefined) {
-      texts = parts.filter(mayBeKey).map(textOf)
-      argumentTexts.set(parts, texts)
+      texts = args.filter(mayBeKey).map(textOf)
+      argumentTexts.set(args, texts)
     }
     return texts.some(isInside)
   }

@@ -6,30 +6,30 @@ import { parseSlots, sizeOf, unionOf } from '../../topology/shards/slot-set.ts'
 import { slotCount } from '../../topology/slots.ts'
 import { listOf } from '../answers.ts'
 
-type Parts = readonly RequestArgument[]
+type Arguments = readonly RequestArgument[]
 
 const firstOption = 3
 
-function limitIn(parts: Parts, word: string, max: number): number {
-  const at = parts.indexOf(word, firstOption)
-  return at < 0 ? max : Math.min(max, Number(parts[at + 1]))
+function limitIn(args: Arguments, word: string, max: number): number {
+  const at = args.indexOf(word, firstOption)
+  return at < 0 ? max : Math.min(max, Number(args[at + 1]))
 }
 
-const countIn = (parts: Parts): number => limitIn(parts, 'COUNT', 1_000)
+const countIn = (args: Arguments): number => limitIn(args, 'COUNT', 1_000)
 
 /** The request for each of so many shards. */
-export function shareOf(parts: Parts, shardCount: number): Parts {
+export function shareOf(args: Arguments, shardCount: number): Arguments {
   const share = (all: number, min: number): number => Math.max(Math.ceil(all / shardCount), Math.min(all, min))
-  const bytes = share(limitIn(parts, 'BYTES', 2 ** 20), 2 ** 14)
-  return [...parts, 'COUNT', share(countIn(parts), 32), 'BYTES', bytes, 'WITHSLOTS']
+  const bytes = share(limitIn(args, 'BYTES', 2 ** 20), 2 ** 14)
+  return [...args, 'COUNT', share(countIn(args), 32), 'BYTES', bytes, 'WITHSLOTS']
 }
 
 /** Returns undefined if the shards have to be asked again. */
-export function mergedPage(parts: Parts, replies: readonly ReplyValue[]): ReplyValue[] | undefined {
+export function mergedPage(args: Arguments, replies: readonly ReplyValue[]): ReplyValue[] | undefined {
   const pages = replies.map(listOf)
   const slots = pages.flatMap((page) => parseSlots(String(page.at(-1))))
   if (sizeOf(slots) !== slotCount || sizeOf(unionOf(slots)) !== slotCount) return undefined
-  const has = (word: string): boolean => parts.includes(word, firstOption)
+  const has = (word: string): boolean => args.includes(word, firstOption)
   const [width, sign] = [has('KEYS') ? 1 : has('TIMES') ? 3 : 2, has('REV') ? -1 : 1]
   const entries: { key: Buffer; items: ReplyValue[]; endsPage: boolean }[] = []
   for (const page of pages) {
@@ -42,6 +42,6 @@ export function mergedPage(parts: Parts, replies: readonly ReplyValue[]): ReplyV
   entries.sort((a, b) => sign * a.key.compare(b.key))
   // A shard that has more may have the very next key.
   const last = entries.findIndex(({ endsPage }) => endsPage)
-  const count = Math.min(last < 0 ? entries.length : last + 1, countIn(parts))
+  const count = Math.min(last < 0 ? entries.length : last + 1, countIn(args))
   return [Number(last >= 0 || count < entries.length), ...entries.slice(0, count).flatMap(({ items }) => items)]
 }

@@ -8,14 +8,14 @@ import type { Target } from '../endpoints.ts'
 import { ClientError, closedBefore, invalid, isRedirect, outcomeUnknown } from '../errors.ts'
 import type { Group, Request } from '../group.ts'
 import type { Settings } from '../options.ts'
-import type { WaitingParts, WaitOptions } from '../waits.ts'
+import type { WaitingArguments, WaitOptions } from '../waits.ts'
 import { Directory } from './directory.ts'
 import { firstKeyOf, slotOfKey, startOfApply, touching, wordOf } from './keys.ts'
 import { Limits } from './limits.ts'
 import { mergedPage, shareOf } from './merged-page.ts'
 import { Lanes, type Outcome, overtaken, type Precedence } from './slot-queues.ts'
 
-type Parts = readonly RequestArgument[]
+type Arguments = readonly RequestArgument[]
 
 /** The place of some work among the calls of the client. */
 export interface Turn extends Precedence {
@@ -24,13 +24,12 @@ export interface Turn extends Precedence {
   readonly isDeletion?: boolean
 }
 
-const isForOneShard = ({ parts, isRead, needsLeader }: Request): boolean =>
-  !isRead && !needsLeader && forOneShard.has(wordOf(parts[0]))
+const isForOneShard = ({ args, isRead, needsLeader }: Request): boolean =>
+  !isRead && !needsLeader && forOneShard.has(wordOf(args[0]))
 
-const isForEachShard = ({ parts }: Request): boolean =>
-  forEachShard.get(wordOf(parts[0]))?.test(wordOf(parts[1])) === true
+const isForEachShard = ({ args }: Request): boolean => forEachShard.get(wordOf(args[0]))?.test(wordOf(args[1])) === true
 
-const withParts = (request: Request, parts: Parts): Request => ({ ...request, parts, bytes: encodeRequest(parts) })
+const withArguments = (request: Request, args: Arguments): Request => ({ ...request, args, bytes: encodeRequest(args) })
 
 export class Shards {
   readonly directory: Directory
@@ -81,7 +80,7 @@ export class Shards {
 
   #route(request: Request): Promise<ReplyValue> {
     if (!isForOneShard(request)) return this.#spread(request) ?? this.#lanes.submit(request)
-    const name = wordOf(request.parts[0])
+    const name = wordOf(request.args[0])
     throw invalid(`${name} would cover only one shard. Use keys(), count(), clear() or changes(), which cover all.`)
   }
 
@@ -93,23 +92,29 @@ export class Shards {
       if (error !== undefined && isRedirect(error)) return this.#route(request)
       throw error ?? outcomeUnknown('the cluster has become sharded, and only one shard has executed it')
     }
-    const isPartial = error === undefined && wordOf(request.parts[0]) === 'DELRANGE'
+    const isPartial = error === undefined && wordOf(request.args[0]) === 'DELRANGE'
     const isRefused = error !== undefined && (error.reply === 'CROSSSLOT' || isRedirect(error))
     if (!isPartial && !isRefused) return this.#lanes.submit(request, outcome)
     // Another attempt would delete what the client has written since.
-    if (deletedRangesOf(request.parts).length > 0 && request.order < this.#lastEarlyWrite)
+    if (deletedRangesOf(request.args).length > 0 && request.order < this.#lastEarlyWrite)
       throw isPartial ? outcomeUnknown('the cluster has become sharded, and only one shard was cleared') : overtaken()
     return this.#spread(request) ?? this.#lanes.submit(request, outcome)
   }
 
-  async wait(partsOf: WaitingParts, isRead: boolean, options: WaitOptions, endMs: number): Promise<ReplyValue> {
+  async wait(
+    argumentsFor: WaitingArguments,
+    isRead: boolean,
+    options: WaitOptions,
+    endMs: number
+  ): Promise<ReplyValue> {
     const { monotonicMs } = this.#settings.environment
-    const slot = slotOfKey(firstKeyOf(partsOf(1)))
+    const slot = slotOfKey(firstKeyOf(argumentsFor(1)))
     for (let tries = 0; !this.#lanes.isClosing; tries++) {
       let refusal: ClientError | undefined
       try {
         const waits = this.directory.ownerOf(slot)?.waits
-        if (waits !== undefined) return await waits.run(partsOf, isRead, { ...options, waitMs: endMs - monotonicMs() })
+        if (waits !== undefined)
+          return await waits.run(argumentsFor, isRead, { ...options, waitMs: endMs - monotonicMs() })
       } catch (error) {
         refusal = error as ClientError
         if (!this.#isPassing(refusal)) throw error
@@ -141,11 +146,11 @@ export class Shards {
 
   /** Returns undefined for a request that belongs to one slot, or to any shard. */
   #spread(request: Request): Promise<ReplyValue> | undefined {
-    const { parts, isRead, needsLeader, order } = request
+    const { args, isRead, needsLeader, order } = request
     if (needsLeader) return undefined
-    const name = wordOf(parts[0])
-    if (name === 'MGET' || name === 'ENTRIES') return parts.length > 2 ? this.#split(request, name) : undefined
-    const ranges = deletedRangesOf(parts)
+    const name = wordOf(args[0])
+    if (name === 'MGET' || name === 'ENTRIES') return args.length > 2 ? this.#split(request, name) : undefined
+    const ranges = deletedRangesOf(args)
     const isPage = isRead && name === 'PAGE'
     if (ranges.length === 0 && !isPage && !isForEachShard(request)) return undefined
     const limits = new Limits(this.#settings, request.options, request.startMs)
@@ -171,7 +176,7 @@ export class Shards {
   }
 
   async #split(request: Request, name: 'MGET' | 'ENTRIES'): Promise<ReplyValue> {
-    const keys = request.parts.slice(1)
+    const keys = request.args.slice(1)
     const bySlot = new Map<number, number[]>()
     for (const [at, key] of keys.entries()) {
       const slot = slotOfKey(key)
@@ -181,8 +186,8 @@ export class Shards {
     const start = name === 'ENTRIES' ? 1 : 0
     const all = new Array<ReplyValue>(start + keys.length)
     const read = async (positions: readonly number[]): Promise<void> => {
-      const parts = [name, ...positions.map((at) => keys[at] as RequestArgument)]
-      const items = listOf(await this.#lanes.submit(withParts(request, parts)))
+      const args = [name, ...positions.map((at) => keys[at] as RequestArgument)]
+      const items = listOf(await this.#lanes.submit(withArguments(request, args)))
       if (start > 0) all[0] = items[0] ?? null
       for (const [i, at] of positions.entries()) all[start + at] = items[start + i] ?? null
     }
@@ -193,10 +198,10 @@ export class Shards {
   async #page(request: Request, limits: Limits): Promise<ReplyValue> {
     for (let tries = 0; ; tries++) {
       const owners = this.#ownersOf(allSlots)
-      const share = withParts(request, shareOf(request.parts, Math.max(1, owners.length)))
+      const share = withArguments(request, shareOf(request.args, Math.max(1, owners.length)))
       const replies = await Promise.all(owners.map((id) => this.#sendTo(id, share, limits)))
       const page = mergedPage(
-        request.parts,
+        request.args,
         replies.filter((reply) => reply !== undefined)
       )
       if (page !== undefined) return page
@@ -206,8 +211,8 @@ export class Shards {
 
   /** Each shard names the slots that it owned at the deletion. Those that were missed are deleted at their new owner. */
   async #delete(request: Request, limits: Limits): Promise<ReplyValue> {
-    const { parts } = request
-    const deletion = withParts(request, ['APPLY', 'WITHSLOTS', ...parts.slice(wordOf(parts[0]) === 'APPLY' ? 1 : 0)])
+    const { args } = request
+    const deletion = withArguments(request, ['APPLY', 'WITHSLOTS', ...args.slice(wordOf(args[0]) === 'APPLY' ? 1 : 0)])
     let left = allSlots
     try {
       for (let tries = 0; left.length > 0; tries++) {
@@ -296,9 +301,9 @@ function worstOf(outcomes: readonly PromiseSettledResult<unknown>[]): ClientErro
 }
 
 /** The ranges of a request that does nothing but delete them. */
-function deletedRangesOf(parts: Parts): readonly Parts[] {
-  const name = wordOf(parts[0])
-  if (name !== 'APPLY') return name === 'DELRANGE' ? [parts.slice(1)] : []
-  const { ranges, key } = startOfApply(parts)
+function deletedRangesOf(args: Arguments): readonly Arguments[] {
+  const name = wordOf(args[0])
+  if (name !== 'APPLY') return name === 'DELRANGE' ? [args.slice(1)] : []
+  const { ranges, key } = startOfApply(args)
   return key === undefined ? ranges : []
 }

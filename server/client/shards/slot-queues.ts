@@ -71,7 +71,7 @@ export class Lanes {
   /** `outcome` is that of an attempt from before the client knew of the shards. */
   submit(request: Request, outcome?: Outcome): Promise<ReplyValue> {
     const job = this.#jobOf(request)
-    const lane = this.#laneOf(slotOfKey(request.key ?? firstKeyOf(request.parts)))
+    const lane = this.#laneOf(slotOfKey(request.key ?? firstKeyOf(request.args)))
     const { queueBytesMax } = this.#settings
     if (outcome !== undefined) this.#judge(lane, job, outcome)
     else if (lane.held.size === 0 && this.#trySending(lane, job)) return job.promise

@@ -19,11 +19,11 @@ import type {
   Decision,
   Entry,
   Key,
-  Operation,
   Pinned,
   ReadConsistency,
   Reads,
   Store,
+  StoreOperation,
   StoreStatus,
   WriteObserver
 } from '../../store/store.ts'
@@ -268,7 +268,7 @@ export class ClusterMember implements Store {
     return this.#writes.putPlaced(puts).catch(this.#disks.refer)
   }
 
-  write(operations: readonly Operation[]): Promise<void> {
+  write(operations: readonly StoreOperation[]): Promise<void> {
     return this.decide(writeDecision(operations))
   }
 

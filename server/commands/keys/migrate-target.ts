@@ -30,8 +30,8 @@ export class MigrateTarget {
   }
 
   /** Rejects with a TargetError unless the reply is OK. */
-  async call(...parts: readonly RequestArgument[]): Promise<void> {
-    this.#socket.setTimeout(this.#timeoutMs).write(encodeRequest(parts))
+  async call(...args: readonly RequestArgument[]): Promise<void> {
+    this.#socket.setTimeout(this.#timeoutMs).write(encodeRequest(args))
     const line = await this.#readLine().catch((error: Error) => {
       throw new TargetError('IOERR', `error or timeout reading from target instance: ${error.message}`)
     })

@@ -18,7 +18,7 @@
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, missing, ok, type Reply } from '../../protocol/reply.ts'
 import { ifWithEpoch } from '../../protocol/shard-scopes.ts'
-import type { Key, Operation, Range } from '../../store/store.ts'
+import type { Key, Range, StoreOperation } from '../../store/store.ts'
 import type { Command } from '../base/command.ts'
 import { expireAt, setExpiring } from '../base/expiry.ts'
 import type { Keyspace } from '../base/keyspace.ts'
@@ -32,7 +32,7 @@ type Check =
 
 /** A write. `putFor` is a put whose expiry time is relative to the time of the write. */
 type ApplyOperation =
-  | Operation
+  | StoreOperation
   | { readonly type: 'putFor'; readonly key: Key; readonly value: Buffer; readonly ttlMs: number }
   | { readonly type: 'touch'; readonly key: Key; readonly ttlMs?: number; readonly expiresAt?: number }
 

@@ -3,7 +3,7 @@
 //
 // Every change also writes a receipt in the same batch, under its own key, with the call and its reply. The receipt of
 // an acknowledged change must never be lost, and all receipts in the order of their sequences must be a valid history.
-import type { Decision, Operation, Store } from '../../store/store.ts'
+import type { Decision, Store, StoreOperation } from '../../store/store.ts'
 import type { Command } from '../machine.ts'
 import { type Call, type Cell, execute, type Reply } from '../models.ts'
 
@@ -31,7 +31,7 @@ export const receiptIn = (value: string): Receipt => JSON.parse(value) as Receip
  * (store/queue.ts).
  */
 const bulkCount = 1_000
-const bulk: readonly Operation[] = new Array(bulkCount).fill({ type: 'del', key: Buffer.from('bulk') })
+const bulk: readonly StoreOperation[] = new Array(bulkCount).fill({ type: 'del', key: Buffer.from('bulk') })
 const nothing: Decision<void> = { keys: [], decide: () => undefined }
 const failingEvery = 5
 const failure = new Error('The decision fails after its write.')
@@ -71,7 +71,7 @@ export function perform(store: Store, command: Command, shape: Shape): Promise<R
   if (call.kind === 'get') return store.getMany([key]).then(([value]) => ({ value: cellOf(value) }))
   if (call.kind === 'put') {
     const reply = { value: null }
-    const operations: Operation[] = [
+    const operations: StoreOperation[] = [
       { type: 'put', key, value: textOf(call.value) },
       { type: 'put', ...receipt(command, reply, shape) }
     ]

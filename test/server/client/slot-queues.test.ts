@@ -15,11 +15,11 @@ import { ReplyError } from '../../../server/protocol/resp-replies.ts'
 function scripted() {
   const sent: { line: string; answer: (reply: string) => void }[] = []
   const groupOf = (name: string) => ({
-    send: ({ parts }: Request) =>
+    send: ({ args }: Request) =>
       new Promise((resolve, reject) => {
         const answer = (reply: string) =>
           reply === 'OK' ? resolve(reply) : reject(errorOfReply(new ReplyError(reply)))
-        sent.push({ line: `${name}: ${parts.join(' ')}`, answer })
+        sent.push({ line: `${name}: ${args.join(' ')}`, answer })
       })
   })
   let [owner, order] = [groupOf('a'), 0]
@@ -28,7 +28,7 @@ function scripted() {
   return {
     move: () => (owner = groupOf('b')),
     call(line: string, options = {}) {
-      const request = { parts: line.split(' '), bytes: Buffer.from(line), isRead: line.startsWith('GET'), options }
+      const request = { args: line.split(' '), bytes: Buffer.from(line), isRead: line.startsWith('GET'), options }
       const rest = { needsLeader: false, key: undefined, order: ++order, startMs: performance.now() }
       return lanes.submit({ ...request, ...rest }).catch((error) => error.code)
     },

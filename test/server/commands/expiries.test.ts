@@ -5,7 +5,7 @@ import { expect, test, vi } from 'vitest'
 import type { ClusterMember } from '../../../server/cluster/member/member.ts'
 import { Expiries } from '../../../server/services/notifications/expiries.ts'
 import { ExpirySchedule } from '../../../server/services/notifications/expiry-schedule.ts'
-import type { Operation, Store } from '../../../server/store/store.ts'
+import type { Store, StoreOperation } from '../../../server/store/store.ts'
 import { seedOf } from '../../support/campaign.ts'
 import { stopClock } from '../../support/clock.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
@@ -14,8 +14,8 @@ import { connectTo } from '../support/ask.ts'
 import { atEnd, databaseStore, served } from '../support/served.ts'
 
 const patiently = { timeout: 60_000, interval: 5 }
-const del = (key: string): Operation => ({ type: 'del', key: Buffer.from(key) })
-const put = (key: string, ms?: number): Operation => ({
+const del = (key: string): StoreOperation => ({ type: 'del', key: Buffer.from(key) })
+const put = (key: string, ms?: number): StoreOperation => ({
   type: 'put',
   key: Buffer.from(key),
   value: Buffer.of(),

@@ -88,7 +88,7 @@ function rightBytes(random: Random): Buffer {
   return respOf(...Array.from({ length: count }, () => Buffer.from(random.pick(words), 'latin1')))
 }
 
-const oddPieces = [
+const oddTokens = [
   '*',
   '$',
   '\r\n',
@@ -105,7 +105,7 @@ const oddPieces = [
   '$-1\r\n',
   '$4097\r\n'
 ]
-const moreOddPieces = [
+const moreOddTokens = [
   '*17\r\n',
   '*99999999999999999\r\n',
   'PING\r\n',
@@ -121,7 +121,7 @@ const moreOddPieces = [
 function anyBytes(random: Random): Buffer {
   const parts: Buffer[] = []
   for (let i = random.below(6); i > 0; i--) parts.push(rightBytes(random))
-  for (let i = random.below(4); i > 0; i--) parts.push(Buffer.from(random.pick([...oddPieces, ...moreOddPieces])))
+  for (let i = random.below(4); i > 0; i--) parts.push(Buffer.from(random.pick([...oddTokens, ...moreOddTokens])))
   if (random.below(4) === 0) parts.push(rightBytes(random))
   const bytes = Buffer.concat(parts)
   for (let i = random.below(3); i > 0 && bytes.length > 0; i--) bytes[random.below(bytes.length)] = random.below(256)

@@ -9,10 +9,10 @@ import { PinnedDatabase, readEntries, readValues } from '../../../server/store/r
 import type {
   Decision,
   Key,
-  Operation,
   Reads,
   Snapshot,
   Store,
+  StoreOperation,
   StoreStatus,
   SystemRecords,
   WriteObserver
@@ -85,12 +85,12 @@ export abstract class MockStore implements Store {
     return new PinnedDatabase(this.reads, database)
   }
 
-  write(operations: readonly Operation[]): Promise<void> {
+  write(operations: readonly StoreOperation[]): Promise<void> {
     return this.decide(writeDecision(operations))
   }
 
   putPlaced(puts: Spans): Promise<void> {
-    return this.write(writesAt(puts) as Operation[])
+    return this.write(writesAt(puts) as StoreOperation[])
   }
 
   discard(): void {}

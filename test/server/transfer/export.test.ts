@@ -7,7 +7,7 @@ import { open } from '../../../lib/index.ts'
 import { rangeOf } from '../../../server/cli/connection/range.ts'
 import type { Wire } from '../../../server/cli/connection/wire.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
-import type { Operation } from '../../../server/store/store.ts'
+import type { StoreOperation } from '../../../server/store/store.ts'
 import { datasetOfServer } from '../../../server/transfer/export/dataset.ts'
 import { pagesOfServer } from '../../../server/transfer/export/sources.ts'
 import { seedOf } from '../../support/campaign.ts'
@@ -16,7 +16,7 @@ import { run } from '../cli/support/in-process.ts'
 import { startServer } from '../cli/support/local-server.ts'
 import { randomOf } from '../support/random.ts'
 
-const put = (key: string | Buffer, value: string | Buffer, expiresAt?: number): Operation => ({
+const put = (key: string | Buffer, value: string | Buffer, expiresAt?: number): StoreOperation => ({
   type: 'put',
   key: Buffer.from(key as string),
   value: Buffer.from(value as string),

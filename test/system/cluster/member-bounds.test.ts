@@ -4,7 +4,7 @@ import native from '#native'
 import type { Member } from '../../../lib/member/member.ts'
 import type { ClusterMember } from '../../../server/cluster/member/member.ts'
 import { writeDecision } from '../../../server/store/decisions.ts'
-import type { Operation } from '../../../server/store/store.ts'
+import type { StoreOperation } from '../../../server/store/store.ts'
 import { WriteLock } from '../../../server/store/write-lock.ts'
 import { Members, type MembersOptions } from '../../server/cluster/support/members.ts'
 import { connectTo } from '../../server/support/ask.ts'
@@ -25,7 +25,7 @@ async function start(count: number, options: MembersOptions = {}): Promise<Clust
 }
 
 const memberOf = (id: number) => members.node(id).member as Member
-const put = (key: string, value: Buffer): Operation[] => [{ type: 'put', key: Buffer.from(key), value }]
+const put = (key: string, value: Buffer): StoreOperation[] => [{ type: 'put', key: Buffer.from(key), value }]
 const outcomeOf = (write: Promise<unknown>): Promise<string> =>
   write.then(
     () => 'done',
@@ -211,7 +211,7 @@ describe('full disks', () => {
     await startWithSmall(() => [1, 2, 3])
     const leader = await members.elected()
     await leader.write(put('old', Buffer.from('v')))
-    const del: Operation[] = [{ type: 'del', key: Buffer.from('old') }]
+    const del: StoreOperation[] = [{ type: 'del', key: Buffer.from('old') }]
     const writes = [put('before', Buffer.from('v')), long, del, put('long', large), put('after', Buffer.from('v'))]
     const outcomes = writes.map((one) =>
       outcomeOf(kind === 'writes' ? leader.write(one) : leader.decide(writeDecision(one)))

@@ -2,28 +2,28 @@
 // moving all entries at once, which takes too long from about 100,000 entries on. KeyMap distributes further keys over
 // many smaller Maps.
 
-/** Further keys go into the parts. */
+/** Further keys go into the partitions. */
 const firstMax = 1 << 14
-/** With more parts, more of their tables are so small that V8 copies them when it collects young objects. */
-const partsCount = 64
+/** With more partitions, more of their tables are so small that V8 copies them when it collects young objects. */
+const partitionCount = 64
 const hashes = 4096
 
-// Each part gets about 1 % more hashes than the previous one, so that the parts do not all grow at the same time.
-const partOfHash = Uint8Array.from({ length: hashes }, (_, hash) =>
-  Math.floor(partsCount * Math.log2(1 + hash / hashes))
+// Each partition gets about 1 % more hashes than the previous one, so that they do not all grow at the same time.
+const partitionOfHash = Uint8Array.from({ length: hashes }, (_, hash) =>
+  Math.floor(partitionCount * Math.log2(1 + hash / hashes))
 )
 
-/** The number of the part for a key, from 0 to 63. The last parts get twice as many keys as the first. */
-export function partOf(key: string): number {
+/** The number of the partition for a key, from 0 to 63. The last partitions get twice as many keys as the first. */
+export function partitionOf(key: string): number {
   let hash = 0x811c9dc5
   for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193)
-  return partOfHash[(hash ^ (hash >>> 15)) & (hashes - 1)] as number
+  return partitionOfHash[(hash ^ (hash >>> 15)) & (hashes - 1)] as number
 }
 
 export class KeyMap<Value> {
   readonly #first = new Map<string, Value>()
   /** The keys that were added after #first was full. */
-  #parts: readonly Map<string, Value>[] = []
+  #partitions: readonly Map<string, Value>[] = []
   #size = 0
 
   get size(): number {
@@ -31,8 +31,8 @@ export class KeyMap<Value> {
   }
 
   #mapOf(key: string): Map<string, Value> {
-    if (this.#parts.length === 0 || this.#first.has(key)) return this.#first
-    return this.#parts[partOf(key)] as Map<string, Value>
+    if (this.#partitions.length === 0 || this.#first.has(key)) return this.#first
+    return this.#partitions[partitionOf(key)] as Map<string, Value>
   }
 
   has(key: string): boolean {
@@ -44,8 +44,8 @@ export class KeyMap<Value> {
   }
 
   set(key: string, value: Value): void {
-    if (this.#parts.length === 0 && this.#first.size >= firstMax) {
-      this.#parts = Array.from({ length: partsCount }, () => new Map<string, Value>())
+    if (this.#partitions.length === 0 && this.#first.size >= firstMax) {
+      this.#partitions = Array.from({ length: partitionCount }, () => new Map<string, Value>())
     }
     const map = this.#mapOf(key)
     const size = map.size
@@ -60,11 +60,11 @@ export class KeyMap<Value> {
   /** The order of the entries is undefined. */
   *entries(): Generator<[string, Value]> {
     yield* this.#first
-    for (const part of this.#parts) yield* part
+    for (const partition of this.#partitions) yield* partition
   }
 
   *keys(): Generator<string> {
     yield* this.#first.keys()
-    for (const part of this.#parts) yield* part.keys()
+    for (const partition of this.#partitions) yield* partition.keys()
   }
 }

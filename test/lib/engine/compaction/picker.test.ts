@@ -161,7 +161,7 @@ test('tombstones are merged down to the entries that they delete, and dropped if
   expect(picker.reclaim(at(6, table(8, 20, 80, { entries: 100 })), none, 0, noSnapshot)).toBeUndefined()
 })
 
-test('while the database is busy, many tombstones are merged down, in pieces if they cover many tables', () => {
+test('while the database is busy, many tombstones are merged down, after a split if they cover many tables', () => {
   const last = Array.from({ length: 64 }, (_, i) => table(10 + i, i * 10, i * 10 + 9, { entries: 100, fileBytes: 1e8 }))
   const pick = (lastKey: number, tombstones: number, fileBytes = 1e6, spaceBytes?: number) => {
     const upper = table(8, 0, lastKey, { entries: tombstones, tombstones, fileBytes })
@@ -174,17 +174,17 @@ test('while the database is busy, many tombstones are merged down, in pieces if 
   expect(pick(639, 6400, 10_000)).toMatchObject({ outputLevel: 6 })
 })
 
-test('if disk space is short, level 0 is compacted in pieces', () => {
+test('if disk space is short, level 0 is split into small tables', () => {
   const level0 = [1, 2, 3, 4].map((number) => table(number, 0, 900, { fileBytes: 100 }))
   const last = Array.from({ length: 50 }, (_, i) => table(10 + i, i * 10, i * 10 + 9, { fileBytes: 1000 }))
   const version = versionOf([level0, [], [], [], [], [], last])
   const whole = picker.pick(version, none, 0, noSnapshot) as Compaction
   expect(whole).toMatchObject({ outputLevel: 6 })
   expect(outputBytesOf(whole)).toBe(50_400)
-  const pieces = picker.pick(version, none, 0, noSnapshot, 10_000)
-  expect(pieces).toMatchObject({ outputLevel: 5, outputBytesMax: 8, inputs: [{ level: 0, tables: level0 }] })
+  const split = picker.pick(version, none, 0, noSnapshot, 10_000)
+  expect(split).toMatchObject({ outputLevel: 5, outputBytesMax: 8, inputs: [{ level: 0, tables: level0 }] })
   expect(picker.pick(version, none, 0, noSnapshot, 300)).toBeUndefined()
-  // From there the pieces are merged down one at a time.
+  // From there the tables are merged down one at a time.
   const cut = Array.from({ length: 50 }, (_, i) => table(100 + i, i * 10, i * 10 + 9, { fileBytes: 8 }))
   const next = picker.pick(versionOf([[], [], [], [], [], cut, last]), none, 0, noSnapshot, 10_000) as Compaction
   expect(next).toMatchObject({ outputLevel: 6, reason: 'size' })

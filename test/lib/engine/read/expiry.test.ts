@@ -64,12 +64,12 @@ const places: readonly [string, (db: Database) => Promise<unknown>][] = [
   ['a table of a deeper level', (db) => db.compact()]
 ]
 
-test.each(places)('no kind of read returns an expired entry in %s', async (_, settle) => {
+test.each(places)('no kind of read returns an expired entry in %s', async (_, moveDown) => {
   const { db, clock } = await opened()
   await db.put('a', '1')
   await db.put('b', '2', { ttl: 1000 })
   await db.put('c', '3', { expiresAt: new Date(start + 2000) })
-  await settle(db)
+  await moveDown(db)
   expect(await waysToRead(db, all)).toEqual(everyWay(['a', 'b', 'c'], ['a', 'b', 'c']))
   clock.nowMs = start + 999
   expect(await waysToRead(db, all)).toEqual(everyWay(['a', 'b', 'c'], ['a', 'b', 'c']))
@@ -126,8 +126,8 @@ test('a snapshot evaluates expiry at its own time, also after flush and compacti
   const snapshot = db.snapshot()
   clock.nowMs += 5000
   await db.put('b', '2')
-  for (const settle of [() => Promise.resolve(), () => db.flush(), () => db.compact()]) {
-    await settle()
+  for (const moveDown of [() => Promise.resolve(), () => db.flush(), () => db.compact()]) {
+    await moveDown()
     expect(await db.get('a', { snapshot })).toBe('1')
     expect(db.getSync('a', { snapshot })).toBe('1')
     expect(await db.getMany(['a', 'b'], { snapshot })).toEqual(['1', undefined])

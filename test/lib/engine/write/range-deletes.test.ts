@@ -41,8 +41,8 @@ test('a range stays deleted after flush, compaction, moves and reopening, but la
   await db.deleteRange({ gte: keyOf(100), lt: keyOf(900) })
   await db.put(keyOf(500), 'later')
   const wanted = [...span(0, 100).map(String), 'later', ...span(900, 1000).map(String)]
-  for (const settle of [() => Promise.resolve(), () => db.flush(), () => db.drain(), () => db.compact()]) {
-    await settle()
+  for (const moveDown of [() => Promise.resolve(), () => db.flush(), () => db.drain(), () => db.compact()]) {
+    await moveDown()
     expect(await db.values().all()).toEqual(wanted)
     expect(await db.get(keyOf(101))).toBeUndefined()
     expect(await db.get(keyOf(500))).toBe('later')

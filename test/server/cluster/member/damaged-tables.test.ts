@@ -2,7 +2,7 @@
 import { afterEach, expect, test } from 'vitest'
 import type { ClusterMember } from '../../../../server/cluster/member/member.ts'
 import { PinnedDatabase, readEntries } from '../../../../server/store/reading.ts'
-import type { Operation } from '../../../../server/store/store.ts'
+import type { StoreOperation } from '../../../../server/store/store.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { noise } from '../../../support/layouts.ts'
 import { Members } from '../support/members.ts'
@@ -15,7 +15,7 @@ afterEach(async () => {
 
 const count = 500
 const keyOf = (i: number): string => `key ${String(i).padStart(4, '0')}`
-const put = (key: string, value: string): Operation => ({
+const put = (key: string, value: string): StoreOperation => ({
   type: 'put',
   key: Buffer.from(key),
   value: Buffer.from(value)

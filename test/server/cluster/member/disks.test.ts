@@ -2,7 +2,7 @@
 import { afterEach, expect, test } from 'vitest'
 import native from '#native'
 import type { ClusterMember } from '../../../../server/cluster/member/member.ts'
-import { type Operation, StoreError } from '../../../../server/store/store.ts'
+import { StoreError, type StoreOperation } from '../../../../server/store/store.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { Members, type MembersOptions } from '../support/members.ts'
 
@@ -19,7 +19,7 @@ async function start(options: MembersOptions = {}) {
   return { members, leader, node: members.node(leader.raftStatus.id) }
 }
 
-const put = (key: string, value: string, expiresAt?: number): Operation => ({
+const put = (key: string, value: string, expiresAt?: number): StoreOperation => ({
   type: 'put',
   key: Buffer.from(key),
   value: Buffer.from(value),

@@ -1,7 +1,7 @@
 // Tests members of a cluster as stores: the guarantees of a single member, and the loss of the leader.
 import { afterEach, expect, test } from 'vitest'
 import type { ClusterMember } from '../../../../server/cluster/member/member.ts'
-import { type Decision, type Operation, type Store, StoreError } from '../../../../server/store/store.ts'
+import { type Decision, type Store, StoreError, type StoreOperation } from '../../../../server/store/store.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { storeContract } from '../../support/store-contract.ts'
 import { Members, type MembersOptions } from '../support/members.ts'
@@ -26,7 +26,7 @@ async function start(
   return { members, leader: await members.elected() }
 }
 
-const put = (key: string, value: string): Operation => ({
+const put = (key: string, value: string): StoreOperation => ({
   type: 'put',
   key: Buffer.from(key),
   value: Buffer.from(value)

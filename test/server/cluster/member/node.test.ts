@@ -8,7 +8,7 @@ import { steadyPorts } from '../../../../scripts/support/ports.mjs'
 import { type ClusterNode, type NodeOptions, startNode } from '../../../../server/cluster/member/node.ts'
 import { systemClock } from '../../../../server/net/clock.ts'
 import { encodePeerMessage } from '../../../../server/peers/messages.ts'
-import { type Operation, type Store, StoreError } from '../../../../server/store/store.ts'
+import { type Store, StoreError, type StoreOperation } from '../../../../server/store/store.ts'
 import { scratch } from '../../../support/directory.ts'
 
 const directory = scratch()
@@ -48,7 +48,7 @@ const start = async (ports: readonly number[], i: number, options: Partial<NodeO
   return node
 }
 
-const put = (key: string, value: string): Operation => ({
+const put = (key: string, value: string): StoreOperation => ({
   type: 'put',
   key: Buffer.from(key),
   value: Buffer.from(value)

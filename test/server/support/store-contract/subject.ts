@@ -1,15 +1,25 @@
 // The store that the contract tests examine, with short functions for operations and ranges.
-import type { BasicStore, DecisionView, Operation, PageLimits, Pinned, Range } from '../../../../server/store/store.ts'
+import type {
+  BasicStore,
+  DecisionView,
+  PageLimits,
+  Pinned,
+  Range,
+  StoreOperation
+} from '../../../../server/store/store.ts'
 
 export const bytes = (text: string): Buffer => Buffer.from(text, 'latin1')
-export const put = (key: string, value: string, expiresAt?: number): Operation => ({
+export const put = (key: string, value: string, expiresAt?: number): StoreOperation => ({
   type: 'put',
   key: bytes(key),
   value: bytes(value),
   ...(expiresAt === undefined ? {} : { expiresAt })
 })
-export const del = (key: string): Operation => ({ type: 'del', key: bytes(key) })
-export const deleteRange = (gte?: string, lt?: string): Operation => ({ type: 'deleteRange', range: rangeOf(gte, lt) })
+export const del = (key: string): StoreOperation => ({ type: 'del', key: bytes(key) })
+export const deleteRange = (gte?: string, lt?: string): StoreOperation => ({
+  type: 'deleteRange',
+  range: rangeOf(gte, lt)
+})
 export const rangeOf = (gte?: string, lt?: string): Range => ({
   ...(gte === undefined ? {} : { gte: bytes(gte) }),
   ...(lt === undefined ? {} : { lt: bytes(lt) })

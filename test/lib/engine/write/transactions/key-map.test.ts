@@ -1,6 +1,6 @@
 // KeyMap behaves like a Map, also when its keys are distributed over many small Maps.
 import { expect, test } from 'vitest'
-import { KeyMap, partOf } from '../../../../../lib/engine/write/transactions/key-map.ts'
+import { KeyMap, partitionOf } from '../../../../../lib/engine/write/transactions/key-map.ts'
 import { drawsOf, randomOf } from '../../../../support/random.mjs'
 
 test('holds what a Map holds, below and above the size from which it is spread', () => {
@@ -25,11 +25,11 @@ test('holds what a Map holds, below and above the size from which it is spread',
   }
 })
 
-test('the parts have different sizes, so that they do not all grow at the same time', () => {
+test('the partitions have different sizes, so that they do not all grow at the same time', () => {
   const sizes = new Array<number>(64).fill(0)
   for (let i = 0; i < 400_000; i++) {
-    const part = partOf(`user:${i}`)
-    sizes[part] = (sizes[part] ?? 0) + 1
+    const partition = partitionOf(`user:${i}`)
+    sizes[partition] = (sizes[partition] ?? 0) + 1
   }
   const [first = 0, middle = 0, last = 0] = [0, 28, 56].map((from) =>
     sizes.slice(from, from + 8).reduce((sum, size) => sum + size, 0)

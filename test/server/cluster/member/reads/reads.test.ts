@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import type { ClusterMember } from '../../../../../server/cluster/member/member.ts'
 import { PinnedDatabase, readEntries, readValues } from '../../../../../server/store/reading.ts'
-import { type Operation, type Reads, type Store, StoreError } from '../../../../../server/store/store.ts'
+import { type Reads, type Store, StoreError, type StoreOperation } from '../../../../../server/store/store.ts'
 import { seedOf } from '../../../../support/campaign.ts'
 import { Members, type MembersOptions } from '../../support/members.ts'
 
@@ -26,7 +26,7 @@ async function start(options: MembersOptions = {}) {
 }
 
 const key = Buffer.from('k')
-const put = (value: string): Operation => ({ type: 'put', key, value: Buffer.from(value) })
+const put = (value: string): StoreOperation => ({ type: 'put', key, value: Buffer.from(value) })
 const read = async (from: Store | Reads) =>
   (await readValues('reads' in from ? from.reads : from, [key])).map(String)[0]
 /** Undefined if the read has to wait. */

@@ -22,7 +22,7 @@ const times = (count: number, lineOf: (i: number) => string): string[] =>
   Array.from({ length: count }, (_, i) => lineOf(i))
 const long = (i: number): string => String(i).padStart(100, '0')
 
-/** Each type becomes large, has requests that change nothing or are refused, and is deleted in the middle of a series. */
+/** Each type becomes large, has requests that change nothing or are refused, and is deleted in the middle of a pipeline. */
 const lines = [
   ...times(40, (i) => `LPUSH l ${long(i)} a b c`),
   ...times(9, (i) => `LSET l ${i === 4 ? 999 : 15 * i} x`),
@@ -85,7 +85,7 @@ test('lookups that are done together return values of any length, from memory an
   expect(together.mock.results.flatMap(({ value }) => value).filter(Buffer.isBuffer).length).toBeGreaterThan(20)
 })
 
-test('a series saves its collection once', async () => {
+test('a pipeline saves its collection once', async () => {
   const ask = await (await start())()
   await ask('RPUSH l a')
   const saves = vi.spyOn(Collection.prototype, 'save')
@@ -94,7 +94,7 @@ test('a series saves its collection once', async () => {
   expect(saves).toHaveBeenCalledTimes(1)
 })
 
-test('a command that deletes all members also deletes those that the series has left unsaved', async () => {
+test('a command that deletes all members also deletes those that the pipeline has left unsaved', async () => {
   const ask = await (await start())()
   await ask('SADD s a b c')
   const replies = await pipelined(ask, ['SPOP s', 'SPOP s 2', 'SPOP s', 'EXISTS s'])
@@ -102,7 +102,7 @@ test('a command that deletes all members also deletes those that the series has 
   expect(replies.slice(2)).toEqual(['$-1', ':0'])
 })
 
-test('if the save of a series is refused, no request of it has succeeded', async () => {
+test('if the save of a pipeline is refused, no request of it has succeeded', async () => {
   const ask = await (await start())()
   await ask('RPUSH l a')
   const spy = vi.spyOn(CommandCollections.prototype, 'putHead')
@@ -115,7 +115,7 @@ test('if the save of a series is refused, no request of it has succeeded', async
   expect(replies[3]).toBe(':1')
 })
 
-test('a waiter is served between the requests of a series', async () => {
+test('a waiter is served between the requests of a pipeline', async () => {
   const connect = await start()
   const [ask, reader] = [await connect(), await connect()]
   await ask('XADD x 1 f v')
