@@ -61,6 +61,8 @@ const rules = [
   ['common', /^server\/files\//],
   ['cli', /^server\/cli\/(habits|program|terminal\/(exit|help-flags|leading-flags|output|paths))$/],
   ['slots', /^server\/topology\/(slots|shards\/(map|map-parser|operation|slot-set|status))$/],
+  // The tests of the library use these without the server.
+  ['virtual-time', /^server\/simulation\/(scheduler|production\/(engine-time|stepped-disk))$/],
   ['client-shards', /^server\/client\/shards\//],
   ['cli-server', /^server\/cli\/serve\/(?!redis-flags$|serve$|signals$)/],
   ['cli-support', /^server\/cli\/(connection|local|terminal|serve)\//],

@@ -18,6 +18,11 @@ export class Scheduler {
     return this.#nowMs
   }
 
+  /** The time of the next task; infinite if there is none. */
+  get nextMs(): number {
+    return this.#heap[0]?.atMs ?? Number.POSITIVE_INFINITY
+  }
+
   /** Number of tasks that have started. */
   get events(): number {
     return this.#events

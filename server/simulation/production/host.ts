@@ -6,12 +6,12 @@
 // 2. A power cut or the end of a process takes effect immediately. `drain` then executes the clean-up of the dead
 //    process without virtual time passing.
 import native from '#native'
-import { settleJobs } from '../../../lib/disk/jobs.ts'
 import type { Environment } from '../../../lib/options/options.ts'
 import type { Random } from '../random.ts'
 import type { Scheduler } from '../scheduler.ts'
 import { Violation } from '../violation.ts'
 import type { DiskSettings } from './settings.ts'
+import { SteppedDisk } from './stepped-disk.ts'
 import type { VirtualTime } from './time.ts'
 
 export interface HostContext {
@@ -35,9 +35,9 @@ const ioError = 5
 const idleMax = 200
 
 export class Host {
-  readonly fs = native.memoryFileSystem()
+  readonly #disk = new SteppedDisk()
+  readonly fs = this.#disk.fs
   readonly #context: HostContext
-  #executors: native.Executor[] = []
   #isAwake = false
   /** Factor by which the disk is slower than normal. */
   slowness = 1
@@ -52,13 +52,7 @@ export class Host {
 
   readonly environment = (): Environment => {
     const { random, settings } = this.#context
-    const executor = native.steppedExecutor(settings.isOrdered ? 0 : random.between(1, 2 ** 31))
-    this.#executors.push(executor)
-    return {
-      fs: this.fs,
-      executor,
-      random: (bytes) => Uint8Array.from({ length: bytes }, () => random.between(1, 255))
-    }
+    return this.#disk.environment(settings.isOrdered ? 0 : random.between(1, 2 ** 31), () => random.between(1, 255))
   }
 
   /** Whether disk operations fail, or have failed since the process was started. */
@@ -74,7 +68,7 @@ export class Host {
 
   /** Schedules the execution of jobs, if there are any. */
   wake(): void {
-    if (this.#isAwake || this.isPaused || this.#executors.length === 0) return
+    if (this.#isAwake || this.isPaused || !this.#disk.hasExecutors) return
     this.#isAwake = true
     const { scheduler, random, settings } = this.#context
     const delayMs = random.between(settings.msMin, settings.msMax) * this.slowness
@@ -89,20 +83,9 @@ export class Host {
     })
   }
 
-  /** Executes one task of each executor that has any. Returns false if there was none. */
+  /** @see SteppedDisk.step */
   step(): boolean {
-    let worked = false
-    this.#executors = this.#executors.filter((executor) => {
-      try {
-        if (native.step(executor)) worked = true
-        return true
-      } catch {
-        // The database has released this executor, which has no more tasks.
-        return false
-      }
-    })
-    if (worked) settleJobs()
-    return worked
+    return this.#disk.step()
   }
 
   /** Executes jobs until `work` is settled, without virtual time passing. */

@@ -3,12 +3,19 @@
 // So no part of a run depends on real time, and between two events all promises are settled.
 //
 // The replacements affect the whole process, so only one run is possible at a time.
+
+import type { Cancel } from '../../../lib/base/clock.ts'
 import { timers } from '../../../lib/base/timers.ts'
 import type { Scheduler } from '../scheduler.ts'
+import { EngineTime } from './engine-time.ts'
 
-/** The methods of a timer that the engine calls. */
+/** The methods of a timer that the server calls. */
 class VirtualTimer {
-  isOver = false
+  readonly cancel: Cancel
+
+  constructor(cancel: Cancel) {
+    this.cancel = cancel
+  }
 
   unref(): this {
     return this
@@ -32,45 +39,39 @@ const replaced = ['setTimeout', 'clearTimeout', 'setImmediate', 'clearImmediate'
 let isRunning = false
 
 export class VirtualTime {
-  readonly #scheduler: Scheduler
-  readonly #onTimer: () => void
+  readonly #engineTime: EngineTime
   /** Callbacks for the next turn of the event loop. */
   readonly #turns: (() => void)[] = []
   readonly #real = new Map<string, unknown>()
-  readonly #realTimers = { ...timers }
+  readonly #realNextTurn = timers.nextTurn
   readonly #ownNow = Object.getOwnPropertyDescriptor(performance, 'now')
 
   /** Installs virtual time until `end` is called. `onTimer` is called after each timer. */
   constructor(scheduler: Scheduler, onTimer: () => void) {
     if (isRunning) throw new Error('Another simulation of production code runs in this process.')
     isRunning = true
-    this.#scheduler = scheduler
-    this.#onTimer = onTimer
+    this.#engineTime = new EngineTime({ scheduler, onTimer })
     for (const name of replaced) this.#real.set(name, globalThis[name])
     const cancel = (timer: unknown): void => {
-      if (timer instanceof VirtualTimer) timer.isOver = true
+      if (timer instanceof VirtualTimer) timer.cancel()
     }
     Object.assign(globalThis, {
-      setTimeout: (call: Call, ms = 1, ...values: never[]) => this.#set(Math.max(1, Math.ceil(ms)), call, values),
+      setTimeout: (call: Call, ms = 1, ...values: never[]) =>
+        new VirtualTimer(this.#engineTime.after(ms, () => call(...values))),
       setImmediate: (call: Call, ...values: never[]) => {
-        const timer = new VirtualTimer()
+        let isCancelled = false
         this.#turns.push(() => {
-          if (!timer.isOver) call(...values)
+          if (!isCancelled) call(...values)
         })
-        return timer
+        return new VirtualTimer(() => {
+          isCancelled = true
+        })
       },
       clearTimeout: cancel,
       clearImmediate: cancel
     })
     performance.now = () => scheduler.nowMs
-    Object.assign(timers, {
-      monotonicMs: () => scheduler.nowMs,
-      after: (ms: number, call: Call) => {
-        const timer = this.#set(Math.max(1, Math.ceil(ms)), call, [])
-        return () => cancel(timer)
-      },
-      nextTurn: (call: () => void) => void this.#turns.push(call)
-    })
+    timers.nextTurn = (call) => void this.#turns.push(call)
   }
 
   /** Runs all pending callbacks and promises without virtual time passing. */
@@ -84,20 +85,10 @@ export class VirtualTime {
 
   end(): void {
     for (const [name, value] of this.#real) Object.assign(globalThis, { [name]: value })
-    Object.assign(timers, this.#realTimers)
+    this.#engineTime.end()
+    timers.nextTurn = this.#realNextTurn
     if (this.#ownNow === undefined) Reflect.deleteProperty(performance, 'now')
     else Object.defineProperty(performance, 'now', this.#ownNow)
     isRunning = false
-  }
-
-  #set(ms: number, call: Call, values: never[]): VirtualTimer {
-    const timer = new VirtualTimer()
-    this.#scheduler.after(ms, () => {
-      if (timer.isOver) return
-      timer.isOver = true
-      call(...values)
-      this.#onTimer()
-    })
-    return timer
   }
 }

@@ -3,75 +3,83 @@
 //
 //   const machine = new Machine(seed)
 //   const db = await machine.run(machine.open({ memtableBytes: 16 << 10 }))
-import { vi } from 'vitest'
 import native from '#native'
-import { type Timers, timers } from '../../../lib/base/timers.ts'
+import { sleep } from '../../../lib/base/clock.ts'
+import { timers } from '../../../lib/base/timers.ts'
 import type { Database } from '../../../lib/database/database.ts'
 import { openIn } from '../../../lib/database/open.ts'
 import { outcome, settleJobs } from '../../../lib/disk/jobs.ts'
 import type { Environment, OpenOptions } from '../../../lib/options/options.ts'
 import { type Verification, verifyIn } from '../../../lib/repair/verify.ts'
+import { EngineTime } from '../../../server/simulation/production/engine-time.ts'
+import { SteppedDisk } from '../../../server/simulation/production/stepped-disk.ts'
+import { atEndOfFile } from '../../support/cleanup.ts'
 import { randomOf } from '../../support/random.mjs'
 
 export const directory = '/data'
 const idleTurnsMax = 50
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
-/** Each reading advances the clock, so that long work still yields to the event loop. */
-const msPerReading = 1 / 32
-
 /** How many calls of the engine wait for the next turn of the event loop. */
 let yields = 0
-const { nextTurn } = timers
-timers.nextTurn = (call) => {
-  yields++
-  nextTurn(() => {
-    yields--
-    call()
+let countsYields = false
+
+function countYields(): void {
+  if (countsYields) return
+  countsYields = true
+  const { nextTurn } = timers
+  timers.nextTurn = (call) => {
+    yields++
+    nextTurn(() => {
+      yields--
+      call()
+    })
+  }
+  atEndOfFile(() => {
+    timers.nextTurn = nextTurn
+    countsYields = false
   })
 }
 
-/** Replaces the timers by fake ones that a Machine advances. Called once per test file, which has a process of its own. */
+/** Virtual time that continues the engine's present clock. Its owner has to end it. */
+export const startEngineTime = (): EngineTime =>
+  new EngineTime({ startMs: Math.ceil(timers.monotonicMs()), msPerReading: 1 / 32 })
+
+let time: EngineTime | undefined
+
+/** Until the end of the file, the engine has virtual time, which each Machine advances when it has no job left. */
 export function useMachineTime(): void {
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
-  // The engine yields and delays writers by its clock, so that is replaced together with its timers.
-  let clockMs = Math.ceil(timers.monotonicMs())
-  const monotonicMs = (): number => (clockMs += msPerReading)
-  const after: Timers['after'] = (ms, call, keepsAlive = false) => {
-    const dueMs = clockMs + ms
-    const timer = setTimeout(() => {
-      clockMs = Math.max(clockMs, dueMs)
-      call()
-    }, ms)
-    if (!keepsAlive) timer.unref()
-    return () => clearTimeout(timer)
-  }
-  Object.assign(timers, { monotonicMs, after })
+  if (time !== undefined) return
+  time = startEngineTime()
+  atEndOfFile(() => {
+    time?.end()
+    time = undefined
+  })
+}
+
+export function machineTime(): EngineTime {
+  if (time === undefined) throw new Error('The file has not called useMachineTime.')
+  return time
 }
 
 /** Thrown by `run` when the work cannot end: there is no job and no timer left, or there were too many timers. */
 export class Waits extends Error {}
 
 export class Machine {
-  readonly fs = native.memoryFileSystem()
+  readonly #disk = new SteppedDisk()
+  readonly fs = this.#disk.fs
   readonly #order: number
   readonly #random: () => number
-  #executors: native.Executor[] = []
 
-  /** With order 0, jobs run in the order in which they were submitted. Otherwise the lanes take turns at random. */
+  /** `order`: see SteppedDisk.environment. */
   constructor(seed: number, order = 0) {
     this.#random = randomOf(seed)
     this.#order = order
+    countYields()
   }
 
   readonly environment = (): Environment => {
-    const executor = native.steppedExecutor(this.#order)
-    this.#executors.push(executor)
-    return {
-      fs: this.fs,
-      executor,
-      random: (bytes) => Uint8Array.from({ length: bytes }, () => 1 + Math.floor(this.#random() * 255))
-    }
+    return this.#disk.environment(this.#order, () => 1 + Math.floor(this.#random() * 255))
   }
 
   /** Releases the disk with its files. */
@@ -87,23 +95,9 @@ export class Machine {
     return verifyIn(directory, {}, this.environment)
   }
 
-  #step(): boolean {
-    let worked = false
-    this.#executors = this.#executors.filter((executor) => {
-      try {
-        if (native.step(executor)) worked = true
-        return true
-      } catch {
-        // The database has released the executor, and no work was left.
-        return false
-      }
-    })
-    return worked
-  }
-
   /** Runs one task of each executor and everything that follows from it. Returns false if there was no work. */
   async advance(): Promise<boolean> {
-    const worked = this.#step()
+    const worked = this.#disk.step()
     settleJobs()
     const hasYielded = yields > 0
     await turn()
@@ -120,13 +114,18 @@ export class Machine {
     let timers = 0
     for (let idle = 0; !over; ) {
       if (await this.advance()) idle = 0
-      else if (!over && ++idle > 2 && vi.isFakeTimers() && vi.getTimerCount() > 0) {
+      else if (!over && ++idle > 2 && time !== undefined && time.timerCount > 0) {
         if (++timers > timersMax) throw new Waits(`It still waits after ${timers} timers.`)
-        vi.advanceTimersToNextTimer()
+        time.passToNextTimer()
         idle = 0
       } else if (idle > idleTurnsMax) throw new Waits('It waits, and there is nothing left to do.')
     }
     return work
+  }
+
+  /** Runs the background work of this much virtual time. */
+  sleep(ms: number): Promise<void> {
+    return this.run(sleep(machineTime(), ms))
   }
 }
 

@@ -20,7 +20,7 @@ export async function running(options: OpenOptions, seed = 1): Promise<Running> 
     // Advances in steps, so that each timer sees the right time.
     for (let slept = 0; slept < ms; slept += stepMs) {
       time.ms += stepMs
-      await machine.run(new Promise((resolve) => setTimeout(resolve, stepMs)))
+      await machine.sleep(stepMs)
     }
   }
   return { machine, db, sleep }

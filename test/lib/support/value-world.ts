@@ -52,7 +52,7 @@ export class ValueWorld {
   /** Lets enough time pass for idle maintenance. */
   async idle(): Promise<void> {
     this.nowMs += 100_000
-    await this.run(new Promise((resolve) => setTimeout(resolve, 100_000)))
+    await this.machine.sleep(100_000)
   }
 
   get entries(): [string, string][] {

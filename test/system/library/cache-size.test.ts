@@ -2,7 +2,7 @@
 import { afterEach, beforeAll, expect, test, vi } from 'vitest'
 import native from '#native'
 import type { OpenOptions } from '../../../lib/options/options.ts'
-import { Machine, useMachineTime } from '../../lib/support/machine.ts'
+import { Machine, machineTime, useMachineTime } from '../../lib/support/machine.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 
 beforeAll(useMachineTime)
@@ -23,7 +23,7 @@ async function filled(memoryBytes: number, options: OpenOptions = {}, entries = 
     await machine.run(db.getMany(Array.from({ length: entries }, () => `${below(entries)}`)))
   }
   const capacityAfter = (ms: number) => {
-    vi.advanceTimersByTime(ms)
+    machineTime().pass(ms)
     return db.stats().reads.cacheCapacityBytes / MiB
   }
   const close = async () => {
@@ -74,5 +74,5 @@ test.each([
 
 test('a closed database leaves no timer behind', async () => {
   await (await filled(32 * MiB))[Symbol.asyncDispose]()
-  expect(vi.getTimerCount()).toBe(0)
+  expect(machineTime().timerCount).toBe(0)
 })

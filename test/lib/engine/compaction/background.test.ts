@@ -1,5 +1,5 @@
 // Concurrent flushes and compactions on a stepped executor, so that they overlap in the same way in every run.
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import native from '#native'
 import { Machine, useMachineTime } from '../../support/machine.ts'
 
@@ -24,7 +24,6 @@ test('a failed manifest edit is not repeated without end, and no writer waits fo
     if (poisoned) expect(native.memoryCalls(machine.fs) - before).toBeLessThan(10)
     await machine.run(db.close().catch(() => undefined))
   }
-  vi.useRealTimers()
 })
 
 test('a write succeeds even if the next log segment cannot be started', async () => {
@@ -49,7 +48,6 @@ test('a write succeeds even if the next log segment cannot be started', async ()
     await machine.run(again.close())
     machine.release()
   }
-  vi.useRealTimers()
 })
 
 test('tables that accumulate during a manual compaction are compacted after it', async () => {
@@ -80,5 +78,4 @@ test('tables that accumulate during a manual compaction are compacted after it',
   // From here on nothing else wakes the scheduler.
   await machine.run(byItself)
   await machine.run(db.close())
-  vi.useRealTimers()
 })

@@ -1,16 +1,13 @@
 // Idle maintenance reclaims space while nothing is being written, and does no work when there is nothing to reclaim.
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { beforeAll, expect, test, vi } from 'vitest'
 import native from '#native'
 import type { Database } from '../../../../lib/database/database.ts'
 import { Scheduler } from '../../../../lib/engine/compaction/scheduler.ts'
 import type { OpenOptions } from '../../../../lib/index.ts'
-import { filesOf, type Machine, useMachineTime } from '../../support/machine.ts'
+import { filesOf, type Machine, machineTime, useMachineTime } from '../../support/machine.ts'
 import { type Running, running } from '../../support/running.ts'
 
 beforeAll(useMachineTime)
-afterAll(() => {
-  vi.useRealTimers()
-})
 
 const options: OpenOptions = { memtableBytes: 64 << 10, tableBytes: 64 << 10, durability: 'os', compression: 'none' }
 const keys = 2000
@@ -95,7 +92,7 @@ test.each([1, 3])('the space of expired entries is reclaimed completely (%i roun
   expect(emptyRecords).toBeLessThanOrEqual(2)
   await sleep(300_000)
   expect(db.stats().upkeep.emptyRecords).toBe(emptyRecords)
-  expect(vi.getTimerCount()).toBe(0)
+  expect(machineTime().timerCount).toBe(0)
   await machine.run(db.close())
 })
 
@@ -136,7 +133,7 @@ test('without garbage there are no compactions, disk calls or timers', async () 
   await sleep(20_000)
   expect(amplification(db)).toBe(before)
   expect(db.stats().upkeep).toMatchObject({ reclaims: 0, emptyRecords: 0 })
-  expect(vi.getTimerCount()).toBe(0)
+  expect(machineTime().timerCount).toBe(0)
   const calls = native.memoryCalls(machine.fs)
   await sleep(600_000)
   expect(native.memoryCalls(machine.fs)).toBe(calls)
@@ -145,7 +142,7 @@ test('without garbage there are no compactions, disk calls or timers', async () 
   await machine.run(db.keys().all())
   await sleep(20_000)
   expect(db.stats().upkeep.reclaims).toBe(0)
-  expect(vi.getTimerCount()).toBe(0)
+  expect(machineTime().timerCount).toBe(0)
   await machine.run(db.close())
 })
 
@@ -179,7 +176,9 @@ test('a flush of expiring entries waits for a large batch on its thread without 
   })
   const written = db.batch(Array.from({ length: keys }, (_, i) => ({ type: 'del', key: `other${i}` }) as const))
   // The threads of the machine stand still meanwhile.
-  await vi.advanceTimersByTimeAsync(10_000)
+  const endMs = machineTime().nowMs + 10_000
+  do await new Promise(setImmediate)
+  while (machineTime().passToNextTimer(endMs))
   spy.mockRestore()
   await machine.run(written)
   await sleep(1000)

@@ -2,18 +2,15 @@
 // garbage-collected. An old iterator still returns what it saw, but keeps no files or memtables.
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { beforeAll, expect, test } from 'vitest'
 import native from '#native'
 import type { Database } from '../../../../lib/database/database.ts'
 import type { OpenOptions } from '../../../../lib/index.ts'
 import { failureOf, openMemory } from '../../support/databases.ts'
-import { filesOf, type Machine, useMachineTime } from '../../support/machine.ts'
+import { filesOf, type Machine, machineTime, useMachineTime } from '../../support/machine.ts'
 import { running as runningWith } from '../../support/running.ts'
 
 beforeAll(useMachineTime)
-afterAll(() => {
-  vi.useRealTimers()
-})
 
 const small: OpenOptions = { memtableBytes: 16 << 10, tableBytes: 32 << 10, durability: 'os' }
 const running = (options: OpenOptions = {}) => runningWith({ ...small, ...options })
@@ -93,7 +90,7 @@ test('snapshotAgeMaxMs 0 turns the report off, and no timer runs without work', 
   db.snapshot()
   await sleep(60 * 60_000 - 3_000_000)
   await sleep(5000)
-  expect(vi.getTimerCount()).toBe(0)
+  expect(machineTime().timerCount).toBe(0)
   expect(events).toEqual([])
   await machine.run(db.close())
 })
@@ -152,11 +149,11 @@ test('garbage-collected ones are released, but not while a call is unanswered', 
   await open()
   const kept = db.snapshot()
   const walked = db.keys()
-  vi.advanceTimersByTime(5000)
+  machineTime().pass(5000)
   // The block has to come from the disk, so the answer arrives after the garbage collection.
   native.memoryCold(fs, true)
   const awaited = db.iterator({ gte: keyOf(60) }).nextv(100)
-  vi.advanceTimersByTime(5000)
+  machineTime().pass(5000)
   collectGarbage()
   expect((await awaited).length).toBe(40)
   native.memoryCold(fs, false)
@@ -165,7 +162,7 @@ test('garbage-collected ones are released, but not while a call is unanswered', 
     snapshots: { count: 1, collected: 1 },
     iterators: { count: 2, collected: 1 }
   })
-  vi.advanceTimersByTime(5000)
+  machineTime().pass(5000)
   await turns()
   collectGarbage()
   await turns()

@@ -1,6 +1,6 @@
 // A disk fills up repeatedly: puts are refused, deletes and reads continue, no acknowledged write is lost, no file is
 // left behind, and puts are accepted again as soon as there is space.
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
+import { beforeAll, describe, expect, test } from 'vitest'
 import native from '#native'
 import type { Database } from '../../../../lib/database/database.ts'
 import type { OpenOptions } from '../../../../lib/index.ts'
@@ -11,9 +11,6 @@ import { failureOf } from '../../support/databases.ts'
 import { filesOf, Machine, useMachineTime } from '../../support/machine.ts'
 
 beforeAll(useMachineTime)
-afterAll(() => {
-  vi.useRealTimers()
-})
 
 const cycles = campaign('disk full in memory', { short: 3, long: 200 })
 const seed = seedOf('disk full in memory')
@@ -94,7 +91,7 @@ class Filling {
   }
 
   sleep(ms: number): Promise<void> {
-    return this.machine.run(new Promise((resolve) => setTimeout(resolve, ms)))
+    return this.machine.sleep(ms)
   }
 
   /** The machine runs flushes only while the test waits for something. */

@@ -1,22 +1,16 @@
 // Host: the computer of a mixed run. Its disk is that of a Machine, so power cuts are exact and a seed repeats a run.
 // The command line knows only real files, so its directories are copied there and back. It uses real threads and
-// random ids, so the files, but not their content, may differ from run to run after a tool. The host has its own timers
-// instead of those of vitest, because the hunt for mutants runs without vitest.
+// random ids, so the files, but not their content, may differ from run to run after a tool.
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import native from '#native'
-import { timers } from '../../../../lib/base/timers.ts'
+import { sleep } from '../../../../lib/base/clock.ts'
 import { Disk } from '../../../../lib/disk/fs.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
-import { Machine, Waits } from '../machine.ts'
+import { Machine, startEngineTime, Waits } from '../machine.ts'
 
 /** The files of a directory and of its folders, by their paths in it. */
 export type Image = ReadonlyMap<string, Buffer>
-
-interface Alarm {
-  readonly dueMs: number
-  readonly call: () => void
-}
 
 const idleTurnsMin = 3
 /** Work that has not ended after this much virtual time never ends. */
@@ -27,10 +21,9 @@ export class Host {
   readonly disk: Disk
   /** The date. It moves only when a step moves it. */
   nowMs = 1_900_000_000_000
-  readonly #real = { timers: { ...timers }, now: Date.now }
-  readonly #alarms = new Set<Alarm>()
+  readonly #realDate = Date.now
   readonly #scratch = temporaryDirectory()
-  #clockMs = Math.ceil(timers.monotonicMs())
+  #time = startEngineTime()
   #paths = 0
 
   /** Replaces the date and the timers of the engine until `end`. */
@@ -39,31 +32,14 @@ export class Host {
     const { fs, executor } = this.machine.environment()
     this.disk = new Disk(fs, executor)
     Date.now = () => this.nowMs
-    this.#useVirtualTimers()
-  }
-
-  #useVirtualTimers(): void {
-    Object.assign(timers, {
-      // Each reading advances the clock, so that long work still yields to the event loop.
-      monotonicMs: () => (this.#clockMs += 1 / 32),
-      after: (ms: number, call: () => void) => {
-        const alarm = { dueMs: this.#clockMs + ms, call }
-        this.#alarms.add(alarm)
-        return () => this.#alarms.delete(alarm)
-      }
-    })
   }
 
   /** Runs jobs, and timers when there are no jobs, until the condition holds. Returns false if it never does. */
   async until(holds: () => boolean): Promise<boolean> {
-    for (let idle = 0, endMs = this.#clockMs + waitMsMax; !holds(); ) {
+    for (let idle = 0, endMs = this.#time.nowMs + waitMsMax; !holds(); ) {
       if (await this.machine.advance()) idle = 0
       else if (++idle >= idleTurnsMin && !holds()) {
-        const [next] = [...this.#alarms].sort((a, b) => a.dueMs - b.dueMs)
-        if (next === undefined || next.dueMs > endMs) return false
-        this.#alarms.delete(next)
-        this.#clockMs = Math.max(this.#clockMs, next.dueMs)
-        next.call()
+        if (!this.#time.passToNextTimer(endMs)) return false
         idle = 0
       }
     }
@@ -86,7 +62,7 @@ export class Host {
 
   /** Runs the background work of this much time. */
   sleep(ms: number): Promise<void> {
-    return this.run(new Promise((resolve) => timers.after(ms, resolve)))
+    return this.run(sleep(this.#time, ms))
   }
 
   /** A path on the disk of the machine that does not exist. */
@@ -147,17 +123,17 @@ export class Host {
 
   /** Runs work on real files, with real threads and timers. REQUIRES: no database is open on the machine. */
   async really<Result>(work: () => Promise<Result>): Promise<Result> {
-    Object.assign(timers, this.#real.timers)
+    this.#time.end()
     try {
       return await work()
     } finally {
-      this.#useVirtualTimers()
+      this.#time = startEngineTime()
     }
   }
 
   end(): void {
-    Object.assign(timers, this.#real.timers)
-    Date.now = this.#real.now
+    this.#time.end()
+    Date.now = this.#realDate
     native.release(this.disk.executor)
     this.machine.release()
     this.#scratch[Symbol.dispose]()

@@ -20,8 +20,8 @@ import { ClusterMember } from '../../../../server/cluster/member/member.ts'
 import { emptyMembership } from '../../../../server/cluster/raft/membership.ts'
 import type { InstallSnapshot, NodeId, PeerMessage } from '../../../../server/cluster/raft/types.ts'
 import { turn } from '../../../../server/net/turn.ts'
+import { EngineTime } from '../../../../server/simulation/production/engine-time.ts'
 import { Machine } from '../../../lib/support/machine.ts'
-import { EngineTime } from './engine-time.ts'
 
 /** Each member has a path of its own, because errors name the files. */
 const directoryOf = ({ id }: Pick<Node, 'id'>): string => `/data${id}`
