@@ -173,3 +173,6 @@ export function poisoned(cause: Error): VarveError {
 /** @internal */
 export const isCorruption = (error: unknown): error is VarveError =>
   error instanceof VarveError && error.code === 'VARVE_CORRUPTION'
+
+/** The message of anything that was thrown. @internal */
+export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))

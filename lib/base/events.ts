@@ -1,6 +1,6 @@
 // The events of a database: their names, the details that listeners receive, and the log messages for them.
 
-import { invalid, type VarveError } from './errors.ts'
+import { invalid, messageOf, type VarveError } from './errors.ts'
 import { nearest } from './nearest.ts'
 
 /**
@@ -127,7 +127,7 @@ export function logEvent(
   detail: unknown
 ): void {
   if (event === 'background-error' || event === 'archive-error' || event === 'poisoned')
-    logger?.error(`varve ${event}: ${messageOf(detail)}`)
+    logger?.error(`varve ${event}: ${failureText(detail)}`)
   if (event === 'snapshot-old') logger?.warn(`varve: ${oldOf(detail)}`)
   if (event === 'stall') logger?.warn(`varve: ${stallOf(detail)}`)
 }
@@ -143,7 +143,7 @@ interface Audience {
  */
 export function warnIfUnheard({ settings, events }: Audience, event: EventName, detail: unknown): void {
   if (event === 'archive-error' && settings.logger === undefined && events.listenerCount(event) === 0)
-    process.emitWarning(`varve: ${messageOf(detail)}`)
+    process.emitWarning(`varve: ${failureText(detail)}`)
 }
 
 function oldOf(detail: unknown): string {
@@ -153,10 +153,10 @@ function oldOf(detail: unknown): string {
 
 function stallOf(detail: unknown): string {
   const { reason } = detail as { reason?: unknown }
-  return reason === 'disk' ? messageOf(detail) : 'writers wait for flush and compaction'
+  return reason === 'disk' ? failureText(detail) : 'writers wait for flush and compaction'
 }
 
-function messageOf(detail: unknown): string {
+function failureText(detail: unknown): string {
   const error = (detail as { error?: unknown }).error
-  return error instanceof Error ? error.message : String(error)
+  return messageOf(error)
 }

@@ -89,24 +89,6 @@ export class CacheMiss {
 /** Long work as a generator. It yields nothing between two slices, or what it has to wait for. */
 export type Steps<Result> = Generator<CacheMiss | Promise<unknown> | undefined, Result, void>
 
-/** The next possible key after `key`. */
-export function keyAfter(key: Uint8Array): Buffer {
-  const after = Buffer.allocUnsafe(key.length + 1)
-  after.set(key)
-  after[key.length] = 0
-  return after
-}
-
-/** The part of a range that follows `key` in the direction of reading. */
-export const rangeAfter = (range: PageRange, key: Uint8Array): PageRange =>
-  range.reverse === true ? { ...range, lt: key } : { ...range, gte: keyAfter(key) }
-
-export const contains = ({ gte, lt }: Range, key: Uint8Array): boolean =>
-  (gte === undefined || Buffer.compare(key, gte) >= 0) && (lt === undefined || Buffer.compare(key, lt) < 0)
-
-export const isEmpty = ({ gte, lt }: Range): boolean =>
-  lt !== undefined && (lt.length === 0 || (gte !== undefined && Buffer.compare(gte, lt) >= 0))
-
 /** Takes all steps without a pause. REQUIRES: none of them waits for a CacheMiss. */
 export function atOnce<Result>(steps: Steps<Result>): Result {
   for (let step = steps.next(); ; step = steps.next()) if (step.done === true) return step.value

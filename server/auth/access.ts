@@ -4,7 +4,9 @@
 //   app:*                              grants every key (or channel) that begins with "app:"
 //   app:counter                        grants this key alone
 //   *                                  grants all keys
-import { isEmpty, type PageRange } from '../../lib/base/source.ts'
+
+import { isEmpty, keyAfter, prefixEnd } from '../../lib/base/key-ranges.ts'
+import type { PageRange } from '../../lib/base/source.ts'
 import type { Key, Range } from '../store/store.ts'
 import type { Role } from './categories.ts'
 import { type Commands, canRun, hasRole, isAllowing, standIn } from './command-rules.ts'
@@ -104,7 +106,7 @@ export function canAccessRange({ isEveryKey, keys }: Access, { gte, lt }: Range,
     if (isExact || !meets(grant, need)) return false
     if (gte === undefined || lt === undefined) return bytes.length === 0
     if (!startsWith(gte, bytes)) return false
-    const end = endOfPrefix(bytes)
+    const end = prefixEnd(bytes)
     return end === undefined || Buffer.compare(lt, end) <= 0
   })
 }
@@ -120,7 +122,7 @@ export function grantedRanges({ keys }: Access): readonly Range[] {
     // In sorted order, a prefix grant stands directly before all grants that it covers, so those can be skipped.
     if (last !== undefined && covers(last, grant.bytes) && (!last.isExact || grant.isExact)) continue
     last = grant
-    const end = grant.isExact ? Buffer.concat([grant.bytes, Buffer.of(0)]) : endOfPrefix(grant.bytes)
+    const end = grant.isExact ? keyAfter(grant.bytes) : prefixEnd(grant.bytes)
     ranges.push(end === undefined ? { gte: grant.bytes } : { gte: grant.bytes, lt: end })
   }
   return ranges
@@ -170,18 +172,6 @@ function startsWith(bytes: Key, prefix: Key): boolean {
   if (bytes.length < prefix.length) return false
   for (let i = 0; i < prefix.length; i++) if (bytes[i] !== prefix[i]) return false
   return true
-}
-
-/** The first key after all keys that begin with `prefix`; undefined if there is none. */
-function endOfPrefix(prefix: Buffer): Buffer | undefined {
-  for (let i = prefix.length - 1; i >= 0; i--) {
-    const byte = prefix[i] as number
-    if (byte === 0xff) continue
-    const end = Buffer.from(prefix.subarray(0, i + 1))
-    end[i] = byte + 1
-    return end
-  }
-  return undefined
 }
 
 /** Parses a grant such as `app:*` or `app:counter`; undefined if the text is neither form. */

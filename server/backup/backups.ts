@@ -3,6 +3,7 @@
 import { stat, statfs } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { messageOf } from '../../lib/base/errors.ts'
 import { type Backup, type BucketOptions, backups, type Database, pruneBackups } from '../../lib/index.ts'
 
 /** The database of a server. */
@@ -194,5 +195,3 @@ async function checkSpace({ database }: BackupSource, dir: string): Promise<void
     `The backup would fill the disk of the data. Free some space, or move backup.dir (${dir}) to another disk.`
   )
 }
-
-const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))

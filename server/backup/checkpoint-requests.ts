@@ -12,6 +12,7 @@ import { existsSync } from 'node:fs'
 import { copyFile, mkdir, readdir, readFile, rename, rm, stat, utimes, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { messageOf } from '../../lib/base/errors.ts'
 import type { BackupSource } from './backups.ts'
 
 const pollMs = 250
@@ -86,7 +87,7 @@ async function answer(source: BackupSource, path: string, signal: AbortSignal): 
     // A backup names the database that it was made of.
     await copyFile(join(source.database.path, 'IDENTITY'), join(path, 'IDENTITY'))
   } catch (error) {
-    fault = error instanceof Error ? error.message : String(error)
+    fault = messageOf(error)
   }
   await writeFile(`${path}.draft`, fault)
   await rename(`${path}.draft`, `${path}.answer`)

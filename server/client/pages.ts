@@ -1,12 +1,15 @@
 // Reads a range page by page and requests the next page while the current one is being used. The pages are not one
 // snapshot: concurrent writes may or may not be included, but no key appears twice.
+
+import { noBytes } from '../../lib/base/empty.ts'
+import { keyAfter } from '../../lib/base/key-ranges.ts'
 import type { RequestArgument } from '../protocol/resp-requests.ts'
 import type { Range } from '../store/store.ts'
 import { bytesOrNone, listOf, numberOf } from './answers.ts'
 import type { CallOptions } from './call.ts'
 import type { Send } from './decide.ts'
 import { ClientError } from './errors.ts'
-import { after, boundsOf } from './ranges.ts'
+import { boundsOf } from './ranges.ts'
 
 export interface Pages extends CallOptions {
   readonly reverse: boolean
@@ -40,13 +43,13 @@ export async function pageOf(send: Send, range: Range, pages: Pages): Promise<Pa
   for (let i = 0; i < items.length; i += values ? 2 : 1) {
     const item = items[i]
     const key = bytesOrNone(Array.isArray(item) ? item[0] : item)
-    const value = values ? bytesOrNone(items[i + 1]) : none
+    const value = values ? bytesOrNone(items[i + 1]) : noBytes
     if (key === undefined || value === undefined) throw new ClientError('PROTOCOL', 'The server sent half an entry.')
     entries.push([key, value])
   }
   const last = entries.at(-1)?.[0]
   if (numberOf(more) === 0 || last === undefined) return { entries, rest: undefined }
-  return { entries, rest: reverse ? { ...range, lt: last } : { ...range, gte: after(last) } }
+  return { entries, rest: reverse ? { ...range, lt: last } : { ...range, gte: keyAfter(last) } }
 }
 
 /** Yields at most `limit` entries of a range. */
@@ -70,4 +73,3 @@ export async function* entriesIn(
 }
 
 const countMax = 1_000
-const none = Buffer.alloc(0)

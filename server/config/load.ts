@@ -1,5 +1,7 @@
 // Builds the effective configuration and records the source of every value. The sources in descending precedence are
 // the flags, the environment, the file and the defaults.
+
+import { messageOf } from '../../lib/base/errors.ts'
 import { socketPathFault } from '../net/addresses.ts'
 import type { ServerConfig } from './config.ts'
 import { configOf } from './config.ts'
@@ -159,6 +161,6 @@ function openSecret(
   try {
     settings.set(secret, { value: bareSecret(readSecret(path)), origin })
   } catch (error) {
-    faults.push(`${origin}: ${file} cannot be read: ${error instanceof Error ? error.message : error}.`)
+    faults.push(`${origin}: ${file} cannot be read: ${messageOf(error)}.`)
   }
 }

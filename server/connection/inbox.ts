@@ -1,7 +1,6 @@
 // Inbox: received bytes that are not decoded yet. They are decoded in chunks, because decoded requests that wait to run
 // take several times the memory of their bytes.
-
-const lineFeed = 0x0a
+import { lineFeed } from '../protocol/line-ends.ts'
 
 export class Inbox {
   readonly #chunks: Buffer[] = []

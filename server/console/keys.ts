@@ -2,7 +2,8 @@
 // uses those of data/calls.ts.
 
 import { isUtf8 } from 'node:buffer'
-import { keyAfter, type Steps } from '../../lib/base/source.ts'
+import { keyAfter } from '../../lib/base/key-ranges.ts'
+import type { Steps } from '../../lib/base/source.ts'
 import { beginningOf } from '../protocol/printable.ts'
 import { nounOf } from '../protocol/type-names.ts'
 import { listKeys } from './data/listing.ts'

@@ -5,6 +5,7 @@
 // REDIRECT. All others get READONLY. Clients that use Sentinel cannot act on READONLY, but they retry on a new connection
 // when theirs closes. Shortly after a change of leader, these connections are therefore closed without a reply.
 
+import { messageOf } from '../../lib/base/errors.ts'
 import { NotGranted } from '../auth/access.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
@@ -29,7 +30,7 @@ export function errorReplyTo({ command, args, requestId }: AdmittedRequest, erro
 function storeErrorReply(error: unknown, asker: Caller, key?: Key): Reply {
   if (error instanceof SlotError) return error.reply
   if (error instanceof NotGranted) return errorReply(error.message, 'NOPERM')
-  const message = error instanceof Error ? error.message : String(error)
+  const message = messageOf(error)
   switch (codeOf(error)) {
     case 'OUTCOME_UNKNOWN':
       return unknownOutcome

@@ -4,6 +4,7 @@
 import { type FSWatcher, readFileSync, watch } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
+import { messageOf } from '../../lib/base/errors.ts'
 import { certificatesIn, explicitCurveFault } from './pem.ts'
 
 export interface CertificatePaths {
@@ -108,7 +109,7 @@ export class CertificateFiles {
       this.#events.onChange(this.options)
       this.#noteRead()
     } catch (error) {
-      fault = `The certificates before stay in force: ${error instanceof Error ? error.message : error}`
+      fault = `The certificates before stay in force: ${messageOf(error)}`
     }
     this.#events.onReload?.(fault)
   }
@@ -125,7 +126,7 @@ function readFiles({ cert, key, ca }: CertificatePaths): SecureContextOptions {
   try {
     createSecureContext(options)
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error)
+    const reason = messageOf(error)
     throw new Error(`${cert} and ${key} are no certificate and its private key, both as PEM (${reason}).`)
   }
   return options
@@ -136,7 +137,7 @@ function readPem(name: string, path: string): Buffer {
   try {
     pem = readFileSync(path)
   } catch (error) {
-    throw new Error(`${name} cannot be read: ${error instanceof Error ? error.message : error}.`)
+    throw new Error(`${name} cannot be read: ${messageOf(error)}.`)
   }
   const fault = explicitCurveFault(path, pem)
   if (fault !== undefined) throw new Error(`${name}: ${fault}`)

@@ -4,15 +4,13 @@
 // A line over the limit is reported once, as soon as it exceeds it, and the rest of it is dropped. The lines after it
 // are read normally, and no more memory is held than the limit allows. Every byte is examined once and copied a bounded
 // number of times, regardless of how the stream is fragmented.
+import { carriageReturn, lineFeed } from './line-ends.ts'
 
 /**
  * Receives a line without its line break, or `undefined` for a line over the limit. The receiver owns the bytes. If it
  * returns false, the rest of the chunk is not read.
  */
 export type OnLine = (line: Buffer | undefined) => unknown
-
-const lineFeed = 0x0a
-const carriageReturn = 0x0d
 
 export class LineSplitter {
   /** May be changed between lines. */

@@ -6,6 +6,7 @@
 //
 // Requests in any other form, and those that continue in the next chunk, are left to the codec (resp.ts).
 import { keyBytesMax } from '../../lib/base/keys.ts'
+import { carriageReturn, lineFeed } from './line-ends.ts'
 import type { Decoded, RequestLimits } from './request.ts'
 
 export type Burst = Extract<Decoded, { kind: 'burst' }>
@@ -21,8 +22,6 @@ const s = 0x73
 const t = 0x74
 const dollar = 0x24
 const zero = 0x30
-const carriageReturn = 0x0d
-const lineFeed = 0x0a
 /** The shortest argument after its "$": a digit, CRLF, no bytes, CRLF. */
 const shortestEnd = 5
 /** Arguments with longer length fields are left to the codec. */

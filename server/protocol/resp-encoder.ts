@@ -1,11 +1,10 @@
 // Encodes replies as RESP2 or RESP3. Types that RESP2 lacks are represented by others: maps as flat arrays, texts as
 // bulk strings, booleans as integers.
 import type { BulkStrings } from './bulk-strings.ts'
+import { carriageReturn, lineFeed } from './line-ends.ts'
 import { numberText } from './number-text.ts'
 import { type ErrorCode, type Reply, textValue } from './reply.ts'
 
-const carriageReturn = 0x0d
-const lineFeed = 0x0a
 const zero = 0x30
 
 /** Replies are encoded into this scratch buffer and copied when their length is known. */

@@ -14,6 +14,7 @@
 // 4. A blob that arrives within one chunk is a view of that chunk. Keeping a short blob therefore keeps the whole chunk
 //    in memory.
 import { isUtf8 } from 'node:buffer'
+import { carriageReturn, lineFeed } from './line-ends.ts'
 
 /** An error reply. It can also be an item of another reply. */
 export class ReplyError {
@@ -90,8 +91,6 @@ interface Aggregate {
   missing: number
 }
 
-const carriageReturn = 0x0d
-const lineFeed = 0x0a
 const zero = 0x30
 const code = (character: string): number => character.charCodeAt(0)
 const types = {

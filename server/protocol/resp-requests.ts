@@ -1,9 +1,8 @@
 // Encodes RESP requests on the client's side, as arrays of bulk strings. The server decodes them in resp.ts.
+import { carriageReturn, lineFeed } from './line-ends.ts'
 
 export type RequestArgument = string | number | Uint8Array
 
-const carriageReturn = 0x0d
-const lineFeed = 0x0a
 const dollar = 0x24
 const star = 0x2a
 const zero = 0x30

@@ -12,6 +12,7 @@
 import { SlabBuffer } from '../../lib/base/slab-buffer.ts'
 import { encodeInChunks, splitReplies } from './chunks.ts'
 import { decodeInline, inlineTooBig } from './inline.ts'
+import { carriageReturn, lineFeed } from './line-ends.ts'
 import { LineSplitter } from './lines.ts'
 import { noteOwnBuffer } from './long-arguments.ts'
 import type { Reply } from './reply.ts'
@@ -21,8 +22,6 @@ import { encodeResp } from './resp-encoder.ts'
 
 const star = 0x2a
 const dollar = 0x24
-const carriageReturn = 0x0d
-const lineFeed = 0x0a
 /** The longest header: "*" or "$", a number and CR. */
 const headBytesMax = 32
 

@@ -15,6 +15,7 @@
 // ambiguity.
 
 import { consume, encodeInChunks } from './chunks.ts'
+import { carriageReturn, lineFeed } from './line-ends.ts'
 import { LineSplitter } from './lines.ts'
 import type { Reply } from './reply.ts'
 import type { Codec, Decoded, RequestLimits } from './request.ts'
@@ -26,8 +27,6 @@ export interface ArgumentShape {
 }
 
 const space = 0x20
-const lineFeed = 0x0a
-const carriageReturn = 0x0d
 /** A longer first word cannot be a command, so it is not converted to a string. */
 const nameBytesMax = 32
 /** The beginning of an HTTP request. A web page could make a browser send one, so none of its lines may be executed. */

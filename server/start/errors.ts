@@ -6,8 +6,6 @@ export function codeOf(error: unknown): string {
   return typeof code === 'string' ? code : ''
 }
 
-export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error))
-
 export const failure = (code: string, message: string, cause: unknown): Error =>
   Object.assign(new Error(message, { cause }), { code })
 

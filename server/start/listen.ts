@@ -1,6 +1,6 @@
 // Opens the ports of a server: those for clients, and the one for HTTP.
 
-import { invalid } from '../../lib/base/errors.ts'
+import { invalid, messageOf } from '../../lib/base/errors.ts'
 import type { ServerConfig } from '../config/config.ts'
 import { version } from '../config/version.ts'
 import type { ConsoleApi } from '../console/api.ts'
@@ -14,7 +14,7 @@ import type { TlsOptions } from '../net/tls.ts'
 import type { Server, ServerOptions } from '../server.ts'
 import { shardNameOf } from '../topology/shards/figures.ts'
 import { clusterPortsOf } from './cluster-port.ts'
-import { codeOf, failure, messageOf } from './errors.ts'
+import { codeOf, failure } from './errors.ts'
 import type { ServedStore } from './store.ts'
 
 /** The names under which the user sets these values, for messages. */

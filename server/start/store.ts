@@ -1,5 +1,5 @@
 // Opens the store of a server: a database alone, that of the program, or a member of a cluster if the configuration has peers.
-import { invalid, VarveError } from '../../lib/base/errors.ts'
+import { invalid, messageOf, VarveError } from '../../lib/base/errors.ts'
 import type { Database } from '../../lib/index.ts'
 import type { ClusterNode, NodeOptions } from '../cluster/member/node.ts'
 import type { ServerConfig } from '../config/config.ts'
@@ -12,7 +12,7 @@ import type { Store, SystemRecords } from '../store/store.ts'
 import type { ClusterEvents } from '../topology/events.ts'
 import { type ArchiveContext, archiveOptionsOf, restoreMissing, uploadRest } from './archive.ts'
 import { logClusterEvents } from './cluster-events.ts'
-import { codeOf, failure, messageOf, rejectable } from './errors.ts'
+import { codeOf, failure, rejectable } from './errors.ts'
 import { modeOf } from './mode.ts'
 
 export interface ServedStore {

@@ -1,10 +1,10 @@
 // Opens the users of a server, and adds the administrator of the configuration.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { invalid } from '../../lib/base/errors.ts'
+import { invalid, messageOf } from '../../lib/base/errors.ts'
 import { Users } from '../auth/users.ts'
 import type { ServerConfig } from '../config/config.ts'
 import type { SystemRecords } from '../store/store.ts'
-import { codeOf, failure, messageOf } from './errors.ts'
+import { codeOf, failure } from './errors.ts'
 
 const pollMs = 100
 

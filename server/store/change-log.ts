@@ -1,7 +1,8 @@
 // ChangeLog: the changes of the numbered databases, read from the log of the engine. Members of a cluster apply the same
 // log, so a change has the same sequence on all of them.
+
+import { keyAfter } from '../../lib/base/key-ranges.ts'
 import type { ResumePoint } from '../../lib/base/resume-token.ts'
-import { keyAfter } from '../../lib/base/source.ts'
 import { timers } from '../../lib/base/timers.ts'
 import type { Dispatcher } from '../../lib/changes/dispatcher.ts'
 import type { History } from '../../lib/changes/history.ts'

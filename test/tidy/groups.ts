@@ -83,7 +83,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/net': lib('base'),
   'server/topology': [...lib('base'), ...server('peers')],
   'server/peers': lib('base'),
-  'server/backup': ['lib'],
+  'server/backup': ['lib', ...lib('base')],
   'server/shards/copies': ['lib', ...lib('base backup/buckets database'), ...server('topology store')],
   'server/shards/moves': [
     'lib',

@@ -2,6 +2,7 @@
 
 import { invalid } from '../../base/errors.ts'
 import { describeType, type Encoding, keyBytes, prefixBytes } from '../../bytes/codec.ts'
+import { keyAfter, prefixEnd } from '../../base/key-ranges.ts'
 
 /** A range of keys. Without bounds it contains all keys. The names of the bounds are those of abstract-level. */
 export interface RangeOptions<Key> {
@@ -24,38 +25,18 @@ export interface Bounds {
 }
 
 /**
- * The smallest key above `key`.
- * @internal
- */
-export const after = (key: Uint8Array): Uint8Array => {
-  const next = new Uint8Array(key.length + 1)
-  next.set(key)
-  return next
-}
-
-/** The smallest key above all keys with this prefix; null if there is none. */
-function behind(prefix: Uint8Array): Uint8Array | null {
-  const last = prefix.findLastIndex((byte) => byte !== 255)
-  if (last < 0) return null
-  // `prefix.slice` would share memory if the prefix is a Buffer.
-  const next = new Uint8Array(prefix.subarray(0, last + 1))
-  next[last] = (next[last] ?? 0) + 1
-  return next
-}
-
-/**
  * The bounds [start, end) of a range, in bytes of user keys. null: unbounded.
  * @internal
  */
 export function boundsOf(range: RangeOptions<unknown>, encoding: Encoding): Bounds {
   const bytes = (key: unknown): Uint8Array => keyBytes(encoding, key)
   const prefix = range.prefix === undefined ? undefined : prefixBytes(encoding, range.prefix)
-  let start = range.gte !== undefined ? bytes(range.gte) : range.gt !== undefined ? after(bytes(range.gt)) : null
-  let end = range.lt !== undefined ? bytes(range.lt) : range.lte !== undefined ? after(bytes(range.lte)) : null
+  let start = range.gte !== undefined ? bytes(range.gte) : range.gt !== undefined ? keyAfter(bytes(range.gt)) : null
+  let end = range.lt !== undefined ? bytes(range.lt) : range.lte !== undefined ? keyAfter(bytes(range.lte)) : null
   if (prefix !== undefined) {
     if (start === null || Buffer.compare(start, prefix) < 0) start = prefix
-    const last = behind(prefix)
-    if (last !== null && (end === null || Buffer.compare(end, last) > 0)) end = last
+    const last = prefixEnd(prefix)
+    if (last !== undefined && (end === null || Buffer.compare(end, last) > 0)) end = last
   }
   return { start, end }
 }

@@ -2,6 +2,7 @@
 // plain one, and the other reads return its head.
 
 import native from '#native'
+import { noBytes } from '../../base/empty.ts'
 import { toVarveError } from '../../base/errors.ts'
 import { SlabBuffer } from '../../base/slab-buffer.ts'
 import type { Values } from '../../base/source.ts'
@@ -30,7 +31,6 @@ type Found = StoredEntry | undefined | typeof diskNeeded
 type Request = [space: number, key: string | Uint8Array, sequence: number, nowMs: number, tier: Tier, wants: boolean]
 
 const left = -16
-const none = Buffer.alloc(0)
 const facts = new Float64Array(3)
 const manyMax = 32
 const keyBytes = Buffer.allocUnsafeSlow(256 * manyMax)
@@ -72,7 +72,7 @@ export class EntryReader {
   ): Found | typeof longValue {
     const slabs = slabsOf(space)
     slabs.reserve(slabValueBytesMax / 4)
-    for (let room = wantsValue ? slabs.slab : none; ; ) {
+    for (let room = wantsValue ? slabs.slab : noBytes; ; ) {
       const isInSlab = room === slabs.slab
       const offset = isInSlab ? slabs.offset : 0
       let size: number
@@ -85,7 +85,11 @@ export class EntryReader {
       if (size === wouldBlock) return diskNeeded
       if (size >= 0) {
         if (isInSlab) slabs.offset += size
-        const value = isInSlab ? new SlabBuffer(slabs.buffer, offset, size) : wantsValue ? room.subarray(0, size) : none
+        const value = isInSlab
+          ? new SlabBuffer(slabs.buffer, offset, size)
+          : wantsValue
+            ? room.subarray(0, size)
+            : noBytes
         return {
           value,
           sequence: facts[0] as number,
@@ -190,6 +194,6 @@ export class EntryReader {
   ): Promise<StoredEntry | undefined> {
     const job = attempt(() => native.getEntryJob(this.#engine, space, key, sequence, nowMs, wantsValue))
     const entry = await outcome(job)
-    return entry === undefined ? undefined : { ...entry, value: entry.value ?? none }
+    return entry === undefined ? undefined : { ...entry, value: entry.value ?? noBytes }
   }
 }

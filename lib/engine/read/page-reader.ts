@@ -3,6 +3,7 @@
 // continues on the current view. So it keeps unused files and memtables only for a few seconds.
 
 import native from '#native'
+import { noBytes } from '../../base/empty.ts'
 import { isPaged } from '../../collections/structures/head.ts'
 import { attempt } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
@@ -169,7 +170,7 @@ export class PageReader<Item> {
     if (this.#joined !== undefined) return this.#joined.bitmap.read(tier) && this.#afterBitmapRead()
     const scan = this.open()
     if (this.#view !== this.#context.view()) this.refresh(this.#context.clock() - viewMsMax)
-    const keys = this.#request.encodings.key === undefined ? empty : pageKeys
+    const keys = this.#request.encodings.key === undefined ? noBytes : pageKeys
     const most = Math.min(this.#left, this.#pageMax, entriesMax)
     let { slab, start, shared } = this.#room(most)
     const ownBytes = slab === pageTexts ? 0 : this.#ownBytes()
@@ -201,7 +202,7 @@ export class PageReader<Item> {
   /** Where the values of a page of up to `most` entries go. */
   #room(most: number): { slab: Buffer; start: number; shared: Slabs | undefined } {
     const { value } = this.#request.encodings
-    if (value === undefined) return { slab: empty, start: 0, shared: undefined }
+    if (value === undefined) return { slab: noBytes, start: 0, shared: undefined }
     if (value.isText) return { slab: pageTexts, start: 0, shared: undefined }
     if (most > shortPageMax) return { slab: newSlab(), start: 0, shared: undefined }
     const shared = this.#context.slabs
@@ -347,5 +348,4 @@ function takeMarks(sizes: Uint32Array, count: number): number[] | undefined {
   return marked
 }
 
-const empty = Buffer.alloc(0)
 const noInfo = new Uint32Array(5)

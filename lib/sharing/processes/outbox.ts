@@ -34,7 +34,6 @@ interface Unanswered {
 }
 
 const tickMsMax = 500
-const empty = Buffer.alloc(0)
 const interrupted: SentError = { code: 'VARVE_ABORTED', message: 'The owner has left.' }
 
 const keyOf = (message: { readonly id: number } | { readonly question: number }): number =>
@@ -132,7 +131,7 @@ export class Outbox implements Carrier {
     else if (this.#waits.has(message.wait)) this.#waits.set(message.wait, message.isIdle)
   }
 
-  #answer(message: Replies | Answer, bytes: Buffer = empty): void {
+  #answer(message: Replies | Answer, bytes: Buffer = noBytes): void {
     if ('question' in message) this.#waits.delete(message.question)
     this.#unanswered.delete(keyOf(message))
     this.#options.onAnswer(message, bytes)

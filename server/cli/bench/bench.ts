@@ -1,9 +1,10 @@
 // `varve bench`: measures the throughput of a server and the percentiles of its latency. All its keys begin with
 // `varve-bench:`; it removes them at the end.
 import { Command, InvalidArgumentError } from 'commander'
+import { noBytes } from '../../../lib/base/empty.ts'
+import { prefixEnd } from '../../../lib/base/key-ranges.ts'
 import type { RequestArgument } from '../../protocol/resp-requests.ts'
 import { addClientFlags, type ClientFlags, targetOf } from '../connection/address.ts'
-import { prefixEnd } from '../connection/range.ts'
 import { ShardRouter } from '../connection/shard-routing.ts'
 import { type Target, Wire } from '../connection/wire.ts'
 import { connectionExit } from '../terminal/exit.ts'
@@ -120,7 +121,9 @@ async function bench(server: Target, flags: BenchFlags): Promise<void> {
     }
   } finally {
     for (const { target } of flags.keep ? [] : shares) {
-      const cleaned = withWire(target, (wire) => wire.call('DELRANGE', prefix, prefixEnd(Buffer.from(prefix))))
+      const cleaned = withWire(target, (wire) =>
+        wire.call('DELRANGE', prefix, prefixEnd(Buffer.from(prefix)) ?? noBytes)
+      )
       await cleaned.catch(() => say(`The keys that begin with ${prefix} could not be removed.`))
     }
   }

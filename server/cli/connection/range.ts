@@ -1,5 +1,7 @@
 // Reads key ranges of a server page by page, and formats keys and values as text.
 import { Option } from 'commander'
+import { noBytes } from '../../../lib/base/empty.ts'
+import { keyAfter, prefixEnd } from '../../../lib/base/key-ranges.ts'
 import { printable, textOrBase64 } from '../../protocol/printable.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import type { RequestArgument } from '../../protocol/resp-requests.ts'
@@ -46,19 +48,7 @@ export function rangeOf({ from = '', to = '', prefix, reverse, limit }: RangeFla
   const options = { isReverse: reverse === true, limit: limit ?? Number.POSITIVE_INFINITY }
   if (prefix === undefined) return { from: Buffer.from(from), to: Buffer.from(to), ...options }
   const start = Buffer.from(prefix)
-  return { from: start, to: prefixEnd(start), ...options }
-}
-
-/** The exclusive end of the keys with this prefix; empty if no key can follow them. */
-export function prefixEnd(prefix: Buffer): Buffer {
-  const end = Buffer.from(prefix)
-  for (let length = end.length; length > 0; length--) {
-    const last = end[length - 1] ?? 0
-    if (last === 0xff) continue
-    end[length - 1] = last + 1
-    return end.subarray(0, length)
-  }
-  return Buffer.alloc(0)
+  return { from: start, to: prefixEnd(start) ?? noBytes, ...options }
 }
 
 export interface PageEntry {
@@ -85,18 +75,17 @@ function entriesOf(wire: Wire, items: readonly ReplyValue[], content: PageConten
     const time = pageWidths[content] === 3 ? Number(items[i + 2]) : -1
     const expiresAt = time < 0 ? undefined : time
     if (Array.isArray(name)) entries.push({ ...collectionIn(wire, name, value), value: undefined, expiresAt })
-    else entries.push({ key: bytesIn(name) ?? zero, value: bytesIn(value), expiresAt })
+    else entries.push({ key: bytesIn(name) ?? noBytes, value: bytesIn(value), expiresAt })
   }
   return entries
 }
-const zero = Buffer.alloc(1)
 
 function collectionIn(
   wire: Wire,
   [name, typeName, size, elementCount = size]: readonly ReplyValue[],
   packed: ReplyValue | undefined
 ): { readonly key: Buffer; readonly collection: StoredCollection } {
-  const [key, type] = [bytesIn(name) ?? zero, String(typeName) as RedisType]
+  const [key, type] = [bytesIn(name) ?? noBytes, String(typeName) as RedisType]
   const stored = { type, size: Number(size), elementCount: Number(elementCount) }
   if (Array.isArray(packed)) {
     const encoded = () => packed as readonly Buffer[]
@@ -164,7 +153,7 @@ export async function* pagesOf(
     if (more !== 1 || last === undefined) return
     limit -= page.length
     if (range.isReverse) to = last
-    else from = Buffer.concat([last, zero])
+    else from = keyAfter(last)
     // An empty `to` means no bound, but no key precedes the empty key.
     if (range.isReverse && to.length === 0) return
   }

@@ -1,5 +1,7 @@
 // Shell: runs the lines of `varve shell` over one connection, and completes commands and keys.
 
+import { noBytes } from '../../../lib/base/empty.ts'
+import { prefixEnd } from '../../../lib/base/key-ranges.ts'
 import { nearest } from '../../../lib/base/nearest.ts'
 import { targetOf } from '../../client/endpoints.ts'
 import { lineCommands } from '../../commands/line.ts'
@@ -9,7 +11,7 @@ import { acceptsCount } from '../../protocol/description.ts'
 import { ReplyError, type ReplyValue } from '../../protocol/resp-replies.ts'
 import { replyJson, replyLines, terminalLines } from '../../protocol/shell-replies.ts'
 import { hasTls } from '../../topology/shards/map.ts'
-import { callPage, prefixEnd, printable } from '../connection/range.ts'
+import { callPage, printable } from '../connection/range.ts'
 import { ShardRouter } from '../connection/shard-routing.ts'
 import { mapAt, targetOfMember } from '../connection/shards.ts'
 import { isReplyError, type Target, type Wire } from '../connection/wire.ts'
@@ -234,7 +236,7 @@ export class Shell {
   async #keysWithPrefix(text: string): Promise<string[]> {
     const start = Buffer.from(text)
     const wire = await this.connect()
-    const words = [start, prefixEnd(start), 'KEYS', 'COUNT', completionsMax]
+    const words = [start, prefixEnd(start) ?? noBytes, 'KEYS', 'COUNT', completionsMax]
     await using router = await ShardRouter.at(wire, { ...this.#target, database: this.#state.database })
     const [, ...items] = await (router?.page(...words) ?? callPage(wire, ...words))
     const keys = items.map((item): unknown => (Array.isArray(item) ? item[0] : item))

@@ -6,8 +6,10 @@
 //   3  no connection to a server or a bucket, or the server could not start (port in use, data directory locked)
 //   4  damaged data
 //   130  stopped by Ctrl-C
+
+import { messageOf } from '../../../lib/base/errors.ts'
 import { type Endpoint, endpointText } from '../../net/addresses.ts'
-import { codeOf, messageOf } from '../../start/errors.ts'
+import { codeOf } from '../../start/errors.ts'
 
 export const exitCodes = { done: 0, failed: 1, usage: 2, connection: 3, damaged: 4 } as const
 

@@ -1,5 +1,6 @@
 // TransportFault is the error class of the connections between members. Its code names the kind of error, its message
 // is a sentence for the log.
+import { messageOf } from '../../../lib/base/errors.ts'
 
 const transportFaultCodes = {
   BYTES: 'The received bytes violate the protocol, so the connection is closed.',
@@ -31,5 +32,5 @@ export const badBytes = (what: string): TransportFault => new TransportFault('BY
 /** Converts any thrown value into a TransportFault. */
 export function faultOf(error: unknown, code: TransportFaultCode = 'LOST'): TransportFault {
   if (error instanceof TransportFault) return error
-  return new TransportFault(code, error instanceof Error ? error.message : String(error), error)
+  return new TransportFault(code, messageOf(error), error)
 }

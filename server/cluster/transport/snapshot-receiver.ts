@@ -2,6 +2,7 @@
 // have arrived and their checksum is correct; otherwise it throws a TransportFault. The sender waits while the consumer
 // is behind.
 import native from '#native'
+import { messageOf } from '../../../lib/base/errors.ts'
 import type { InstallSnapshot } from '../raft/types.ts'
 import type { Accepted } from './acceptor.ts'
 import { ByteReader } from './bytes.ts'
@@ -61,7 +62,7 @@ export class SnapshotReceiver {
       await onSnapshot(message, this.#chunks)
     } catch (error) {
       isTaken = false
-      sentence = error instanceof Error ? error.message : String(error)
+      sentence = messageOf(error)
     }
     this.#connection.resume()
     this.#connection.write(

@@ -2,6 +2,8 @@
 // [WITHCOLLECTIONS] [WITHMOVES]: one page of the changes of the selected database (docs/server/changes.md). The
 // client asks for each page, so a slow one occupies no memory here.
 
+import { noBytes } from '../../../lib/base/empty.ts'
+import { rangeOfPrefix } from '../../../lib/base/key-ranges.ts'
 import { barePoint, type ResumePoint, resumePointOf } from '../../../lib/base/resume-token.ts'
 import { canAccessRange, NotGranted } from '../../auth/access.ts'
 import { canRun } from '../../auth/command-rules.ts'
@@ -16,7 +18,6 @@ import type { Command } from '../base/command.ts'
 import { wholeNumberOf } from '../base/number.ts'
 import { onlyWith } from '../base/slots.ts'
 import { rangeOf } from './range.ts'
-import { rangeOfPrefix } from './scan.ts'
 
 interface Options {
   since: ResumePoint | 'START' | 'NOW'
@@ -40,7 +41,6 @@ const checkMs = 1_000
 const blockMsMax = 60_000
 /** More than any token has. */
 const tokenBytesMax = 128
-const noBytes = Buffer.alloc(0)
 
 export const changes: Command = {
   name: 'CHANGES',

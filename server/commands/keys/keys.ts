@@ -1,5 +1,7 @@
 // KEYS pattern, DBSIZE and RANDOMKEY, as in Redis. These commands walk over many keys.
 
+import { noBytes } from '../../../lib/base/empty.ts'
+import { rangeOfPrefix } from '../../../lib/base/key-ranges.ts'
 import { BulkStrings } from '../../protocol/bulk-strings.ts'
 import { argument } from '../../protocol/description.ts'
 import { globOf } from '../../protocol/glob.ts'
@@ -8,7 +10,7 @@ import type { Command } from '../base/command.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { eachPage } from '../base/keyspace.ts'
 import { isAll } from '../base/scan-options.ts'
-import { rangeOfPrefix, someKeys } from './scan.ts'
+import { someKeys } from './scan.ts'
 
 /** The limit for replies that are collected in memory before they are sent, in bytes. */
 export const gatheredBytesMax = 64 * 2 ** 20
@@ -25,7 +27,7 @@ export const keys: Command = {
     const found = new BulkStrings()
     const isWhole = yield* eachPage(
       db,
-      { ...rangeOfPrefix(glob?.prefix ?? none), values: false, collections: true },
+      { ...rangeOfPrefix(glob?.prefix ?? noBytes), values: false, collections: true },
       (entries) => {
         for (const [key] of entries) if (glob === undefined || glob.matches(key)) found.add(key)
         return found.bytes <= gatheredBytesMax
@@ -35,8 +37,6 @@ export const keys: Command = {
     return { kind: 'bulk-strings', values: found }
   }
 }
-
-const none = Buffer.alloc(0)
 
 export const dbsize: Command = {
   name: 'DBSIZE',

@@ -4,8 +4,8 @@
 // As in Redis, a scan returns every key that exists during the whole scan. Here each key is returned once and in order.
 // If the pattern begins with literal bytes, only keys with that prefix are read.
 
-import type { Range } from '../../../lib/base/source.ts'
-import { keyAfter } from '../../../lib/base/source.ts'
+import { noBytes } from '../../../lib/base/empty.ts'
+import { keyAfter, rangeOfPrefix } from '../../../lib/base/key-ranges.ts'
 import { argument } from '../../protocol/description.ts'
 import { arrayReply, errorReply, type Reply, textValue, valueReply } from '../../protocol/reply.ts'
 import { typeNameOf } from '../base/collections.ts'
@@ -34,7 +34,7 @@ function* scanFrom(db: Keyspace, cursor: string, { count, glob, type }: ScanOpti
   const { cursors } = caller.server
   const next = cursor === '0' ? undefined : cursors.find(caller, cursor, ownership?.stamp)
   if (next === undefined && cursor !== '0') return errorReply('unknown cursor, start again from 0')
-  const { gte, lt } = rangeOfPrefix(glob?.prefix ?? none)
+  const { gte, lt } = rangeOfPrefix(glob?.prefix ?? noBytes)
   const from = next !== undefined && (gte === undefined || Buffer.compare(next, gte) > 0) ? next : gte
   const range = { ...(from === undefined ? {} : { gte: from }), ...(lt === undefined ? {} : { lt }) }
   // One more key than requested is read, to learn whether the scan is complete.
@@ -57,14 +57,3 @@ export function* someKeys(db: Keyspace, walk: Walk): Steps<Buffer[]> {
   )
   return found
 }
-
-/** The range of all keys that begin with `prefix`. */
-export function rangeOfPrefix(prefix: Buffer): Range {
-  const last = prefix.findLastIndex((byte) => byte !== 255)
-  if (last < 0) return prefix.length === 0 ? {} : { gte: prefix }
-  const lt = Buffer.from(prefix.subarray(0, last + 1))
-  lt[last] = (lt[last] as number) + 1
-  return { gte: prefix, lt }
-}
-
-const none = Buffer.alloc(0)

@@ -1,6 +1,7 @@
 // SORT and SORT_RO: the elements of a list, set or sorted set, ordered by themselves or by the values of other keys, as in
 // Redis. Sorting needs all elements in memory, so their size is limited.
 
+import { noBytes } from '../../../lib/base/empty.ts'
 import { collectionOf } from '../../../lib/collections/structures/any.ts'
 import { StoredHash } from '../../../lib/collections/structures/hash.ts'
 import type { StoredList } from '../../../lib/collections/structures/list.ts'
@@ -23,7 +24,6 @@ import { type Keyspace, type Steps, wrongType } from '../base/keyspace.ts'
 import { itemOverheadBytes, sorted, sortedBytesMax } from '../base/sorting.ts'
 import { isOutOfRange, numberTextOf, strtod } from '../base/strtod.ts'
 
-const none = Buffer.alloc(0)
 const star = 0x2a
 const tooLarge = errorReply('there are too many elements to sort; keep them in a sorted set instead', 'TOO_LARGE')
 
@@ -185,7 +185,7 @@ function* run(db: Keyspace, args: Arguments, mayStore: boolean): Steps<Reply> {
   if (options.destination === undefined)
     return yield* replyWith(db, singles(valueOrMissing), count * gets.length, values)
   const result = lists.create(db, options.destination)
-  yield* result.fill(values, (value = none) => {
+  yield* result.fill(values, (value = noBytes) => {
     result.insert(value)
     return value
   })

@@ -5,10 +5,10 @@
 // 2. A folder costs at most `countedMax` keys from its first match on. Then the listing seeks past it, and its count is
 //    a lower bound.
 
-import { isEmpty, keyAfter, type Pair, type Range, type Steps } from '../../../lib/base/source.ts'
+import { intersection, isEmpty, keyAfter, rangeOfPrefix } from '../../../lib/base/key-ranges.ts'
+import type { Pair, Range, Steps } from '../../../lib/base/source.ts'
 import { fetched } from '../../../lib/collections/structures/store.ts'
 import { grantedPart } from '../../auth/access.ts'
-import { rangeOfPrefix } from '../../commands/keys/scan.ts'
 import { HttpError } from '../../http/answer.ts'
 import type { Glob } from '../../protocol/glob.ts'
 import { isRedisType } from '../../protocol/type-names.ts'
@@ -168,9 +168,3 @@ class Listing {
 
 const startsWith = (key: Buffer, prefix: Buffer): boolean =>
   key.length >= prefix.length && prefix.compare(key, 0, prefix.length) === 0
-
-function intersection(one: Range, other: Range): Range {
-  const [gte] = [one.gte, other.gte].filter((key) => key !== undefined).sort((a, b) => Buffer.compare(b, a))
-  const [lt] = [one.lt, other.lt].filter((key) => key !== undefined).sort(Buffer.compare)
-  return { ...(gte && { gte }), ...(lt && { lt }) }
-}

@@ -5,6 +5,8 @@
 //
 // A wait that has taken nothing has no entry, so waiting writes nothing. An entry is deleted when the member reports that
 // it has the reply. Those whose report never comes are deleted after `keptMs`.
+
+import { keyAfter } from '../../../lib/base/key-ranges.ts'
 import { putFlags } from '../../../lib/base/source.ts'
 import type { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
 import { isNil, type Reply, sizeOf } from '../../protocol/reply.ts'
@@ -117,7 +119,7 @@ export async function deleteOldReplies(store: Store): Promise<void> {
       if (last === undefined) return
       const oldAt = (nowMs: number) => entries.filter(([, value]) => nowMs - value.readUIntLE(1, 6) >= keptMs)
       await store.decide(deletion((nowMs) => oldAt(nowMs).map(([key]) => key), entries.length))
-      gte = Buffer.concat([last[0], Buffer.of(0)])
+      gte = keyAfter(last[0])
     }
   } finally {
     await pinned.close()

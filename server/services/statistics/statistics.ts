@@ -4,6 +4,7 @@
 // Time is measured once for a group of commands that ran together (connection/answering.ts) and divided equally among them.
 // It is the time that the server took for the reply, including the store.
 
+import { carriageReturn } from '../../protocol/line-ends.ts'
 import type { Reply } from '../../protocol/reply.ts'
 import type { AnsweredBurst, Executed, ObservedClient, ObservedRequest, Observer } from '../observers.ts'
 import { ExpiringKeys } from './expiring-keys.ts'
@@ -189,17 +190,18 @@ export class Statistics implements Observer {
 
 const bucketOf = (micros: number): number => Math.min(32 - Math.clz32(micros), durationBuckets - 1)
 
-const [dollar, minus, zero, carriageReturn] = [0x24, 0x2d, 0x30, 0x0d]
+const [dollar, minus, zero] = [0x24, 0x2d, 0x30]
 
 /** Counts `$-1` and `_` among the encoded replies to GETs. The others are bulk strings. */
 function missesIn(bytes: Uint8Array): number {
+  // An import from another bundle would be read again for each digit.
+  const lengthEnd = carriageReturn
   let misses = 0
   for (let at = 0; at < bytes.length; ) {
     const isBulk = bytes[at++] === dollar
     if (isBulk && bytes[at] !== minus) {
       let length = 0
-      for (; at < bytes.length && bytes[at] !== carriageReturn; at++)
-        length = 10 * length + (bytes[at] as number) - zero
+      for (; at < bytes.length && bytes[at] !== lengthEnd; at++) length = 10 * length + (bytes[at] as number) - zero
       at += length + 4
     } else {
       misses++

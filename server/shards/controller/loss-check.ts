@@ -26,7 +26,7 @@ const startMsMax = 2_500
 const retryMs = 1_000
 const untilCalled = Number.POSITIVE_INFINITY
 
-const messageOf = (shard: string, otherwise: string): string =>
+const lossMessage = (shard: string, otherwise: string): string =>
   `This member has the address of ${shard}, but its group does not have the data of that shard. Start the members with ` +
   `their former directories. If those are lost, delete the new ones and use "varve shards rejoin". ${otherwise}`
 
@@ -72,7 +72,7 @@ export class LossCheck {
     } catch (error) {
       if (!hadKeys && !this.#hasAnswered) {
         if (!this.#wasCalled) return blameOf(error) === 'member' ? retryMs : refusedRetryMs
-        loss = messageOf('a shard that other shards call', 'If this is a new group, give it other addresses.')
+        loss = lossMessage('a shard that other shards call', 'If this is a new group, give it other addresses.')
       }
     }
     if (loss !== undefined) {
@@ -96,7 +96,7 @@ export class LossCheck {
         // etcd may still list a group that has stopped being a shard.
         if (members.some((member) => memberOf(view, member.id) !== undefined)) continue
         if (members.some(({ peer }) => peer.some((address) => addresses.includes(address))))
-          return messageOf(`the shard ${name}`, ifGone(config.etcd.prefix, id))
+          return lossMessage(`the shard ${name}`, ifGone(config.etcd.prefix, id))
       }
     }
     return undefined

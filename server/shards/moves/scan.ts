@@ -6,7 +6,8 @@
 // through their owner entries (batch.ts) instead of their heads, so it also finds a collection that is renamed during
 // the scan, or whose head is missing.
 import { noBytes } from '../../../lib/base/empty.ts'
-import { keyAfter, type PageLimits, type Source } from '../../../lib/base/source.ts'
+import { keyAfter } from '../../../lib/base/key-ranges.ts'
+import type { PageLimits, Source } from '../../../lib/base/source.ts'
 import {
   allOwners,
   allSubEntriesOf,

@@ -6,6 +6,7 @@
 
 import { type Backoff, backoffMs } from '../../../lib/base/backoff.ts'
 import { sleep, WakeSignal } from '../../../lib/base/clock.ts'
+import { messageOf } from '../../../lib/base/errors.ts'
 import type { PageLimits } from '../../../lib/base/source.ts'
 import { type DecisionView, databaseIndexes } from '../../store/store.ts'
 import type { Move, MoveProgress } from '../../topology/shards/moves.ts'
@@ -71,7 +72,7 @@ export class MoveTask {
         this.obstacle = undefined
         failures = 0
       } catch (error) {
-        this.obstacle = error instanceof Error ? error.message : String(error)
+        this.obstacle = messageOf(error)
         if (++failures === quietFailures)
           this.context.log.warn({ move: this.move.id, obstacle: this.obstacle }, 'a move of slots does not advance')
         await this.sleep(backoffMs(failures, backoff))

@@ -4,6 +4,7 @@
 import { databaseOf } from '../../cli/connection/databases.ts'
 import { badLine } from '../../cli/terminal/exit.ts'
 import { splitWords } from '../../protocol/inline.ts'
+import { lineFeed } from '../../protocol/line-ends.ts'
 import { slotOf } from '../../topology/slots.ts'
 import { type Reading } from './entry.ts'
 import { ArrayParser } from './resp-arrays.ts'
@@ -56,7 +57,6 @@ const keyPlaces: Readonly<Record<string, keyof typeof isKeyAt>> = {
   MSETNX: 'pairs'
 }
 
-const lineFeed = 0x0a
 const star = 0x2a
 
 /** `prefix` is put before every key. */

@@ -1,6 +1,6 @@
 // Tests glob patterns with examples and against a direct transcription of Redis's algorithm.
 import { expect, test } from 'vitest'
-import { rangeOfPrefix } from '../../../server/commands/keys/scan.ts'
+import { rangeOfPrefix } from '../../../lib/base/key-ranges.ts'
 import { globMatches, globOf } from '../../../server/protocol/glob.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
 import { randomOf } from '../support/random.ts'

@@ -1,5 +1,7 @@
 // Entries in a map: the reference for the engine, and the data of the stores in memory.
-import { contains, type Entry, type Pair, rangeAfter } from '../../../lib/base/source.ts'
+
+import { contains, rangeAfter } from '../../../lib/base/key-ranges.ts'
+import type { Entry, Pair } from '../../../lib/base/source.ts'
 import type { Write } from '../../../lib/engine/write/workspace/write-set.ts'
 import { databaseIndexes, type Key, type Snapshot } from '../../../server/store/store.ts'
 

@@ -4,11 +4,12 @@
 // contained. Changes in the part that was not consumed are no conflict.
 
 import { invalid } from '../../../base/errors.ts'
+import { keyAfter } from '../../../base/key-ranges.ts'
 import { bytesOf, textOf } from '../../../base/key-text.ts'
 import { decodeBytes, keyBytes } from '../../../bytes/codec.ts'
 import type { KeyEncoding, ValueEncoding } from '../../../bytes/encodings.ts'
 import { decodeValueAt } from '../../../bytes/explained.ts'
-import { after, type Bounds, boundsOf, limitOf } from '../../read/bounds.ts'
+import { type Bounds, boundsOf, limitOf } from '../../read/bounds.ts'
 import { type EntryIterator, headsOf, type IteratorOptions } from '../../read/iterator.ts'
 import type { Turn } from '../../read/turn.ts'
 import type { RangeCheck } from '../checks.ts'
@@ -232,11 +233,11 @@ export class TransactionIterator<Item> {
     let { start, end } = this.#bounds
     const { sequence } = this.#reads
     if (this.#options.reverse === true) {
-      if (this.#start !== undefined) end = earlier(after(bytesOf(this.#start)), end)
+      if (this.#start !== undefined) end = earlier(keyAfter(bytesOf(this.#start)), end)
       if (!this.#isAtEnd && this.#passed !== undefined) start = bytesOf(this.#passed)
     } else {
       if (this.#start !== undefined) start = later(bytesOf(this.#start), start)
-      if (!this.#isAtEnd && this.#passed !== undefined) end = after(bytesOf(this.#passed))
+      if (!this.#isAtEnd && this.#passed !== undefined) end = keyAfter(bytesOf(this.#passed))
     }
     return {
       type: 'range',

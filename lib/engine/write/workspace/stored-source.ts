@@ -4,19 +4,19 @@
 // A source of a snapshot keeps the result of each fetch. So the read that is repeated after a CacheMiss succeeds, even
 // if the block cache has dropped the block again.
 import native from '#native'
+import { noBytes } from '../../../base/empty.ts'
 import { isCorruption, type VarveError } from '../../../base/errors.ts'
 import { cacheBucketOf, cacheBuckets } from '../../../base/hash.ts'
+import { isEmpty, rangeAfter } from '../../../base/key-ranges.ts'
 import { textOf } from '../../../base/key-text.ts'
 import {
   CacheMiss,
   type Entry,
-  isEmpty,
   type Page,
   type PageLimits,
   type PageRange,
   type Pair,
   type Range,
-  rangeAfter,
   type Source,
   type Values
 } from '../../../base/source.ts'
@@ -83,7 +83,6 @@ interface Recent {
 
 const encodings = { key: keyEncodingOf('buffer'), value: valueEncodingOf('buffer') }
 const keysOnly = { key: encodings.key, value: undefined }
-const noBytes = Buffer.alloc(0)
 /** A page of up to this many entries needs only a few blocks, so its CacheMiss does not count as long. */
 const shortPageEntriesMax = 64
 const lastPage: Page = { entries: [], rest: undefined }

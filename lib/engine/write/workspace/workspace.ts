@@ -6,6 +6,9 @@
 // 2. `rollback` takes back everything since a savepoint: writes, swaps and calls for `afterWrite`, whose `undo` it calls.
 // 3. Keys and values are not copied. They must not change until the writes are stored.
 // 4. Writes carry the number that their space has in the source. A swap only changes `order`.
+
+import { noBytes } from '../../../base/empty.ts'
+import { rangeAfter } from '../../../base/key-ranges.ts'
 import {
   CacheMiss,
   type Entry,
@@ -15,7 +18,6 @@ import {
   type Pair,
   putFlags,
   type Range,
-  rangeAfter,
   type Source,
   type Values
 } from '../../../base/source.ts'
@@ -286,8 +288,6 @@ export class Workspace implements Source {
 
 /** Each repetition of the read sorts further writes. */
 const unsorted = new CacheMiss(async () => {}, true)
-
-const noBytes = Buffer.alloc(0)
 
 const bufferOf = (bytes: Uint8Array): Buffer =>
   bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)

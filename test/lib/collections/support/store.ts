@@ -1,5 +1,7 @@
 // A CollectionStore in memory, whose reads can fail at random as if they needed the disk.
-import { CacheMiss, contains, type Entry, putFlags, rangeAfter, type Steps } from '../../../../lib/base/source.ts'
+
+import { contains, rangeAfter } from '../../../../lib/base/key-ranges.ts'
+import { CacheMiss, type Entry, putFlags, type Steps } from '../../../../lib/base/source.ts'
 import { type CollectionStore, defaultThresholds } from '../../../../lib/collections/structures/store.ts'
 import { randomOf } from '../../../support/random.mjs'
 

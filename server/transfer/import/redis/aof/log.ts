@@ -2,6 +2,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { type Exit, exit, exitCodes } from '../../../../cli/terminal/exit.ts'
 import { wordOf } from '../../../../protocol/description.ts'
+import { lineFeed } from '../../../../protocol/line-ends.ts'
 import { ArrayParser, isLineEnd, wrongLength } from '../../resp-arrays.ts'
 import type { OpenFile } from '../open-file.ts'
 
@@ -22,7 +23,7 @@ export interface LoggedCommand {
 
 const chunkBytes = 2 ** 16
 const annotationBytesMax = 1_024
-const [lineFeed, hash, star] = [0x0a, 0x23, 0x2a]
+const [hash, star] = [0x23, 0x2a]
 
 export class LogReader {
   /** The offset behind the last complete command or annotation. */

@@ -5,6 +5,7 @@ import { dial } from '../../../../cli/connection/wire.ts'
 import { codeOf, type Exit, exit, exitCodes, isExit, messageOf } from '../../../../cli/terminal/exit.ts'
 import { endpointText } from '../../../../net/addresses.ts'
 import { certificateCause, handshakeCause } from '../../../../net/tls-causes.ts'
+import { lineFeed } from '../../../../protocol/line-ends.ts'
 import { ReplyError, ReplyParser, type ReplyValue } from '../../../../protocol/resp-replies.ts'
 import { encodeRequest, type RequestArgument } from '../../../../protocol/resp-requests.ts'
 import { passwordVariable, type Source } from './source.ts'
@@ -25,7 +26,6 @@ export class Lost extends Error implements Exit {
   }
 }
 
-const lineFeed = 0x0a
 const lineBytesMax = 2 ** 16
 const replyBytesMax = 64 * 2 ** 20
 /** What a line of a reply takes in memory beside its bytes. */

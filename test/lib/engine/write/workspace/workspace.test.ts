@@ -1,12 +1,12 @@
 // Compares workspaces, and the write sets below them, with a plain model in random runs.
 import { expect, test } from 'vitest'
+import { rangeAfter } from '../../../../../lib/base/key-ranges.ts'
 import {
   CacheMiss,
   type PageRange,
   type Pair,
   putFlags,
   type Range,
-  rangeAfter,
   type Source
 } from '../../../../../lib/base/source.ts'
 import { type Savepoint, Workspace } from '../../../../../lib/engine/write/workspace/workspace.ts'
