@@ -62,7 +62,7 @@ export class Survivor {
   }
 
   /** Moves the whole log into tables. Afterwards the directory must not return to its group. */
-  async settle(): Promise<void> {
+  async flushLog(): Promise<void> {
     // Flushes are retried without end. Here the first failure is reported instead.
     const failed = new Promise<never>((_, reject) => {
       this.#components.events.once('background-error', ({ error }: { readonly error: Error }) => reject(error))
@@ -80,7 +80,7 @@ export class Survivor {
    * cluster does not use the sequences of the writes that are lost.
    */
   async refound(clusterId: string, membership: unknown): Promise<void> {
-    await this.settle()
+    await this.flushLog()
     const { applied, identity } = this.member
     const flushed = skipped({ ...applied, membership }, this.#components.environment.random)
     const member = { clusterId, memberId: identity.memberId, sinceIndex: flushed.index }

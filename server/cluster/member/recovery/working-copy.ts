@@ -22,7 +22,7 @@ export async function withWorkingCopy<Result>(
       await (isTableFile(name) ? link(from, to).catch(() => copyFile(from, to)) : copyFile(from, to))
     }
     await using survivor = await Survivor.open(copy)
-    await survivor.settle()
+    await survivor.flushLog()
     return await work(survivor.member.database)
   } finally {
     await rm(copy, { recursive: true, force: true })
