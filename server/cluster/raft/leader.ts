@@ -19,7 +19,7 @@ export function stepAppendResponse(raft: Raft, message: AppendResponse): void {
 }
 
 // The peer names the highest of its entries that may match the leader's log. The leader then skips its own entries of
-// later terms, which the peer cannot have. DiscoveryResponse the common entry thus costs one round trip per differing
+// later terms, which the peer cannot have. Finding the common entry thus costs one round trip per differing
 // term, not one per entry.
 function rejected(raft: Raft, peer: Progress, { index, hint, hintTerm }: AppendResponse): void {
   const lastMatch = hintTerm > 0 ? raft.log.findConflictByTerm(hint, hintTerm).index : hint

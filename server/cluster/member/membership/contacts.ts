@@ -39,10 +39,7 @@ export interface ContactsContext {
 }
 
 const discoveryEveryMs = 500
-/**
- * A member that this node has reached dials back at once. After this many rounds of discovery requests it has failed
- * to.
- */
+/** A member that this node has reached dials back at once. The node warns after this many rounds without that. */
 const undialledRoundsMax = 8
 const reportQueueBytesMax = 64 << 20
 

@@ -1,7 +1,7 @@
 // Continues a cluster that has lost its majority, from the directories of stopped survivors.
 //
-//   check all ─▶ record the new cluster in cluster.json ─▶ flush the log ─▶ one manifest edit ─▶ retire the other
-//   survivors
+//   check all ─▶ record the new cluster in cluster.json ─▶ flush the log ─▶ one manifest edit
+//             ─▶ retire the other survivors
 //
 // From the second step until the end, the server refuses the directory, and another call continues the work.
 import { connect } from 'node:net'
