@@ -21,7 +21,7 @@ import type { ScriptMessage } from './lua/scripts.ts'
 import { Scripts } from './lua/scripts.ts'
 import { bareHost } from './net/addresses.ts'
 import { type ServerClock, systemClock } from './net/clock.ts'
-import { type Address, type Connection, endAndLinger, type Listener, type Place } from './net/connection.ts'
+import { type Address, type Connection, endAndLinger, type ListenAddress, type Listener } from './net/connection.ts'
 import { keepAliveSecondsMax } from './net/keep-alive.ts'
 import { NodeListener } from './net/node-listener.ts'
 import { Reactor } from './net/reactor.ts'
@@ -311,7 +311,7 @@ export class Server {
   }
 
   /** TLS needs Node's sockets; other connections use the reactor where there is one. */
-  async #listen(place: Place): Promise<Listener> {
+  async #listen(place: ListenAddress): Promise<Listener> {
     const path = 'path' in place ? place.path : undefined
     const acceptor = path === undefined ? this.#tlsAcceptor : undefined
     const options = { ...place, onFault: this.#onFault }

@@ -1,15 +1,16 @@
-// A resume token is a position of a change feed as text: line · '-' · session · '-' · sequence. The first two parts are
-// hexadecimal ids, which engine/tree/lineage.ts explains. Users treat the text as opaque.
+// A resume token is a position of a change feed as text: lineage · '-' · session · '-' · sequence. The first two parts
+// are hexadecimal ids, which engine/tree/lineage.ts explains. Users treat the text as opaque.
 //
 //   5f0c9a17e2b4d680-9c1f2a77-1042
 
 export interface ResumePoint {
+  /** The id of the lineage. */
   readonly line: string
   readonly session: string
   readonly sequence: number
 }
 
-/** Stands for an id that is not known. A token of this line says no more than its sequence. */
+/** Stands for an id that is not known. A token of this lineage says no more than its sequence. */
 export const unnamed = '0'
 
 export const encodeToken = ({ line, session, sequence }: ResumePoint): string => `${line}-${session}-${sequence}`

@@ -1,5 +1,5 @@
-// ChangePages: asks one group for pages of changes (CHANGES), on a connection of its own because the server holds the request
-// until there is a change.
+// ChangePages: asks one group for pages of changes (CHANGES), on a connection of its own because the server holds the
+// request until there is a change.
 import { onAbort } from '../../lib/base/abort.ts'
 import { encodeToken, type ResumePoint } from '../../lib/base/resume-token.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'

@@ -1,4 +1,5 @@
-// ChangeFeed: the object that `client.changes` returns. It reads the pages of one group, or the merged feed of all shards.
+// ChangeFeed: the object that `client.changes` returns. It reads the pages of one group, or the merged feed of all
+// shards.
 import { closingIterator } from '../../lib/base/closing-iterator.ts'
 import { barePoint, encodeToken, type ResumePoint, resumePointOf, unnamed } from '../../lib/base/resume-token.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
@@ -13,7 +14,10 @@ import { MergedFeed } from './shards/merged-feed.ts'
 
 /** One change of the server's data. */
 export type Change<Key = string, Value = string> = {
-  /** Pass it as `since` to continue after this change, at any member of the cluster. With shards, use the feed's `token`. */
+  /**
+   * Pass it as `since` to continue after this change, at any member of the cluster. With shards, use the feed's
+   * `token`.
+   */
   readonly sequence: number
   /** When the change was written, in milliseconds since 1970. */
   readonly timeMs: number
@@ -230,7 +234,7 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
     return undefined
   }
 
-  // A server of version 0.2.0 sends no tokens. All members of a cluster have the same line, so the known one stays.
+  // A server of version 0.2.0 sends no tokens. All members of a cluster have the same lineage, so the known one stays.
   #pointOf(sequence: number, token: ReplyValue | undefined): ResumePoint {
     const named = token === undefined ? undefined : resumePointOf(bytesOrNone(token)?.toString())
     return named ?? { ...(this.#point ?? barePoint(0)), sequence }

@@ -1,4 +1,5 @@
-// ClientBackend: the collections of a client (lib/collections/api/). Each call is one command, and an iteration one for each page.
+// ClientBackend: the collections of a client (lib/collections/api/). Each call is one command, and an iteration one for
+// each page.
 import { noop } from '../../lib/base/empty.ts'
 import type {
   Answers,

@@ -24,7 +24,10 @@ const lingerMs = 1_000
 
 const shardErrors: ReadonlySet<string> = new Set(['MOVED', 'TRYAGAIN', 'CROSSSLOT'])
 
-/** Whether the reply means something else if the server belongs to a shard, which executes DELRANGE only for its own slots. */
+/**
+ * Whether the reply means something else if the server belongs to a shard, which executes DELRANGE only for its own
+ * slots.
+ */
 function dependsOnShards({ session, request }: Call, reply: ReplyValue): boolean {
   const inner: unknown = session !== undefined && Array.isArray(reply) ? reply[0] : reply
   if (inner instanceof ReplyError) return shardErrors.has(inner.code)

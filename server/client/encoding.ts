@@ -73,20 +73,21 @@ const lengthOf = (string: string, max: number): number =>
 const own = (bytes: Buffer): Buffer => (bytes.length * 2 < bytes.buffer.byteLength ? Buffer.from(bytes) : bytes)
 
 function text(what: string, value: unknown): string {
-  if (typeof value !== 'string') throw invalid(`${what} must be a string (encoding 'utf8'), not ${nameOf(value)}.`)
+  if (typeof value !== 'string') throw invalid(`${what} must be a string (encoding 'utf8'), not ${typeName(value)}.`)
   if (/\p{Surrogate}/u.test(value)) throw invalid(`${what} has a lone surrogate, which utf8 cannot hold.`)
   return value
 }
 
 function view(what: string, value: unknown): Uint8Array {
   if (value instanceof Uint8Array) return value
-  throw invalid(`${what} must be a Uint8Array or Buffer (encoding 'buffer'), not ${nameOf(value)}.`)
+  throw invalid(`${what} must be a Uint8Array or Buffer (encoding 'buffer'), not ${typeName(value)}.`)
 }
 
 function json(value: unknown): string {
   const said = JSON.stringify(value) as string | undefined
-  if (said === undefined) throw invalid(`A value must be something JSON can hold, not ${nameOf(value)}.`)
+  if (said === undefined) throw invalid(`A value must be something JSON can hold, not ${typeName(value)}.`)
   return said
 }
 
-const nameOf = (value: unknown): string => (value === null ? 'null' : Array.isArray(value) ? 'an array' : typeof value)
+const typeName = (value: unknown): string =>
+  value === null ? 'null' : Array.isArray(value) ? 'an array' : typeof value

@@ -1,5 +1,5 @@
-// Group: the connections to one server, or to the members of one Raft group. It sends each request to the leader's pool or to
-// that of a follower, and gives each wait a pool of its own.
+// ServerGroup: the connections to one server, or to the members of one Raft group. It sends each request to the
+// leader's pool or to that of a follower, and gives each wait a pool of its own.
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestArgument } from '../protocol/resp-requests.ts'
 import type { CallOptions } from './call.ts'
@@ -9,11 +9,11 @@ import { Pool } from './pool.ts'
 import { windowOf } from './session.ts'
 import { Waits } from './waits.ts'
 
-export interface Request {
+export interface RoutedRequest {
   readonly args: readonly RequestArgument[]
   readonly bytes: Buffer
   readonly isRead: boolean
-  /** It goes to the leader in one piece, even if it is a read. */
+  /** It goes to the leader as a whole, even if it is a read. */
   readonly needsLeader: boolean
   /** Selects the shard for a request without keys, which must be harmless to repeat. */
   readonly key: Uint8Array | undefined
@@ -33,7 +33,7 @@ const followerCommands: ReadonlySet<RequestArgument | undefined> = new Set([
   ...collectionReads
 ])
 
-export class Group {
+export class ServerGroup {
   readonly waits: Waits
   readonly settings: Settings
   readonly leader: Pool
@@ -50,7 +50,7 @@ export class Group {
     return this.leader.openConnections + (this.#follower?.openConnections ?? 0)
   }
 
-  send({ args, bytes, isRead, needsLeader }: Request, options: CallOptions): Promise<ReplyValue> {
+  send({ args, bytes, isRead, needsLeader }: RoutedRequest, options: CallOptions): Promise<ReplyValue> {
     const follower = needsLeader ? undefined : this.#follower
     // Only the connection of an unanswered write shows that write to a read.
     const mayFollow = follower !== undefined && isRead && !this.leader.hasWrites && followerCommands.has(args[0])

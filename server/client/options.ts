@@ -128,9 +128,9 @@ export function settingsOf(options: ClientOptions<KeyEncoding, ValueEncoding>): 
   }
   const itsTls = tls === true ? {} : tls === false ? undefined : tls
   const port = whole('port', options.port ?? 9_000, 1, 65_535)
-  const alone = { host: bareHost(host), port, tls: itsTls, ...socketOf(options) }
+  const single = { host: bareHost(host), port, tls: itsTls, ...socketOf(options) }
   return {
-    targets: addresses === undefined ? [alone] : targetsOf(addresses, itsTls),
+    targets: addresses === undefined ? [single] : targetsOf(addresses, itsTls),
     ...routingOf(options),
     user: options.user ?? 'default',
     password: options.password,

@@ -23,14 +23,14 @@ import { type Move, Retries } from './retries.ts'
 import { Sessions } from './sessions.ts'
 
 /** One of the `poolSize` connections. A lost connection is replaced. */
-interface Slot {
+interface PoolEntry {
   connection: Connection | undefined
   tries: number
 }
 
 export class Pool {
   readonly #settings: Settings
-  readonly #slots: readonly Slot[]
+  readonly #entries: readonly PoolEntry[]
   readonly #wakeSignal = new WakeSignal()
   readonly #endpoints: Endpoints
   readonly #waiting = new Fifo<Call>()
@@ -59,7 +59,7 @@ export class Pool {
     const monotonicMs = (): number => settings.environment.monotonicMs()
     this.#sessions = new Sessions({ monotonicMs, onOpened: (error) => this.#onSessionOpened(error) })
     this.#retries = new Retries(settings, this.#sessions)
-    this.#slots = Array.from({ length: settings.poolSize }, () => ({
+    this.#entries = Array.from({ length: settings.poolSize }, () => ({
       connection: undefined,
       tries: 0
     }))
@@ -71,15 +71,15 @@ export class Pool {
    */
   static async open(settings: Settings): Promise<Pool> {
     const pool = new Pool(settings)
-    const [first, ...others] = pool.#slots
+    const [first, ...others] = pool.#entries
     if (first !== undefined) await pool.#connectFirst(first)
-    for (const slot of others) void pool.#keepConnecting(slot)
+    for (const entry of others) void pool.#keepConnecting(entry)
     return pool
   }
 
   static inBackground(settings: Settings, firstTarget = 0): Pool {
     const pool = new Pool(settings, firstTarget)
-    for (const slot of pool.#slots) void pool.#keepConnecting(slot)
+    for (const entry of pool.#entries) void pool.#keepConnecting(entry)
     return pool
   }
 
@@ -91,10 +91,10 @@ export class Pool {
   }
 
   /** Tries each address once. */
-  async #connectFirst(slot: Slot): Promise<void> {
+  async #connectFirst(entry: PoolEntry): Promise<void> {
     for (let left = this.#endpoints.count - 1; ; left--) {
       try {
-        await this.#connect(slot)
+        await this.#connect(entry)
         return
       } catch (error) {
         if (left <= 0) throw error
@@ -103,7 +103,7 @@ export class Pool {
   }
 
   get openConnections(): number {
-    return this.#slots.filter(({ connection }) => connection !== undefined).length
+    return this.#entries.filter(({ connection }) => connection !== undefined).length
   }
 
   get hasWrites(): boolean {
@@ -116,7 +116,7 @@ export class Pool {
 
   /** Whether the latest attempts to connect have failed, as many as there are addresses. */
   get isDown(): boolean {
-    return this.openConnections === 0 && this.#failures >= this.#endpoints.count * this.#slots.length
+    return this.openConnections === 0 && this.#failures >= this.#endpoints.count * this.#entries.length
   }
 
   idle(): Promise<void> {
@@ -126,7 +126,10 @@ export class Pool {
     })
   }
 
-  /** Rejects the waiting calls with CLOSED, so that they can go to another shard. Writes with a number in a session stay. */
+  /**
+   * Rejects the waiting calls with CLOSED, so that they can go to another shard. Writes with a number in a session
+   * stay.
+   */
   withdraw(): void {
     this.#rejectSome(({ session }) => session === undefined, closedBefore())
   }
@@ -241,7 +244,7 @@ export class Pool {
   #choose(call: Call): Connection | undefined {
     if (this.#retiring.size > 0 || !this.#retries.isEmpty) return undefined
     if (this.#writeConnection?.isOpen !== true)
-      this.#writeConnection = this.#slots.find(({ connection }) => connection !== undefined)?.connection
+      this.#writeConnection = this.#entries.find(({ connection }) => connection !== undefined)?.connection
     const writeConnection = this.#writeConnection
     if (writeConnection === undefined) return undefined
     if (this.#probeOrder !== undefined && call.order >= this.#probeOrder) {
@@ -257,7 +260,7 @@ export class Pool {
 
   #leastBusy(): Connection | undefined {
     let best: Connection | undefined
-    for (const { connection } of this.#slots) {
+    for (const { connection } of this.#entries) {
       if (connection === undefined || !this.#hasRoom(connection)) continue
       // This connection already sends requests at the end of this turn, so the new one needs no additional system call.
       if (connection.isWriting) return connection
@@ -287,8 +290,8 @@ export class Pool {
     }
   }
 
-  #onReply(slot: Slot, connection: Connection): void {
-    if (!this.#retiring.has(connection)) slot.tries = 0
+  #onReply(entry: PoolEntry, connection: Connection): void {
+    if (!this.#retiring.has(connection)) entry.tries = 0
     else if (connection.unanswered === 0) this.#release(connection)
     this.#sendWaiting()
   }
@@ -309,42 +312,42 @@ export class Pool {
     if (leader === undefined) this.#endpoints.failed(this.#endpoints.current)
     else this.#endpoints.learn(leader)
     this.#writeConnection = undefined
-    for (const slot of this.#slots) {
-      const { connection } = slot
+    for (const entry of this.#entries) {
+      const { connection } = entry
       if (connection === undefined) continue
-      slot.connection = undefined
-      slot.tries = pauses ? 1 : 0
+      entry.connection = undefined
+      entry.tries = pauses ? 1 : 0
       this.#retiring.add(connection)
       if (connection.unanswered === 0) this.#release(connection)
-      void this.#keepConnecting(slot)
+      void this.#keepConnecting(entry)
     }
   }
 
-  #onEnd(slot: Slot, connection: Connection, unanswered: readonly Call[], error: ClientError): void {
+  #onEnd(entry: PoolEntry, connection: Connection, unanswered: readonly Call[], error: ClientError): void {
     this.#retiring.delete(connection)
     for (const call of unanswered) this.#retries.lost(call, error)
-    if (slot.connection === connection) {
-      slot.connection = undefined
+    if (entry.connection === connection) {
+      entry.connection = undefined
       this.#lastError = error
       this.#endpoints.failed(connection.target)
-      void this.#keepConnecting(slot)
+      void this.#keepConnecting(entry)
     }
     this.#sendWaiting()
     if (this.#closing !== undefined && this.openConnections + this.#retiring.size === 0)
       this.#rejectWaiting(closedBefore())
   }
 
-  async #connect(slot: Slot): Promise<void> {
+  async #connect(entry: PoolEntry): Promise<void> {
     const { shard } = this.#settings
     if (shard !== undefined) this.#endpoints.update(shard.targets())
     const target = this.#endpoints.current
     const move: Move = (leader, pauses) => {
-      if (slot.connection === connection) this.#move(leader, pauses)
+      if (entry.connection === connection) this.#move(leader, pauses)
     }
     const opening = Connection.open(this.#settings, target, {
-      onReply: () => this.#onReply(slot, connection),
+      onReply: () => this.#onReply(entry, connection),
       onAnswer: (call, reply) => this.#retries.answered(call, reply, move, connection.isSharded),
-      onEnd: (unanswered, error) => this.#onEnd(slot, connection, unanswered, error)
+      onEnd: (unanswered, error) => this.#onEnd(entry, connection, unanswered, error)
     })
     opening.catch(() => this.#endpoints.failed(target))
     const connection: Connection = await opening
@@ -359,21 +362,21 @@ export class Pool {
     if (target !== this.#endpoints.current) {
       // Another member was chosen while this connection was opened.
       void connection.close()
-      await this.#connect(slot)
+      await this.#connect(entry)
       return
     }
-    slot.connection = connection
+    entry.connection = connection
     this.#failures = 0
     this.#sendWaiting()
   }
 
   /** Connects until it succeeds or the client closes. It pauses first unless the previous connection worked. */
-  async #keepConnecting(slot: Slot): Promise<void> {
+  async #keepConnecting(entry: PoolEntry): Promise<void> {
     while (this.#closing === undefined) {
-      if (slot.tries > 0) await this.#pause(slot)
-      slot.tries++
+      if (entry.tries > 0) await this.#pause(entry)
+      entry.tries++
       try {
-        if (this.#closing === undefined) await this.#connect(slot)
+        if (this.#closing === undefined) await this.#connect(entry)
         return
       } catch (error) {
         this.#noteFailure(error as ClientError)
@@ -389,9 +392,9 @@ export class Pool {
     if (error.code === 'DENIED' && this.openConnections === 0) this.#rejectWaiting(error)
   }
 
-  #pause(slot: Slot): Promise<unknown> {
+  #pause(entry: PoolEntry): Promise<unknown> {
     const { environment, reconnect } = this.#settings
-    const ms = backoffMs(slot.tries, { ...reconnect, jitter: 1 }, environment.random())
+    const ms = backoffMs(entry.tries, { ...reconnect, jitter: 1 }, environment.random())
     return sleep(environment, Math.round(ms), this.#wakeSignal)
   }
 
@@ -412,7 +415,7 @@ export class Pool {
     await this.idle()
     this.#sessions.close(this.#writeConnection)
     await Promise.all([
-      ...this.#slots.map(({ connection }) => connection?.close()),
+      ...this.#entries.map(({ connection }) => connection?.close()),
       ...[...this.#retiring].map((one) => one.close())
     ])
   }

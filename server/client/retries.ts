@@ -14,7 +14,9 @@ import { lacksSession, type Sessions } from './sessions.ts'
 const triesMax = 4
 /** After this many refusals with NOT_LEADER or NO_LEADER, a call rejects with the last of them. */
 const movesMax = 16
-/** Members name a leader that has failed until they have elected another, so redirects are followed at least this long. */
+/**
+ * Members name a leader that has failed until they have elected another, so redirects are followed at least this long.
+ */
 const electionMs = 5_000
 
 /** Replaces the connections: by some to this leader, or else to the next address. */

@@ -1,12 +1,12 @@
-// Router: sends the requests of a client to the group at its addresses. Once a server has said that it belongs to a shard,
-// `Shards` takes over, also for the calls that are under way.
+// Router: sends the requests of a client to the group at its addresses. Once a server has said that it belongs to a
+// shard, `Shards` takes over, also for the calls that are under way.
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import { encodeRequest, type RequestArgument } from '../protocol/resp-requests.ts'
 import { forEachShard, forOneShard } from '../protocol/shard-scopes.ts'
 import type { CallOptions } from './call.ts'
 import type { Target } from './endpoints.ts'
 import { type ClientError, isRedirect } from './errors.ts'
-import { Group, type Request } from './group.ts'
+import { type RoutedRequest, ServerGroup } from './group.ts'
 import type { Settings } from './options.ts'
 import { Pool } from './pool.ts'
 import { Shards } from './shards/shards.ts'
@@ -19,10 +19,10 @@ export class Router {
   lastWrite = 0
   isClosed = false
   shards: Shards | undefined
-  readonly #first: Group
+  readonly #first: ServerGroup
   #lastOrder = 0
 
-  private constructor(first: Group) {
+  private constructor(first: ServerGroup) {
     this.#first = first
   }
 
@@ -34,7 +34,7 @@ export class Router {
       else router.#onShard(id, target)
     }
     const settings = { ...given, onShard }
-    router = new Router(new Group(settings, await Pool.open(settings)))
+    router = new Router(new ServerGroup(settings, await Pool.open(settings)))
     if (seen !== undefined) onShard(...seen)
     await router.shards?.open()
     return router
@@ -86,14 +86,14 @@ export class Router {
     options: CallOptions,
     needsLeader: boolean,
     key?: Uint8Array
-  ): Request {
+  ): RoutedRequest {
     const order = ++this.#lastOrder
     if (!isRead && args[0] !== 'CHANGES') this.lastWrite = order
     const startMs = this.settings.environment.monotonicMs()
     return { args, bytes: encodeRequest(args), isRead, needsLeader, key, options, order, startMs }
   }
 
-  #send(request: Request): Promise<ReplyValue> {
+  #send(request: RoutedRequest): Promise<ReplyValue> {
     if (this.isClosed) return this.#first.send(request, request.options)
     if (this.shards !== undefined) return this.shards.send(request)
     return this.#first.send(request, request.options).then(

@@ -1,4 +1,5 @@
-// The commands of Redis for the operations of lib/collections/api/streams/requests.ts, their replies as answers, and their refusals.
+// The commands of Redis for the operations of lib/collections/api/streams/requests.ts, their replies as answers, and
+// their refusals.
 import type { CollectionRequest } from '../../lib/collections/api/backend.ts'
 import {
   lowIdText,
@@ -22,7 +23,7 @@ const all = 2 ** 32
 
 const argumentsOf = ({ flags }: CollectionRequest): Required<StreamArguments> =>
   flags.stream as Required<StreamArguments>
-const textOf = (reply: ReplyValue | undefined): string => String(bytesOrNone(reply))
+const replyText = (reply: ReplyValue | undefined): string => String(bytesOrNone(reply))
 const itemsOf = ({ items }: CollectionRequest): Buffer[] =>
   Array.from({ length: items.length }, (_, i) => items.at(i) as Buffer)
 
@@ -32,7 +33,7 @@ const countOf = (reply: ReplyValue | undefined): number => (typeof reply === 'bi
 function rowsOf(reply: ReplyValue | undefined): Row[] {
   return (reply === null ? [] : listOf(reply)).map((entry) => {
     const [id, fields] = listOf(entry)
-    return [textOf(id), fields === null ? [] : (listOf(fields) as Buffer[])]
+    return [replyText(id), fields === null ? [] : (listOf(fields) as Buffer[])]
   })
 }
 
@@ -102,8 +103,8 @@ export const streamCommands: Commands = {
       const size = numberOf(info.get('length'))
       return {
         size,
-        firstId: size === 0 ? undefined : textOf(info.get('recorded-first-entry-id')),
-        lastId: textOf(info.get('last-generated-id')),
+        firstId: size === 0 ? undefined : replyText(info.get('recorded-first-entry-id')),
+        lastId: replyText(info.get('last-generated-id')),
         entriesAdded: countOf(info.get('entries-added')),
         groups: numberOf(info.get('groups'))
       }
@@ -115,10 +116,10 @@ export const streamCommands: Commands = {
       listOf(reply)
         .map(mapOf)
         .map((info) => ({
-          name: textOf(info.get('name')),
+          name: replyText(info.get('name')),
           consumers: numberOf(info.get('consumers')),
           pending: numberOf(info.get('pending')),
-          lastDeliveredId: textOf(info.get('last-delivered-id')),
+          lastDeliveredId: replyText(info.get('last-delivered-id')),
           lag: info.get('lag') === null ? undefined : countOf(info.get('lag'))
         }))
   ],
@@ -128,7 +129,7 @@ export const streamCommands: Commands = {
       listOf(reply)
         .map(mapOf)
         .map((info) => ({
-          name: textOf(info.get('name')),
+          name: replyText(info.get('name')),
           pending: numberOf(info.get('pending')),
           idleMs: numberOf(info.get('idle'))
         }))
@@ -151,8 +152,8 @@ export const streamCommands: Commands = {
         listOf(reply)
           .map(listOf)
           .map(([id, owner, idle, deliveries]) => ({
-            id: textOf(id),
-            consumer: textOf(owner),
+            id: replyText(id),
+            consumer: replyText(owner),
             idleMs: numberOf(idle),
             deliveries: countOf(deliveries)
           }))
@@ -160,7 +161,7 @@ export const streamCommands: Commands = {
   },
   addEntry: (request) => [
     ['XADD', request.keys[0], ...trimArguments(request), argumentsOf(request).id ?? '*', ...itemsOf(request)],
-    textOf
+    replyText
   ],
   deleteEntries: (request) => [['XDEL', request.keys[0], ...idsOf(request)], numberOf],
   trimEntries: (request) => [['XTRIM', request.keys[0], ...trimArguments(request)], numberOf],

@@ -1,8 +1,8 @@
-// Waits: the calls that wait for a write. Each has a connection of its own, so that it holds up no other call, and a session
-// of its own, from which it learns its outcome after the connection was lost.
+// Waits: the calls that wait for a write. Each has a connection of its own, so that it holds up no other call, and a
+// session of its own, from which it learns its outcome after the connection was lost.
 //
-// To end a wait early, the client ends its side of the connection. The request is then sent again like any write in doubt,
-// without time to wait, so an element that the server had just taken is not lost.
+// To end a wait early, the client ends its side of the connection. The request is then sent again like any write in
+// doubt, without time to wait, so an element that the server had just taken is not lost.
 import { onAbort } from '../../lib/base/abort.ts'
 import { timerMsMax } from '../../lib/base/clock.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'

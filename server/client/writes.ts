@@ -118,11 +118,11 @@ export class Writes {
 }
 
 function sourceOf(keys: readonly Key[], { nowMs, entries }: Entries): Source {
-  const named = new Map(keys.map((key, i) => [textOf(key), entries[i]]))
+  const named = new Map(keys.map((key, i) => [latin1(key), entries[i]]))
   const refuse = (): never => {
     throw new Error('A decision over a remote server reads only the keys that it has named.')
   }
-  const get = (_: number, key: Key) => (named.has(textOf(key)) ? named.get(textOf(key)) : refuse())
+  const get = (_: number, key: Key) => (named.has(latin1(key)) ? named.get(latin1(key)) : refuse())
   return { nowMs, get, page: refuse, prefetch: refuse, forget: refuse }
 }
 
@@ -150,9 +150,9 @@ function sizeOf(operations: readonly StoreOperation[]): number {
   return bytes
 }
 
-const textOf = (key: Key): string => Buffer.from(key).toString('latin1')
+const latin1 = (key: Key): string => Buffer.from(key).toString('latin1')
 
-const distinct = (keys: readonly Key[]): readonly Key[] => [...new Map(keys.map((key) => [textOf(key), key])).values()]
+const distinct = (keys: readonly Key[]): readonly Key[] => [...new Map(keys.map((key) => [latin1(key), key])).values()]
 
 /** Whether the server rejected the content of a request, and therefore wrote nothing. */
 const isRefusal = (error: unknown): boolean =>

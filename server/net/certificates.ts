@@ -28,7 +28,7 @@ export interface CertificateExpiry {
 }
 
 /** The delay between a change and reading the files, because they are written one after the other. */
-const settleMs = 200
+const debounceMs = 200
 
 export class CertificateFiles {
   // A signal and the metrics concern the whole process, in which the ports for clients and members each have an instance.
@@ -56,7 +56,7 @@ export class CertificateFiles {
   readonly #paths: CertificatePaths
   readonly #events: CertificateEvents
   readonly #watchers: FSWatcher[] = []
-  #settling: NodeJS.Timeout | undefined
+  #debounceTimer: NodeJS.Timeout | undefined
   /** The certificates in use. */
   options: SecureContextOptions
 
@@ -78,7 +78,7 @@ export class CertificateFiles {
   /** Stops watching the files. */
   close(): void {
     CertificateFiles.#open.delete(this)
-    clearTimeout(this.#settling)
+    clearTimeout(this.#debounceTimer)
     for (const watcher of this.#watchers) watcher.close()
   }
 
@@ -98,8 +98,8 @@ export class CertificateFiles {
   }
 
   #reloadSoon(): void {
-    clearTimeout(this.#settling)
-    this.#settling = setTimeout(() => this.#reload(), settleMs).unref()
+    clearTimeout(this.#debounceTimer)
+    this.#debounceTimer = setTimeout(() => this.#reload(), debounceMs).unref()
   }
 
   #reload(): void {

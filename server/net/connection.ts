@@ -51,9 +51,9 @@ export interface Address {
 }
 
 /** An address, whose port 0 lets the system choose, or the absolute path of a Unix socket. */
-export type Place = Address | { readonly path: string }
+export type ListenAddress = Address | { readonly path: string }
 
-export type ListenOptions = Place & ListenEvents
+export type ListenOptions = ListenAddress & ListenEvents
 
 export interface ListenEvents {
   /** Must add its event listeners before it returns, because events without a listener are lost. */

@@ -99,12 +99,12 @@ export class Reactor implements Listener, ReactorPort {
       this.#isClosing = true
       this.#address = undefined
       native.stopListening(this.#handle)
-      this.#settle()
+      this.#releaseIfClosed()
     }
     return this.#closed
   }
 
-  #settle(): void {
+  #releaseIfClosed(): void {
     if (!this.#isClosing || this.#isReleased || this.#count > 0) return
     this.#isReleased = true
     clearTimeout(this.#acceptRetry)
@@ -245,7 +245,7 @@ export class Reactor implements Listener, ReactorPort {
     native.closeConnection(this.#handle, number)
     this.#connections[number] = undefined
     this.#count--
-    this.#settle()
+    this.#releaseIfClosed()
   }
 }
 

@@ -67,8 +67,8 @@ async function removeStale(path: string): Promise<void> {
     return
   }
   if (!found.isSocket()) throw new Error(`${path} exists and is not a socket. Remove it, or choose another path.`)
-  const failure = await new Promise<NodeJS.ErrnoException | undefined>((settle) => {
-    const probe = connect({ path }, () => settle(void probe.destroy())).once('error', settle)
+  const failure = await new Promise<NodeJS.ErrnoException | undefined>((resolve) => {
+    const probe = connect({ path }, () => resolve(void probe.destroy())).once('error', resolve)
   })
   // Otherwise a server listens there, and the attempt to listen fails with EADDRINUSE.
   if (failure?.code === 'ECONNREFUSED') rmSync(path, { force: true })

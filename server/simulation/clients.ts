@@ -4,7 +4,7 @@
 // After a timeout a client retries with the same serial number. If it finally gives up, the outcome is unknown. An
 // operation that was refused in every attempt did not happen and is not recorded.
 import type { NodeId } from '../cluster/raft/types.ts'
-import type { Operation } from './linearizability.ts'
+import type { HistoryOperation } from './linearizability.ts'
 import type { Command } from './machine.ts'
 import type { Call, Cell, Reply } from './models.ts'
 import type { Answer } from './node.ts'
@@ -31,7 +31,7 @@ interface Asked {
 }
 
 /** A recorded operation. `returned` is set when the reply arrives. */
-interface Draft {
+interface RecordedOperation {
   readonly key: string
   readonly call: Call
   readonly calledAt: number
@@ -39,7 +39,7 @@ interface Draft {
 }
 
 interface OpenOperation {
-  readonly draft: Draft
+  readonly recorded: RecordedOperation
   readonly command: Command
   readonly kind: HistoryKind
   attempts: number
@@ -52,7 +52,7 @@ export class Clients {
   readonly #settings: ClientSettings
   readonly #random: Random
   readonly #clients: Client[]
-  readonly #histories: Readonly<Record<HistoryKind, Draft[]>> = { register: [], swap: [], counter: [] }
+  readonly #histories: Readonly<Record<HistoryKind, RecordedOperation[]>> = { register: [], swap: [], counter: [] }
   isStopped = false
   readsOnly = false
 
@@ -75,7 +75,7 @@ export class Clients {
     return this.#random
   }
 
-  get histories(): Readonly<Record<HistoryKind, readonly Operation<Call, Reply>[]>> {
+  get histories(): Readonly<Record<HistoryKind, readonly HistoryOperation<Call, Reply>[]>> {
     return this.#histories
   }
 
@@ -98,8 +98,8 @@ export class Clients {
     for (const client of this.#clients) client.think()
   }
 
-  record(kind: HistoryKind, draft: Draft): void {
-    this.#histories[kind].push(draft)
+  record(kind: HistoryKind, recorded: RecordedOperation): void {
+    this.#histories[kind].push(recorded)
   }
 }
 
@@ -141,10 +141,10 @@ class Client {
     this.#serial++
     const isRead = random.chance(settings.readPercent) || readsOnly
     const call = isRead ? ({ kind: 'get' } as const) : this.#change(kind, key)
-    const draft = { key, call, calledAt: cluster.scheduler.events }
+    const recorded = { key, call, calledAt: cluster.scheduler.events }
     const command = { client: this.#id, serial: this.#serial, key, call }
     cluster.trace.note('call', this.#id, this.#serial, at)
-    this.#open = { draft, command, kind, attempts: 0, mayHappen: false }
+    this.#open = { recorded, command, kind, attempts: 0, mayHappen: false }
     this.#attempt(this.#open)
   }
 
@@ -162,7 +162,7 @@ class Client {
     const attempt = ++open.attempts
     const target = random.chance(80) ? this.#leader : 0
     const id = cluster.node(target) === undefined ? (pickOf(cluster.ids, random.next()) ?? 0) : target
-    const isRead = open.draft.call.kind === 'get'
+    const isRead = open.recorded.call.kind === 'get'
     let answered = false
     cluster.scheduler.after(cluster.network.delayMs(), () => {
       cluster.node(id)?.ask(open.command, isRead, (answer) => {
@@ -186,10 +186,10 @@ class Client {
       this.#leader = id
       this.completed++
       this.#seen.set(
-        open.draft.key,
-        open.draft.call.kind === 'get' ? answer.reply.value : this.#seenAfter(open, answer.reply)
+        open.recorded.key,
+        open.recorded.call.kind === 'get' ? answer.reply.value : this.#seenAfter(open, answer.reply)
       )
-      open.draft.returned = { at: cluster.scheduler.events, reply: answer.reply }
+      open.recorded.returned = { at: cluster.scheduler.events, reply: answer.reply }
       cluster.trace.note('return', this.#id, this.#serial, answer.reply.value ?? -1)
       this.#close(open)
       return
@@ -202,7 +202,7 @@ class Client {
   }
 
   // The value that the next swap should expect. After a failed swap it is unknown.
-  #seenAfter({ draft: { key, call } }: OpenOperation, { value }: Reply): Cell {
+  #seenAfter({ recorded: { key, call } }: OpenOperation, { value }: Reply): Cell {
     if (call.kind === 'swap' && value === 0) return null
     return call.kind === 'put' || call.kind === 'swap' ? call.value : (this.#seen.get(key) ?? null)
   }
@@ -216,8 +216,8 @@ class Client {
 
   #close(open: OpenOperation): void {
     this.#open = undefined
-    const isKnown = open.draft.returned !== undefined
-    if (isKnown || (open.mayHappen && open.draft.call.kind !== 'get')) this.#all.record(open.kind, open.draft)
+    const isKnown = open.recorded.returned !== undefined
+    if (isKnown || (open.mayHappen && open.recorded.call.kind !== 'get')) this.#all.record(open.kind, open.recorded)
     this.think()
   }
 }

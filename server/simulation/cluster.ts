@@ -1,5 +1,5 @@
-// Cluster: the nodes of a run with their network and disks, and the events from outside: nodes crash, restart, lose
-// their disk, join and are removed.
+// Cluster: the nodes of a simulation with their network and disks, and the events from outside: nodes crash, restart,
+// lose their disk, join and are removed.
 import type { LogIndex, Membership, NodeId, PeerMessage } from '../cluster/raft/types.ts'
 import { MemoryDisk, type NodeDisk } from './disk.ts'
 import { Invariants } from './invariants.ts'
@@ -44,7 +44,7 @@ export class Cluster {
     this.#makeDisk = makeDisk
     const founding = Machine.founding(foundingMembership(settings))
     this.invariants = new Invariants({ ...founding, hash: Machine.restore(founding).hash })
-    this.network = new Network(scheduler, random.stream('network'), settings.weather, {
+    this.network = new Network(scheduler, random.stream('network'), settings.conditions, {
       deliver: (message) => this.#deliver(message),
       lost: (message) => this.#lost(message)
     })

@@ -1,7 +1,7 @@
 // The sequential model of two collections of one type, for the commands that collections.ts sends. A call is a list of
 // requests that take effect together, and its reply is the text of all their replies.
 import type { Model } from './models.ts'
-import type { Request } from './transactions.ts'
+import type { RequestWords } from './transactions.ts'
 
 /** A member with its score or value. Those of hashes and sets are in the order of their names. */
 type Element = readonly [name: string, value?: string]
@@ -113,7 +113,7 @@ const commands: Readonly<Record<string, Command>> = {
 }
 
 /** Returns the next state, and the words of the replies. */
-function executeOn(state: Pair, requests: readonly Request[]): { state: Pair; words: unknown[] } {
+function executeOn(state: Pair, requests: readonly RequestWords[]): { state: Pair; words: unknown[] } {
   const next: [Elements, Elements] = [...state]
   const indexOf = (key: string): 0 | 1 => (key.endsWith('0') ? 0 : 1)
   const keys: Keys = {
@@ -126,7 +126,7 @@ function executeOn(state: Pair, requests: readonly Request[]): { state: Pair; wo
   return { state: next, words }
 }
 
-export function collectionModel(): Model<Pair, readonly Request[], string> {
+export function collectionModel(): Model<Pair, readonly RequestWords[], string> {
   // A collection may have thousands of members, so the checker gets a number for each content.
   const numbers = new Map<string, number>()
   const known = new WeakMap<Elements, number>()

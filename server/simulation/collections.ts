@@ -5,9 +5,9 @@
 // make a tree with inner pages, which COPY and the STORE commands then write in several batches.
 import { ReplyError, type ReplyValue } from '../protocol/resp-replies.ts'
 import { collectionModel, pairsOf, sortedWords } from './collection-model.ts'
-import { checkHistory, type Operation, type Verdict } from './linearizability.ts'
+import { checkHistory, type HistoryOperation, type Verdict } from './linearizability.ts'
 import type { Random } from './random.ts'
-import type { CheckOptions, ClientConnection, Request, TransactionsContext, Workload } from './transactions.ts'
+import type { CheckOptions, ClientConnection, RequestWords, TransactionsContext, Workload } from './transactions.ts'
 
 interface CollectionsContext extends Pick<TransactionsContext, 'random' | 'groupsInUse' | 'now' | 'isSharded'> {
   /** The number of members that some commands add at once. */
@@ -23,11 +23,11 @@ interface Draws {
 
 interface Kind {
   /** `serial` is a number that no other operation has. */
-  add(key: string, members: readonly string[], serial: number): Request
-  readAll(key: string): Request
+  add(key: string, members: readonly string[], serial: number): RequestWords
+  readAll(key: string): RequestWords
   /** Fills `key` in several batches, if the sources are large. */
-  build(draws: Draws): Request
-  others(draws: Draws): readonly Request[]
+  build(draws: Draws): RequestWords
+  others(draws: Draws): readonly RequestWords[]
 }
 
 /** More than one batch of a build has. */
@@ -38,7 +38,7 @@ const operationsPerGroup = 40
 /** @see Transactions */
 const unknownWeight = 10
 
-const copy = ({ key, other }: Draws): Request => ['COPY', other, key, 'REPLACE']
+const copy = ({ key, other }: Draws): RequestWords => ['COPY', other, key, 'REPLACE']
 const someCount = (random: Random): string => String(random.oneOf([1, 1, 1, 3, 3, 1_500]))
 
 const kinds: readonly Kind[] = [
@@ -87,7 +87,7 @@ const kinds: readonly Kind[] = [
 ]
 
 const kindOf = (group: number): Kind => kinds[group % kinds.length] as Kind
-const isRead = ([name = '']: Request): boolean =>
+const isRead = ([name = '']: RequestWords): boolean =>
   /LEN|CARD|RANGE$|^ZRANK|MEMBERS|GETALL/.test(name) && name !== 'DELRANGE'
 
 /** These errors are answers. Every other one promises that nothing was executed. */
@@ -103,7 +103,7 @@ export class Collections implements Workload {
   /** The operations with a reply, and those without one or with an error. */
   readonly counts = { answered: 0, unknown: 0, refused: 0 }
   readonly #context: CollectionsContext
-  readonly #history: Operation<readonly Request[], string>[] = []
+  readonly #history: HistoryOperation<readonly RequestWords[], string>[] = []
   /** The keys that probably have thousands of members. */
   readonly #bulky = new Set<string>()
   #serial = 0
@@ -142,7 +142,7 @@ export class Collections implements Workload {
     return this.#context.isSharded ? `collection:{${group}}:${cell}` : `collection:${group}:${cell}`
   }
 
-  #request(group: number): Request {
+  #request(group: number): RequestWords {
     const { random } = this.#context
     const [kind, cell, draw] = [kindOf(group), random.below(2), random.below(100)]
     const [key, other] = [this.#keyOf(group, cell), this.#keyOf(group, 1 - cell)]
@@ -155,18 +155,18 @@ export class Collections implements Workload {
     }
     if (draw < (this.#bulky.has(other) ? 20 : 7)) return kind.build(draws)
     if (draw < 55) return kind.add(key, Array.from({ length: random.between(1, 3) }, member), ++this.#serial)
-    if (draw < 88) return random.oneOf(kind.others(draws) as [Request, ...Request[]])
+    if (draw < 88) return random.oneOf(kind.others(draws) as [RequestWords, ...RequestWords[]])
     if (draw < 94) return kind.readAll(key)
     this.#bulky.delete(key)
     // DELRANGE leaves the sub-entries to the orphan GC.
-    return random.oneOf<Request>([
+    return random.oneOf<RequestWords>([
       ['DEL', key],
       this.#context.isSharded ? ['DEL', key] : ['DELRANGE', key, `${key}~`],
       ['RENAME', key, other]
     ])
   }
 
-  async #run(connection: ClientConnection, group: number, call: readonly Request[]): Promise<boolean> {
+  async #run(connection: ClientConnection, group: number, call: readonly RequestWords[]): Promise<boolean> {
     const { now } = this.#context
     const operation = { key: `group ${group}`, call, calledAt: now() }
     const last = (await connection.ask(call.length === 1 ? call : [['MULTI'], ...call, ['EXEC']]))?.at(-1)

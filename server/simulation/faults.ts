@@ -35,7 +35,7 @@ export class Faults {
     })
   }
 
-  /** The faults that have started. A run with this plan is identical. */
+  /** The faults that have started. A simulation with this plan is identical. */
   get begun(): readonly Fault[] {
     return this.#timetable.begun
   }
@@ -48,7 +48,7 @@ export class Faults {
   /** Ends all faults and starts no new ones. */
   end(): void {
     this.#timetable.end()
-    this.#cluster.network.calm()
+    this.#cluster.network.endStorm()
     for (const { id } of this.#cluster.nodes) this.#cluster.restart(id)
   }
 
@@ -94,7 +94,7 @@ export class Faults {
       return undefined
     },
     add: () => {
-      const { length } = this.#settledVoters()
+      const { length } = this.#stableVoters()
       if (length === 0 || length >= votersMax) return 'nothing'
       this.#admin.want({ kind: 'add', id: this.#cluster.join() })
       return undefined
@@ -103,7 +103,7 @@ export class Faults {
     replace: (_fault, target) => this.#exchange('replace', target),
     reshape: (_fault, target) => this.#exchange('reshape', target),
     demote: (_fault, target) => {
-      const voters = this.#settledVoters()
+      const voters = this.#stableVoters()
       if (voters.length < votersMin || !voters.includes(target.id)) return 'nothing'
       this.#admin.want({ kind: 'demote', id: target.id })
       return undefined
@@ -136,13 +136,13 @@ export class Faults {
       network.cut(links)
     })
     return () => {
-      if (cut) network.mend(links)
+      if (cut) network.heal(links)
       cut = false
     }
   }
 
   // The voters, or none while a membership change is in progress or a voter is lost.
-  #settledVoters(): readonly NodeId[] {
+  #stableVoters(): readonly NodeId[] {
     const { leader, dead } = this.#cluster
     if (!this.#admin.isIdle || leader === undefined || dead.size > 0) return []
     const { voters, votersOutgoing } = leader.machine.membership
@@ -150,7 +150,7 @@ export class Faults {
   }
 
   #wipe(target: SimulatedNode): FaultEffect {
-    const voters = this.#settledVoters()
+    const voters = this.#stableVoters()
     if (voters.length < votersMin || !voters.includes(target.id)) return 'nothing'
     const id = this.#cluster.wipe(target)
     if (id !== target.id) this.#admin.want({ kind: 'replace', id, former: target.id })
@@ -158,13 +158,13 @@ export class Faults {
   }
 
   #remove(target: SimulatedNode): FaultEffect {
-    if (this.#settledVoters().length <= votersMin) return 'nothing'
+    if (this.#stableVoters().length <= votersMin) return 'nothing'
     this.#admin.want({ kind: 'remove', id: target.id })
     return undefined
   }
 
   #exchange(kind: 'replace' | 'reshape', target: SimulatedNode): FaultEffect {
-    if (!this.#settledVoters().includes(target.id)) return 'nothing'
+    if (!this.#stableVoters().includes(target.id)) return 'nothing'
     this.#admin.want({ kind, id: this.#cluster.join(), former: target.id })
     return undefined
   }

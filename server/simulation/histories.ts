@@ -1,6 +1,6 @@
 // Checks the recorded histories of the clients against models of a register, a compare-and-swap register and a counter.
 import type { HistoryKind } from './clients.ts'
-import { checkHistory, type Operation, type Verdict } from './linearizability.ts'
+import { checkHistory, type HistoryOperation, type Verdict } from './linearizability.ts'
 import { type Call, counterModel, type Reply, registerModel, swapModel } from './models.ts'
 import { Violation } from './violation.ts'
 
@@ -16,7 +16,7 @@ export interface HistoryLimits {
  * up.
  */
 export function checkHistories(
-  histories: Readonly<Record<HistoryKind, readonly Operation<Call, Reply>[]>>,
+  histories: Readonly<Record<HistoryKind, readonly HistoryOperation<Call, Reply>[]>>,
   { stepsMax, mayGiveUp = false }: HistoryLimits = {}
 ): number {
   const verdicts = [

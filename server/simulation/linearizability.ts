@@ -15,7 +15,7 @@
 import type { Model } from './models.ts'
 import { hashText } from './random.ts'
 
-export interface Operation<Call, Reply> {
+export interface HistoryOperation<Call, Reply> {
   readonly key: string
   readonly call: Call
   readonly calledAt: number
@@ -33,7 +33,7 @@ export type Verdict<Call, Reply> =
       readonly verdict: 'illegal' | 'undecided'
       readonly steps: number
       readonly key: string
-      readonly operations: readonly Operation<Call, Reply>[]
+      readonly operations: readonly HistoryOperation<Call, Reply>[]
       readonly placed: number
     }
 
@@ -44,19 +44,19 @@ const stepsMaxDefault = 2_000_000
  */
 export function checkHistory<State, Call, Reply>(
   model: Model<State, Call, Reply>,
-  history: readonly Operation<Call, Reply>[],
+  history: readonly HistoryOperation<Call, Reply>[],
   stepsMax = stepsMaxDefault
 ): Verdict<Call, Reply> {
-  const parts = new Map<string, Operation<Call, Reply>[]>()
+  const byKey = new Map<string, HistoryOperation<Call, Reply>[]>()
   for (const operation of history) {
-    const part = parts.get(operation.key)
-    if (part === undefined) parts.set(operation.key, [operation])
+    const part = byKey.get(operation.key)
+    if (part === undefined) byKey.set(operation.key, [operation])
     else part.push(operation)
   }
   let steps = 0
-  for (const [key, operations] of parts) {
+  for (const [key, operations] of byKey) {
     operations.sort((a, b) => a.calledAt - b.calledAt)
-    const search = new Search(model, withoutMoot(model, operations), stepsMax)
+    const search = new Search(model, withoutIrrelevant(model, operations), stepsMax)
     const verdict = search.run()
     steps += search.steps
     if (verdict !== 'linearizable') return { verdict, steps, key, operations, placed: search.placedMost }
@@ -64,14 +64,14 @@ export function checkHistory<State, Call, Reply>(
   return { verdict: 'linearizable', steps }
 }
 
-function withoutMoot<State, Call, Reply>(
+function withoutIrrelevant<State, Call, Reply>(
   model: Model<State, Call, Reply>,
-  operations: readonly Operation<Call, Reply>[]
-): readonly Operation<Call, Reply>[] {
-  if (model.isMoot === undefined) return operations
+  operations: readonly HistoryOperation<Call, Reply>[]
+): readonly HistoryOperation<Call, Reply>[] {
+  if (model.isIrrelevant === undefined) return operations
   const replies = operations.flatMap(({ returned }) => returned?.reply ?? [])
-  const isMoot = model.isMoot(replies)
-  return operations.filter(({ call, returned }) => returned !== undefined || !isMoot(call))
+  const isIrrelevant = model.isIrrelevant(replies)
+  return operations.filter(({ call, returned }) => returned !== undefined || !isIrrelevant(call))
 }
 
 // The call or the return of an operation that has a reply. Events form a doubly linked list in the order of time, so
@@ -114,7 +114,7 @@ interface Tried {
 
 class Search<State, Call, Reply> {
   readonly #model: Model<State, Call, Reply>
-  readonly #operations: readonly Operation<Call, Reply>[]
+  readonly #operations: readonly HistoryOperation<Call, Reply>[]
   readonly #stepsMax: number
   readonly #head: Link
   readonly #lost: readonly Lost[]
@@ -125,7 +125,11 @@ class Search<State, Call, Reply> {
   steps = 0
   placedMost = 0
 
-  constructor(model: Model<State, Call, Reply>, operations: readonly Operation<Call, Reply>[], stepsMax: number) {
+  constructor(
+    model: Model<State, Call, Reply>,
+    operations: readonly HistoryOperation<Call, Reply>[],
+    stepsMax: number
+  ) {
     this.#model = model
     this.#operations = operations
     this.#stepsMax = stepsMax
@@ -240,7 +244,7 @@ class Search<State, Call, Reply> {
 }
 
 function orderOf<Call, Reply>(
-  operations: readonly Operation<Call, Reply>[]
+  operations: readonly HistoryOperation<Call, Reply>[]
 ): { readonly head: Link; readonly lost: readonly Lost[] } {
   const moments: { readonly at: number; readonly isReturn: boolean; readonly operation: number }[] = []
   for (const [operation, { calledAt, returned }] of operations.entries()) {

@@ -39,34 +39,34 @@ function half({ ids }: LinkedNodes, { second }: Fault<string>): ReadonlySet<Node
 function cut({ network }: LinkedNodes, links: readonly Link[]): FaultEffect {
   if (links.length === 0) return 'nothing'
   network.cut(links)
-  return () => network.mend(links)
+  return () => network.heal(links)
 }
 
 function flap({ network, scheduler }: LinkedNodes, links: readonly Link[]): FaultEffect {
   if (links.length === 0) return 'nothing'
   let isCut = false
   let isOver = false
-  const turn = (): void => {
+  const toggle = (): void => {
     if (isOver) return
     isCut = !isCut
     if (isCut) network.cut(links)
-    else network.mend(links)
-    scheduler.after(flapMs, turn)
+    else network.heal(links)
+    scheduler.after(flapMs, toggle)
   }
-  turn()
+  toggle()
   return () => {
     isOver = true
-    if (isCut) network.mend(links)
+    if (isCut) network.heal(links)
   }
 }
 
 function storm({ network }: LinkedNodes, second: number): FaultEffect {
-  network.weather = {
+  network.conditions = {
     delayMsMin: 1,
     delayMsMax: 10 + (second % 60),
     lossPercent: (second >>> 8) % 31,
     duplicatePercent: (second >>> 16) % 51,
     strayPercent: (second >>> 24) % 20
   }
-  return () => network.calm()
+  return () => network.endStorm()
 }

@@ -18,7 +18,7 @@ export interface Model<State, Call, Reply> {
    * Given all replies of a history, returns which calls without a reply can be ignored, because their effect cannot
    * change whether the other operations can be ordered.
    */
-  isMoot?(replies: readonly Reply[]): (call: Call) => boolean
+  isIrrelevant?(replies: readonly Reply[]): (call: Call) => boolean
   /** Returns equal values for equal states, and different values for different ones. */
   identify(state: State): number | string
 }
@@ -69,7 +69,7 @@ export const registerModel: Model<Cell, Call, Reply> = {
   identify: identifyCell,
   // A put without a reply whose value was never read can be ignored: any read between it and the next put would have
   // returned its value.
-  isMoot(replies) {
+  isIrrelevant(replies) {
     const seen = new Set(replies.map(({ value }) => value))
     return (call) => call.kind === 'put' && !seen.has(call.value)
   }
@@ -108,7 +108,7 @@ export type GroupCall =
 /** One value for each step; null for SET and DELRANGE. */
 export type GroupReply = readonly Cell[] | 'aborted'
 
-export interface Group {
+export interface GroupState {
   readonly cells: readonly Cell[]
   /** The watches whose cells have not been written since, in ascending order of their numbers. */
   readonly watches: readonly Extract<GroupCall, { kind: 'watch' }>[]
@@ -145,7 +145,7 @@ function executeStep(cells: Cell[], step: Step): { readonly reply: Cell; readonl
  * Cells with transactions as in Redis: EXEC executes nothing if a watched cell was written since WATCH, whatever it holds
  * by then. With `abortsFreely`, EXEC may also abort without such a write, as it does after some faults.
  */
-export function groupModel(cellCount: number, abortsFreely: boolean): Model<Group, GroupCall, GroupReply> {
+export function groupModel(cellCount: number, abortsFreely: boolean): Model<GroupState, GroupCall, GroupReply> {
   return {
     name: 'transactions',
     initial: { cells: Array.from({ length: cellCount }, () => null), watches: [] },

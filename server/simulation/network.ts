@@ -4,7 +4,7 @@ import type { NodeId, PeerMessage } from '../cluster/raft/types.ts'
 import type { Random } from './random.ts'
 import type { Scheduler } from './scheduler.ts'
 
-export interface NetworkWeather {
+export interface NetworkConditions {
   readonly delayMsMin: number
   readonly delayMsMax: number
   readonly lossPercent: number
@@ -34,20 +34,20 @@ export class Network {
   readonly #deliveries: Deliveries
   // Number of cuts per link, because faults can overlap.
   readonly #cuts = new Map<number, number>()
-  readonly #usualWeather: NetworkWeather
-  weather: NetworkWeather
+  readonly #usualConditions: NetworkConditions
+  conditions: NetworkConditions
 
-  constructor(scheduler: Scheduler, random: Random, weather: NetworkWeather, deliveries: Deliveries) {
+  constructor(scheduler: Scheduler, random: Random, conditions: NetworkConditions, deliveries: Deliveries) {
     this.#scheduler = scheduler
     this.#random = random
     this.#deliveries = deliveries
-    this.#usualWeather = weather
-    this.weather = weather
+    this.#usualConditions = conditions
+    this.conditions = conditions
   }
 
   /** Sends a message. `copy` creates the object that the receiver gets, if it must not be the message itself. */
   send(message: PeerMessage, copy = () => message): void {
-    const { lossPercent, duplicatePercent } = this.weather
+    const { lossPercent, duplicatePercent } = this.conditions
     if (this.isCut(message.from, message.to) || this.#random.chance(lossPercent)) {
       this.#deliveries.lost(message)
       return
@@ -65,7 +65,7 @@ export class Network {
 
   /** The delay of the next message, also of those between clients and nodes. */
   delayMs(): number {
-    const { delayMsMin, delayMsMax, strayPercent } = this.weather
+    const { delayMsMin, delayMsMax, strayPercent } = this.conditions
     const delayMs = this.#random.between(delayMsMin, delayMsMax)
     return strayPercent > 0 && this.#random.chance(strayPercent) ? 10 * delayMs : delayMs
   }
@@ -81,7 +81,7 @@ export class Network {
     }
   }
 
-  mend(links: readonly Link[]): void {
+  heal(links: readonly Link[]): void {
     for (const { from, to } of links) {
       const link = numberOf(from, to)
       const left = (this.#cuts.get(link) ?? 0) - 1
@@ -91,8 +91,8 @@ export class Network {
   }
 
   /** Restores the normal delay and loss. */
-  calm(): void {
-    this.weather = this.#usualWeather
+  endStorm(): void {
+    this.conditions = this.#usualConditions
   }
 }
 

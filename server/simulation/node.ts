@@ -29,7 +29,7 @@ import { commandBytes, type NodeSettings } from './settings.ts'
 import type { Trace } from './trace.ts'
 import { Violation } from './violation.ts'
 
-/** Shared by all nodes of a run. */
+/** Shared by all nodes of a simulation. */
 export interface NodeContext {
   readonly scheduler: Scheduler
   readonly network: Network
@@ -58,7 +58,7 @@ export class SimulatedNode {
   #raft: RaftNode | undefined
   #machine = Machine.empty()
   #reads: Reads | undefined
-  #life = 0
+  #incarnation = 0
   #isPaused = false
   #inbox: (() => void)[] = []
   #term: Term = 0
@@ -156,7 +156,7 @@ export class SimulatedNode {
       this.#random.between(1, settings.tickMs),
       Math.max(1, settings.tickMs + Math.round((settings.tickMs * drift) / 100))
     )
-    this.#settle()
+    this.#takeReadys()
   }
 
   /** Ends the process and loses unsynced writes. */
@@ -167,7 +167,7 @@ export class SimulatedNode {
     this.#isPaused = false
     this.#inbox = []
     this.#responds.clear()
-    this.#life++
+    this.#incarnation++
     this.disk.crash(this.#random)
   }
 
@@ -205,35 +205,35 @@ export class SimulatedNode {
   operate(task: (raft: RaftNode) => void): void {
     if (this.#raft === undefined || this.#isPaused) return
     task(this.#raft)
-    this.#settle()
+    this.#takeReadys()
   }
 
   // All events of a node go through here. `now` runs the task within the current event.
   #later(delayMs: number, task: () => void, now = false): void {
     if (!this.isRunning) return
-    const life = this.#life
+    const incarnation = this.#incarnation
     const run = (): void => {
-      if (life !== this.#life) return
+      if (incarnation !== this.#incarnation) return
       if (this.#isPaused) {
         this.#inbox.push(task)
         return
       }
       task()
-      this.#settle()
+      this.#takeReadys()
     }
     if (now) run()
     else this.#context.scheduler.after(delayMs, run)
   }
 
   #tickAfter(delayMs: number, tickMs: number): void {
-    const life = this.#life
+    const incarnation = this.#incarnation
     this.#context.scheduler.after(delayMs, () => {
-      if (life !== this.#life) return
+      if (incarnation !== this.#incarnation) return
       if (!this.#isPaused) {
         this.#context.trace.note('tick', this.id)
         this.#raft?.tick()
         this.#reads?.retry()
-        this.#settle()
+        this.#takeReadys()
       }
       this.#tickAfter(tickMs, tickMs)
     })
@@ -265,7 +265,7 @@ export class SimulatedNode {
     } else respond({ kind: 'refused', leader: this.#leader })
   }
 
-  #settle(): void {
+  #takeReadys(): void {
     for (let taken = 0; this.#raft?.hasReady(); taken++) {
       if (taken === readysMax) throw new Violation('liveness', `Node ${this.id} has always one more Ready.`)
       this.#take(this.#raft.ready())

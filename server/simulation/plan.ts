@@ -1,6 +1,6 @@
-// The faults of a run, generated before it starts: kind, time, duration, and two random numbers that select the
-// affected nodes. A plan is plain data, so a run can be repeated with some of its faults; shrinking a failing run
-// relies on that.
+// The faults of a simulation, generated before it starts: kind, time, duration, and two random numbers that select the
+// affected nodes. A plan is plain data, so a simulation can be repeated with some of its faults; shrinking a failing
+// simulation relies on that.
 import type { Random } from './random.ts'
 import type { Tuning } from './settings.ts'
 
@@ -39,7 +39,7 @@ export interface Fault<Kind extends string = FaultKind> {
 
 export type Weights<Kind extends string = FaultKind> = Readonly<Partial<Record<Kind, number>>>
 
-/** A class of runs: the faults that it uses, and fixed settings. */
+/** A class of simulations: the faults that it uses, and fixed settings. */
 export interface SeedClass {
   readonly name: string
   readonly weights: Weights
@@ -99,7 +99,7 @@ export const seedClasses: readonly [SeedClass, ...SeedClass[]] = [
   }
 ]
 
-/** More than any run needs. Faults after the faulty part of a run never start. */
+/** More than any simulation needs. Faults after the faulty part of a simulation never start. */
 const faultsMax = 100
 
 export function drawPlan<Kind extends string>(

@@ -7,7 +7,7 @@
 import { ReplyError, type ReplyValue } from '../protocol/resp-replies.ts'
 import type { Verdict } from './linearizability.ts'
 import type { Random } from './random.ts'
-import type { ClientConnection, Request, Workload } from './transactions.ts'
+import type { ClientConnection, RequestWords, Workload } from './transactions.ts'
 import { Violation } from './violation.ts'
 
 export interface QueuesContext {
@@ -48,7 +48,7 @@ export class Queues implements Workload {
   }
 
   /** The clients have stopped, and the servers have had time to put elements back. */
-  settled(): void {
+  countLosable(): void {
     const lost = this.#unanswered.filter(({ connection }) => connection.hasServerEnded?.() === true)
     this.#losableCount = lost.reduce((sum, { count }) => sum + count, 0)
   }
@@ -76,7 +76,7 @@ export class Queues implements Workload {
     return { verdict: 'linearizable', steps: 0 }
   }
 
-  #ask(connection: ClientConnection, request: Request, timeoutMs?: number): ReturnType<ClientConnection['ask']> {
+  #ask(connection: ClientConnection, request: RequestWords, timeoutMs?: number): ReturnType<ClientConnection['ask']> {
     const tag = this.#context.isSharded ? '{0}' : ''
     return connection.ask([request.map((word) => (keys.some((key) => key === word) ? word + tag : word))], timeoutMs)
   }
@@ -93,7 +93,10 @@ export class Queues implements Workload {
     return push === 'acknowledged'
   }
 
-  /** Some clients close their connection while an element is on its way. Few of those meet a handover, so shards get more. */
+  /**
+   * Some clients close their connection while an element is on its way. Few of those meet a handover, so shards get
+   * more.
+   */
   #patienceMs(): number | undefined {
     const { random, isSharded } = this.#context
     if (isSharded && random.chance(50)) return random.between(2, 8)
@@ -104,7 +107,7 @@ export class Queues implements Workload {
     const { random, nowMs } = this.#context
     const timeoutMs = random.oneOf([1, 20, 20, 100, 100, 600, 0])
     const seconds = String(timeoutMs / 1_000)
-    const request = random.oneOf<Request>([
+    const request = random.oneOf<RequestWords>([
       ['BLPOP', 'first', 'second', seconds],
       ['BRPOP', 'first', seconds],
       ['BLPOP', 'moved', seconds],

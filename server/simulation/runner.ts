@@ -1,10 +1,10 @@
-// The runner of all three kinds of simulation. A Scenario builds a cluster with clients and faults, and yields its phases.
-// The runner executes events until each phase has reached its goal, and reports the first violation.
+// The runner of all three kinds of simulation. A Scenario builds a cluster with clients and faults, and yields its
+// phases. The runner executes events until each phase has reached its goal, and reports the first violation.
 import { classOf, type Fault } from './plan.ts'
 import { Random } from './random.ts'
 import { Scheduler } from './scheduler.ts'
 import { Trace, type TraceListener } from './trace.ts'
-import { type Broken, brokenBy, Violation } from './violation.ts'
+import { reportOf, Violation, type ViolationReport } from './violation.ts'
 
 export interface SimulationOptions<Kind extends string> {
   readonly seed: number
@@ -25,7 +25,7 @@ export interface SimulationOutcome<Totals, Kind extends string> {
   readonly totals: Totals
   /** The faults that have started. A simulation with this plan is identical. */
   readonly plan: readonly Fault<Kind>[]
-  readonly violation?: Broken
+  readonly violation?: ViolationReport
 }
 
 export interface Phase {
@@ -55,7 +55,7 @@ export interface SyncScenario<Totals, Kind extends string> extends Scenario<Tota
 
 /** Production code, in which an event also includes the promises and callbacks that follow from its call. */
 export interface AsyncScenario<Totals, Kind extends string> extends Scenario<Totals, Kind> {
-  readonly time: { settle(): Promise<void>; end(): void }
+  readonly time: { runPending(): Promise<void>; end(): void }
   readonly cluster: { finishEvent(): Promise<void>; end(): Promise<void> }
   phases(): AsyncIterable<Phase>
 }
@@ -99,7 +99,7 @@ export class Runner<Options extends SimulationOptions<string>, Class extends { r
     try {
       for await (const phase of scenario.phases()) {
         for (const _ of this.#events(phase, 'async')) {
-          await time.settle()
+          await time.runPending()
           await cluster.finishEvent()
         }
       }
@@ -109,7 +109,7 @@ export class Runner<Options extends SimulationOptions<string>, Class extends { r
     } finally {
       await cluster.end()
       // All servers of the process share server/net/turn.ts, which must not be left waiting for a virtual callback.
-      await time.settle()
+      await time.runPending()
       time.end()
     }
   }
@@ -140,7 +140,7 @@ export class Runner<Options extends SimulationOptions<string>, Class extends { r
     scenario: Scenario<Totals, Kind>,
     error: unknown
   ): SimulationOutcome<Totals, Kind> {
-    const broken = brokenBy(error, this.scheduler.nowMs)
+    const broken = reportOf(error, this.scheduler.nowMs)
     const obstacles = broken.promised === 'liveness' ? (scenario.obstacles?.() ?? []) : []
     return { ...this.#outcome(scenario), violation: { ...broken, sentence: [broken.sentence, ...obstacles].join(' ') } }
   }

@@ -1,5 +1,5 @@
 // Scheduler: the virtual clock. It runs tasks in the order of their time, and tasks with equal times in the order in
-// which they were scheduled. Nothing runs in parallel, so the sequence of tasks determines a run.
+// which they were scheduled. Nothing runs in parallel, so the sequence of tasks determines a simulation.
 
 interface Task {
   readonly atMs: number

@@ -1,7 +1,7 @@
 // The settings of a cluster, drawn from the seed: sizes, speeds, limits and switches of the core, including extreme
 // values. Switches that ensure safety have the values of the production server, except in seed classes that test
 // others.
-import type { NetworkWeather } from './network.ts'
+import type { NetworkConditions } from './network.ts'
 import type { Random } from './random.ts'
 
 export interface NodeSettings {
@@ -48,7 +48,7 @@ export interface Settings {
   readonly learners: number
   readonly node: NodeSettings
   readonly client: ClientSettings
-  readonly weather: NetworkWeather
+  readonly conditions: NetworkConditions
   /** Average time between two faults. */
   readonly faultEveryMs: number
 }
@@ -93,7 +93,7 @@ export function drawSettings(random: Random, tuning: Tuning): Settings {
     readRetryMs: random.oneOf([60, 150])
   }
   const delayMsMax = random.oneOf([2, 5, 15])
-  const weather: NetworkWeather = {
+  const conditions: NetworkConditions = {
     delayMsMin: 1,
     delayMsMax,
     lossPercent: random.oneOf([0, 0, 1, 5]),
@@ -114,7 +114,7 @@ export function drawSettings(random: Random, tuning: Tuning): Settings {
     learners: random.oneOf([0, 0, 1]),
     node,
     client,
-    weather,
+    conditions,
     faultEveryMs: tuning.faultEveryMs ?? random.oneOf([150, 300, 600])
   }
 }

@@ -1,18 +1,19 @@
-// Shrinks a failing run: removes faults, then steps, while the run still violates the same guarantee. The random
-// numbers of the other parts do not depend on the removed faults (see random.ts), so most of the run stays the same.
+// Shrinks a failing simulation: removes faults, then steps, while the simulation still violates the same guarantee. The
+// random numbers of the other parts do not depend on the removed faults (see random.ts), so most of the simulation
+// stays the same.
 import type { Fault } from './plan.ts'
-import type { Broken } from './violation.ts'
+import type { ViolationReport } from './violation.ts'
 
 /** The part of an outcome that shrinking needs. */
 export interface Shrinkable<Kind extends string> {
   readonly steps: number
   readonly plan: readonly Fault<Kind>[]
-  readonly violation?: Broken
+  readonly violation?: ViolationReport
 }
 
 export interface Shrunk<Outcome> {
   readonly outcome: Outcome
-  /** Number of runs that were needed. */
+  /** Number of simulations that were needed. */
   readonly runs: number
 }
 
@@ -20,8 +21,8 @@ const runsMaxDefault = 300
 const stepsMin = 100
 
 /**
- * Returns a smaller run that fails like `outcome`, or `outcome` itself if there is none. `run` repeats the run with
- * other faults or fewer steps.
+ * Returns a smaller simulation that fails like `outcome`, or `outcome` itself if there is none. `run` repeats the
+ * simulation with other faults or fewer steps.
  */
 export async function shrink<Kind extends string, Outcome extends Shrinkable<Kind>>(
   outcome: Outcome,
@@ -47,7 +48,7 @@ export async function shrink<Kind extends string, Outcome extends Shrinkable<Kin
   return { outcome: smallest, runs }
 }
 
-// Removes halves, quarters, … and single faults while the run still fails.
+// Removes halves, quarters, … and single faults while the simulation still fails.
 async function fewerFaults<Kind extends string>(
   faults: readonly Fault<Kind>[],
   fails: (plan: readonly Fault<Kind>[]) => Promise<boolean>

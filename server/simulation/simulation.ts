@@ -1,15 +1,15 @@
-// One run of the model: a cluster, clients and faults from a seed. It ends with the first violation, or after these
-// phases:
+// One simulation of the model: a cluster, clients and faults from a seed. It ends with the first violation, or after
+// these phases:
 //
 //   faults     clients work while faults start and end
 //   recovery   all faults have ended: within a time limit a leader is elected, all nodes catch up, all clients are served
-//   calm       clients work until the run has the requested length
+//   steady     clients work until the simulation has the requested length
 //   reads      clients stop writing and the leader crashes: its successor must serve reads
 //   agreement  all nodes must have the same state
 //   histories  the histories of the clients must be linearizable
 //
-// Safety is checked after every event (invariants.ts). The same options give the same run, event by event, and the same
-// trace hash.
+// Safety is checked after every event (invariants.ts). The same options give the same simulation, event by event, and
+// the same trace hash.
 import { Admin } from './admin.ts'
 import { Clients } from './clients.ts'
 import { Cluster, type DiskMaker } from './cluster.ts'

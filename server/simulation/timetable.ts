@@ -30,7 +30,7 @@ export class Timetable<Kind extends string, Target extends { readonly id: NodeId
     for (const fault of plan) context.scheduler.after(fault.atMs, () => this.#begin(fault))
   }
 
-  /** The faults that have started. A run with this plan is identical. */
+  /** The faults that have started. A simulation with this plan is identical. */
   get begun(): readonly Fault<Kind>[] {
     return this.#begun
   }
@@ -48,8 +48,8 @@ export class Timetable<Kind extends string, Target extends { readonly id: NodeId
   }
 
   #begin(fault: Fault<Kind>): void {
-    // Faults after the end of the faulty part are recorded too: they are events, so a repeated run needs them to be
-    // identical.
+    // Faults after the end of the faulty part are recorded too: they are events, so a repeated simulation needs them to
+    // be identical.
     this.#begun.push(fault)
     if (this.#isOver) return
     const target = this.#context.targetOf(fault)

@@ -1,5 +1,5 @@
-// Trace: a running hash of all events with their times and arguments. Two runs with the same hash executed the same
-// events.
+// Trace: a running hash of all events with their times and arguments. Two simulations with the same hash executed the
+// same events.
 import { fold, hashText } from './random.ts'
 import type { Scheduler } from './scheduler.ts'
 

@@ -7,15 +7,15 @@
 // A client never retries. An error reply promises that nothing was executed, so the operation is left out of the history,
 // and the checker objects if it had an effect. Without a reply, the operation may take effect at any later time.
 import { ReplyError, type ReplyValue } from '../protocol/resp-replies.ts'
-import { checkHistory, type Operation, type Verdict } from './linearizability.ts'
+import { checkHistory, type HistoryOperation, type Verdict } from './linearizability.ts'
 import { type Cell, type GroupCall, type GroupReply, groupModel, type Step } from './models.ts'
 import type { Random } from './random.ts'
 
-export type Request = readonly string[]
+export type RequestWords = readonly string[]
 
 export interface ClientConnection {
   /** Sends the requests at once. Resolves with undefined if the connection ends or not all replies come in time. */
-  ask(requests: readonly Request[], timeoutMs?: number): Promise<readonly ReplyValue[] | undefined>
+  ask(requests: readonly RequestWords[], timeoutMs?: number): Promise<readonly ReplyValue[] | undefined>
   /** Whether the process of its server has ended since it connected. */
   hasServerEnded?(): boolean
 }
@@ -48,7 +48,10 @@ export interface TransactionsContext {
 const stepNames = ['GET', 'GET', 'SET', 'SETNX', 'INCR', 'COPY', 'DEL', 'DEL', 'DELRANGE', 'GETDEL'] as const
 const cellCount = 2
 const operationsPerGroup = 60
-/** Each operation without a reply doubles the search of the checker, so it counts as this many, and its group ends sooner. */
+/**
+ * Each operation without a reply doubles the search of the checker, so it counts as this many, and its group ends
+ * sooner.
+ */
 const unknownWeight = 20
 
 /** ARGV holds the commands, each after the number of its words. */
@@ -60,8 +63,10 @@ while at <= #ARGV do
 end
 return replies`
 const longScript = `redis.call('KEYS', KEYS[1])\n${script}`
-/** Too much work for a short attempt, so its transaction becomes a long run. A script in it would need a thread. */
-const ballastOf = (key: string): Request => ['EXISTS', ...new Array<string>(4_000).fill(key)]
+/**
+ * Too much work for a short attempt, so its transaction becomes a sliced execution. A script in it would need a thread.
+ */
+const ballastOf = (key: string): RequestWords => ['EXISTS', ...new Array<string>(4_000).fill(key)]
 
 const allCells = Array.from({ length: cellCount }, (_, cell) => cell)
 const readAll: readonly Step[] = allCells.map((cell) => ({ name: 'GET', cell }))
@@ -79,7 +84,7 @@ export class Transactions implements Workload {
   /** The operations with a reply by their form, and those without one or with an error. */
   readonly counts = { commands: 0, scripts: 0, multis: 0, watches: 0, committed: 0, aborted: 0, unknown: 0, refused: 0 }
   readonly #context: TransactionsContext
-  readonly #history: Operation<GroupCall, GroupReply>[] = []
+  readonly #history: HistoryOperation<GroupCall, GroupReply>[] = []
   #serial = 0
 
   constructor(context: TransactionsContext) {
@@ -158,7 +163,7 @@ export class Transactions implements Workload {
     return this.#context.isSharded ? `group:{${group}}:${cell}` : `group:${group}:${cell}`
   }
 
-  #requestOf(group: number, step: Step): Request {
+  #requestOf(group: number, step: Step): RequestWords {
     const key = this.#keyOf(group, step.cell)
     if (step.name === 'COPY') return ['COPY', key, this.#keyOf(group, step.to), 'REPLACE']
     if (step.name === 'DELRANGE') return ['DELRANGE', key, `${key}~`]
@@ -166,7 +171,7 @@ export class Transactions implements Workload {
   }
 
   /** Some scripts do not declare their keys. A transaction needs one declared key, so that a shard can redirect it. */
-  #scriptOf(group: number, steps: readonly Step[], mustDeclare = false): Request {
+  #scriptOf(group: number, steps: readonly Step[], mustDeclare = false): RequestWords {
     const { random, hasLongScripts } = this.#context
     const isLong = hasLongScripts && random.chance(5)
     const keys = isLong || mustDeclare || random.chance(70) ? allCells.map((cell) => this.#keyOf(group, cell)) : []
@@ -201,7 +206,7 @@ export class Transactions implements Workload {
     connection: ClientConnection,
     group: number,
     call: GroupCall,
-    requests: readonly Request[],
+    requests: readonly RequestWords[],
     form: 'commands' | 'scripts' | 'multis' | 'watches'
   ): Promise<boolean> {
     const { now } = this.#context

@@ -1,4 +1,4 @@
-// Violation: the error that ends a run when a guarantee is broken. `promised` names the guarantee.
+// Violation: the error that ends a simulation when a guarantee is broken. `promised` names the guarantee.
 
 export type Guarantee =
   | 'one leader a term'
@@ -37,15 +37,15 @@ export class Violation extends Error {
   }
 }
 
-/** The violation that ended a run. */
-export interface Broken {
+/** The violation that ended a simulation. */
+export interface ViolationReport {
   readonly promised: Guarantee
   readonly sentence: string
   readonly atMs: number
 }
 
-/** Converts a thrown error to the result of a run. An error of the core counts as a violation too. */
-export function brokenBy(error: unknown, atMs: number): Broken {
+/** Converts a thrown error to the result of a simulation. An error of the core counts as a violation too. */
+export function reportOf(error: unknown, atMs: number): ViolationReport {
   if (!(error instanceof Error)) throw error
   const promised = error instanceof Violation ? error.promised : 'the core goes on'
   return { promised, sentence: error.message, atMs }

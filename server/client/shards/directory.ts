@@ -1,5 +1,6 @@
-// Directory: the client's map of the shards, and a Group for each shard that it has used. It asks for the map after a
-// redirect, after a failed connection, and at intervals, so that an idle client outlasts the shards that it knew.
+// Directory: the client's map of the shards, and a ServerGroup for each shard that it has used. It asks for the map
+// after a redirect, after a failed connection, and at intervals, so that an idle client outlasts the shards that it
+// knew.
 
 import { type Backoff, backoffMs } from '../../../lib/base/backoff.ts'
 import { sleep, WakeSignal } from '../../../lib/base/clock.ts'
@@ -11,7 +12,7 @@ import { slotCount } from '../../topology/slots.ts'
 import type { CallOptions } from '../call.ts'
 import { type Target, targetOf, unshardedId } from '../endpoints.ts'
 import { ClientError } from '../errors.ts'
-import { Group } from '../group.ts'
+import { ServerGroup } from '../group.ts'
 import type { Settings } from '../options.ts'
 import { Pool } from '../pool.ts'
 import { noSlot } from './keys.ts'
@@ -38,7 +39,7 @@ export class Directory {
   /** Why the latest request for the map has failed. */
   lastError: Error | undefined
   readonly #settings: Settings
-  readonly #groups = new Map<string, Group>()
+  readonly #groups = new Map<string, ServerGroup>()
   readonly #wakeSignal = new WakeSignal()
   /** The addresses that are being asked, or have just been. */
   readonly #asked = new Set<string>()
@@ -47,8 +48,8 @@ export class Directory {
   readonly #closed = new AbortController()
   #seeds: readonly Target[]
   #homeId: string
-  #turn = 0
-  #nextTurnMs = 0
+  #nextCandidate = 0
+  #nextAskMs = 0
   #isClosing = false
   #stopPolling: (() => void) | undefined
 
@@ -67,18 +68,18 @@ export class Directory {
     return this.map?.shards.map(({ id }) => id) ?? []
   }
 
-  nameOf(id: string): string {
+  shardName(id: string): string {
     return (this.map && shardOf(this.map, id)?.name) ?? id
   }
 
   /** Names the shard in an error. */
   explained(id: string, cause: ClientError): ClientError {
     const { code, message, reply } = cause
-    return new ClientError(code, `Shard ${this.nameOf(id)}: ${message}`, { cause, ...(reply && { reply }) })
+    return new ClientError(code, `Shard ${this.shardName(id)}: ${message}`, { cause, ...(reply && { reply }) })
   }
 
   /** Requests without a slot go to the shard that the client has connected to, for as long as that can be reached. */
-  ownerOf(slot: number): Group | undefined {
+  ownerOf(slot: number): ServerGroup | undefined {
     if (slot !== noSlot) return this.groupOf(rangeOf(this.map?.ranges ?? [], slot)?.shardId)
     const ids = this.shardIds
     const isUsable = (id: string): boolean => ids.includes(id) && this.#groups.get(id)?.leader.isDown !== true
@@ -86,13 +87,13 @@ export class Directory {
     return this.groupOf(this.#homeId)
   }
 
-  groupOf(id: string | undefined): Group | undefined {
+  groupOf(id: string | undefined): ServerGroup | undefined {
     if (id === undefined) return undefined
     let group = this.#groups.get(id)
     if (group !== undefined || this.#closed.signal.aborted) return group
     const settings = this.settingsOf(id)
     if (settings === undefined) return undefined
-    group = new Group(settings, Pool.inBackground(settings))
+    group = new ServerGroup(settings, Pool.inBackground(settings))
     this.#groups.set(id, group)
     return group
   }
@@ -172,14 +173,15 @@ export class Directory {
 
   #askNext(): void {
     const nowMs = this.#settings.environment.monotonicMs()
-    if (nowMs < this.#nextTurnMs) return
-    this.#nextTurnMs = nowMs + askAgainMs
-    void this.#askInTurn()
+    if (nowMs < this.#nextAskMs) return
+    this.#nextAskMs = nowMs + askAgainMs
+    void this.#askRoundRobin()
   }
 
-  async #askInTurn(): Promise<void> {
+  async #askRoundRobin(): Promise<void> {
     const candidates = this.#candidates()
-    for (const _ of candidates) if (await this.#ask(candidates[this.#turn++ % candidates.length] as Target)) return
+    for (const _ of candidates)
+      if (await this.#ask(candidates[this.#nextCandidate++ % candidates.length] as Target)) return
   }
 
   /** It uses a connection of its own, because those of a shard may wait for a move. Returns false if the server fails. */

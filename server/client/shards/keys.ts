@@ -58,21 +58,24 @@ export const slotOfKey = (key: RequestArgument | undefined): number =>
   key === undefined ? noSlot : slotOf(bytesOf(key))
 
 /** Such texts have the order of their bytes, and are compared faster. */
-const textOf = (argument?: RequestArgument): string => Buffer.from(bytesOf(argument)).toString('latin1')
+const latin1 = (argument?: RequestArgument): string => Buffer.from(bytesOf(argument)).toString('latin1')
 
 const mayBeKey = (argument: RequestArgument, at: number): boolean =>
   at > 0 && (typeof argument === 'number' || argument.length <= keyBytesMax)
 
 const argumentTexts = new WeakMap<Arguments, readonly string[]>()
 
-/** Selects the requests with any argument in one of the ranges. A value that is taken for a key only makes its request wait. */
+/**
+ * Selects the requests with any argument in one of the ranges. A value that is taken for a key only makes its request
+ * wait.
+ */
 export function touching(ranges: readonly Arguments[]): (request: { readonly args: Arguments }) => boolean {
-  const bounds = ranges.map(([from, to]) => ({ from: textOf(from), to: textOf(to) }))
+  const bounds = ranges.map(([from, to]) => ({ from: latin1(from), to: latin1(to) }))
   const isInside = (key: string): boolean => bounds.some(({ from, to }) => from <= key && (to === '' || key < to))
   return ({ args }) => {
     let texts = argumentTexts.get(args)
     if (texts === undefined) {
-      texts = args.filter(mayBeKey).map(textOf)
+      texts = args.filter(mayBeKey).map(latin1)
       argumentTexts.set(args, texts)
     }
     return texts.some(isInside)

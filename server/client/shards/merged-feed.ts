@@ -1,9 +1,11 @@
-// MergedFeed: the changes of all shards. It holds one page of each, and keeps the order of each key: at the marker `slotsIn`, a
-// shard's changes wait until those of the slots' previous owner have been returned. That marker may have left the history, so
-// the changes from before the feed began are also merged by their times, which do not decrease when a slot moves.
+// MergedFeed: the changes of all shards. It holds one page of each, and keeps the order of each key: at the marker
+// `slotsIn`, a shard's changes wait until those of the slots' previous owner have been returned. That marker may have
+// left the history, so the changes from before the feed began are also merged by their times, which do not decrease
+// when a slot moves.
 //
-// Its token is `shard=position,…`. A position is the token of that shard's feed, `start`, or `gone` for a shard that was removed
-// before the feed began. A `~` follows while the feed passes over what a group did before it got its first slots.
+// Its token is `shard=position,…`. A position is the token of that shard's feed, `start`, or `gone` for a shard that
+// was removed before the feed began. A `~` follows while the feed passes over what a group did before it got its first
+// slots.
 import { barePoint, encodeToken, type ResumePoint, resumePointOf, unnamed } from '../../../lib/base/resume-token.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import { encodeRequest, type RequestArgument } from '../../protocol/resp-requests.ts'
@@ -94,8 +96,8 @@ export class MergedFeed {
   }
 
   #resume(token: string): void {
-    for (const part of token.split(',')) {
-      const [, id = '', position, mark] = /^([^=]*)=([^~]+)(~?)$/.exec(part) ?? []
+    for (const arg of token.split(',')) {
+      const [, id = '', position, mark] = /^([^=]*)=([^~]+)(~?)$/.exec(arg) ?? []
       const point = resumePointOf(position)
       if (point === undefined && position !== 'start' && position !== 'gone')
         throw invalid(`since is no token of a feed: ${token}.`)
@@ -126,7 +128,10 @@ export class MergedFeed {
     if (!follows) for (const [id, { sequence }] of ends) this.#readerOf(id).last = sequence
   }
 
-  /** Updates the map. If the feed begins or ends at these positions, their requests do not count as reads, and so precede later writes. */
+  /**
+   * Updates the map. If the feed begins or ends at these positions, their requests do not count as reads, and so
+   * precede later writes.
+   */
   async #askEnds(beginsNow: boolean): Promise<Map<string, ResumePoint>> {
     const { signal, range, newerWords, follows } = this.#request
     const { directory } = this.#shards
@@ -142,15 +147,15 @@ export class MergedFeed {
         if ((cause as ClientError).code === 'DENIED') throw cause
         throw new ClientError(
           'UNREACHABLE',
-          `Shard ${directory.nameOf(id)} has not told where the feed begins. Create it again.`,
+          `Shard ${directory.shardName(id)} has not told where the feed begins. Create it again.`,
           { cause }
         )
       }
     }
     const holds = touching(beginsNow || !follows ? [range.slice(1)] : [])
     // Only a feed that ends could miss an earlier write that is redirected. That write may wait for a shard that is down.
-    const turn = { holds, follows: follows ? undefined : holds }
-    const asked = await this.#shards.inTurn(turn, limits, async () => {
+    const ordering = { holds, follows: follows ? undefined : holds }
+    const asked = await this.#shards.inOrder(ordering, limits, async () => {
       await directory.refresh(limits.left)
       return directory.shardIds.map(ask)
     })

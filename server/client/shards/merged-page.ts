@@ -1,5 +1,6 @@
-// Answers one PAGE from the pages of all shards. Each of those names the slots that its snapshot has. They count only if every
-// slot is in exactly one of them, so a move neither hides nor doubles a key. Nothing is kept from one page to the next.
+// Answers one PAGE from the pages of all shards. Each of those names the slots that its snapshot has. They count only
+// if every slot is in exactly one of them, so a move neither hides nor doubles a key. Nothing is kept from one page to
+// the next.
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import type { RequestArgument } from '../../protocol/resp-requests.ts'
 import { parseSlots, sizeOf, unionOf } from '../../topology/shards/slot-set.ts'

@@ -6,51 +6,56 @@ import { allSlots, intersectionOf, parseSlots, type Slots, slotsText, without } 
 import { listOf } from '../answers.ts'
 import type { Target } from '../endpoints.ts'
 import { ClientError, closedBefore, invalid, isRedirect, outcomeUnknown } from '../errors.ts'
-import type { Group, Request } from '../group.ts'
+import type { RoutedRequest, ServerGroup } from '../group.ts'
 import type { Settings } from '../options.ts'
 import type { WaitingArguments, WaitOptions } from '../waits.ts'
 import { Directory } from './directory.ts'
 import { firstKeyOf, slotOfKey, startOfApply, touching, wordOf } from './keys.ts'
 import { Limits } from './limits.ts'
 import { mergedPage, shareOf } from './merged-page.ts'
-import { Lanes, type Outcome, overtaken, type Precedence } from './slot-queues.ts'
+import { type CallOutcome, overtaken, type Precedence, SlotQueues } from './slot-queues.ts'
 
 type Arguments = readonly RequestArgument[]
 
 /** The place of some work among the calls of the client. */
-export interface Turn extends Precedence {
+export interface Ordering extends Precedence {
   /** The later calls that wait for the work. */
-  readonly holds: (request: Request) => boolean
+  readonly holds: (request: RoutedRequest) => boolean
   readonly isDeletion?: boolean
 }
 
-const isForOneShard = ({ args, isRead, needsLeader }: Request): boolean =>
+const isForOneShard = ({ args, isRead, needsLeader }: RoutedRequest): boolean =>
   !isRead && !needsLeader && forOneShard.has(wordOf(args[0]))
 
-const isForEachShard = ({ args }: Request): boolean => forEachShard.get(wordOf(args[0]))?.test(wordOf(args[1])) === true
+const isForEachShard = ({ args }: RoutedRequest): boolean =>
+  forEachShard.get(wordOf(args[0]))?.test(wordOf(args[1])) === true
 
-const withArguments = (request: Request, args: Arguments): Request => ({ ...request, args, bytes: encodeRequest(args) })
+const withArguments = (request: RoutedRequest, args: Arguments): RoutedRequest => ({
+  ...request,
+  args,
+  bytes: encodeRequest(args)
+})
 
 export class Shards {
   readonly directory: Directory
   /** The shard of the server that has told the client of the shards. */
   readonly firstId: string
   readonly #settings: Settings
-  readonly #lanes: Lanes
+  readonly #queues: SlotQueues
   /** Resolves when all calls from before the client knew of the shards are adopted. */
   readonly #adopted: Promise<unknown>
   readonly #lastEarlyWrite: number
   readonly #running = new Set<Promise<unknown>>()
   #lastOrder: number
 
-  constructor(first: Group, firstId: string, target: Target, lastWrite: number) {
+  constructor(first: ServerGroup, firstId: string, target: Target, lastWrite: number) {
     this.#settings = first.settings
     this.firstId = firstId
     this.#lastOrder = this.#lastEarlyWrite = lastWrite
     this.directory = new Directory(first.settings, firstId, target)
-    this.#lanes = new Lanes(first.settings, this.directory)
+    this.#queues = new SlotQueues(first.settings, this.directory)
     this.#adopted = first.retire()
-    this.#lanes.holdDuring(this.#adopted, 0, () => true)
+    this.#queues.holdDuring(this.#adopted, 0, () => true)
     first.leader.withdraw()
   }
 
@@ -73,19 +78,19 @@ export class Shards {
     for (let tries = 0; this.directory.map === undefined; tries++) await this.#pause(limits, tries)
   }
 
-  send(request: Request): Promise<ReplyValue> {
+  send(request: RoutedRequest): Promise<ReplyValue> {
     this.#lastOrder = request.order
     return this.#route(request)
   }
 
-  #route(request: Request): Promise<ReplyValue> {
-    if (!isForOneShard(request)) return this.#spread(request) ?? this.#lanes.submit(request)
+  #route(request: RoutedRequest): Promise<ReplyValue> {
+    if (!isForOneShard(request)) return this.#spread(request) ?? this.#queues.submit(request)
     const name = wordOf(request.args[0])
     throw invalid(`${name} would cover only one shard. Use keys(), count(), clear() or changes(), which cover all.`)
   }
 
   /** Continues a call that was made before the client knew of the shards. */
-  adopt(request: Request, outcome: Outcome): Promise<ReplyValue> {
+  adopt(request: RoutedRequest, outcome: CallOutcome): Promise<ReplyValue> {
     const { error } = outcome
     if (error?.code === 'CLOSED') return this.#route(request)
     if (isForOneShard(request) || isForEachShard(request)) {
@@ -94,11 +99,11 @@ export class Shards {
     }
     const isPartial = error === undefined && wordOf(request.args[0]) === 'DELRANGE'
     const isRefused = error !== undefined && (error.reply === 'CROSSSLOT' || isRedirect(error))
-    if (!isPartial && !isRefused) return this.#lanes.submit(request, outcome)
+    if (!isPartial && !isRefused) return this.#queues.submit(request, outcome)
     // Another attempt would delete what the client has written since.
     if (deletedRangesOf(request.args).length > 0 && request.order < this.#lastEarlyWrite)
       throw isPartial ? outcomeUnknown('the cluster has become sharded, and only one shard was cleared') : overtaken()
-    return this.#spread(request) ?? this.#lanes.submit(request, outcome)
+    return this.#spread(request) ?? this.#queues.submit(request, outcome)
   }
 
   async wait(
@@ -109,7 +114,7 @@ export class Shards {
   ): Promise<ReplyValue> {
     const { monotonicMs } = this.#settings.environment
     const slot = slotOfKey(firstKeyOf(argumentsFor(1)))
-    for (let tries = 0; !this.#lanes.isClosing; tries++) {
+    for (let tries = 0; !this.#queues.isClosing; tries++) {
       let refusal: ClientError | undefined
       try {
         const waits = this.directory.ownerOf(slot)?.waits
@@ -125,27 +130,30 @@ export class Shards {
     throw closedBefore()
   }
 
-  inTurn<Result>(
-    turn: Turn,
+  inOrder<Result>(
+    ordering: Ordering,
     limits: Limits,
     work: () => Promise<Result>,
     order = this.#lastOrder + 0.5
   ): Promise<Result> {
-    const done = this.#after(order, turn, limits, work)
-    this.#lanes.holdDuring(done, order, turn.holds, turn.isDeletion)
+    const done = this.#after(order, ordering, limits, work)
+    this.#queues.holdDuring(done, order, ordering.holds, ordering.isDeletion)
     return done
   }
 
   async close(): Promise<void> {
-    this.#lanes.isClosing = true
+    this.#queues.isClosing = true
     this.directory.beginClosing()
     await this.#adopted
-    await Promise.allSettled([this.#lanes.earlier(Number.POSITIVE_INFINITY, { follows: () => true }), ...this.#running])
+    await Promise.allSettled([
+      this.#queues.earlier(Number.POSITIVE_INFINITY, { follows: () => true }),
+      ...this.#running
+    ])
     await this.directory.close()
   }
 
   /** Returns undefined for a request that belongs to one slot, or to any shard. */
-  #spread(request: Request): Promise<ReplyValue> | undefined {
+  #spread(request: RoutedRequest): Promise<ReplyValue> | undefined {
     const { args, isRead, needsLeader, order } = request
     if (needsLeader) return undefined
     const name = wordOf(args[0])
@@ -158,12 +166,12 @@ export class Shards {
       return this.#after(order, { follows: (earlier) => !earlier.isRead }, limits, () => this.#page(request, limits))
     if (ranges.length === 0) return this.#track(this.#changeEach(request, limits))
     const isInside = touching(ranges)
-    const turn = { follows: isInside, holds: isInside, isDeletion: true, passesDeletions: true }
-    return this.inTurn(turn, limits, () => this.#delete(request, limits), order)
+    const ordering = { follows: isInside, holds: isInside, isDeletion: true, passesDeletions: true }
+    return this.inOrder(ordering, limits, () => this.#delete(request, limits), order)
   }
 
   #after<Result>(order: number, precedence: Precedence, limits: Limits, work: () => Promise<Result>): Promise<Result> {
-    const earlier = this.#adopted.then(() => this.#lanes.earlier(order, precedence))
+    const earlier = this.#adopted.then(() => this.#queues.earlier(order, precedence))
     return this.#track(Promise.all([limits.within(earlier), this.#ready(limits)]).then(work))
   }
 
@@ -175,7 +183,7 @@ export class Shards {
     return done
   }
 
-  async #split(request: Request, name: 'MGET' | 'ENTRIES'): Promise<ReplyValue> {
+  async #split(request: RoutedRequest, name: 'MGET' | 'ENTRIES'): Promise<ReplyValue> {
     const keys = request.args.slice(1)
     const bySlot = new Map<number, number[]>()
     for (const [at, key] of keys.entries()) {
@@ -187,7 +195,7 @@ export class Shards {
     const all = new Array<ReplyValue>(start + keys.length)
     const read = async (positions: readonly number[]): Promise<void> => {
       const args = [name, ...positions.map((at) => keys[at] as RequestArgument)]
-      const items = listOf(await this.#lanes.submit(withArguments(request, args)))
+      const items = listOf(await this.#queues.submit(withArguments(request, args)))
       if (start > 0) all[0] = items[0] ?? null
       for (const [i, at] of positions.entries()) all[start + at] = items[start + i] ?? null
     }
@@ -195,7 +203,7 @@ export class Shards {
     return all
   }
 
-  async #page(request: Request, limits: Limits): Promise<ReplyValue> {
+  async #page(request: RoutedRequest, limits: Limits): Promise<ReplyValue> {
     for (let tries = 0; ; tries++) {
       const owners = this.#ownersOf(allSlots)
       const share = withArguments(request, shareOf(request.args, Math.max(1, owners.length)))
@@ -210,7 +218,7 @@ export class Shards {
   }
 
   /** Each shard names the slots that it owned at the deletion. Those that were missed are deleted at their new owner. */
-  async #delete(request: Request, limits: Limits): Promise<ReplyValue> {
+  async #delete(request: RoutedRequest, limits: Limits): Promise<ReplyValue> {
     const { args } = request
     const deletion = withArguments(request, ['APPLY', 'WITHSLOTS', ...args.slice(wordOf(args[0]) === 'APPLY' ? 1 : 0)])
     let left = allSlots
@@ -236,7 +244,7 @@ export class Shards {
    * It does not wait for the replies to earlier calls, or one shard that is down would hold up the calls to all others. The
    * connection to each shard keeps the order.
    */
-  async #changeEach(request: Request, limits: Limits): Promise<ReplyValue> {
+  async #changeEach(request: RoutedRequest, limits: Limits): Promise<ReplyValue> {
     const { directory } = this
     const done = new Map<string, ReplyValue>()
     const change = async (id: string): Promise<void> => {
@@ -247,14 +255,14 @@ export class Shards {
       }
     }
     const send = () => directory.refresh(limits.left).then(() => directory.shardIds.map(change))
-    const sent = await this.inTurn({ holds: () => true, passesDeletions: true }, limits, send, request.order)
+    const sent = await this.inOrder({ holds: () => true, passesDeletions: true }, limits, send, request.order)
     const cause = worstOf(await Promise.allSettled(sent))
     const replies = [...done.values()]
     // After a failure, only some shards may have the user that ACL DELUSER counts.
     if (cause === undefined) return replies.find((reply) => reply !== 0) ?? replies[0] ?? null
     if (done.size === 0) throw cause
     const names = [...done.keys()]
-      .map((id) => directory.nameOf(id))
+      .map((id) => directory.shardName(id))
       .sort()
       .join(', ')
     throw new ClientError(
@@ -272,7 +280,7 @@ export class Shards {
   }
 
   /** Resolves to undefined if the shard has not executed the request because the shards are changing. */
-  async #sendTo(id: string, request: Request, limits: Limits): Promise<ReplyValue | undefined> {
+  async #sendTo(id: string, request: RoutedRequest, limits: Limits): Promise<ReplyValue | undefined> {
     try {
       return await this.directory.groupOf(id)?.send(request, limits.left)
     } catch (caught) {
@@ -285,7 +293,7 @@ export class Shards {
 
   /** The directory closes the connections of a removed shard. */
   #isPassing(error: ClientError): boolean {
-    return isRedirect(error) || (error.code === 'CLOSED' && !this.#lanes.isClosing)
+    return isRedirect(error) || (error.code === 'CLOSED' && !this.#queues.isClosing)
   }
 
   #pause(limits: Limits, tries: number): Promise<unknown> {

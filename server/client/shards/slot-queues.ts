@@ -1,50 +1,50 @@
-// Lanes: sends each request to the owner of its slot, and keeps the order of the calls of a slot through redirects.
+// SlotQueues: sends each request to the owner of its slot, and keeps the order of the calls of a slot through redirects.
 //
-// 1. The unanswered calls of a slot are all in one shard. Its pool repeats a write until the outcome is known, so a write that
-//    comes back with a redirect was not executed.
+// 1. The unanswered calls of a slot are all in one shard. Its pool repeats a write until the outcome is known, so a
+//    write that comes back with a redirect was not executed.
 // 2. After a redirect, the slot's calls are held until all of them are back. They are then sent again in their order.
-// 3. If the shard answers a later call instead, as after an aborted move, a read is repeated. A write has overtaken the refused
-//    writes, which therefore reject.
+// 3. If the shard answers a later call instead, as after an aborted move, a read is repeated. A write has overtaken the
+//    refused writes, which therefore reject.
 // 4. A barrier holds the later calls that it covers, and with them the rest of their slots' calls.
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import { busy, ClientError, closedBefore, isRedirect } from '../errors.ts'
-import type { Group, Request } from '../group.ts'
+import type { RoutedRequest, ServerGroup } from '../group.ts'
 import type { Settings } from '../options.ts'
 import type { Directory } from './directory.ts'
 import { firstKeyOf, slotOfKey } from './keys.ts'
 import { Limits } from './limits.ts'
 
-export type Outcome = { readonly reply: ReplyValue; readonly error?: undefined } | { readonly error: ClientError }
+export type CallOutcome = { readonly reply: ReplyValue; readonly error?: undefined } | { readonly error: ClientError }
 
 /** What has to end before some work begins, besides the earlier barriers. */
 export interface Precedence {
   /** Selects among the earlier calls. */
-  readonly follows?: ((request: Request) => boolean) | undefined
+  readonly follows?: ((request: RoutedRequest) => boolean) | undefined
   /** Leaves out the barriers of deleted ranges. */
   readonly passesDeletions?: boolean
 }
 
 interface Barrier {
   readonly order: number
-  readonly covers: (request: Request) => boolean
+  readonly covers: (request: RoutedRequest) => boolean
   readonly isDeletion: boolean
   readonly lifted: Promise<unknown>
 }
 
 interface Job {
-  readonly request: Request
+  readonly request: RoutedRequest
   readonly limits: Limits
   readonly promise: Promise<ReplyValue>
-  readonly settle: (outcome: Outcome) => void
+  readonly settle: (outcome: CallOutcome) => void
   stopWatching?: () => void
 }
 
-interface Lane {
+interface SlotQueue {
   readonly slot: number
   readonly held: Set<Job>
   /** The held writes that a shard has refused. */
   readonly refused: Set<Job>
-  group: Group | undefined
+  group: ServerGroup | undefined
   sentCount: number
   refusal: ClientError | undefined
   tries: number
@@ -54,11 +54,11 @@ interface Lane {
 /** A closing client waits for a slot only through so many pauses. */
 const closingTriesMax = 8
 
-export class Lanes {
+export class SlotQueues {
   isClosing = false
   readonly #settings: Settings
   readonly #directory: Directory
-  readonly #lanes = new Map<number, Lane>()
+  readonly #queues = new Map<number, SlotQueue>()
   readonly #jobs = new Set<Job>()
   readonly #barriers = new Set<Barrier>()
   #heldBytes = 0
@@ -69,16 +69,16 @@ export class Lanes {
   }
 
   /** `outcome` is that of an attempt from before the client knew of the shards. */
-  submit(request: Request, outcome?: Outcome): Promise<ReplyValue> {
+  submit(request: RoutedRequest, outcome?: CallOutcome): Promise<ReplyValue> {
     const job = this.#jobOf(request)
-    const lane = this.#laneOf(slotOfKey(request.key ?? firstKeyOf(request.args)))
+    const queue = this.#queueOf(slotOfKey(request.key ?? firstKeyOf(request.args)))
     const { queueBytesMax } = this.#settings
-    if (outcome !== undefined) this.#judge(lane, job, outcome)
-    else if (lane.held.size === 0 && this.#trySending(lane, job)) return job.promise
+    if (outcome !== undefined) this.#judge(queue, job, outcome)
+    else if (queue.held.size === 0 && this.#trySending(queue, job)) return job.promise
     else if (this.#heldBytes > 0 && this.#heldBytes + request.bytes.length > queueBytesMax)
       job.settle({ error: busy(queueBytesMax) })
-    else this.#hold(lane, job)
-    this.#advance(lane)
+    else this.#hold(queue, job)
+    this.#advance(queue)
     return job.promise
   }
 
@@ -98,7 +98,7 @@ export class Lanes {
     this.#barriers.add(barrier)
   }
 
-  #jobOf(request: Request): Job {
+  #jobOf(request: RoutedRequest): Job {
     const limits = new Limits(this.#settings, request.options, request.startMs)
     let settle: Job['settle'] = () => {}
     const promise = new Promise<ReplyValue>((resolve, reject) => {
@@ -113,14 +113,14 @@ export class Lanes {
     return job
   }
 
-  #laneOf(slot: number): Lane {
-    let lane = this.#lanes.get(slot)
-    if (lane === undefined) {
+  #queueOf(slot: number): SlotQueue {
+    let queue = this.#queues.get(slot)
+    if (queue === undefined) {
       const [held, refused] = [new Set<Job>(), new Set<Job>()]
-      lane = { slot, held, refused, group: undefined, sentCount: 0, refusal: undefined, tries: 0, isPaused: false }
-      this.#lanes.set(slot, lane)
+      queue = { slot, held, refused, group: undefined, sentCount: 0, refusal: undefined, tries: 0, isPaused: false }
+      this.#queues.set(slot, queue)
     }
-    return lane
+    return queue
   }
 
   #barrierOf({ request }: Job): Barrier | undefined {
@@ -128,16 +128,16 @@ export class Lanes {
     return undefined
   }
 
-  #trySending(lane: Lane, job: Job): boolean {
-    const group = this.#directory.ownerOf(lane.slot)
-    if (group === undefined || (lane.sentCount > 0 && group !== lane.group) || this.#barrierOf(job)) return false
-    this.#release(lane, job)
-    lane.group = group
-    lane.sentCount++
-    const end = (outcome: Outcome): void => {
-      lane.sentCount--
-      this.#judge(lane, job, outcome)
-      this.#advance(lane)
+  #trySending(queue: SlotQueue, job: Job): boolean {
+    const group = this.#directory.ownerOf(queue.slot)
+    if (group === undefined || (queue.sentCount > 0 && group !== queue.group) || this.#barrierOf(job)) return false
+    this.#release(queue, job)
+    queue.group = group
+    queue.sentCount++
+    const end = (outcome: CallOutcome): void => {
+      queue.sentCount--
+      this.#judge(queue, job, outcome)
+      this.#advance(queue)
     }
     group.send(job.request, job.limits.left).then(
       (reply) => end({ reply }),
@@ -146,68 +146,68 @@ export class Lanes {
     return true
   }
 
-  #judge(lane: Lane, job: Job, outcome: Outcome): void {
+  #judge(queue: SlotQueue, job: Job, outcome: CallOutcome): void {
     const { error } = outcome
     const { isRead, key, order } = job.request
     const isRepeatable = isRead || key !== undefined
     if (error !== undefined && (isRedirect(error) || (error.code === 'CLOSED' && !this.isClosing))) {
       // The server knows better where a command has its keys.
       const named = error.reply === 'MOVED' ? Number.parseInt(error.message, 10) : Number.NaN
-      const next = named >= 0 ? this.#laneOf(named) : lane
+      const next = named >= 0 ? this.#queueOf(named) : queue
       job.limits.obstacle = next.refusal = error
       if (!isRepeatable) next.refused.add(job)
       this.#hold(next, job)
-      if (next !== lane) this.#advance(next)
+      if (next !== queue) this.#advance(next)
       return
     }
-    lane.tries = 0
-    const passed = [...lane.refused].filter(({ request }) => request.order < order)
+    queue.tries = 0
+    const passed = [...queue.refused].filter(({ request }) => request.order < order)
     if (isRepeatable && passed.length > 0) {
-      this.#hold(lane, job)
+      this.#hold(queue, job)
       return
     }
     if (error === undefined || ['OUTCOME_UNKNOWN', 'REPLY_LOST', 'REFUSED'].includes(error.code))
-      for (const earlier of passed) this.#drop(lane, earlier, overtaken())
+      for (const earlier of passed) this.#drop(queue, earlier, overtaken())
     job.settle(outcome)
   }
 
-  #hold(lane: Lane, job: Job): void {
-    lane.held.add(job)
+  #hold(queue: SlotQueue, job: Job): void {
+    queue.held.add(job)
     this.#heldBytes += job.request.bytes.length
-    job.stopWatching = job.limits.watch((error) => this.#drop(lane, job, error))
+    job.stopWatching = job.limits.watch((error) => this.#drop(queue, job, error))
   }
 
-  #release(lane: Lane, job: Job): void {
-    if (!lane.held.delete(job)) return
-    lane.refused.delete(job)
+  #release(queue: SlotQueue, job: Job): void {
+    if (!queue.held.delete(job)) return
+    queue.refused.delete(job)
     this.#heldBytes -= job.request.bytes.length
     job.stopWatching?.()
   }
 
-  #drop(lane: Lane, job: Job, error: ClientError): void {
-    this.#release(lane, job)
+  #drop(queue: SlotQueue, job: Job, error: ClientError): void {
+    this.#release(queue, job)
     job.settle({ error })
   }
 
-  #advance(lane: Lane): void {
-    if (lane.sentCount > 0 || lane.isPaused) return
-    if (this.isClosing && lane.tries > closingTriesMax)
-      for (const job of lane.held) this.#drop(lane, job, closedBefore())
-    if (lane.held.size === 0) {
-      this.#lanes.delete(lane.slot)
+  #advance(queue: SlotQueue): void {
+    if (queue.sentCount > 0 || queue.isPaused) return
+    if (this.isClosing && queue.tries > closingTriesMax)
+      for (const job of queue.held) this.#drop(queue, job, closedBefore())
+    if (queue.held.size === 0) {
+      this.#queues.delete(queue.slot)
       return
     }
-    const { refusal } = lane
-    lane.refusal = undefined
-    const jobs = [...lane.held].sort((a, b) => a.request.order - b.request.order)
-    if (refusal === undefined || this.#directory.ownerOf(lane.slot) !== lane.group)
-      for (const job of jobs) if (!this.#trySending(lane, job)) break
-    if (lane.sentCount > 0) return
-    lane.isPaused = true
+    const { refusal } = queue
+    queue.refusal = undefined
+    const jobs = [...queue.held].sort((a, b) => a.request.order - b.request.order)
+    if (refusal === undefined || this.#directory.ownerOf(queue.slot) !== queue.group)
+      for (const job of jobs) if (!this.#trySending(queue, job)) break
+    if (queue.sentCount > 0) return
+    queue.isPaused = true
     for (const { limits } of jobs) limits.obstacle ??= this.#directory.lastError
-    void (this.#barrierOf(jobs[0] as Job)?.lifted ?? this.#directory.changed(lane.tries++, refusal)).then(() => {
-      lane.isPaused = false
-      this.#advance(lane)
+    void (this.#barrierOf(jobs[0] as Job)?.lifted ?? this.#directory.changed(queue.tries++, refusal)).then(() => {
+      queue.isPaused = false
+      this.#advance(queue)
     })
   }
 }

@@ -1,5 +1,5 @@
-// The final checks of a run, after all writes have ended: all nodes hold the same entries, and no acknowledged write is
-// missing.
+// The final checks of a simulation, after all writes have ended: all nodes hold the same entries, and no acknowledged
+// write is missing.
 import native from '#native'
 import { Disk } from '../../../lib/disk/fs.ts'
 import type { Database } from '../../../lib/index.ts'
@@ -12,7 +12,7 @@ import { isReceipt, receiptIn } from './commands.ts'
 import { directory, type ProductionNode } from './node.ts'
 
 /** Whether all nodes follow one leader in its term, have applied its whole log, and have no damaged table. */
-export function isSettled({ leader, nodes }: ProductionCluster): boolean {
+export function hasConverged({ leader, nodes }: ProductionCluster): boolean {
   const status = leader?.store?.raftStatus
   if (leader === undefined || status === undefined) return false
   return nodes.every(

@@ -1,4 +1,5 @@
-// ProductionCluster: the nodes of a run of production code with their hosts and network, and the events from outside.
+// ProductionCluster: the nodes of a simulation of production code with their hosts and network, and the events from
+// outside.
 import type { FlushedState } from '../../../lib/member/member.ts'
 import { type MemberList, memberListOf, ownVersion, storedOf } from '../../cluster/member/membership/member-list.ts'
 import type { Report } from '../../cluster/member/membership/peers.ts'
@@ -65,14 +66,14 @@ export class ProductionCluster {
   /** By index: the state after each applied entry, which must be equal on all nodes. */
   readonly #applied = new Map<LogIndex, string>()
   #appliedLast: LogIndex = 0
-  readonly #chores: (() => Promise<void>)[] = []
+  readonly #deferredWork: (() => Promise<void>)[] = []
   #violation: Violation | undefined
 
   constructor({ scheduler, time, trace, random, settings, firstId = 1, startShard }: ClusterOptions) {
     this.scheduler = scheduler
     this.trace = trace
     this.#random = random
-    this.network = new Network(scheduler, random.stream('network'), settings.weather, {
+    this.network = new Network(scheduler, random.stream('network'), settings.conditions, {
       deliver: (message) => this.#deliver(message),
       lost: (message) => this.#lost(message)
     })
@@ -116,8 +117,8 @@ export class ProductionCluster {
   }
 
   /** Adds work that must finish before the next event. */
-  chore(work: () => Promise<void>): void {
-    this.#chores.push(work)
+  beforeNextEvent(work: () => Promise<void>): void {
+    this.#deferredWork.push(work)
   }
 
   /** The leader with the highest term, if it is ready and not paused. */
@@ -134,16 +135,16 @@ export class ProductionCluster {
     return this.#appliedLast
   }
 
-  async found(): Promise<void> {
-    for (const node of this.nodes) await node.found()
+  async bootstrap(): Promise<void> {
+    for (const node of this.nodes) await node.bootstrap()
     for (const node of this.nodes) node.start()
-    // The first node campaigns immediately, so that the run does not start with an election timeout.
+    // The first node campaigns immediately, so that the simulation does not start with an election timeout.
     this.scheduler.after(100, () => this.nodes[0]?.operate((store) => store.campaignFirst()))
   }
 
   /** Completes the work that must finish before the next event. Throws the first violation that was found. */
   async finishEvent(): Promise<void> {
-    for (let work = this.#chores.shift(); work !== undefined; work = this.#chores.shift()) await work()
+    for (let work = this.#deferredWork.shift(); work !== undefined; work = this.#deferredWork.shift()) await work()
     if (this.#violation !== undefined) throw this.#violation
   }
 
@@ -174,7 +175,7 @@ export class ProductionCluster {
   /** Stops all nodes and releases their resources. */
   async end(): Promise<void> {
     for (const node of this.nodes) node.crash('kill')
-    for (const work of this.#chores.splice(0)) await work()
+    for (const work of this.#deferredWork.splice(0)) await work()
     for (const host of this.#hosts) host.release()
   }
 
@@ -192,7 +193,7 @@ export class ProductionCluster {
         for (const message of messages) this.network.send(message, sent(message))
       },
       sendPeerMessage: (from, to, message) => {
-        if (this.#random.chance(this.network.weather.lossPercent)) return
+        if (this.#random.chance(this.network.conditions.lossPercent)) return
         this.scheduler.after(this.network.delayMs(), () => {
           if (!this.network.isCut(from, to)) this.node(to)?.receivePeerMessage(from, message)
         })
@@ -213,8 +214,8 @@ export class ProductionCluster {
       },
       repaired: () => void this.counts.repairs++,
       broken: (violation) => this.broken(violation),
-      settle: () => time.settle(),
-      chore: (work) => void this.#chores.push(work)
+      runPending: () => time.runPending(),
+      beforeNextEvent: (work) => void this.#deferredWork.push(work)
     }
   }
 
@@ -225,7 +226,7 @@ export class ProductionCluster {
   // A connection ends with its process, so the next process does not get the report.
   #sendReport(from: NodeId, to: NodeId, report: Report): void {
     const recipient = this.node(to)?.store
-    if (this.#random.chance(this.network.weather.lossPercent)) return
+    if (this.#random.chance(this.network.conditions.lossPercent)) return
     this.scheduler.after(this.network.delayMs(), () =>
       this.node(to)?.operate((store) => {
         if (store === recipient && !this.network.isCut(from, to))
@@ -239,7 +240,7 @@ export class ProductionCluster {
     if (memberList.index <= this.memberList.index) return
     this.memberList = memberList
     for (const node of this.nodes) {
-      if (!memberList.members.some(({ id }) => id === node.id)) this.chore(async () => this.retire(node))
+      if (!memberList.members.some(({ id }) => id === node.id)) this.beforeNextEvent(async () => this.retire(node))
     }
   }
 

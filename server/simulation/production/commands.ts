@@ -39,7 +39,7 @@ const failure = new Error('The decision fails after its write.')
 const failing = (key: Buffer): Decision<void> => ({
   keys: [],
   decide: (view) => {
-    view.put(key, textOf(-1))
+    view.put(key, decimal(-1))
     throw failure
   }
 })
@@ -52,7 +52,7 @@ function receipt(command: Command, reply: Reply, { paddingBytesMax }: Shape): { 
   return { key: Buffer.from(receiptOf(command)), value: Buffer.from(padded) }
 }
 
-const textOf = (value: number): Buffer => Buffer.from(String(value))
+const decimal = (value: number): Buffer => Buffer.from(String(value))
 const cellOf = (bytes: Uint8Array | undefined): Cell => (bytes === undefined ? null : Number(Buffer.from(bytes)))
 
 export interface Shape {
@@ -72,7 +72,7 @@ export function perform(store: Store, command: Command, shape: Shape): Promise<R
   if (call.kind === 'put') {
     const reply = { value: null }
     const operations: StoreOperation[] = [
-      { type: 'put', key, value: textOf(call.value) },
+      { type: 'put', key, value: decimal(call.value) },
       { type: 'put', ...receipt(command, reply, shape) }
     ]
     return store.write(isBulk ? [...bulk, ...operations] : operations).then(() => reply)
@@ -84,7 +84,7 @@ export function perform(store: Store, command: Command, shape: Shape): Promise<R
       const before = cellOf(view.get(key)?.value)
       const { state, reply } = execute(before, call)
       if (state === before || state === null) return reply
-      view.put(key, textOf(state))
+      view.put(key, decimal(state))
       const left = receipt(command, reply, shape)
       view.put(left.key, left.value)
       return reply

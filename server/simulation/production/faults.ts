@@ -64,7 +64,7 @@ export class ProductionFaults {
     this.#isOver = true
     this.#timetable.end()
     this.#rejoin?.()
-    this.#cluster.network.calm()
+    this.#cluster.network.endStorm()
     for (const node of this.#cluster.nodes) this.#cluster.restart(node)
   }
 
@@ -154,8 +154,8 @@ export class ProductionFaults {
     const { network, scheduler, ids } = this.#cluster
     const links = split(ids, new Set([target.id]))
     let isCut = true
-    const mend = (): void => {
-      if (isCut) network.mend(links)
+    const heal = (): void => {
+      if (isCut) network.heal(links)
       isCut = false
     }
     const look = (): void => {
@@ -163,7 +163,7 @@ export class ProductionFaults {
       const next = this.#cluster.nodes.find((node) => node !== target && node.isLeader)
       if (next === undefined) scheduler.after(checkMs, look)
       else {
-        mend()
+        heal()
         next.operate((store) => store.transferLeader(target.id))
       }
     }
@@ -174,7 +174,7 @@ export class ProductionFaults {
       for (let i = 0; i < burst; i++) records.put(`burst ${i}`, i).catch(() => undefined)
     })
     look()
-    return mend
+    return heal
   }
 
   // Waits for the next build, however long that takes, and ends the leader's term then.
@@ -212,21 +212,21 @@ export class ProductionFaults {
     const { lastIndex } = target.store.raftStatus
     const links = split(ids, new Set([target.id]))
     network.cut(links)
-    const mend = (): void => {
+    const heal = (): void => {
       this.#rejoin = undefined
-      network.mend(links)
+      network.heal(links)
     }
-    this.#rejoin = mend
+    this.#rejoin = heal
     let leaderlessMs = 0
     const look = (): void => {
-      if (this.#rejoin !== mend) return
+      if (this.#rejoin !== heal) return
       leaderlessMs = this.#cluster.leader === undefined ? leaderlessMs + truncationCheckMs : 0
       const firstIndex = this.#cluster.leader?.member?.log.firstIndex ?? 0
       // The others cannot elect a leader if one has a damaged table and the other lacks entries.
-      if (leaderlessMs > leaderlessMsMax) mend()
+      if (leaderlessMs > leaderlessMsMax) heal()
       else if (firstIndex <= lastIndex + 1) scheduler.after(truncationCheckMs, look)
       else {
-        mend()
+        heal()
         if ((second >>> 8) % 2 === 0) this.#cutPowerAtSwitch(target, lastIndex)
       }
     }
@@ -263,6 +263,6 @@ export class ProductionFaults {
 
   #failDisk({ host }: ProductionNode, second: number, operations: number): FaultEffect {
     host.fail({ atCall: 1 + (second % 30), operations, forever: (second >>> 8) % 2 === 0 })
-    return () => host.mend()
+    return () => host.heal()
   }
 }

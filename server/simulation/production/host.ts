@@ -98,7 +98,7 @@ export class Host {
     for (let idle = 0; ; idle++) {
       // No task may be left behind: closing a database releases its executor, and a job on that would never end.
       while (this.step()) idle = 0
-      await this.#context.time.settle()
+      await this.#context.time.runPending()
       if (isOver) return work
       if (idle > idleMax) throw new Violation('liveness', 'A database that is opened or closed waits for ever.')
     }
@@ -106,7 +106,7 @@ export class Host {
 
   /** Executes all jobs and those that follow from them, without virtual time passing. */
   async finishJobs(): Promise<void> {
-    do await this.#context.time.settle()
+    do await this.#context.time.runPending()
     while (this.step())
   }
 
@@ -128,13 +128,13 @@ export class Host {
   }
 
   /** Ends the disk fault. */
-  mend(): void {
+  heal(): void {
     this.#fault = undefined
     this.#setFault(undefined)
   }
 
   /** Runs the clean-up of a dead process while all its disk operations fail, so that it cannot change the disk. */
-  async bury(work: Promise<void>): Promise<void> {
+  async cleanUpDeadProcess(work: Promise<void>): Promise<void> {
     this.#setFault({ atCall: 1, operations: diskOperations.all, forever: true })
     await this.drain(work)
     this.#setFault(this.#fault)

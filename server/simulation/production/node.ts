@@ -27,7 +27,7 @@ import { configOf, type NodeSettings } from './settings.ts'
 import type { ShippedVersion } from './shipping.ts'
 import { Transfers, type TransfersContext } from './transfers.ts'
 
-/** Shared by all nodes of a run. */
+/** Shared by all nodes of a simulation. */
 export interface NodeContext extends PeersContext, TransfersContext {
   readonly scheduler: Scheduler
   readonly settings: NodeSettings
@@ -48,9 +48,9 @@ export interface NodeContext extends PeersContext, TransfersContext {
   repaired(): void
   readonly startShard?: ((node: ProductionNode, store: ClusterMember, clock: Clock) => ShardParts) | undefined
   /** Runs the pending callbacks and promises. */
-  settle(): Promise<void>
+  runPending(): Promise<void>
   /** Adds work that must finish before the next event. */
-  chore(work: () => Promise<void>): void
+  beforeNextEvent(work: () => Promise<void>): void
 }
 
 export const directory = '/data'
@@ -69,7 +69,7 @@ export class ProductionNode {
   readonly #random: Random
   readonly #clockSkewMs: number
   readonly sent: SentState
-  #life = 0
+  #incarnation = 0
   #isRunning = false
   #isPaused = false
   #inbox: (() => void)[] = []
@@ -92,7 +92,7 @@ export class ProductionNode {
   }
 
   /** Initializes the directory as that of a member, without virtual time passing. */
-  async found(): Promise<void> {
+  async bootstrap(): Promise<void> {
     const { founding, members, version } = this.#context.memberList()
     const membership = storedOf(founding, { version, members: founding.voters.includes(this.id) ? members : [] })
     const member = { clusterId, memberId: this.id, membership }
@@ -136,19 +136,19 @@ export class ProductionNode {
 
   start(): void {
     if (this.#isRunning) return
-    const life = ++this.#life
+    const incarnation = ++this.#incarnation
     this.#isRunning = true
     this.host.begin()
-    this.#context.trace.note('start', this.id, life)
+    this.#context.trace.note('start', this.id, incarnation)
     const opening = openMember(directory, this.options(), this.host.environment)
     this.#opening = opening
     this.host.wake()
     opening.then(
       (member) => {
-        if (life === this.#life) this.#later(0, () => this.#serve(member))
+        if (incarnation === this.#incarnation) this.#later(0, () => this.#serve(member))
       },
       (error: Error) => {
-        if (life === this.#life) this.#fail(error)
+        if (incarnation === this.#incarnation) this.#fail(error)
       }
     )
   }
@@ -156,9 +156,9 @@ export class ProductionNode {
   /** Ends the process without a clean shutdown: by a power cut or by kill -9. */
   crash(how: 'power' | 'kill'): void {
     if (!this.#isRunning) return
-    this.#context.trace.note(how, this.id, this.#life)
+    this.#context.trace.note(how, this.id, this.#incarnation)
     const [opening, store] = [this.#opening, this.#store]
-    this.#life++
+    this.#incarnation++
     this.#isRunning = false
     this.#isPaused = false
     this.#transfers = undefined
@@ -171,7 +171,7 @@ export class ProductionNode {
     this.#server?.end()
     this.#server = undefined
     store?.halt()
-    this.#context.chore(() => this.host.bury(giveBack(opening, store)))
+    this.#context.beforeNextEvent(() => this.host.cleanUpDeadProcess(releaseResources(opening, store)))
   }
 
   pause(): void {
@@ -226,16 +226,16 @@ export class ProductionNode {
   #perform(command: Command, respond: (answer: Answer) => void): void {
     const store = this.#store
     if (store === undefined) return
-    const life = this.#life
+    const incarnation = this.#incarnation
     perform(store, command, this.#context.settings).then(
       (reply) => {
-        if (life !== this.#life) return
+        if (incarnation !== this.#incarnation) return
         if (leavesReceipt(command, reply)) this.#context.acknowledged(receiptOf(command))
         respond({ kind: 'done', reply })
       },
       (error: unknown) => {
         const isRead = command.call.kind === 'get'
-        if (life === this.#life && (isRead || writtenNothing(error))) {
+        if (incarnation === this.#incarnation && (isRead || writtenNothing(error))) {
           respond({ kind: 'refused', leader: leaderOf(error) })
         }
       }
@@ -277,27 +277,27 @@ export class ProductionNode {
     const { tickMs, driftPercent } = settings
     this.#member = member
     member.keepFrom(1)
-    const life = this.#life
+    const incarnation = this.#incarnation
     const store = new ClusterMember({
       member,
       config: configOf(settings, this.#random),
       send: (messages) => {
-        if (life === this.#life) this.#send(messages)
+        if (incarnation === this.#incarnation) this.#send(messages)
       },
       sendSnapshot: (message) => transfers.send(message),
       sendPeerMessage: (to, message) => {
-        if (life === this.#life) this.#context.sendPeerMessage(this.id, to, message)
+        if (incarnation === this.#incarnation) this.#context.sendPeerMessage(this.id, to, message)
       },
       peers: this.peers,
       addressOf: (id) => `node-${id}:6379`,
       nowMs: () => scheduler.nowMs,
       atEnd: (call) => this.#later(0, call),
       onFailure: (error) => {
-        if (life === this.#life) this.#fail(error)
+        if (incarnation === this.#incarnation) this.#fail(error)
       },
       onRole: (state) => this.#noteRole(state),
       requestTables: (leader, index) => {
-        if (life === this.#life) this.#context.requestTables(this.id, leader, index)
+        if (incarnation === this.#incarnation) this.#context.requestTables(this.id, leader, index)
       },
       onDamage: (damage) => {
         this.#context.trace.note(damage === undefined ? 'repaired' : 'damaged', this.id)
@@ -308,7 +308,7 @@ export class ProductionNode {
           )
       }
     })
-    const isAlive = (): boolean => life === this.#life
+    const isAlive = (): boolean => incarnation === this.#incarnation
     const later = (task: () => void): void => this.#later(0, task)
     const transfers: Transfers = new Transfers(
       { id: this.id, host: this.host, member, store, isAlive, later },
@@ -344,13 +344,13 @@ export class ProductionNode {
       }
     })
     this.#server = server
-    if (context.settings.hasScripts) context.chore(() => server.prepare(context.settle))
+    if (context.settings.hasScripts) context.beforeNextEvent(() => server.prepare(context.runPending))
   }
 
   #tickAfter(delayMs: number, tickMs: number): void {
-    const life = this.#life
+    const incarnation = this.#incarnation
     this.#context.scheduler.after(delayMs, () => {
-      if (life !== this.#life) return
+      if (incarnation !== this.#incarnation) return
       // Ticks during a pause are not repeated.
       if (!this.#isPaused) this.#now(() => this.#tick())
       this.#tickAfter(tickMs, tickMs)
@@ -377,25 +377,25 @@ export class ProductionNode {
   }
 
   #fail(error: Error): void {
-    this.#context.trace.note('stopped', this.id, this.#life)
+    this.#context.trace.note('stopped', this.id, this.#incarnation)
     if (error instanceof Violation) this.#context.broken(error)
     else if (error instanceof Excluded && this.sent.isOldCopy) this.#later(0, () => this.#context.retire(this))
     else if (error instanceof Excluded || !this.host.isFaulty) {
       this.#context.broken(new Violation('the core goes on', `Node ${this.id} stops: ${error.stack ?? error.message}`))
     }
-    const life = this.#life
+    const incarnation = this.#incarnation
     // The process first finishes its current turn.
     this.#context.scheduler.after(0, () => {
-      if (life !== this.#life) return
+      if (incarnation !== this.#incarnation) return
       this.crash(this.#random.chance(70) ? 'kill' : 'power')
       this.#context.stopped(this)
     })
   }
 
   #later(delayMs: number, task: () => void): void {
-    const life = this.#life
+    const incarnation = this.#incarnation
     this.#context.scheduler.after(delayMs, () => {
-      if (life === this.#life) this.#now(task)
+      if (incarnation === this.#incarnation) this.#now(task)
     })
   }
 
@@ -421,7 +421,7 @@ export class ProductionNode {
 }
 
 // Releases the resources that a dead simulated process still holds in the real one.
-async function giveBack(opening: Promise<Member> | undefined, store: ClusterMember | undefined): Promise<void> {
+async function releaseResources(opening: Promise<Member> | undefined, store: ClusterMember | undefined): Promise<void> {
   try {
     const member = await opening
     await (store ?? member)?.close()

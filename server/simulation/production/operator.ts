@@ -1,5 +1,5 @@
-// Operator: acts as the operator of a run. It adds, removes and replaces members, restores old copies, and recovers the
-// cluster. It does one thing at a time and repeats it until it is done, while other faults continue.
+// Operator: acts as the operator of a simulation. It adds, removes and replaces members, restores old copies, and
+// recovers the cluster. It does one thing at a time and repeats it until it is done, while other faults continue.
 import { Survivor } from '../../../lib/member/survivor.ts'
 import type { MembershipChanges } from '../../cluster/member/membership/changes.ts'
 import { storedOf } from '../../cluster/member/membership/member-list.ts'
@@ -62,7 +62,7 @@ export class Operator {
     const cluster = this.#cluster
     const others = cluster.memberList.members.filter(({ id, standing }) => id !== target.id && standing === undefined)
     if (others.length < 3) return 'nothing'
-    const name = this.#nameOf(target)
+    const name = this.#memberName(target)
     const remove = (changes: MembershipChanges): Promise<void> => {
       if (target.isLeader) target.operate((store) => store.transferLeader(others[0]?.id ?? 0))
       return changes.remove(name)
@@ -131,15 +131,15 @@ export class Operator {
     this.#isBusy = true
     const run = async (): Promise<void> => {
       await work()
-      await this.#until(() => this.#isSettled())
+      await this.#until(() => this.#isStable())
       this.#isBusy = false
     }
-    run().catch((error: unknown) => this.#cluster.chore(() => Promise.reject(error)))
+    run().catch((error: unknown) => this.#cluster.beforeNextEvent(() => Promise.reject(error)))
     return undefined
   }
 
   /** Whether every node has applied the roles that the member list asks for. */
-  #isSettled(): boolean {
+  #isStable(): boolean {
     const { nodes, memberList } = this.#cluster
     const voters = memberList.members
       .flatMap(({ id, standing }) => (standing === 'replica' ? [] : id))
@@ -154,13 +154,13 @@ export class Operator {
     })
   }
 
-  #nameOf(node: ProductionNode): string {
+  #memberName(node: ProductionNode): string {
     return this.#cluster.memberList.members.find(({ id }) => id === node.id)?.name ?? ''
   }
 
   #replace(node: ProductionNode): Promise<void> {
     this.#cluster.retire(node)
-    return this.#join(this.#nameOf(node))
+    return this.#join(this.#memberName(node))
   }
 
   async #join(name: string, token?: string): Promise<void> {
@@ -173,7 +173,7 @@ export class Operator {
     )
     const admittedIndex = cluster.memberList.index
     const node = cluster.addNode(id)
-    await this.#whileStopped([node], () => node.found())
+    await this.#whileStopped([node], () => node.bootstrap())
     cluster.counts.joins++
     if (own()?.standing === 'replica') return
     await this.#until(() =>
@@ -190,7 +190,7 @@ export class Operator {
     const cluster = this.#cluster
     for (const node of nodes) cluster.kill(node)
     return new Promise((resolve) =>
-      cluster.chore(async () => {
+      cluster.beforeNextEvent(async () => {
         const result = await work()
         for (const node of nodes) cluster.restart(node)
         cluster.scheduler.after(0, () => resolve(result))

@@ -1,4 +1,4 @@
-// The kinds of faults in runs of production code, and the seed classes, which set how often each kind happens.
+// The kinds of faults in simulations of production code, and the seed classes, which set how often each kind happens.
 import type { Weights } from '../plan.ts'
 import type { ProductionTuning } from './settings.ts'
 
@@ -24,9 +24,9 @@ export const productionFaultKinds = [
   'interrupt',
   /** A follower is isolated until the leader has truncated the entries that it lacks, so that it needs a snapshot. */
   'leaveBehind',
-  /** A byte of a table changes. Only one node of a run gets damaged tables. */
+  /** A byte of a table changes. Only one node of a simulation gets damaged tables. */
   'damage',
-  /** The wall clock of one node, always the same in a run, is set ahead or back by up to a day. */
+  /** The wall clock of one node, always the same in a simulation, is set ahead or back by up to a day. */
   'clock',
   /** All wall clocks are set ahead or back by up to a minute. */
   'clockAll',

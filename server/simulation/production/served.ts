@@ -11,9 +11,9 @@ import { ReplyParser, type ReplyValue } from '../../protocol/resp-replies.ts'
 import { encodeRequest } from '../../protocol/resp-requests.ts'
 import { Server } from '../../server.ts'
 import type { ServedShards } from '../../topology/shards/view.ts'
-import type { Request } from '../transactions.ts'
-import type { PeersContext } from './peers.ts'
 import { hashText, Random } from '../random.ts'
+import type { RequestWords } from '../transactions.ts'
+import type { PeersContext } from './peers.ts'
 
 /** The parts of a process that belong to a shard. */
 export interface ShardParts extends Pick<ServedShards, 'map' | 'calls' | 'start' | 'publish'> {
@@ -106,13 +106,13 @@ export class SimulatedServer {
   }
 
   /** Loads the Lua interpreter, which takes real time. No event of the simulation may run meanwhile. */
-  async prepare(settle: () => Promise<void>): Promise<void> {
+  async prepare(runPending: () => Promise<void>): Promise<void> {
     const connection = this.connect()
     let isDone = false
     connection.ask([['SCRIPT', 'LOAD', 'return']], () => {
       isDone = true
     })
-    while (!isDone) await settle()
+    while (!isDone) await runPending()
     connection.destroy()
   }
 
@@ -141,7 +141,7 @@ export class MemoryConnection extends EventEmitter implements Connection {
     | undefined
 
   /** Calls back with all replies, or with undefined when the connection ends. REQUIRES: the last call has its answer. */
-  ask(requests: readonly Request[], respond: (replies: readonly ReplyValue[] | undefined) => void): void {
+  ask(requests: readonly RequestWords[], respond: (replies: readonly ReplyValue[] | undefined) => void): void {
     if (this.destroyed) {
       respond(undefined)
       return

@@ -3,7 +3,7 @@
 
 import type { MemberOptions } from '../../../lib/member/member.ts'
 import type { ClusterMemberOptions } from '../../cluster/member/member-options.ts'
-import type { NetworkWeather } from '../network.ts'
+import type { NetworkConditions } from '../network.ts'
 import type { Random } from '../random.ts'
 import type { ClientSettings } from '../settings.ts'
 
@@ -39,7 +39,10 @@ export interface NodeSettings {
   /** Whether each process runs a server (served.ts). */
   readonly hasServer: boolean
   readonly hasScripts: boolean
-  /** Each request to a server fills its batch, as under a high load, so it is decided while earlier ones are only proposed. */
+  /**
+   * Each request to a server fills its batch, as under a high load, so it is decided while earlier ones are only
+   * proposed.
+   */
   readonly fillsBatches: boolean
   /** Maximum deviation of a wall clock without faults. */
   readonly clockSkewMsMax: number
@@ -50,7 +53,7 @@ export interface ProductionSettings {
   readonly node: NodeSettings
   readonly disk: DiskSettings
   readonly client: ClientSettings
-  readonly weather: NetworkWeather
+  readonly conditions: NetworkConditions
   /** Average time between two faults. */
   readonly faultEveryMs: number
 }
@@ -104,7 +107,7 @@ export function drawSettings(random: Random, tuning: ProductionTuning): Producti
     tasksMax: random.oneOf([1, 3, 8]),
     isOrdered: random.chance(30)
   }
-  const weather: NetworkWeather = {
+  const conditions: NetworkConditions = {
     delayMsMin: 1,
     delayMsMax: random.oneOf([2, 5, 15]),
     lossPercent: random.oneOf([0, 0, 1, 5]),
@@ -127,7 +130,7 @@ export function drawSettings(random: Random, tuning: ProductionTuning): Producti
     node,
     disk,
     client,
-    weather,
+    conditions,
     faultEveryMs: tuning.faultEveryMs ?? random.oneOf([200, 400, 800])
   }
 }

@@ -1,15 +1,15 @@
-// One run of production code: the server's members with the engine's logs and tables on disks in memory, clients, and
-// faults from a seed. It ends with the first violation, or after these phases:
+// One simulation of production code: the server's members with the engine's logs and tables on disks in memory,
+// clients, and faults from a seed. It ends with the first violation, or after these phases:
 //
 //   faults     clients work while faults start and end
 //   recovery   all faults have ended: within a time limit a leader is elected, all nodes catch up, all clients are served
-//   calm       clients work until the run has the requested length
-//   darkness   clients stop writing and all machines lose power at once: a leader must be elected and serve reads
+//   steady     clients work until the simulation has the requested length
+//   outage     clients stop writing and all machines lose power at once: a leader must be elected and serve reads
 //   agreement  all nodes must have the same entries, including all acknowledged ones, and sound collections
 //   histories  the histories of the clients must be linearizable
 //
-// All promises are settled between two events, and nothing runs in parallel. So the same options give the same run, the
-// same bytes on every disk and the same trace hash.
+// All promises are settled between two events, and nothing runs in parallel. So the same options give the same
+// simulation, the same bytes on every disk and the same trace hash.
 import { Clients } from '../clients.ts'
 import { Collections } from '../collections.ts'
 import { checkHistories, checkVerdicts } from '../histories.ts'
@@ -27,7 +27,7 @@ import {
 import type { Scheduler } from '../scheduler.ts'
 import type { Trace } from '../trace.ts'
 import { Transactions } from '../transactions.ts'
-import { checkContents, digestOf, isSettled, verifyCollectionsOf } from './agreement.ts'
+import { checkContents, digestOf, hasConverged, verifyCollectionsOf } from './agreement.ts'
 import { ProductionCluster } from './cluster.ts'
 import { connectTo, type NodeConnection } from './connection.ts'
 import { ExpiryChecks } from './expiry.ts'
@@ -91,7 +91,7 @@ export function productionClassOf(seed: number, name?: string): ProductionClass 
   return classOf(productionClasses, seed, name)
 }
 
-/** Only one run at a time per process, because it replaces the timers of the process. */
+/** Only one simulation at a time per process, because it replaces the timers of the process. */
 export async function simulateProduction(options: ProductionOptions): Promise<ProductionOutcome> {
   const runner = new Runner(options, productionClasses)
   return runner.run(new ProductionScenario(runner))
@@ -177,7 +177,7 @@ class ProductionScenario implements AsyncScenario<ProductionTotals, ProductionFa
     const { steps, plan } = this.#options
     const scheduler = this.#scheduler
     const cluster = this.cluster
-    await cluster.found()
+    await cluster.bootstrap()
     this.#clients.start()
     if (this.#seedClass.tuning.checksExpiry) this.#expiry.start()
     const { transactionClients = 0 } = this.#seedClass.tuning
@@ -197,9 +197,9 @@ class ProductionScenario implements AsyncScenario<ProductionTotals, ProductionFa
     yield* this.#recover()
     yield until('its length', () => isLong(1), Number.POSITIVE_INFINITY)
     this.#expiry.isStopped = true
-    yield* this.#darken()
+    yield* this.#cutAllPower()
     for (const node of cluster.nodes) await node.scrub()
-    yield until('the same state everywhere', () => isSettled(cluster))
+    yield until('the same state everywhere', () => hasConverged(cluster))
     this.#trace.note('contents', await checkContents(cluster))
     for (const node of cluster.nodes) this.#verified += await verifyCollectionsOf(node)
     for (const node of cluster.nodes) this.#trace.note('disk', node.id, await digestOf(node))
@@ -233,7 +233,7 @@ class ProductionScenario implements AsyncScenario<ProductionTotals, ProductionFa
     clients.readsOnly = false
   }
 
-  async *#darken(): AsyncGenerator<Phase> {
+  async *#cutAllPower(): AsyncGenerator<Phase> {
     const clients = this.#clients
     const cluster = this.cluster
     clients.isStopped = true

@@ -1,8 +1,8 @@
 // VirtualTime: replaces the timers, the event loop turns and the monotonic clock of the process by those of the
-// scheduler while a run lasts. The engine takes them from lib/base/timers.ts, the server from the JavaScript globals.
-// So no part of a run depends on real time, and between two events all promises are settled.
+// scheduler while a simulation lasts. The engine takes them from lib/base/timers.ts, the server from the JavaScript
+// globals. So no part of a simulation depends on real time, and between two events all promises are settled.
 //
-// The replacements affect the whole process, so only one run is possible at a time.
+// The replacements affect the whole process, so only one simulation is possible at a time.
 
 import type { Cancel } from '../../../lib/base/clock.ts'
 import { timers } from '../../../lib/base/timers.ts'
@@ -75,7 +75,7 @@ export class VirtualTime {
   }
 
   /** Runs all pending callbacks and promises without virtual time passing. */
-  async settle(): Promise<void> {
+  async runPending(): Promise<void> {
     await realTurn()
     for (let call = this.#turns.shift(); call !== undefined; call = this.#turns.shift()) {
       call()

@@ -40,14 +40,14 @@ export class TransactionClients<Connection extends { close(): void }> {
         (connection) => workload.perform(connection)
       )
     )
-    if (workload instanceof Queues) void this.#settle(workload, clients)
+    if (workload instanceof Queues) void this.#awaitPutBacks(workload, clients)
   }
 
-  async #settle(queues: Queues, clients: readonly Promise<void>[]): Promise<void> {
+  async #awaitPutBacks(queues: Queues, clients: readonly Promise<void>[]): Promise<void> {
     this.#working++
     await Promise.all(clients)
     await this.#context.scheduler.pass(puttingBackMs)
-    queues.settled()
+    queues.countLosable()
     this.#working--
   }
 

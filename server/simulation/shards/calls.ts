@@ -1,5 +1,6 @@
-// CallNetwork: carries the calls between shards. Requests and answers are lost, and requests arrive twice, or many seconds
-// after their call has failed. A request goes to any member that takes itself for the leader, also to a deposed one.
+// CallNetwork: carries the calls between shards. Requests and answers are lost, and requests arrive twice, or many
+// seconds after their call has failed. A request goes to any member that takes itself for the leader, also to a deposed
+// one.
 
 import type { Clock } from '../../../lib/base/clock.ts'
 import type { ShardCalls, ShardMessage } from '../../topology/shards/calls.ts'
@@ -78,7 +79,7 @@ export class CallNetwork {
   }
 
   /** Delayed requests still arrive. */
-  calm(): void {
+  endStorm(): void {
     this.#mishapPercent = 0
   }
 

@@ -42,7 +42,7 @@ export class ShardedCluster {
   readonly owners = new Owners()
   /** Is called before the next event when a member has applied a new record. */
   onStep: () => void = () => {}
-  /** The most entries that a command of the run writes. They take one batch or a few. */
+  /** The most entries that a command of the simulation writes. They take one batch or a few. */
   readonly bulkCount: number
   readonly #random: Random
   readonly #moves = new Map<ProductionNode, Moves>()
@@ -86,8 +86,11 @@ export class ShardedCluster {
     return this.groups[Number(shardId) - 1] as ProductionCluster
   }
 
-  /** Starts all nodes, and has each group record its slots. In half of the runs, the first shard gets all of them. */
-  async found(): Promise<void> {
+  /**
+   * Starts all nodes, and has each group record its slots. In half of the simulations, the first shard gets all of
+   * them.
+   */
+  async bootstrap(): Promise<void> {
     const ownerIds = this.#random.chance(50) ? this.shardIds : [this.shardIds[0]]
     const startOf = (at: number): number => Math.floor((at * slotCount) / ownerIds.length)
     const map: ShardMap = {
@@ -97,7 +100,7 @@ export class ShardedCluster {
       ranges: ownerIds.map((shardId, at) => ({ first: startOf(at), last: startOf(at + 1) - 1, shardId, epoch: 1 }))
     }
     for (const shardId of this.shardIds) {
-      await this.group(shardId).found()
+      await this.group(shardId).bootstrap()
       const owned = map.ranges.filter((range) => range.shardId === shardId)
       this.#record({ formatVersion: 1, shardId, owned, ended: [], map })
     }
@@ -109,7 +112,7 @@ export class ShardedCluster {
     leader?.operate(() => give(this.#moves.get(leader) as Moves).catch(() => this.trace.note('refused', leader.id)))
   }
 
-  /** What holds up the moves, for the report of a run in which they do not end. */
+  /** What holds up the moves, for the report of a simulation in which they do not end. */
   obstacles(): string[] {
     return [...this.#moves.values()].flatMap(({ progress }) => progress?.obstacle ?? [])
   }

@@ -1,5 +1,6 @@
-// ShardFaults: executes the faults of a plan on a sharded cluster. Three of four faults are aimed: such a fault waits until
-// a move reaches a certain step, and then hits the leader of its source or target, at once or a few milliseconds later.
+// ShardFaults: executes the faults of a plan on a sharded cluster. Three of four faults are aimed: such a fault waits
+// until a move reaches a certain step, and then hits the leader of its source or target, at once or a few milliseconds
+// later.
 import type { Fault } from '../plan.ts'
 import { ProductionFaults } from '../production/faults.ts'
 import type { ProductionNode } from '../production/node.ts'
@@ -53,7 +54,7 @@ export class ShardFaults {
   /** Ends all faults and starts no new ones. */
   end(): void {
     this.timetable.end()
-    this.#cluster.calls.calm()
+    this.#cluster.calls.endStorm()
     for (const faults of this.#inGroups.values()) faults.end()
   }
 

@@ -21,7 +21,7 @@ const servedBy = ({ owned, move }: ShardRecord): Slots =>
   without(slotsIn(owned), move?.step === 'fenced' ? move.slots : [])
 
 /** A repeated order may begin another move with the same id, once the source has forgotten the first. */
-const nameOf = ({ id, startedAt }: Move | EndedMove): string => `${id} ${startedAt}`
+const moveKey = ({ id, startedAt }: Move | EndedMove): string => `${id} ${startedAt}`
 const broken = (sentence: string): Violation => new Violation('one owner a slot', sentence)
 
 export class Owners {
@@ -51,9 +51,9 @@ export class Owners {
       this.ranges = mergeRanges(...records.map(({ owned }) => owned), this.ranges)
     this.#check(record, records)
     for (const ended of record.ended) {
-      if ((this.#outcomes.get(nameOf(ended)) ?? ended.outcome) !== ended.outcome)
+      if ((this.#outcomes.get(moveKey(ended)) ?? ended.outcome) !== ended.outcome)
         throw broken(`The move ${ended.id} is both done and aborted.`)
-      this.#outcomes.set(nameOf(ended), ended.outcome)
+      this.#outcomes.set(moveKey(ended), ended.outcome)
     }
     this.running = records.flatMap(({ move }) => (move === undefined ? [] : { move, step: this.#stepOf(move) }))
     return true
@@ -78,7 +78,7 @@ export class Owners {
       const recorded = this.#records.get(shardId)?.record.move
       return recorded?.id === move.id ? recorded.step : undefined
     }
-    const outcome = this.#outcomes.get(nameOf(move))
+    const outcome = this.#outcomes.get(moveKey(move))
     if (outcome === 'aborted') return 'Abort'
     if (stepIn(move.sourceId) === 'fenced') return outcome === 'done' ? 'TakeOver' : 'Fence'
     if (outcome === 'done') return 'Release'

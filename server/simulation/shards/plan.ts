@@ -1,9 +1,9 @@
-// The kinds of faults in runs with shards, the seed classes, and the settings that a seed draws.
+// The kinds of faults in simulations with shards, the seed classes, and the settings that a seed draws.
 import type { Weights } from '../plan.ts'
 import { drawSettings, type ProductionSettings } from '../production/settings.ts'
 import type { Random } from '../random.ts'
 
-/** They hit one group, as in runs of production code. */
+/** They hit one group, as in simulations of production code. */
 const groupFaultKinds = [
   'kill',
   'power',
@@ -75,7 +75,7 @@ export const shardClasses: readonly [ShardClass, ...ShardClass[]] = [
 export function drawGroupSettings(random: Random, { clients }: ShardClass): ProductionSettings {
   // A group of one member costs a fraction of the events.
   const voters = random.chance(35) ? 3 : 1
-  const { node, disk, weather, ...rest } = drawSettings(random, { voters, keepEntries: random.oneOf([5, 1e6, 1e6]) })
+  const { node, disk, conditions, ...rest } = drawSettings(random, { voters, keepEntries: random.oneOf([5, 1e6, 1e6]) })
   return {
     ...rest,
     node: {
@@ -90,6 +90,10 @@ export function drawGroupSettings(random: Random, { clients }: ShardClass): Prod
       clockSkewMsMax: 10
     },
     disk: { ...disk, msMax: Math.min(disk.msMax, 3), tasksMax: 8 },
-    weather: { ...weather, delayMsMax: Math.min(weather.delayMsMax, 5), lossPercent: Math.min(weather.lossPercent, 1) }
+    conditions: {
+      ...conditions,
+      delayMsMax: Math.min(conditions.delayMsMax, 5),
+      lossPercent: Math.min(conditions.lossPercent, 1)
+    }
   }
 }

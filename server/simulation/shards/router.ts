@@ -3,7 +3,7 @@
 import { ReplyError, type ReplyValue } from '../../protocol/resp-replies.ts'
 import { connectTo, type NodeConnection } from '../production/connection.ts'
 import type { Random } from '../random.ts'
-import type { ClientConnection, Request } from '../transactions.ts'
+import type { ClientConnection, RequestWords } from '../transactions.ts'
 import { type ShardedCluster, shardIdOf } from './cluster.ts'
 
 type Replies = readonly ReplyValue[] | undefined
@@ -20,7 +20,7 @@ const redirectsMax = 3
 /** Some requests are sent to any shard, as by a client with a much older map. */
 const strayPercent = 5
 
-function tagOf(requests: readonly Request[]): string {
+function tagOf(requests: readonly RequestWords[]): string {
   for (const word of requests.flat()) {
     const tag = /\{\d+\}/.exec(word)
     if (tag !== null) return tag[0]
@@ -41,7 +41,7 @@ export class Router implements ClientConnection {
     this.#context = context
   }
 
-  async ask(requests: readonly Request[], timeoutMs?: number): Promise<Replies> {
+  async ask(requests: readonly RequestWords[], timeoutMs?: number): Promise<Replies> {
     const watchedId = this.#watchedId
     const name = requests.at(-1)?.[0]
     if (name === 'EXEC') this.#watchedId = undefined
@@ -55,7 +55,7 @@ export class Router implements ClientConnection {
     }
   }
 
-  shardFor(requests: readonly Request[]): string {
+  shardFor(requests: readonly RequestWords[]): string {
     const { cluster, random } = this.#context
     const tag = tagOf(requests)
     const shardId = this.#routes.get(tag) ?? cluster.owners.rangeOf(tag).shardId
@@ -64,14 +64,14 @@ export class Router implements ClientConnection {
   }
 
   /** Returns whether the reply is a redirect. */
-  learn(requests: readonly Request[], reply: ReplyValue | undefined): boolean {
+  learn(requests: readonly RequestWords[], reply: ReplyValue | undefined): boolean {
     if (!(reply instanceof ReplyError) || reply.code !== 'MOVED') return false
     this.#routes.set(tagOf(requests), shardIdOf(Number(/ node-(\d+):/.exec(reply.message)?.[1])))
     this.#context.onRedirect()
     return true
   }
 
-  async askShard(shardId: string, requests: readonly Request[], timeoutMs?: number): Promise<Replies> {
+  async askShard(shardId: string, requests: readonly RequestWords[], timeoutMs?: number): Promise<Replies> {
     const { cluster, random, readsToEnd } = this.#context
     const connection = this.#connections.get(shardId) ?? connectTo(cluster.group(shardId), random.next(), readsToEnd)
     this.#connections.delete(shardId)

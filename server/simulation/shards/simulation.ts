@@ -1,14 +1,14 @@
-// One run of a sharded cluster of production code. It ends with the first violation, or after these phases:
+// One simulation of a sharded cluster of production code. It ends with the first violation, or after these phases:
 //
 //   faults     clients work and slots move while faults start and end
 //   recovery   all faults have ended: within a time limit, one more move is done while the clients work
 //   rest       clients and the controller stop, and all moves must end
-//   darkness   all machines lose power at once, and then the clients read all their keys
+//   outage     all machines lose power at once, and then the clients read all their keys
 //   checks     the members of a shard agree, each key is only in its shard, and the histories are linearizable
 import { Collections } from '../collections.ts'
 import { checkVerdicts } from '../histories.ts'
 import { classOf, drawPlan, type Fault } from '../plan.ts'
-import { checkContents, digestOf, isSettled, verifyCollectionsOf } from '../production/agreement.ts'
+import { checkContents, digestOf, hasConverged, verifyCollectionsOf } from '../production/agreement.ts'
 import { VirtualTime } from '../production/time.ts'
 import { TransactionClients } from '../production/transaction-clients.ts'
 import { Queues } from '../queues.ts'
@@ -69,7 +69,7 @@ const searchStepsMax = 100_000
 
 export const shardClassOf = (seed: number, name?: string): ShardClass => classOf(shardClasses, seed, name)
 
-/** Only one run at a time per process, because it replaces the timers of the process. */
+/** Only one simulation at a time per process, because it replaces the timers of the process. */
 export async function simulateShards(options: ShardOptions): Promise<ShardOutcome> {
   const runner = new Runner(options, shardClasses)
   return runner.run(new ShardScenario(runner))
@@ -129,7 +129,7 @@ class ShardScenario implements AsyncScenario<ShardTotals, ShardFaultKind> {
     const { steps } = this.#options
     const scheduler = this.#scheduler
     const { owners } = this.cluster
-    await this.cluster.found()
+    await this.cluster.bootstrap()
     yield until('a record in each shard', () => owners.ranges.length > 0)
     for (const [name, count] of Object.entries(this.#seedClass.clients)) this.#startClients(name as WorkloadName, count)
     void this.#controller.run()
@@ -142,7 +142,7 @@ class ShardScenario implements AsyncScenario<ShardTotals, ShardFaultKind> {
     this.#controller.isStopped = true
     for (const clients of this.#clients) clients.isStopped = true
     yield until('an end of all moves and operations', () => this.#isAtRest())
-    yield* this.#darken()
+    yield* this.#cutAllPower()
     await this.#check()
   }
 
@@ -175,15 +175,15 @@ class ShardScenario implements AsyncScenario<ShardTotals, ShardFaultKind> {
 
   #isAtRest(): boolean {
     const { owners, groups } = this.cluster
-    return owners.running.length === 0 && this.#clients.every(({ isIdle }) => isIdle) && groups.every(isSettled)
+    return owners.running.length === 0 && this.#clients.every(({ isIdle }) => isIdle) && groups.every(hasConverged)
   }
 
-  async *#darken(): AsyncGenerator<Phase> {
+  async *#cutAllPower(): AsyncGenerator<Phase> {
     const { groups } = this.cluster
     for (const group of groups) for (const node of group.nodes) group.cutPower(node)
     await this.cluster.finishEvent()
     for (const group of groups) for (const node of group.nodes) group.restart(node)
-    yield until('a next leader in each shard', () => groups.every(isSettled))
+    yield until('a next leader in each shard', () => groups.every(hasConverged))
     for (const clients of this.#clients) clients.readAll()
     yield until('an end of the last reads', () => this.#isAtRest())
   }

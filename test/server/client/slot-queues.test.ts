@@ -2,12 +2,12 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { errorOfReply } from '../../../server/client/errors.ts'
-import type { Request } from '../../../server/client/group.ts'
+import type { RoutedRequest } from '../../../server/client/group.ts'
 import { settingsOf } from '../../../server/client/options.ts'
 import type { Directory } from '../../../server/client/shards/directory.ts'
 import { firstKeyOf } from '../../../server/client/shards/keys.ts'
 import { mergedPage } from '../../../server/client/shards/merged-page.ts'
-import { Lanes } from '../../../server/client/shards/slot-queues.ts'
+import { SlotQueues } from '../../../server/client/shards/slot-queues.ts'
 import { commands } from '../../../server/commands/table.ts'
 import { keysOf, withSubcommands } from '../../../server/protocol/description.ts'
 import { ReplyError } from '../../../server/protocol/resp-replies.ts'
@@ -15,7 +15,7 @@ import { ReplyError } from '../../../server/protocol/resp-replies.ts'
 function scripted() {
   const sent: { line: string; answer: (reply: string) => void }[] = []
   const groupOf = (name: string) => ({
-    send: ({ args }: Request) =>
+    send: ({ args }: RoutedRequest) =>
       new Promise((resolve, reject) => {
         const answer = (reply: string) =>
           reply === 'OK' ? resolve(reply) : reject(errorOfReply(new ReplyError(reply)))
@@ -24,13 +24,13 @@ function scripted() {
   })
   let [owner, order] = [groupOf('a'), 0]
   const directory = { ownerOf: () => owner, changed: async () => {} }
-  const lanes = new Lanes(settingsOf({ queueBytesMax: 30 }), directory as unknown as Directory)
+  const queues = new SlotQueues(settingsOf({ queueBytesMax: 30 }), directory as unknown as Directory)
   return {
     move: () => (owner = groupOf('b')),
     call(line: string, options = {}) {
       const request = { args: line.split(' '), bytes: Buffer.from(line), isRead: line.startsWith('GET'), options }
       const rest = { needsLeader: false, key: undefined, order: ++order, startMs: performance.now() }
-      return lanes.submit({ ...request, ...rest }).catch((error) => error.code)
+      return queues.submit({ ...request, ...rest }).catch((error) => error.code)
     },
     /** Returns the requests that are unanswered afterwards. */
     async answer(...replies: string[]) {

@@ -19,17 +19,17 @@ test('the jobs of a dead process end, also those for which closing does not wait
   await host.drain(db.close())
   await host.drain(becomeMember('/data', { clusterId: 'c', memberId: 1, membership: {} }, options, host.environment))
   let pending = 0
-  // Each life runs its jobs in another order.
-  for (let life = 0; life < 100; life++) {
+  // Each incarnation runs its jobs in another order.
+  for (let incarnation = 0; incarnation < 100; incarnation++) {
     const member = await host.drain(openMember('/data', options, host.environment))
     const table = member.pin().version.levels.flat()[0] as TableFile
     pending++
     void Promise.allSettled([member.verifyTable(member.pathOf(table), table)]).then(() => pending--)
     // This opens the table. The job that reads it is left.
     while (host.step());
-    await time.settle()
+    await time.runPending()
     host.kill()
-    await host.bury(member.close().catch(() => undefined))
+    await host.cleanUpDeadProcess(member.close().catch(() => undefined))
   }
   host.release()
   expect(pending).toBe(0)

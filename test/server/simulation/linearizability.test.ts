@@ -1,7 +1,7 @@
 // Tests the linearizability checker with hand-made histories, and with random ones against a brute-force check that
 // shares no code with it.
 import { describe, expect, test } from 'vitest'
-import { checkHistory, type Operation } from '../../../server/simulation/linearizability.ts'
+import { checkHistory, type HistoryOperation } from '../../../server/simulation/linearizability.ts'
 import {
   type Call,
   type Cell,
@@ -19,22 +19,22 @@ import {
 import { campaign, report, seedOf } from '../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 
-type HistoryOperation = Operation<Call, Reply>
+type CellOperation = HistoryOperation<Call, Reply>
 
 // An operation with its times of call and return. Without `end` it has no reply.
 function operation(call: Call, calledAt: number, end?: number, value: Cell = null, key = 'k') {
   const returned = end === undefined ? {} : { returned: { at: end, reply: { value } } }
-  return { key, call, calledAt, ...returned } satisfies HistoryOperation
+  return { key, call, calledAt, ...returned } satisfies CellOperation
 }
 const put = (value: number) => ({ kind: 'put', value }) as const
 const get = { kind: 'get' } as const
 const add = (by: number) => ({ kind: 'add', by }) as const
 const swap = (expected: Cell, value: number) => ({ kind: 'swap', expected, value }) as const
 
-const verdictOf = (model: Model<Cell, Call, Reply>, history: HistoryOperation[]) => checkHistory(model, history).verdict
+const verdictOf = (model: Model<Cell, Call, Reply>, history: CellOperation[]) => checkHistory(model, history).verdict
 
 describe('registers', () => {
-  const register = (...history: HistoryOperation[]) => verdictOf(registerModel, history)
+  const register = (...history: CellOperation[]) => verdictOf(registerModel, history)
 
   test('an empty history is linearizable', () => {
     expect(register()).toBe('linearizable')
@@ -84,7 +84,7 @@ describe('registers', () => {
 })
 
 describe('counters', () => {
-  const counter = (...history: HistoryOperation[]) => verdictOf(counterModel, history)
+  const counter = (...history: CellOperation[]) => verdictOf(counterModel, history)
 
   test('every addition counts once', () => {
     expect(counter(operation(add(1), 0, 5, 3), operation(add(2), 1, 4, 2))).toBe('linearizable')
@@ -95,7 +95,7 @@ describe('counters', () => {
 })
 
 describe('compare and swap', () => {
-  const swaps = (...history: HistoryOperation[]) => verdictOf(swapModel, history)
+  const swaps = (...history: CellOperation[]) => verdictOf(swapModel, history)
 
   test('one of two swaps from the same value wins', () => {
     const both = (first: Cell, second: Cell) =>
@@ -125,7 +125,7 @@ test('a search that takes too long is undecided, not legal', () => {
 })
 
 test('many operations without a reply do not make the search slow', () => {
-  const history: HistoryOperation[] = []
+  const history: CellOperation[] = []
   for (let i = 0; i < 200; i++) {
     history.push(operation(put(i), 10 * i))
     if (i % 4 === 0) history.push(operation(put(1000 + i), 10 * i + 1, 10 * i + 2))
@@ -138,9 +138,9 @@ test('many operations without a reply do not make the search slow', () => {
 
 // The brute-force check: tries every order of every selection of operations. It shares no data structure, memoization
 // or search order with the checker.
-function isLegalByForce(model: Model<Cell, Call, Reply>, history: readonly HistoryOperation[]): boolean {
-  const precedes = (a: HistoryOperation, b: HistoryOperation) => a.returned !== undefined && a.returned.at < b.calledAt
-  const extend = (order: readonly HistoryOperation[]): boolean => {
+function isLegalByForce(model: Model<Cell, Call, Reply>, history: readonly CellOperation[]): boolean {
+  const precedes = (a: CellOperation, b: CellOperation) => a.returned !== undefined && a.returned.at < b.calledAt
+  const extend = (order: readonly CellOperation[]): boolean => {
     let state: Cell | undefined = model.initial
     for (const { call, returned } of order) {
       state = model.step(state, call, returned?.reply)
@@ -156,7 +156,7 @@ function isLegalByForce(model: Model<Cell, Call, Reply>, history: readonly Histo
 }
 
 // Makes the history of a real object, with some wrong replies: about half of the histories are illegal.
-function randomHistory(random: () => number, model: Model<Cell, Call, Reply>): HistoryOperation[] {
+function randomHistory(random: () => number, model: Model<Cell, Call, Reply>): CellOperation[] {
   const { below, oneOf } = drawsOf(random)
   const bends = random() < 0.6 ? 0.25 : 0
   const losses = oneOf([0, 0.2, 0.6])

@@ -79,17 +79,17 @@ describe('a disk', () => {
 })
 
 describe('a network', () => {
-  const weather = { delayMsMin: 1, delayMsMax: 9, lossPercent: 0, duplicatePercent: 0, strayPercent: 0 }
+  const conditions = { delayMsMin: 1, delayMsMax: 9, lossPercent: 0, duplicatePercent: 0, strayPercent: 0 }
   const message = (round: number): PeerMessage => ({ kind: 'heartbeat', from: 1, to: 2, term: 1, commit: 0, round })
 
-  function net(change: Partial<typeof weather> = {}) {
+  function net(change: Partial<typeof conditions> = {}) {
     const scheduler = new Scheduler()
     const rounds: number[] = []
     let lost = 0
     const network = new Network(
       scheduler,
       new Random(1),
-      { ...weather, ...change },
+      { ...conditions, ...change },
       {
         deliver: (delivered) => rounds.push('round' in delivered ? delivered.round : 0),
         lost: () => lost++
@@ -131,10 +131,10 @@ describe('a network', () => {
     network.cut(links)
     network.cut(links)
     network.send(message(2))
-    network.mend(links)
+    network.heal(links)
     end()
     expect([rounds, lost()]).toEqual([[], 2])
-    network.mend(links)
+    network.heal(links)
     network.send(message(3))
     end()
     expect(rounds).toEqual([3])

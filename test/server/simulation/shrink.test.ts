@@ -1,5 +1,5 @@
-// Tests that a failing run is shrunk and that the smaller run fails too. The failure comes from a disk that reports
-// writes as durable too early.
+// Tests that a failing simulation is shrunk and that the smaller simulation fails too. The failure comes from a disk
+// that reports writes as durable too early.
 import { expect, test } from 'vitest'
 import { type Fault, planOf } from '../../../server/simulation/plan.ts'
 import { shrink } from '../../../server/simulation/shrink.ts'
@@ -11,7 +11,7 @@ interface Failing {
   readonly outcome: ModelOutcome
 }
 
-// The first failing runs of their class in which a leader lacks a committed entry. Which seeds these are may change
+// The first failing simulations of their class in which a leader lacks a committed entry. Which seeds these are may change
 // with the core.
 function failingRuns(): readonly Failing[] {
   const failing: Failing[] = []
@@ -31,7 +31,7 @@ async function shrinkAndCheck({ options, outcome }: Failing): Promise<ModelOutco
   expect(smallest.violation?.promised).toBe(outcome.violation?.promised)
   expect(smallest.steps).toBeLessThan(outcome.steps)
   expect(runs).toBeLessThanOrEqual(300)
-  // The printed plan is sufficient to repeat the run.
+  // The printed plan is sufficient to repeat the simulation.
   const plan = planOf(JSON.parse(JSON.stringify(smallest.plan)))
   expect(simulate({ ...options, plan, steps: smallest.steps })).toEqual(smallest)
   // Each fault of the plan is necessary.
@@ -43,20 +43,20 @@ async function shrinkAndCheck({ options, outcome }: Failing): Promise<ModelOutco
   return smallest
 }
 
-test('failing runs are shrunk to the necessary crashes', async () => {
+test('failing simulations are shrunk to the necessary crashes', async () => {
   const smallest: ModelOutcome[] = []
   for (const failing of failingRuns()) smallest.push(await shrinkAndCheck(failing))
   // The necessary faults differ between runs, but there are seldom more.
   expect(Math.min(...smallest.map(({ plan }) => plan.length))).toBeLessThanOrEqual(3)
 })
 
-test('a run that did not fail is not shrunk', async () => {
+test('a simulation that did not fail is not shrunk', async () => {
   const well: ModelOptions = { seed: 5, steps: 500, seedClass: 'crashes' }
   const unharmed = simulate(well)
   expect(await shrink(unharmed, again(well))).toEqual({ outcome: unharmed, runs: 0 })
 })
 
-test('a run with the recorded plan is identical', () => {
+test('a simulation with the recorded plan is identical', () => {
   const options: ModelOptions = { seed: 1, steps: 2_000, seedClass: 'crashes', makeDisk: forgetfulDisk }
   const outcome = simulate(options)
   const repeated = again(options)({ plan: outcome.plan })

@@ -57,7 +57,7 @@ describe('simulation', () => {
     report('simulation reruns', { reruns, identical: reruns })
   })
 
-  test('a listener gets all events and does not change the run', () => {
+  test('a listener gets all events and does not change the simulation', () => {
     const lines: string[] = []
     const heard = simulate({ seed: 3, steps: 500, listener: (line) => lines.push(line) })
     expect(heard.traceHash).toBe(simulate({ seed: 3, steps: 500 }).traceHash)
@@ -65,7 +65,7 @@ describe('simulation', () => {
     expect(lines[0]).toBe('0 ms  start 1 1 1 0')
   })
 
-  test.each([0, 1, 10, 100])('a run of only %i steps violates no guarantee', (few) => {
+  test.each([0, 1, 10, 100])('a simulation of only %i steps violates no guarantee', (few) => {
     for (let seed = 1; seed <= 3; seed++) expect(simulate({ seed, steps: few }).violation).toBeUndefined()
   })
 
@@ -73,7 +73,7 @@ describe('simulation', () => {
     const { violation, totals } = simulate({ seed: 1, steps: 2_000, plan: [], seedClass: 'mixed' })
     expect(violation).toBeUndefined()
     expect(totals).toMatchObject({ faults: 0, truncations: 0, membershipChanges: 0 })
-    // The last phase of a run crashes the leader.
+    // The last phase of a simulation crashes the leader.
     expect(totals.crashes).toBe(1)
   })
 

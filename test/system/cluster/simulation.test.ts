@@ -1,5 +1,5 @@
 // Runs whole clusters of production code under faults: no seed may violate a guarantee, and the same seed must give the
-// same run, including all bytes on its disks.
+// same simulation, including all bytes on its disks.
 import { describe, expect, test } from 'vitest'
 import { productionClasses } from '../../../server/simulation/production/plan.ts'
 import {
@@ -137,7 +137,7 @@ describe('simulation of production code', () => {
     expect([once.violation, once.totals.undecided]).toEqual([undefined, 0])
   })
 
-  test('a run with the recorded plan is identical', async () => {
+  test('a simulation with the recorded plan is identical', async () => {
     const options: ProductionOptions = { seed: 3, steps: 1_000, seedClass: 'mixed' }
     const once = await simulateProduction(options)
     const lines: string[] = []
@@ -150,7 +150,7 @@ describe('simulation of production code', () => {
     const { violation, totals } = await simulateProduction({ seed: 1, steps: 1_000, plan: [], seedClass: 'mixed' })
     expect(violation).toBeUndefined()
     expect(totals).toMatchObject({ faults: 0, kills: 0, stops: 0 })
-    // One for each node, in the last phase of the run.
+    // One for each node, in the last phase of the simulation.
     expect([3, 5]).toContain(totals.powerCuts)
   })
 
@@ -160,7 +160,7 @@ describe('simulation of production code', () => {
     )
   })
 
-  test('the timers of the process are restored after a run', async () => {
+  test('the timers of the process are restored after a simulation', async () => {
     const before = [setTimeout, clearTimeout, setImmediate, clearImmediate]
     await simulateProduction({ seed: 2, steps: 300 })
     expect([setTimeout, clearTimeout, setImmediate, clearImmediate]).toEqual(before)

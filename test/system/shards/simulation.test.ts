@@ -24,7 +24,7 @@ describe('simulation of shards', () => {
     if (isLong) for (const [name, count] of Object.entries(seen)) expect(count, name).toBeGreaterThan(50)
   })
 
-  test('the members of a run put elements back in other shards', async () => {
+  test('the members of a simulation put elements back in other shards', async () => {
     let putBacks = 0
     for (let seed = 2; seed < 100 && putBacks === 0; seed++) {
       const { violation, totals } = await simulateShards({ seed, steps: 3_000, seedClass: 'queues' })
@@ -39,7 +39,7 @@ describe('simulation of shards', () => {
     expect(await simulateShards(options)).toEqual(await simulateShards(options))
   })
 
-  test('a seed gives the same run with its recorded plan, and on the command line', async () => {
+  test('a seed gives the same simulation with its recorded plan, and on the command line', async () => {
     const options = { seed: 7, steps: 1_500 }
     const once = await simulateShards(options)
     expect(await simulateShards({ ...options, plan: once.plan })).toEqual(once)

@@ -1,11 +1,11 @@
 // Counters: a workload of INCR in client sessions. A client repeats a write in the same shard until it gets the reply or
 // -MOVED, so every increment is acknowledged in the end, and each counter must equal their number.
 import { ReplyError, type ReplyValue } from '../../../protocol/resp-replies.ts'
-import { checkHistory, type Operation, type Verdict } from '../../linearizability.ts'
+import { checkHistory, type HistoryOperation, type Verdict } from '../../linearizability.ts'
 import { type Call, counterModel, type Reply } from '../../models.ts'
 import type { Random } from '../../random.ts'
 import type { Scheduler } from '../../scheduler.ts'
-import type { CheckOptions, Request, Workload } from '../../transactions.ts'
+import type { CheckOptions, RequestWords, Workload } from '../../transactions.ts'
 import { Violation } from '../../violation.ts'
 import type { Router } from '../router.ts'
 
@@ -20,7 +20,7 @@ export class Counters implements Workload<Router> {
   readonly groupCount = 4
   readonly #random: Random
   readonly #scheduler: Scheduler
-  readonly #history: Operation<Call, Reply>[] = []
+  readonly #history: HistoryOperation<Call, Reply>[] = []
   /** The sessions of each client, by shard. */
   readonly #sessions = new Map<Router, Map<string, Session>>()
   readonly #finals = new Map<string, number>()
@@ -66,7 +66,7 @@ export class Counters implements Workload<Router> {
   }
 
   /** Resolves with the reply of the command. An error means that this shard has not executed it, and never will. */
-  async #once(router: Router, shardId: string, request: Request): Promise<ReplyValue | undefined> {
+  async #once(router: Router, shardId: string, request: RequestWords): Promise<ReplyValue | undefined> {
     const random = this.#random
     const session = await this.#sessionIn(router, shardId)
     const number = String(++session.number)

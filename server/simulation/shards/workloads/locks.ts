@@ -1,20 +1,22 @@
-// Locks: a workload of keys that expire soon. The clocks of the shards differ, so a lock may expire at any moment. But once
-// a client has seen it gone, it must not return, and it must never lose its expiry time.
+// Locks: a workload of keys that expire soon. The clocks of the shards differ, so a lock may expire at any moment. But
+// once a client has seen it gone, it must not return, and it must never lose its expiry time.
 import { ReplyError } from '../../../protocol/resp-replies.ts'
-import { checkHistory, type Operation, type Verdict } from '../../linearizability.ts'
+import { checkHistory, type HistoryOperation, type Verdict } from '../../linearizability.ts'
 import type { Model } from '../../models.ts'
 import type { CheckOptions, ClientConnection, TransactionsContext, Workload } from '../../transactions.ts'
 import { Violation } from '../../violation.ts'
 
 const free = 0
 
-/** A call is the token with which a client tries to take the lock, or `free` for a read. The reply is the holder before. */
+/**
+ * A call is the token with which a client tries to take the lock, or `free` for a read. The reply is the holder before.
+ */
 const lockModel: Model<number, number, number> = {
   name: 'lock',
   initial: free,
   identify: (holder) => holder,
   step: (holder, token, found = free) => (found === free ? token : found === holder ? holder : undefined),
-  isMoot: (replies) => (token) => !replies.includes(token)
+  isIrrelevant: (replies) => (token) => !replies.includes(token)
 }
 
 const keyOf = (group: number): string => `lock:{${group}}`
@@ -22,7 +24,7 @@ const keyOf = (group: number): string => `lock:{${group}}`
 export class Locks implements Workload {
   readonly groupCount = 4
   readonly #context: TransactionsContext
-  readonly #history: Operation<number, number>[] = []
+  readonly #history: HistoryOperation<number, number>[] = []
   #serial = 0
   #lastingKey: string | undefined
 

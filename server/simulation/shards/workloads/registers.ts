@@ -1,13 +1,13 @@
 // Registers: a workload of plain SET and GET, which take the fast paths of the server. Its clients never retry.
 import { ReplyError } from '../../../protocol/resp-replies.ts'
-import { checkHistory, type Operation, type Verdict } from '../../linearizability.ts'
+import { checkHistory, type HistoryOperation, type Verdict } from '../../linearizability.ts'
 import { type Call, type Reply, registerModel } from '../../models.ts'
 import type { CheckOptions, ClientConnection, TransactionsContext, Workload } from '../../transactions.ts'
 
 export class Registers implements Workload {
   readonly groupCount = 4
   readonly #context: TransactionsContext
-  readonly #history: Operation<Call, Reply>[] = []
+  readonly #history: HistoryOperation<Call, Reply>[] = []
   #serial = 0
 
   constructor(context: TransactionsContext) {

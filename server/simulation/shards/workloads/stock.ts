@@ -3,21 +3,21 @@
 import { ReplyError } from '../../../protocol/resp-replies.ts'
 import type { Verdict } from '../../linearizability.ts'
 import type { Random } from '../../random.ts'
-import type { Request, Workload } from '../../transactions.ts'
+import type { RequestWords, Workload } from '../../transactions.ts'
 import { Violation } from '../../violation.ts'
 import type { ShardedCluster } from '../cluster.ts'
 import type { Router } from '../router.ts'
 
 /** The requests lack the key. `found` is the reply to `read`, as text. */
 interface Kind {
-  readonly write: Request
-  readonly read: Request
+  readonly write: RequestWords
+  readonly read: RequestWords
   readonly found: string
 }
 
 interface Item {
   readonly key: string
-  readonly select: Request
+  readonly select: RequestWords
   readonly kind: Kind
   state: 'present' | 'missing' | 'unknown'
 }
@@ -37,7 +37,7 @@ const kinds: readonly [Kind, ...Kind[]] = [
 ]
 const itemsMax = 16
 
-const withKey = ([name = '', ...rest]: Request, key: string): Request => [name, key, ...rest]
+const withKey = ([name = '', ...rest]: RequestWords, key: string): RequestWords => [name, key, ...rest]
 
 export class Stock implements Workload<Router> {
   operations = 0

@@ -1,10 +1,10 @@
 // History: the operations of all clients. There are two kinds of keys: registers, which all clients read and write and
 // whose history must be linearizable; and keys that are written once, of which no acknowledged one may be lost.
-import { checkHistory, type Operation, type Verdict } from '../../../../server/simulation/linearizability.ts'
+import { checkHistory, type HistoryOperation, type Verdict } from '../../../../server/simulation/linearizability.ts'
 import { type Call, type Reply, registerModel } from '../../../../server/simulation/models.ts'
 
 export class History {
-  readonly operations: Operation<Call, Reply>[] = []
+  readonly operations: HistoryOperation<Call, Reply>[] = []
   /** The acknowledged keys among those that are written once. */
   readonly acknowledged: string[] = []
   readonly counts = { writes: 0, reads: 0, refused: 0, unknown: 0 }
