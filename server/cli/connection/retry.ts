@@ -13,7 +13,7 @@ const temporaryReplies: Readonly<Record<string, 'any' | 'idempotent'>> = {
   READONLY: 'any',
   NOT_LEADER: 'any',
   NO_LEADER: 'any',
-  // These are no answer about the route, so a part of the work may have been executed.
+  // Other requests of the same work may have been executed, also those after a refused MULTI.
   BUSY: 'idempotent',
   TIMEOUT: 'idempotent'
 }

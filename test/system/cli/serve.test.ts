@@ -31,7 +31,7 @@ test('keeps serving after its stdout and stderr are closed', async () => {
 
 test('a first start with the flags of redis-server has no warning, and names the way to the console', async () => {
   const flags = '--port 0 --bind 127.0.0.1 --maxmemory 100mb --timeout 3600 --maxclients 50 --appendonly yes'.split(' ')
-  await using server = await ServerProcess.start([
+  await using server = await startServerProcess([
     ...flags,
     '--save',
     '',
