@@ -77,7 +77,10 @@ export function serve(request: AdmittedRequest, caller: Caller, isInTransaction 
   )
 }
 
-/** Forwards the writes that were refused because another member leads. There is a request for each reply. */
+/**
+ * Forwards the writes that were refused because another member leads. `requestsOf` returns the requests in the order of
+ * `replies`.
+ */
 export async function forwardRefused(
   replies: Reply[],
   requestsOf: () => readonly AdmittedRequest[],
@@ -106,7 +109,7 @@ async function forward(requests: readonly AdmittedRequest[], caller: Caller): Pr
   }
 }
 
-/** Answers all requests of a client that is not connected to this server. */
+/** Dispatches group after group, until all requests are answered. */
 export async function dispatchAll(all: readonly AdmittedRequest[], caller: Caller): Promise<Reply[]> {
   const replies: Reply[] = []
   while (replies.length < all.length) {

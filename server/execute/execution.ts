@@ -80,7 +80,7 @@ export const tooLarge = errorReply(
 /** The limit for the writes and replies of a transaction. */
 export const transactionBytesMax = ({ server }: Caller): number =>
   Math.max(4 * heldBytesMax, server.limits.requestBytesMax)
-/** The approximate memory of a write or a deferred call, without its bytes. */
+/** The approximate memory of a write or a callback of `afterWrite`, without its bytes. */
 const effectBytes = 200
 const keptDrawsMax = 1_000
 
@@ -168,9 +168,9 @@ export class Execution implements Executed {
   misses = 0
   /** The position of its first write in the workspace. */
   firstWrite = 0
-  /** Set while `varve shards check` counts. */
+  /** The hash slots that it uses. Set only while `varve shards check` looks for requests that span several. */
   usedSlots: UsedSlots | undefined
-  /** The size of its writes and deferred calls. */
+  /** The size of its writes and its callbacks of `afterWrite`. */
   bytes = 0
   #slices = 0
   #slicesMax: number
@@ -218,8 +218,8 @@ export class Execution implements Executed {
   /** @see Keyspace.whole */
   whole(key: Key, entry: Entry): Entry {
     if (!isPaged(entry)) return entry
-    // A long bitmap is assembled by a fetch. A synchronous attempt is rolled back before its fetch runs, so the result
-    // would lack the pages that the attempt has written itself.
+    // A long bitmap is stored in pages, which the fetch of a CacheMiss joins. A synchronous attempt is rolled back
+    // before its fetch runs, so the result would lack the pages that the attempt has written itself.
     if (isLongPaged(entry) && this.#slicesMax !== Number.POSITIVE_INFINITY) throw tooLong
     this.#strings ??= new WholeStrings()
     const whole = this.#strings.of(this.workspace, key, entry)
@@ -240,8 +240,8 @@ export class Execution implements Executed {
   }
 
   /**
-   * Has to be called between the commands of a transaction or script that began with the write `start`. Each of them
-   * copies the pages that it changes, and only the last copy is needed.
+   * Has to be called between the commands of a transaction or script, whose first write has the index `start`. Each
+   * command copies the pages that it changes, and this frees the outdated copies.
    */
   compact(start: number): void {
     if (this.mode !== 'short') this.bytes -= this.workspace.compact(start)
@@ -417,7 +417,8 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     const { workspace, ownership } = this.execution
     checkAllSlots(ownership)
     const { entries, rest } = ownedPart(workspace).page(this.database, granted.part, limits)
-    // A page that a script's deletes have emptied took as long as a full one.
+    // Each page but the last counts as full: entries that were skipped, such as those a script has deleted, cost time
+    // too.
     this.execution.units += rest === undefined ? 10 + entries.length : 10 + examinedBy(limits, ownership)
     return { entries, rest: granted.restAfter(rest) }
   }

@@ -37,7 +37,7 @@ import { DatabaseView, Execution, execute, tooLong, wantsWrite } from './executi
 import { runScript } from './scripts.ts'
 import { checkConnected, executeInSlices, type Output, type SlicedJob } from './sliced-execution.ts'
 
-/** The keys of so many requests are prefetched when the first of them needs the disk. */
+/** The keys of up to this many requests are prefetched when the first of them needs the disk. */
 const prefetchedRequests = 32
 /** A request that looks up a member of a collection also reads the members of up to this many following requests. */
 const readAheadMax = 31
@@ -250,7 +250,10 @@ export class Job implements Decision<Reply[]>, SlicedJob {
     }
   }
 
-  /** Waits for what the commands have to load, and for the read barrier of a cluster. Then it reads or writes. */
+  /**
+   * Waits for what the commands need, such as the Lua interpreter, and runs them. Reads also wait until the data of
+   * this member is recent enough (the read barrier).
+   */
   #begin(): Reply[] | Promise<Reply[]> {
     try {
       const prepared = this.#prepare()
@@ -379,7 +382,8 @@ export class Job implements Decision<Reply[]>, SlicedJob {
       return replies
     } catch (error) {
       if (error === fenced) return this.#complete(this.#afterFence())
-      // If the store refused the job as a whole, it would refuse each request after the same wait.
+      // If no request has begun, the store has refused the whole job. All requests then fail together, because each
+      // would otherwise wait for the same refusal in a job of its own.
       const failed = this.#begun === 0 ? this.#requests : this.#requests.slice(0, this.#begun)
       return failed.map((request) => errorReplyTo(request, error, caller))
     }

@@ -163,7 +163,8 @@ class SlicedExecution {
           // The store would free long values after the write, but the request goes on and may still need them.
           execution.workspace.keepValues()
           await commit(execution)
-          // Sub-entries without a head are invisible, and the orphan GC deletes them.
+          // Sub-entries do not count: without a head they are invisible, and the orphan GC deletes them in the
+          // background.
           this.#isPartlyStored ||= execution.workspace.writes.some(({ space }) => space !== systemDatabase)
           flushed?.close()
           flushed = store.library === undefined ? await store.reads.pin() : store.reads.snapshot()

@@ -88,8 +88,8 @@ class WaitingRequest implements QueuedWait<Reply>, ClientWait {
   }
 
   /**
-   * Resolves to the reply when the wait has ended. `first` is the reply of the first attempt. It is nil unless the
-   * batch of that attempt has failed, which ends the wait at once.
+   * Resolves to the reply when the wait has ended. `first` is the reply of the first attempt. It is usually nil,
+   * because that attempt found nothing. If its batch has failed, it is an error, which ends the wait at once.
    */
   async complete(first: Reply, output: Output | undefined): Promise<Reply[]> {
     if (!isNil(first)) this.#waiter.end({ answer: first })

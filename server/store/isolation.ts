@@ -86,7 +86,9 @@ export class Isolation implements Source {
   readonly #read = new Map<number, Footprint>()
   readonly #written = new Map<number, Footprint>()
 
-  /** The reads of the database `ignored` do not count. */
+  /**
+   * `ignored` is the system database. Its reads need no record, because a change of sub-entries also writes their head.
+   */
   constructor(snapshot: Source, ignored: number, end: () => void) {
     this.snapshot = snapshot
     this.#ignored = ignored

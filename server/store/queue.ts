@@ -61,7 +61,10 @@ export interface QueuedDatabase {
   refusalOf(bytes: number): Error | undefined
   /** Once a batch has this size, further decisions are postponed. */
   roomBytes(): number
-  /** The hash slots of this shard after all earlier batches. A database that has this needs `isAlwaysSynced`. */
+  /**
+   * The hash slots of this shard after all earlier batches. REQUIRES: `isAlwaysSynced`, because otherwise a burst may
+   * be written without a check of its slots.
+   */
   ownership?(): Ownership | undefined
 }
 
@@ -113,7 +116,8 @@ export class DecisionQueue {
   readonly #isAlwaysSynced: boolean
   readonly #observers: Iterable<WriteObserver>
   /**
-   * Bursts of plain SETs. They are written before `#waiting`, so a burst that follows a decision becomes one itself.
+   * Bursts of plain SETs. They are written before `#waiting`, so a burst that arrives after a decision is turned into a
+   * decision, to keep the order.
    */
   #placed: Placed[] = []
   #waiting: Waiting[] = []
@@ -208,7 +212,7 @@ export class DecisionQueue {
     })
   }
 
-  /** Synced and unsynced writes go into separate batches, unless the queue is blocked. */
+  /** Synced and unsynced writes go into separate batches. While `#isBlocked`, they gather in one synced batch. */
   #separate(sync: boolean): void {
     if (sync !== this.#sync) this.#run(true)
     this.#sync = this.#placed.length + this.#waiting.length > 0 ? this.#sync || sync : sync
@@ -231,7 +235,10 @@ export class DecisionQueue {
     }
   }
 
-  /** Executes the batch. A synced batch waits, and grows, while another one is being written, unless `isUrgent`. */
+  /**
+   * Executes the batch. A synced batch waits, and grows, while another one is being written, unless `isUrgent` forces
+   * it to begin. That flag is unrelated to urgent decisions.
+   */
   #run(isUrgent = false): void {
     const [placed, waiting, sync] = [this.#placed, this.#waiting, this.#sync]
     if (this.#isBlocked || placed.length + waiting.length === 0) return
@@ -471,7 +478,10 @@ async function fetchFor(
   }
 }
 
-/** Shares the free disk space among the writes of a batch, so that one for which it is too small fails alone. */
+/**
+ * Returns a check that throws if the disk has no room for a batch of the given size. It is called as the batch grows,
+ * so only the call that does not fit fails.
+ */
 function roomCheckOf(database: QueuedDatabase): (bytes: number) => void {
   // This size is known to fit. It grows in large steps, because a check may have to measure the disk.
   let checkedBytes = 0

@@ -41,7 +41,7 @@ export async function eachSlice({ writes }: Workspace, visit: (start: number, en
 export const eachLogged = (workspace: Workspace, visit: (writes: readonly Write[]) => void): Promise<void> =>
   eachSlice(workspace, (start, end) => visit(workspace.logged(start, end, workspace.writes.length)))
 
-/** Makes the calls that have waited for the commit (`Workspace.afterWrite`), in slices. */
+/** Runs the callbacks of `Workspace.afterWrite`, such as notifications, in slices. */
 export async function writtenInSlices(workspace: Workspace): Promise<void> {
   while (workspace.written(sliceMax.writes / 4)) await setImmediate()
 }

@@ -140,7 +140,7 @@ export class CollectionCalls {
     // The first collection of a database has to wait until the manifest states the format version for collections.
     if (isWrite && !context.allowsCollections && creates(call.request)) return false
     const mayBeLong = isWrite && !isBounded(call.request)
-    // The items are no array if there are so many that they are encoded on demand.
+    // Very many items are encoded on demand instead of being held in an array. Such a write is always long.
     if (mayBeLong && !Array.isArray(call.request.items)) return false
     const mayRun = this.#deferred === undefined && (mayBeLong || !this.#isTurnSpent())
     // A write sees the earlier ones in the open shared batch. Otherwise `drain` has to make them visible first.
@@ -230,7 +230,8 @@ export class CollectionCalls {
     }
     this.#blocked.calls.push(call)
     blocked.claim(call.space, call.request.keys.map(textOf))
-    // The change of the format has to begin here, because `close` may follow. `startLong` reports its error.
+    // The first collection raises the format version. That has to begin within the call, so that a `close` right after
+    // it waits for the change. `startLong` reports its error.
     if (call.kind === 'write' && creates(call.request)) this.context.prepareCollections().catch(() => undefined)
   }
 

@@ -49,7 +49,8 @@ export async function writeLong(
       const answer = await runInSlices(store, turn, () => begin(store, request))
       if (store.workspace.writes.length === 0) return { written: Promise.resolve(answer) }
       const batch = await batchOf(store.workspace, context)
-      // A decision waits for the blocked writes of the spaces that it names. This is one of them, so it names none.
+      // A decision waits for the blocked writes of the spaces that it names. This write is blocked work of its space
+      // and would wait for itself, so it names no space.
       const committed = await decisions.run([], (tier) => {
         const failed = decisions.firstFailed([check], tier)
         if (failed !== undefined) return failed instanceof CacheMiss ? failed : undefined

@@ -9,7 +9,7 @@ import type { LocalStore } from './store.ts'
 /** The operation is too long for one turn of the event loop. */
 export const tooLong: unique symbol = Symbol('too long')
 
-/** About a millisecond. */
+/** Together about a millisecond: these slices (store.ts) are shorter than those of a server. */
 export const slicesAtOnceMax = 4
 /** The cost of a slice in point reads. */
 const sliceWeight = 150

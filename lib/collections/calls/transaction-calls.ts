@@ -1,8 +1,11 @@
 // TransactionCalls: the calls of collections in one attempt of a transaction. They run one after the other.
 //
-// Heads are pending writes of their spaces, like those of `put` and `del`, and only heads are checked for conflicts.
-// Sub-entries stay in a workspace until the attempt ends. A call sees a key as it was at the call, even if it has to
-// wait for the disk.
+// A call runs at once if it can, and otherwise in slices. The heads that it writes join the transaction's uncommitted
+// puts and deletes (engine/write/transactions/pending.ts). Its sub-entries stay in a workspace until `close` adds them
+// too. Only heads are checked for conflicts, because each change of a collection rewrites its head.
+//
+// A call takes the `KeyState` of its keys when it is made. If the transaction puts or deletes such a key while the call
+// waits, the call does not see that write and does not overwrite it. A get of the key waits for the call (`busy`).
 import { noop } from '../../base/empty.ts'
 import { textOf } from '../../base/key-text.ts'
 import { CacheMiss, type Entry } from '../../base/source.ts'
@@ -26,7 +29,10 @@ export class TransactionCalls {
   readonly #parts: CollectionsContext
   readonly #attempt: Attempt
   readonly #source: StoredSource
-  /** Each lies on the one before it. Only the last one changes. */
+  /**
+   * The written sub-entries, as a stack of workspaces in which each reads through the one before it. Writes go to the
+   * last. If an open iteration reads that one, a write first adds a layer, so the iteration does not see it.
+   */
   readonly #layers: Workspace[]
   /** The open iterations that read the last layer. */
   #readers = new Set<unknown>()
@@ -142,6 +148,6 @@ export class TransactionCalls {
 function entryOf(write: Pending, nowMs: number): Entry | undefined {
   if (write.type === 'del' || (write.expiresAtMs !== never && write.expiresAtMs <= nowMs)) return undefined
   const expiresAt = write.expiresAtMs === never ? undefined : write.expiresAtMs
-  // Only the value of a head is used.
+  // A plain put may hold a string. The cast is safe, because the calls use only the values of heads.
   return { value: write.value as Buffer, sequence: unwritten, expiresAt, isTyped: isPendingHead(write) || undefined }
 }

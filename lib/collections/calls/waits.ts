@@ -113,8 +113,8 @@ export class LibraryWaits implements KeyWatcher {
     }
     const answer = await waiter.result
     if (answer === timedOut) return undefined
-    // The batch that served the waiter may not have been synced, so an empty write syncs the log. `close` does so
-    // itself.
+    // The batch that served the waiter may not have been synced, so an empty write syncs the log. A database that is
+    // closing syncs it anyway.
     if (sync && !this.#context.isClosed) await this.#context.spaces.write(noop, true)
     return answer
   }
@@ -176,7 +176,7 @@ export class LibraryWaits implements KeyWatcher {
     this.#plan()
   }
 
-  /** Has the ready waiters served in a microtask, unless a call serves them before that. */
+  /** Schedules a microtask that serves the ready waiters, unless a call has served them by then. */
   readonly #plan = (): void => {
     if (this.#isPlanned || !this.isReady) return
     this.#isPlanned = true

@@ -51,7 +51,8 @@ export class WaitQueues<Waiter extends { readonly number: number }> {
     const at = this.find(space, key) ?? this.#addKey(space, key)
     const queue = at.queues.get(name) ?? { at, name, first: undefined, last: undefined }
     at.queues.set(name, queue)
-    // A new waiter goes to the end. One that returns belongs near the front, so the search begins there.
+    // A new waiter goes to the end. One that is put back, as after a failed batch, belongs near the front, so the
+    // search begins there.
     let after = (queue.last?.waiter.number ?? -1) <= waiter.number ? undefined : queue.first
     while (after !== undefined && after.waiter.number <= waiter.number) after = after.after
     const node = { waiter, queue, before: after === undefined ? queue.last : after.before, after }

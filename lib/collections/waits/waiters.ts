@@ -133,7 +133,9 @@ export class Waiters {
     return this.#separateStarts
   }
 
-  /** Resolves when those waiters have finished their present requests; undefined if none is running. */
+  /**
+   * Resolves when the separate waiters that take elements have finished their requests; undefined if none is running.
+   */
   get separate(): Promise<unknown> | undefined {
     return this.#separate.size === 0 ? undefined : Promise.all(this.#separate)
   }
@@ -237,7 +239,7 @@ export class Waiters {
         () => this.#finish(entry, { answer }),
         (error) => this.#takeBack(entry, key, error)
       )
-      // A move pushes to another key, which may have waiters of its own.
+      // A request such as BLMOVE pushes to another key, which may have waiters of its own.
       for (const write of own.writes)
         if (write.type === 'put' && write.space !== wait.numbers.subEntries)
           this.written((name) => name === space, write.key)
@@ -248,7 +250,7 @@ export class Waiters {
     return true
   }
 
-  /** The batch that served the waiter has failed with `error`, or without one was rolled back. */
+  /** The batch that served the waiter has failed, or was rolled back if `error` is undefined. */
   #takeBack(entry: Entry, key: Buffer, error: unknown): void {
     const outcome = (error === undefined ? undefined : entry.wait.failed(error)) ?? entry.late
     if (outcome === undefined) this.#runSeparately(entry, key)

@@ -1,7 +1,7 @@
 // BlockedWrites: holds writes back before they reach the Writer. Unlike the write queue, which delays all later reads
 // and writes, it delays only those of the spaces or keys concerned. There are two causes:
 //
-// - A *guard* lies on a space while a unique index of it is built, because the index cannot detect a duplicate until it
+// - A space has a *guard* while a unique index of it is built, because the index cannot detect a duplicate until it
 //   is complete. A batch with a put that touches the space is blocked.
 // - *Held work* is a long call of a collection, which runs over many turns of the event loop (`hold`). It *claims* its
 //   keys, and a batch that touches one of them is blocked.
@@ -95,7 +95,10 @@ export class BlockedWrites {
     return this.#held && this.lastOf()
   }
 
-  /** Runs `work` after the blocked writes, and resolves when it has ended. Its writes have to `pass`. */
+  /**
+   * Runs `work` after the blocked writes, and resolves when it has ended. It has to write within `pass`, or its writes
+   * would wait for the work itself.
+   */
   hold(work: () => Promise<void>): Promise<void> {
     const claims: Claims = new Map()
     const last = this.#add(claims, Promise.resolve(this.#last).then(work))

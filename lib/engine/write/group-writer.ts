@@ -42,7 +42,7 @@ export class GroupWriter {
   readonly counts = { operations: 0, records: 0, payloadBytes: 0 }
   /** The error after which nothing more is written. A plain field, because each put reads it. */
   failure: Error | undefined = undefined
-  /** Set by each read. It tells the next sync that the process does more than wait for its writes. */
+  /** Set by each read. The event loop then has other work, so the next sync should not block it (`#writesAlone`). */
   hasRead = false
 
   constructor(context: GroupWriterContext, isThreadWriting: () => boolean) {
@@ -129,8 +129,8 @@ export class GroupWriter {
   /** Resolves the promises of a written group: after a sync for the callers that asked for one, else at once. */
   answer(group: WriteGroup): void {
     const { log, scheduler, health } = this.#context
-    // While the log holds records in memory, the operating system does not have them yet. So callers with less than
-    // 'sync' durability have to wait for the next sync as well.
+    // While the log buffers records in memory until its next sync, a crash of the process would lose them. So
+    // even callers that asked for no sync have to wait for one.
     const isHeld = log.isHeld && !group.isDurable
     if (group.durable !== undefined || isHeld) {
       scheduler.yieldTo('syncs')
@@ -164,7 +164,7 @@ export class GroupWriter {
 
   #fail(group: WriteGroup, cause: unknown): void {
     const error = toVarveError(cause)
-    // If the log cannot open its file again, it has written nothing.
+    // A lack of file descriptors does not poison: the log could not open its file, so it has written nothing.
     const isFinal = isPermanent(error) || (nativeCode(error) === 'IO_ERROR' && !isOutOfDescriptors(error))
     if (isFinal) this.poison(error)
     if (isFull(error)) this.#context.health.noteFullDisk(error, 0)

@@ -25,7 +25,7 @@ import type { WriteObservers } from './observer.ts'
 import { WriteQueue } from './write-queue.ts'
 
 export interface WriterContext extends GroupWriterContext {
-  /** Why all direct writes are refused: in a cluster member, writes go through its group. */
+  /** Why all direct writes are refused: in a cluster member, writes go through Raft. */
   readonly refusal: Error | undefined
 }
 
@@ -33,7 +33,7 @@ export interface WriterContext extends GroupWriterContext {
 // per call.
 const resolved = Promise.resolve()
 
-/** The cost of an operation on an indexed space. Weights are counted in point reads (read/turn.ts). */
+/** The cost of an operation on an indexed space. A weight of 1 is the cost of reading one key (read/turn.ts). */
 const deferredWeight = 8
 
 export class Writer {
@@ -88,7 +88,7 @@ export class Writer {
     sync: boolean,
     expiresAtMs: number
   ): Promise<void> {
-    // Records of the system space, 0, may use the reserve of the disk: an administrator needs a login to free space.
+    // A nearly full disk still accepts puts into the system space (id 0): an administrator needs a login to free space.
     const refusal = this.#refusal() ?? (space === 0 ? undefined : this.#context.health.refusal)
     if (refusal !== undefined) return Promise.reject(refusal)
     this.#batch.put(space, key, value, expiresAtMs)

@@ -28,8 +28,8 @@ export class Cleanup {
   readonly #task: MoveTask
   readonly #mask: Uint8Array
   /**
-   * The position of the key space that is being read. The cleanup goes through spaces instead of database numbers, because
-   * SWAPDB may exchange those meanwhile.
+   * Which of the 16 spaces is being read (store/databases.ts). The cleanup goes through spaces instead of database
+   * numbers, because SWAPDB may exchange those meanwhile.
    */
   #space = 0
   /** The key at which the next step continues. */
@@ -57,8 +57,8 @@ export class Cleanup {
   /**
    * Delays the end of the last move of a shard that is being removed. If a blocking pop has taken an element for a
    * client that is gone, its member has to put the element back at the slot's new owner
-   * (forwarding/waits/put-back-relay.ts). A removed shard cannot call others. Each unfinished pop has a stored reply,
-   * so this waits until there is none.
+   * (forwarding/waits/put-back-relay.ts). A removed shard cannot call others. The reply of a pop stays stored until its
+   * member is done with it, so this waits until no reply is stored.
    */
   async #awaitPutBacks(): Promise<void> {
     const task = this.#task

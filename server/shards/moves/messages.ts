@@ -121,7 +121,7 @@ export function parseName(value: unknown, sourceId: string): MoveName {
   return { id: String(id), sourceId, epoch: countOf(epoch), startedAt: countOf(startedAt), slot: countOf(slot) }
 }
 
-/** Checks an order, and returns it without any other fields that the value has. */
+/** Checks the controller's order to move slots, and returns it without unknown fields. */
 export function parseOrder(value: unknown): MoveOrder {
   const { id, sourceId, targetId, slots, bytesPerSecond } = fieldsOf(value)
   if (typeof id !== 'string' || typeof sourceId !== 'string' || typeof targetId !== 'string' || sourceId === targetId)

@@ -92,7 +92,8 @@ export class MoveSource {
   }
 
   /**
-   * Sends the next batch. If the target's position is unknown, or the target only waits, it asks for its state instead.
+   * Sends the next batch. If the target's position is unknown, or the target has all data and waits for the time of the
+   * fence (`waitMs`), it asks for the target's state instead.
    */
   async #step(): Promise<void> {
     const { context, move } = this.#task
@@ -109,8 +110,8 @@ export class MoveSource {
   }
 
   /**
-   * Sends one batch. Before the fence, it then throttles the clients if the log is ahead, pauses for the rate if the
-   * scan is incomplete, and otherwise commits the fence.
+   * Sends one batch. Before the fence, it then throttles the clients if logged changes are still unsent, pauses for the
+   * rate if the scan is incomplete, and otherwise commits the fence.
    */
   async #copy({ pieces: batchCount, position: from }: Receiving): Promise<void> {
     const task = this.#task

@@ -2,7 +2,7 @@
 // source (messages.ts): it records the move, commits the batches in their order, and finally takes over the slots.
 //
 // Once the source is fenced, the target alone decides whether the move is completed or aborted. Both are changes of its
-// record, so only the first can happen, and later calls are answered with that outcome.
+// record, so whichever is committed first excludes the other, and later calls are answered with that outcome.
 
 import { noBytes } from '../../../lib/base/empty.ts'
 import { type Fields, fieldsOf } from '../../../lib/base/fields.ts'
