@@ -26,8 +26,8 @@ constexpr Exports (*kFiles[])() = {
     AppendFileExports,  MemoryDiskExports, EngineExports,     MemtableExports, TableExports,
     WalExports,         SegmentExports,    RecordExports,     WriteExports,    ReplayExports,
     ReadExports,        ReadManyExports,   EntryExports,      ScanExports,     ScanPageExports,
-    CountExports,       MergeExports,      CopyExports,       SalvageExports,  FramedReadExports,
-    PlacedPutExports,   ReactorExports,    ConnectionExports, PortExports,     IndexReadExports,
+    CountExports,       MergeExports,      CopyExports,       SalvageExports,  RespReadExports,
+    ZeroCopyPutExports, ReactorExports,    ConnectionExports, PortExports,     IndexReadExports,
     MirrorExports,      ArchiveExports,
 };
 

@@ -457,25 +457,27 @@ declare namespace native {
   ): number
 
   type Read = [engine: Engine, space: number, sequence: number, nowMs: number, tier: number]
-  type Placed = [source: Uint8Array, places: Uint32Array, from: number, count: number]
+  type Spans = [source: Uint8Array, spans: Uint32Array, from: number, count: number]
   /**
-   * Looks up keys that are parts of `source`: places[2 i] and places[2 i + 1] are the offset and length of key i. The
+   * Looks up keys that are parts of `source`: spans[2 i] and spans[2 i + 1] are the offset and length of key i. The
    * answers for the keys from number `from` on are written to `target` as the Redis protocol sends them: a value as
    * "$" length CR LF value CR LF, a missing key as `missing`. ends[i] is the offset where the answer for key `from + i`
    * ends. Stops at the first key that needs the disk, has a head, or whose answer does not fit. `nowMs` must be the
    * current time. Returns the number of the first key without an answer, or `count`.
    */
-  function getFramed(...args: [...Read, ...Placed, target: Uint8Array, missing: Uint8Array, ends: Uint32Array]): number
+  function getRespEncoded(
+    ...args: [...Read, ...Spans, target: Uint8Array, missing: Uint8Array, ends: Uint32Array]
+  ): number
   /**
-   * Writes puts into the frame of a batch, from offset `at` on. Each put has four numbers in `places`: the offset and
+   * Writes puts into the frame of a batch, from offset `at` on. Each put has four numbers in `spans`: the offset and
    * length of its key in `source`, then those of its value. For each put the frame needs room for key and value, and 32
    * bytes more. Returns the offset where the puts end.
    */
-  function encodePuts(frame: Uint8Array, at: number, space: number, ...placed: Placed): number
+  function encodePuts(frame: Uint8Array, at: number, space: number, ...spans: Spans): number
   /**
    * `flags`: 1 for reverse order, 2 to leave the block cache unchanged, 4 to include the heads of collections, to the
    * size of whose keys a page adds 2 ** 30. `start` is inclusive, `end` exclusive; both are user keys. null: the first
-   * or last key of the space. The scan reads no further ahead than for `limit` entries. The head of a chunked string
+   * or last key of the space. The scan reads no further ahead than for `limit` entries. The head of a paged string
    * is included and marked also without flag 4, and is then alone in a page that has values.
    */
   function openScan(
@@ -579,7 +581,7 @@ declare namespace native {
   type JobResult = structures.JobResult
   function flushJob(engine: Engine, request: structures.FlushRequest): Job<JobResult>
   function compactJob(engine: Engine, request: structures.CompactionRequest): Job<JobResult>
-  function collectJob(engine: Engine, request: structures.CollectionRequest): Job<JobResult>
+  function valueGcJob(engine: Engine, request: structures.ValueGcRequest): Job<JobResult>
 
   // ── salvage of damaged files, lane `compact` ────────────────────────────────────────────────────────────────
   /** Lane `disk`. Reads the identity from a table's header or footer. */

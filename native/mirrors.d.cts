@@ -1,4 +1,5 @@
-// The functions with which a process follows the files of another one (lib/sharing/processes/mirror.ts). All of them block.
+// The functions with which a process follows the files of another one (lib/sharing/processes/mirror.ts).
+// All of them block.
 
 import './index.cjs'
 

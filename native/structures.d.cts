@@ -171,8 +171,8 @@ declare namespace structures {
     table?: TableOptions
     values?: readonly Table[]
   }
-  /** See CollectionJob in jobs.h. */
-  interface CollectionRequest {
+  /** See ValueGcJob in jobs.h. */
+  interface ValueGcRequest {
     files: readonly native.Table[]
     runs: CompactionRequest['runs']
     output: OutputFile

@@ -124,7 +124,7 @@ export class Batch {
   }
 
   /** Adds puts whose keys and values are spans of one buffer. */
-  putPlaced(space: number, { source, spans, from, count }: Spans): void {
+  putZeroCopy(space: number, { source, spans, from, count }: Spans): void {
     if (this.#batchStart < 0) this.#openBatch()
     this.reserve(source.length + putBytesMax * (count - from))
     this.#end = native.encodePuts(this.#bytes, this.#end, space, source, spans, from, count)

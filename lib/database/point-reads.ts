@@ -17,7 +17,7 @@ import type { Components } from '../components/components.ts'
 import { attempt } from '../disk/fs.ts'
 import { EntryReader, type StoredEntry } from '../engine/read/entry.ts'
 import { reserve } from '../engine/read/long-answer.ts'
-import { diskNeeded, type Framed, isHead, ManyRead, Reader, tiers } from '../engine/read/reader.ts'
+import { diskNeeded, isHead, ManyRead, Reader, type RespOutput, tiers } from '../engine/read/reader.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
 import { checkTarget, copyInto, fitting } from '../engine/read/target.ts'
 import { weightOf } from '../engine/read/turn.ts'
@@ -301,10 +301,10 @@ export class PointReads {
    * applied yet.
    * @internal
    */
-  getFramed(keys: Spans, framed: Framed): number | undefined {
+  getRespEncoded(keys: Spans, respOutput: RespOutput): number | undefined {
     this.checkReadable()
     if (this.#components.writer.drain() !== undefined) return undefined
-    return this.#reader.getFramed(keys, framed)
+    return this.#reader.getRespEncoded(keys, respOutput)
   }
 
   async has(key: unknown, options: AnyReadOptions | undefined): Promise<boolean> {

@@ -26,7 +26,7 @@ import { type Bounds, boundsOf, limitOf, type RangeOptions } from '../engine/rea
 import type { StoredEntry } from '../engine/read/entry.ts'
 import type { Iterator } from '../engine/read/items.ts'
 import type { CollectionsOption, EntryIterator, IteratorOptions } from '../engine/read/iterator.ts'
-import type { Framed } from '../engine/read/reader.ts'
+import type { RespOutput } from '../engine/read/reader.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
 import type { Expected } from '../engine/write/checks.ts'
 import type { SpaceKey } from '../engine/write/conditional.ts'
@@ -198,8 +198,8 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   }
 
   /** @internal */
-  getFramed(keys: Spans, framed: Framed): number | undefined {
-    return this.#points.getFramed(keys, framed)
+  getRespEncoded(keys: Spans, respOutput: RespOutput): number | undefined {
+    return this.#points.getRespEncoded(keys, respOutput)
   }
 
   /** @internal */
@@ -468,12 +468,12 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * Stores keys and values that are spans of one buffer. Each put is a separate write.
    * @internal
    */
-  putPlaced(puts: Spans, sync: boolean): Promise<void> {
+  putZeroCopy(puts: Spans, sync: boolean): Promise<void> {
     try {
       this.components.checkWritable()
       const { id } = this.knownSpace
-      if (isPlain(this.knownSpace)) return this.components.writer.putPlaced(id, puts, sync)
-      return this.#write((batch) => batch.putPlaced(id, puts), sync)
+      if (isPlain(this.knownSpace)) return this.components.writer.putZeroCopy(id, puts, sync)
+      return this.#write((batch) => batch.putZeroCopy(id, puts), sync)
     } catch (error) {
       return Promise.reject(error)
     }

@@ -22,8 +22,9 @@ inline constexpr int32_t kTyped = -4;
 inline constexpr int32_t kTooLong = -16;
 inline constexpr int32_t kFound = 0;
 
-// The sizes of values for which a read can create a Buffer, as in lib/engine/read/slabs.ts. JavaScript
-// allocates for longer ones, because a lack of memory is an exception there but ends the process here.
+// The sizes of values for which a read can create a Buffer, as in lib/engine/read/slabs.ts.
+// JavaScript allocates for longer ones, because a lack of memory is an exception there but ends the
+// process here.
 inline constexpr size_t kOwnBytesMin = 4097, kOwnBytesMax = 256 << 10;
 
 // Which entries a read may see, and whether it may wait for the disk.

@@ -153,9 +153,9 @@ napi_value Compact(napi_env env, napi_callback_info info) {
   return Start(&request, Lane::kCompact, std::move(work));
 }
 
-napi_value Collect(napi_env env, napi_callback_info info) {
+napi_value ValueGc(napi_env env, napi_callback_info info) {
   Arguments<2> arguments(env, info);
-  MergeWork<CollectionJob, RunCollection> work;
+  MergeWork<ValueGcJob, RunValueGc> work;
   work.engine = arguments.Share<Engine>(0, "engine");
   if (arguments.failed()) return nullptr;
   ObjectReader request(&arguments.environment(), arguments[1], "request");
@@ -166,7 +166,7 @@ napi_value Collect(napi_env env, napi_callback_info info) {
 }
 
 constexpr Export kMergeExports[] = {
-    {"flushJob", Flush}, {"compactJob", Compact}, {"collectJob", Collect}};
+    {"flushJob", Flush}, {"compactJob", Compact}, {"valueGcJob", ValueGc}};
 
 }  // namespace
 

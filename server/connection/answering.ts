@@ -204,7 +204,7 @@ export class Answering implements Output, Asker {
       this.#finishBurst(burst, count, await refusedSets(burst, error, this.#caller))
     try {
       return this.#caller.server.store
-        .putPlaced(burst)
+        .putZeroCopy(burst)
         .then(() => this.#finishBurst(burst, count, [oks(count)]), refused)
     } catch (error) {
       return refused(error)

@@ -9,7 +9,7 @@
 
 import { performance } from 'node:perf_hooks'
 import { SlabBuffer } from '../../lib/base/slab-buffer.ts'
-import { framings } from '../execute/fast-path.ts'
+import { respOutputs } from '../execute/fast-path.ts'
 import { copyShort } from '../net/copy-short.ts'
 import { turn } from '../net/turn.ts'
 import type { Burst } from '../protocol/resp-bursts.ts'
@@ -100,10 +100,13 @@ export class Lookahead {
    * again.
    */
   #read(): number {
-    const framed = { target: this.#target, missing: framings[this.#version].missing, ends: this.#ends }
+    const respOutput = { target: this.#target, missing: respOutputs[this.#version].missing, ends: this.#ends }
     try {
       return (
-        this.#store?.getFramed({ source: this.#source, spans: this.#spans, from: 0, count: this.#keys }, framed) ?? 0
+        this.#store?.getRespEncoded(
+          { source: this.#source, spans: this.#spans, from: 0, count: this.#keys },
+          respOutput
+        ) ?? 0
       )
     } catch {
       return 0

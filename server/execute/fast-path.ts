@@ -32,7 +32,7 @@ const targetBytes = 64 * 2 ** 10
 const target = Buffer.allocUnsafeSlow(targetBytes)
 /** As many entries as a burst can have requests. */
 const ends = new Uint32Array(burstItemsMax)
-export const framings = {
+export const respOutputs = {
   2: { target, missing: encodeResp([missing], 2), ends },
   3: { target, missing: encodeResp([missing], 3), ends }
 }
@@ -49,7 +49,7 @@ export function answerGets(
   const { from } = burst
   let next: number | undefined
   try {
-    next = reads.getFramed(burst, framings[version])
+    next = reads.getRespEncoded(burst, respOutputs[version])
   } catch {
     // The error is reported when the requests are answered one by one.
   }

@@ -51,13 +51,13 @@ export class DatabaseWrites implements QueuedDatabase {
     return this.#library?.hasIndexes === true ? 1 : batchBytesMax
   }
 
-  putPlaced(bursts: readonly Spans[]): Promise<unknown> {
+  putZeroCopy(bursts: readonly Spans[]): Promise<unknown> {
     try {
       const space = this.databases.spaceOf(0)
       const written =
         bursts.length === 1
-          ? space.putPlaced(bursts[0] as Spans, false)
-          : Promise.all(bursts.map((puts) => space.putPlaced(puts, false)))
+          ? space.putZeroCopy(bursts[0] as Spans, false)
+          : Promise.all(bursts.map((puts) => space.putZeroCopy(puts, false)))
       return this.#reports ? this.#report(written, changesOf(bursts.flatMap(writesAt), Date.now())) : written
     } catch (error) {
       return Promise.reject(error)

@@ -44,7 +44,7 @@ export const swappedBy = (order: readonly number[]): number[] => order.filter((f
 /** Writes that are stored all or none, or puts that lie in the buffer of a request. */
 export type Writes = readonly Write[] | Spans
 
-export const isPlaced = (writes: Writes): writes is Spans => 'spans' in writes
+export const isZeroCopy = (writes: Writes): writes is Spans => 'spans' in writes
 
 /** The puts as writes whose keys and values are views of `source`. */
 export function writesAt({ source, spans, from, count }: Spans): Write[] {
@@ -58,7 +58,7 @@ export function writesAt({ source, spans, from, count }: Spans): Write[] {
 /** The last write of the record `shard`. */
 export function recordWriteIn(all: readonly Writes[]): Write | undefined {
   let last: Write | undefined
-  for (const writes of all) if (!isPlaced(writes)) for (const write of writes) if (isRecordWrite(write)) last = write
+  for (const writes of all) if (!isZeroCopy(writes)) for (const write of writes) if (isRecordWrite(write)) last = write
   return last
 }
 
@@ -184,11 +184,11 @@ export class Databases {
       ids[database] ??= this.#idOf(database, isPut, idOf)
     }
     for (const writes of all) {
-      if (isPlaced(writes)) note(0, true)
+      if (isZeroCopy(writes)) note(0, true)
       else for (const { type, space } of writes) note(space, type === 'put')
     }
     for (const writes of all) {
-      if (isPlaced(writes)) batch.putPlaced(ids[0] as number, writes)
+      if (isZeroCopy(writes)) batch.putZeroCopy(ids[0] as number, writes)
       else for (const write of writes) if (!isRecordWrite(write)) addWrite(batch, ids[write.space], write)
     }
     for (const database of swappedBy(order ?? [])) batch.put(systemSpace, swapKeyOf(database), 'true')

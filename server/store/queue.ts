@@ -43,7 +43,7 @@ import type { WriteLock } from './write-lock.ts'
 /** The operations that the queue needs of a database. */
 export interface QueuedDatabase {
   /** Puts of keys and values that lie in chunks of bytes, each of them a write of its own. */
-  putPlaced(bursts: readonly Spans[]): Promise<unknown>
+  putZeroCopy(bursts: readonly Spans[]): Promise<unknown>
   /**
    * Calls `run` once, on a source that shows all earlier batches, and writes the result. With `mayBlock`, the reads of
    * the source wait for the disk.
@@ -90,7 +90,7 @@ interface Waiting {
   readonly isUrgent?: true
 }
 
-type Placed = Omit<Waiting, 'decision'> & { readonly puts: Spans }
+type ZeroCopyPuts = Omit<Waiting, 'decision'> & { readonly puts: Spans }
 
 export interface QueueOptions {
   /** Calls back at the end of this turn of the event loop, when all its requests have arrived. */
@@ -119,10 +119,10 @@ export class DecisionQueue {
    * Bursts of plain SETs. They are written before `#waiting`, so a burst that arrives after a decision is turned into a
    * decision, to keep the order.
    */
-  #placed: Placed[] = []
+  #zeroCopy: ZeroCopyPuts[] = []
   #waiting: Waiting[] = []
   #postponed: Waiting[] = []
-  /** The number and size of the writes in `#placed` and `#waiting`. */
+  /** The number and size of the writes in `#zeroCopy` and `#waiting`. */
   #count = 0
   #bytes = 0
   /** The size of the decisions that have left `#waiting` without having run, and of the calls that wait for the lock. */
@@ -159,16 +159,16 @@ export class DecisionQueue {
   }
 
   /** If the queue is empty, the database executes the puts at once. */
-  putPlaced(puts: Spans): Promise<void> {
-    if (this.#lock?.isReleased === false) return this.#after(this.#lock, bytesOf(puts), () => this.putPlaced(puts))
+  putZeroCopy(puts: Spans): Promise<void> {
+    if (this.#lock?.isReleased === false) return this.#after(this.#lock, bytesOf(puts), () => this.putZeroCopy(puts))
     if (this.#waiting.length > 0) return this.decide(placedDecision(puts), false)
-    if (!this.#isAlwaysSynced && !this.#isBlocked && this.#placed.length === 0) {
+    if (!this.#isAlwaysSynced && !this.#isBlocked && this.#zeroCopy.length === 0) {
       for (const observer of this.#observers) observer.written(puts)
-      return this.#database.putPlaced([puts]) as Promise<void>
+      return this.#database.putZeroCopy([puts]) as Promise<void>
     }
     this.#separate(false)
     return new Promise((resolve, reject) => {
-      this.#placed.push({ puts, resolve: resolve as () => void, reject })
+      this.#zeroCopy.push({ puts, resolve: resolve as () => void, reject })
       this.#added(puts.count - puts.from, puts.source.length)
     })
   }
@@ -215,7 +215,7 @@ export class DecisionQueue {
   /** Synced and unsynced writes go into separate batches. While `#isBlocked`, they gather in one synced batch. */
   #separate(sync: boolean): void {
     if (sync !== this.#sync) this.#run(true)
-    this.#sync = this.#placed.length + this.#waiting.length > 0 ? this.#sync || sync : sync
+    this.#sync = this.#zeroCopy.length + this.#waiting.length > 0 ? this.#sync || sync : sync
   }
 
   /** Counts a new call, and schedules the batch: for the end of the turn, or earlier if it is full. */
@@ -240,21 +240,21 @@ export class DecisionQueue {
    * it to begin. That flag is unrelated to urgent decisions.
    */
   #run(isUrgent = false): void {
-    const [placed, waiting, sync] = [this.#placed, this.#waiting, this.#sync]
-    if (this.#isBlocked || placed.length + waiting.length === 0) return
+    const [zeroCopy, waiting, sync] = [this.#zeroCopy, this.#waiting, this.#sync]
+    if (this.#isBlocked || zeroCopy.length + waiting.length === 0) return
     if ((sync || this.#isAlwaysSynced) && this.#syncing > 0 && !isUrgent) return
-    this.#placed = []
+    this.#zeroCopy = []
     this.#waiting = []
     this.#count = this.#bytes = 0
     this.#heldBytes += bytesIn(waiting)
-    if (placed.length > 0) void this.#track(this.#writePlaced(placed))
+    if (zeroCopy.length > 0) void this.#track(this.#writeZeroCopy(zeroCopy))
     if (waiting.length > 0) void this.#track(this.#decideAll(waiting, sync))
   }
 
-  async #writePlaced(all: readonly Placed[]): Promise<void> {
+  async #writeZeroCopy(all: readonly ZeroCopyPuts[]): Promise<void> {
     const checkRoom = roomCheckOf(this.#database)
     let bytes = 0
-    const placed = all.filter(({ puts, reject }) => {
+    const zeroCopy = all.filter(({ puts, reject }) => {
       try {
         checkServed(puts, this.#database.ownership?.())
         checkRoom(bytes + bytesOf(puts))
@@ -267,10 +267,10 @@ export class DecisionQueue {
       return true
     })
     try {
-      if (placed.length > 0) await this.#counted(this.#database.putPlaced(placed.map(({ puts }) => puts)), false)
-      for (const { resolve } of placed) resolve(undefined)
+      if (zeroCopy.length > 0) await this.#counted(this.#database.putZeroCopy(zeroCopy.map(({ puts }) => puts)), false)
+      for (const { resolve } of zeroCopy) resolve(undefined)
     } catch (error) {
-      for (const { reject } of placed) reject(error)
+      for (const { reject } of zeroCopy) reject(error)
     }
   }
 

@@ -2,8 +2,8 @@
 //
 // 1. Each source of the store carries the ownership of the state that it shows. That of a decision includes the entries
 //    that are only proposed, and the earlier decisions of its batch.
-// 2. The commands of clients (execute/slots.ts), `putPlaced` and `getFramed` are checked against it. All other calls of
-//    the store reach every key, which is how a move copies and deletes them.
+// 2. The commands of clients (execute/slots.ts), `putZeroCopy` and `getRespEncoded` are checked against it.
+//    All other calls of the store reach every key, which is how a move copies and deletes them.
 
 import { putFlags, type Source } from '../../lib/base/source.ts'
 import type { Spans } from '../../lib/base/spans.ts'
@@ -22,7 +22,7 @@ export interface OwnedSource extends Source {
   readonly ownership?: Ownership | undefined
 }
 
-/** `putPlaced` has written nothing, because one of the keys is not served. */
+/** `putZeroCopy` has written nothing, because one of the keys is not served. */
 export const notServed = new Error('This shard does not serve the slot of a key.')
 
 const recordKey = Buffer.from(shardRecordKey)

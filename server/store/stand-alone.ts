@@ -122,8 +122,8 @@ export class DatabaseStore implements Store {
     return this.#queue.isLocked
   }
 
-  putPlaced(puts: Spans): Promise<void> {
-    return this.#queue.putPlaced(puts)
+  putZeroCopy(puts: Spans): Promise<void> {
+    return this.#queue.putZeroCopy(puts)
   }
 
   discard(bytes: Uint8Array): void {
@@ -168,7 +168,7 @@ export class DatabaseStore implements Store {
 const readsOf = (databases: Databases): Reads => ({
   isCurrent: true,
   barrier: () => undefined,
-  getFramed: (keys, framed) => databases.spaceOf(0).getFramed(keys, framed),
+  getRespEncoded: (keys, respOutput) => databases.spaceOf(0).getRespEncoded(keys, respOutput),
   latest: (isShortOnly) => databases.source(false, isShortOnly === true ? 'short' : undefined),
   snapshot: () => databases.source(true),
   pin: async () => databases.source(true),

@@ -175,11 +175,11 @@ export interface Reads {
    */
   barrier(): Promise<unknown> | undefined
   /**
-   * Encodes the values of keys in database 0 as RESP bulk strings into `framed`. Returns the index of the first item
+   * Encodes the values of keys in database 0 as RESP bulk strings into `respOutput`. Returns the index of the first item
    * without a reply, because the target is full, the value is not in memory or its slot is not served. Undefined if no
    * item can be answered.
    */
-  getFramed(keys: Spans, framed: Framed): number | undefined
+  getRespEncoded(keys: Spans, respOutput: RespOutput): number | undefined
   /** Valid until the event loop continues. With `isShortOnly`, a long value is a CacheMiss. */
   latest(isShortOnly?: boolean): Source
   /** Its reads may fail with errors from which `recover` recovers. */
@@ -276,7 +276,7 @@ export interface Store extends BasicStore {
   readonly reads: Reads
   readsAt(consistency: ReadConsistency): Reads
   /** Puts into database 0 of keys and values that lie in a chunk of bytes, each of them a write of its own. */
-  putPlaced(puts: Spans): Promise<void>
+  putZeroCopy(puts: Spans): Promise<void>
   /** Frees the memory of a long value at once, instead of leaving it to the garbage collector. */
   discard(bytes: Uint8Array): void
   /** Undefined if the engine does not run in this process. */
@@ -290,10 +290,10 @@ export function dataBytesOf(store: Pick<Store, 'engineStats'>): number {
 }
 
 /**
- * Where `getFramed` writes its replies, one after the other.
+ * Where `getRespEncoded` writes its replies, one after the other.
  * @internal
  */
-export interface Framed {
+export interface RespOutput {
   readonly target: Uint8Array
   /** The reply for a missing key. */
   readonly missing: Uint8Array

@@ -59,7 +59,7 @@ void CheckDisjoint(const Tables& tables) {
   }
 }
 
-size_t StratumOf(const MergeFacts& facts, Sequence sequence) {
+size_t StripeOf(const MergeFacts& facts, Sequence sequence) {
   return static_cast<size_t>(std::count_if(facts.snapshots.begin(), facts.snapshots.end(),
                                            [&](Sequence at) { return at < sequence; }));
 }
@@ -68,9 +68,9 @@ size_t StratumOf(const MergeFacts& facts, Sequence sequence) {
 std::vector<Entry> KeptAtTheLowestLevel(const TableContents& contents, const MergeFacts& facts) {
   std::vector<Entry> kept;
   for (const Entry& entry : contents.entries) {
-    const size_t stratum = StratumOf(facts, entry.sequence);
+    const size_t stripe = StripeOf(facts, entry.sequence);
     const auto hides = [&](Sequence other) {
-      return other > entry.sequence && StratumOf(facts, other) == stratum;
+      return other > entry.sequence && StripeOf(facts, other) == stripe;
     };
     const bool older = std::any_of(
         contents.entries.begin(), contents.entries.end(),
@@ -79,7 +79,7 @@ std::vector<Entry> KeptAtTheLowestLevel(const TableContents& contents, const Mer
         contents.ranges.begin(), contents.ranges.end(), [&](const RangeTombstone& range) {
           return range.start <= entry.key && entry.key < range.end && hides(range.sequence);
         });
-    const bool gone = stratum == 0 && (IsTombstone(entry.kind) || IsExpired(entry));
+    const bool gone = stripe == 0 && (IsTombstone(entry.kind) || IsExpired(entry));
     if (older || covered || gone) continue;
     kept.push_back(entry);
     if (IsExpired(entry)) kept.back() = {entry.key, entry.sequence, Kind::kTombstone, ""};
@@ -128,7 +128,7 @@ void CheckBottom(const JobBench& bench, const MergeFacts& facts, const Tables& t
   }
   ASSERT_EQ(last, KeptForSnapshot(bench.history, facts));
   for (const RangeTombstone& range : contents.ranges) {
-    ASSERT_GT(StratumOf(facts, range.sequence), 0u);
+    ASSERT_GT(StripeOf(facts, range.sequence), 0u);
   }
 }
 

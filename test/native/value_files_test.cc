@@ -1,4 +1,4 @@
-// Value files: flushes write them, compactions count their garbage, and collections remove it.
+// Value files: flushes write them, compactions count their garbage, and value GC removes it.
 #include "core/table/value_files.h"
 
 #include "core/table/entry.h"
@@ -43,15 +43,15 @@ class ValueFilesTest : public testing::TestWithParam<Compression> {
     runs_.assign(1, bench_.Open(job.outputs, bench_.result));
   }
 
-  CollectionJob MakeCollection() {
-    CollectionJob job{&bench_.fs, files_, runs_, bench_.NewOutput(), {}};
+  ValueGcJob MakeValueGc() {
+    ValueGcJob job{&bench_.fs, files_, runs_, bench_.NewOutput(), {}};
     job.table.compression = GetParam();
     return job;
   }
 
   void CollectGarbage() {
-    const CollectionJob job = MakeCollection();
-    ASSERT_OK(RunCollection(job, &bench_.progress, &bench_.result));
+    const ValueGcJob job = MakeValueGc();
+    ASSERT_OK(RunValueGc(job, &bench_.progress, &bench_.result));
     files_ = bench_.Open({job.output}, bench_.result);
   }
 
@@ -116,7 +116,7 @@ TEST_P(ValueFilesTest, AFlushSeparatesExactlyTheLargeValues) {
   ExpectHistory();
 }
 
-TEST_P(ValueFilesTest, ACollectionKeepsWhatACompactionDidNotCountAsGarbage) {
+TEST_P(ValueFilesTest, ValueGcKeepsWhatACompactionDidNotCountAsGarbage) {
   const uint64_t bytes = files_[0]->properties().data_bytes + files_[1]->properties().data_bytes;
   Compact(false);
   uint64_t garbage = 0;
@@ -127,7 +127,7 @@ TEST_P(ValueFilesTest, ACollectionKeepsWhatACompactionDidNotCountAsGarbage) {
   ExpectHistory();
 }
 
-TEST_P(ValueFilesTest, ACollectionKeepsTheValuesOfHiddenReferences) {
+TEST_P(ValueFilesTest, ValueGcKeepsTheValuesOfHiddenReferences) {
   CollectGarbage();
   EXPECT_EQ(bench_.result.entries_dropped, 0u);
   ExpectHistory();
@@ -170,9 +170,9 @@ TEST_P(ValueFilesTest, AFailedFlushLeavesNoFile) {
   ExpectNoFileAfterFailures([&] { return RunFlush(job, &bench_.progress, &bench_.result); });
 }
 
-TEST_P(ValueFilesTest, AFailedCollectionLeavesNoFile) {
-  const CollectionJob job = MakeCollection();
-  ExpectNoFileAfterFailures([&] { return RunCollection(job, &bench_.progress, &bench_.result); });
+TEST_P(ValueFilesTest, AFailedValueGcLeavesNoFile) {
+  const ValueGcJob job = MakeValueGc();
+  ExpectNoFileAfterFailures([&] { return RunValueGc(job, &bench_.progress, &bench_.result); });
 }
 
 }  // namespace

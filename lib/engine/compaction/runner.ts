@@ -166,7 +166,7 @@ function startMerge(compaction: Compaction, table: native.TableOptions, context:
 function startValueGc(valueGc: Compaction, table: native.TableOptions, context: CompactionRunnerContext): Started {
   const { engine, tree } = context
   const output = newFile(context)
-  const job = native.collectJob(engine, {
+  const job = native.valueGcJob(engine, {
     files: runsOf(valueGc.inputs, tree).flat(),
     runs: runsOf(searchedBy(valueGc, tree), tree),
     output,

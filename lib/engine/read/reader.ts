@@ -43,7 +43,7 @@ export interface ReaderContext {
 type Key = string | Uint8Array
 
 /** The buffers for replies that are written one after the other, ready to be sent. */
-export interface Framed {
+export interface RespOutput {
   readonly target: Uint8Array
   /** The reply for a missing key. */
   readonly missing: Uint8Array
@@ -259,14 +259,14 @@ export class Reader {
   }
 
   /**
-   * Writes the values of several keys to the target as RESP bulk strings (native getFramed). Returns the number of the
+   * Writes the values of several keys to the target as RESP bulk strings. Returns the number of the
    * first unanswered key.
    */
-  getFramed({ source, spans, from, count }: Spans, framed: Framed): number {
+  getRespEncoded({ source, spans, from, count }: Spans, respOutput: RespOutput): number {
     const { engine, space, clock } = this.#context
-    const { target, missing, ends } = framed
+    const { target, missing, ends } = respOutput
     return attempt(() =>
-      native.getFramed(engine, space, -1, clock(), tiers.noWait, source, spans, from, count, target, missing, ends)
+      native.getRespEncoded(engine, space, -1, clock(), tiers.noWait, source, spans, from, count, target, missing, ends)
     )
   }
 

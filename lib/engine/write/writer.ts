@@ -96,12 +96,12 @@ export class Writer {
   }
 
   /** Stores keys and values that are spans of one buffer. Each put is a separate write. */
-  putPlaced(space: number, puts: Spans, sync: boolean): Promise<void> {
+  putZeroCopy(space: number, puts: Spans, sync: boolean): Promise<void> {
     const refusal = this.#refusal() ?? this.#context.health.refusal
     if (refusal !== undefined) return Promise.reject(refusal)
     if (this.#batch.operations + puts.count - puts.from > limits.slicedOperations && this.#group !== undefined)
       this.#submit()
-    this.#batch.putPlaced(space, puts)
+    this.#batch.putZeroCopy(space, puts)
     return this.#join(sync)
   }
 

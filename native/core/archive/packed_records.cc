@@ -1,4 +1,4 @@
-// Packing and unpacking of the records in the chunks of an archive.
+// Packing and unpacking of the records in the log objects of an archive.
 #include "core/archive/packed_records.h"
 
 #include <algorithm>

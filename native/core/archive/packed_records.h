@@ -1,4 +1,4 @@
-// Packed records: consecutive entries of the write-ahead log, as a chunk of an archive stores them
+// Packed records: consecutive entries of the write-ahead log, as a log object stores them
 // after its header (lib/backup/archive/log-object.ts).
 //
 // body      block*

@@ -1,5 +1,5 @@
-// Flush, compaction and collection: jobs that write tables from sorted entries and drop entries that no reader
-// needs.
+// Flush, compaction and value GC: jobs that write tables from sorted entries and drop entries that
+// no reader needs.
 //
 // They decide by the rules below and by facts that the TypeScript code passes in. They read neither
 // clocks nor random numbers.
@@ -23,11 +23,12 @@ struct OutputFile {
   FileId id{};
 };
 
-// The live snapshots divide the sequences into strata. All entries between two neighbouring
-// snapshots form one stratum. An entry keeps its sequence for ever, or is dropped by these rules:
+// The live snapshots divide the sequences into snapshot stripes. All entries between two
+// neighbouring snapshots form one stripe. An entry keeps its sequence for ever, or is dropped by
+// these rules:
 //
-// 1. Of the entries of one key in one stratum, only the newest is kept.
-// 2. An entry is dropped if a newer range tombstone of the same stratum covers it.
+// 1. Of the entries of one key in one stripe, only the newest is kept.
+// 2. An entry is dropped if a newer range tombstone of the same stripe covers it.
 // 3. A tombstone that is older than every snapshot is dropped if no deeper level outside of the job
 //    can contain its key. An expired entry counts as a tombstone. If it has to be kept, it is
 //    replaced by one.
@@ -95,7 +96,7 @@ struct CompactionJob {
 // offset.
 Status RunCompaction(const CompactionJob& job, JobProgress* progress, JobResult* result);
 
-struct CollectionJob {
+struct ValueGcJob {
   FileSystem* fs = nullptr;
   std::vector<std::shared_ptr<TableReader>> files;  // the value files to replace
   // All tables of the database, in runs as for a compaction. A missing one would lose its values.
@@ -105,6 +106,6 @@ struct CollectionJob {
 };
 // Copies the values that a table refers to into one new value file, even if no reader sees the
 // reference. It does not read the other values, and writes no file if there are only those.
-Status RunCollection(const CollectionJob& job, JobProgress* progress, JobResult* result);
+Status RunValueGc(const ValueGcJob& job, JobProgress* progress, JobResult* result);
 
 }  // namespace varve

@@ -11,7 +11,7 @@ namespace {
 
 using Fragment = RangeTombstones::Fragment;
 
-constexpr size_t kNoStratum = SIZE_MAX;
+constexpr size_t kNoStripe = SIZE_MAX;
 
 }  // namespace
 
@@ -31,7 +31,7 @@ bool DeeperSpans::MayOverlap(Slice start, Slice end, bool end_inclusive) {
 MergeRules::MergeRules(const MergeFacts& facts, const std::vector<RangeSpan>& ranges)
     : facts_(facts), deeper_(facts) {
   if (ranges.empty()) return;
-  // A fragment needs only the newest sequence of each stratum: all readers that see an older one
+  // A fragment needs only the newest sequence of each stripe: all readers that see an older one
   // also see that one.
   ranges_ = RangeTombstones::Fragmented(ranges, &facts.snapshots);
   ChooseRanges();
@@ -43,13 +43,13 @@ void MergeRules::ChooseRanges() {
   for (const Fragment& fragment : ranges_.fragments()) {
     const bool hides_deeper = deeper.MayOverlap(fragment.start, fragment.end);
     for (size_t i = 0; i < fragment.count(); ++i) {
-      const size_t stratum = StratumOf(fragment.sequence(i));
-      if (stratum == 0 && !hides_deeper) continue;
+      const size_t stripe = StripeOf(fragment.sequence(i));
+      if (stripe == 0 && !hides_deeper) continue;
       kept.push_back({fragment.start, fragment.end, fragment.sequence(i)});
       if (!hides_deeper) {
-        ranges_kept_for_ = std::max(ranges_kept_for_, SnapshotBelow(stratum));
+        ranges_kept_for_ = std::max(ranges_kept_for_, SnapshotBelow(stripe));
       } else if (i > 0) {
-        const Sequence over = SnapshotBelow(StratumOf(fragment.sequence(i - 1)));
+        const Sequence over = SnapshotBelow(StripeOf(fragment.sequence(i - 1)));
         ranges_kept_for_ = std::max(ranges_kept_for_, over);
       }
     }
@@ -57,7 +57,7 @@ void MergeRules::ChooseRanges() {
   kept_ranges_ = RangeTombstones::Fragmented(kept);
 }
 
-size_t MergeRules::StratumOf(Sequence sequence) const {
+size_t MergeRules::StripeOf(Sequence sequence) const {
   const std::vector<Sequence>& snapshots = facts_.snapshots;
   if (snapshots.empty()) return 0;
   return static_cast<size_t>(std::lower_bound(snapshots.begin(), snapshots.end(), sequence) -
@@ -82,26 +82,26 @@ void MergeRules::FindRangeOver(Slice key) {
 
 MergeRules::Verdict MergeRules::Decide(Slice key, bool newest, uint64_t trailer, Slice value) {
   const Sequence sequence = TrailerSequence(trailer);
-  const size_t stratum = StratumOf(sequence);
-  // The stratum of the next newer entry or tombstone that hides this entry. The snapshot below that
-  // stratum is the last one that sees the entry.
-  size_t hidden_from = newest ? kNoStratum : stratum_;
+  const size_t stripe = StripeOf(sequence);
+  // The stripe of the next newer entry or tombstone that hides this entry. The snapshot below that
+  // stripe is the last one that sees the entry.
+  size_t hidden_from = newest ? kNoStripe : stripe_;
   if (newest && !ranges_.empty()) FindRangeOver(key);
-  if (hidden_from == stratum) return {};
-  stratum_ = stratum;
+  if (hidden_from == stripe) return {};
+  stripe_ = stripe;
   if (covering_ != nullptr) {
     const size_t above = covering_->CountAbove(sequence);
-    if (above > 0) hidden_from = std::min(hidden_from, StratumOf(covering_->sequence(above - 1)));
-    if (hidden_from == stratum) return {};
+    if (above > 0) hidden_from = std::min(hidden_from, StripeOf(covering_->sequence(above - 1)));
+    if (hidden_from == stripe) return {};
   }
   Verdict verdict;
   verdict.is_kept = true;
-  if (hidden_from != kNoStratum) verdict.kept_for = SnapshotBelow(hidden_from);
+  if (hidden_from != kNoStripe) verdict.kept_for = SnapshotBelow(hidden_from);
   if (!IsDeleted(TrailerKind(trailer), value)) return verdict;
   verdict.becomes_tombstone = !IsTombstone(TrailerKind(trailer));
   if (deeper_.MayHold(key)) return verdict;
-  if (stratum == 0) return {};
-  verdict.kept_for = SnapshotBelow(stratum);
+  if (stripe == 0) return {};
+  verdict.kept_for = SnapshotBelow(stripe);
   return verdict;
 }
 

@@ -53,10 +53,10 @@ class MergeRules {
   Sequence ranges_kept_for() const { return ranges_kept_for_; }
 
  private:
-  // The number of snapshots that cannot see `sequence`. Stratum 0 is older than every snapshot.
-  size_t StratumOf(Sequence sequence) const;
-  // The snapshot between this stratum and the next lower one. REQUIRES: stratum > 0.
-  Sequence SnapshotBelow(size_t stratum) const { return facts_.snapshots[stratum - 1]; }
+  // The number of snapshots that cannot see `sequence`. Stripe 0 is older than every snapshot.
+  size_t StripeOf(Sequence sequence) const;
+  // The snapshot between this stripe and the next lower one. REQUIRES: stripe > 0.
+  Sequence SnapshotBelow(size_t stripe) const { return facts_.snapshots[stripe - 1]; }
   bool IsDeleted(Kind kind, Slice value) const;
   void FindRangeOver(Slice key);
   void ChooseRanges();
@@ -69,7 +69,7 @@ class MergeRules {
   size_t fragment_at_ = 0;
   // The fragment over the current key, or nullptr.
   const RangeTombstones::Fragment* covering_ = nullptr;
-  size_t stratum_ = 0;  // of the previous entry of this key
+  size_t stripe_ = 0;  // of the previous entry of this key
 };
 
 }  // namespace varve

@@ -38,16 +38,16 @@ enum class Kind : uint8_t {
   kReference = 6,
   kReferenceExpiring = 7,
   kValue = 8,
-  // The head of a collection (lib/collections/structures), only in databases of format version 3. Its value is
-  // no string, and never goes to a value file.
+  // The head of a collection (lib/collections/structures), only in databases of format version 3.
+  // Its value is no string, and never goes to a value file.
   kPutTyped = 9,
   kPutTypedExpiring = 10,
 };
 inline constexpr bool IsTyped(Kind kind) {
   return kind == Kind::kPutTyped || kind == Kind::kPutTypedExpiring;
 }
-// The first byte of the head of a string that is stored in chunks (lib/collections/chunks.ts).
-inline constexpr char kChunkedStringType = 6;
+// The first byte of the head of a paged string (lib/collections/structures/bitmaps/pages.ts).
+inline constexpr char kPagedStringType = 6;
 // Whether the log may contain the kind.
 inline constexpr bool IsKnownKind(uint8_t kind) {
   return (kind >= 1 && kind <= 5) || IsTyped(static_cast<Kind>(kind));

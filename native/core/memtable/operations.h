@@ -48,8 +48,8 @@ Status CheckBatches(Slice payload, uint64_t* operations);
 // Whether the payload puts the head of a collection, before its end or its first invalid byte.
 bool HoldsHeads(Slice payload);
 
-// Whether the payload may change spaces or indexes. The parts of collections are in the system
-// space too, but do not count.
+// Whether the payload may change spaces or indexes. The sub-entries of collections are in the
+// system space too, but do not count.
 bool WritesSystemSpace(Slice payload);
 
 // Applies up to operations_max more operations. Operation i of the payload gets the sequence

@@ -62,7 +62,7 @@ struct Scan::Impl {
     for (;; walk.Pass()) {
       const Found found = walk.Find(visits);
       if (found != Found::kEntry || !walk.is_typed() || walk.options().with_heads) return found;
-      if (!walk.value().empty() && walk.value()[0] == kChunkedStringType) return found;
+      if (!walk.value().empty() && walk.value()[0] == kPagedStringType) return found;
     }
   }
   Status Fill(ReadTier tier, int64_t* visits, ScanPage* page);

@@ -33,7 +33,7 @@ struct ValueSink {
 };
 
 // Added to the size of a key in a page if its entry is a head. Every scan returns the heads of
-// chunked strings. Without `with_heads`, a page with values has such a head as its only entry.
+// paged strings. Without `with_heads`, a page with values has such a head as its only entry.
 inline constexpr uint32_t kHeadMark = uint32_t{1} << 30;
 
 // Memory for the entries of a page. The sizes of entry i are sizes[2i] (key) and sizes[2i + 1]

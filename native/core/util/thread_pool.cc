@@ -1,4 +1,4 @@
-// ThreadPool: the line of queues, and the life of the threads.
+// ThreadPool: the list of ready queues, and the life of the threads.
 #include "core/util/thread_pool.h"
 
 #include <chrono>
@@ -26,17 +26,17 @@ void ThreadPool::Widen(int threads) {
 void ThreadPool::Submit(Queue* queue, Task task) {
   Lock lock(mutex_);
   queue->tasks.push_back(std::move(task));
-  if (!JoinLine(queue)) return;
+  if (!MarkReady(queue)) return;
   FindThread();
-  while (workers_ == 0 && !line_.empty()) RunNext(&lock);
+  while (workers_ == 0 && !ready_.empty()) RunNext(&lock);
 }
 
-bool ThreadPool::JoinLine(Queue* queue) {
-  if (queue->in_line == queue->tasks.size() || queue->in_line + queue->running == queue->width) {
+bool ThreadPool::MarkReady(Queue* queue) {
+  if (queue->ready == queue->tasks.size() || queue->ready + queue->running == queue->width) {
     return false;
   }
-  ++queue->in_line;
-  line_.push_back(queue);
+  ++queue->ready;
+  ready_.push_back(queue);
   return true;
 }
 
@@ -69,30 +69,30 @@ bool ThreadPool::StartThread(bool watches) {
 // Returns true if the workers are stalled, so that this thread has to become one.
 bool ThreadPool::Watch(Lock* lock) {
   bool is_stalled = false;
-  while (!is_stalled && !is_stopping_ && !line_.empty()) {
+  while (!is_stalled && !is_stopping_ && !ready_.empty()) {
     const size_t before = tasks_started_;
     stopped_.wait_for(*lock, std::chrono::milliseconds(options_.stall_ms),
                       [this] { return is_stopping_; });
-    is_stalled = tasks_started_ == before && !line_.empty();
+    is_stalled = tasks_started_ == before && !ready_.empty();
   }
-  is_watched_ = is_stalled && line_.size() > 1 && StartThread(true);
+  is_watched_ = is_stalled && ready_.size() > 1 && StartThread(true);
   if (is_stalled) ++workers_;
   return is_stalled;
 }
 
 void ThreadPool::Work(Lock* lock) {
   do {
-    while (!line_.empty()) RunNext(lock);
+    while (!ready_.empty()) RunNext(lock);
   } while (Sleep(lock));
   --workers_;
 }
 
 void ThreadPool::RunNext(Lock* lock) {
-  Queue* const queue = line_.front();
-  line_.pop_front();
+  Queue* const queue = ready_.front();
+  ready_.pop_front();
   Task task = std::move(queue->tasks.front());
   queue->tasks.pop_front();
-  --queue->in_line;
+  --queue->ready;
   ++queue->running;
   ++tasks_started_;
   lock->unlock();
@@ -100,7 +100,7 @@ void ThreadPool::RunNext(Lock* lock) {
   task = queue->after_task;  // a copy, because the queue may be destroyed during the call
   lock->lock();
   --queue->running;
-  JoinLine(queue);
+  MarkReady(queue);
   task();
 }
 

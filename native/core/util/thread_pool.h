@@ -15,7 +15,7 @@
 
 namespace varve {
 
-// 1. Queues take turns: after each task a queue goes to the end of the line. So a long queue does
+// 1. Round robin: after each task a queue goes to the end of the ready list. So a long queue does
 //    not delay the others.
 // 2. Beyond `threads_max`, a thread is added only when tasks wait and none has started for
 //    `stall_ms`. So tasks that hang or take long do not starve the others, while any number of
@@ -38,7 +38,7 @@ class ThreadPool {
     // Called after each task, when its captures are destroyed and the pool has left the queue.
     std::function<void()> after_task;
     std::deque<Task> tasks;
-    size_t in_line = 0, running = 0;
+    size_t ready = 0, running = 0;
   };
 
   explicit ThreadPool(const Options& options) : options_(options) {}
@@ -59,7 +59,7 @@ class ThreadPool {
   };
 
   // REQUIRES, for all of these: the mutex is held.
-  bool JoinLine(Queue* queue);
+  bool MarkReady(Queue* queue);
   void FindThread();
   bool StartThread(bool watches);
   bool Watch(Lock* lock);
@@ -69,7 +69,7 @@ class ThreadPool {
 
   std::mutex mutex_;
   Options options_;
-  std::deque<Queue*> line_;  // a queue appears once for each task that it may start
+  std::deque<Queue*> ready_;  // a queue appears once for each task that it may start
   // The thread that fell asleep last is woken first, so that surplus threads end.
   std::vector<Sleeper*> sleepers_;
   std::list<Thread> threads_, ended_;

@@ -264,8 +264,8 @@ export class ClusterMember implements Store {
     return this.#writes.isLocked
   }
 
-  putPlaced(puts: Spans): Promise<void> {
-    return this.#writes.putPlaced(puts).catch(this.#disks.refer)
+  putZeroCopy(puts: Spans): Promise<void> {
+    return this.#writes.putZeroCopy(puts).catch(this.#disks.refer)
   }
 
   write(operations: readonly StoreOperation[]): Promise<void> {

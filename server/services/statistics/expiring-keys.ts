@@ -10,7 +10,7 @@ import { fnv1a } from '../../../lib/base/hash.ts'
 import type { Spans } from '../../../lib/base/spans.ts'
 import type { Write } from '../../../lib/engine/write/workspace/write-set.ts'
 import { spells } from '../../protocol/request.ts'
-import { isPlaced } from '../../store/databases.ts'
+import { isZeroCopy } from '../../store/databases.ts'
 import { databaseIndexes, type Store, type WriteObserver } from '../../store/store.ts'
 import { leads } from '../../topology/view.ts'
 import { DeletedRanges } from '../notifications/deleted-ranges.ts'
@@ -66,7 +66,7 @@ export class ExpiringKeys implements WriteObserver {
   }
 
   written(writes: readonly Write[] | Spans): void {
-    if (isPlaced(writes)) this.#putPlaced(writes)
+    if (isZeroCopy(writes)) this.#putZeroCopy(writes)
     else for (const operation of writes) this.#perform(operation)
   }
 
@@ -99,7 +99,7 @@ export class ExpiringKeys implements WriteObserver {
     return ((this.#filter[hash >>> filterShift] as number) & (1 << (hash & 31))) === 0 ? undefined : byHash.get(hash)
   }
 
-  #putPlaced({ source, spans, from, count }: Spans): void {
+  #putZeroCopy({ source, spans, from, count }: Spans): void {
     const notes = this.#databases[0] as Notes
     if (notes.byHash.size === 0) return
     for (let i = from; i < count; i++) {

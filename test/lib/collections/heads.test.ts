@@ -122,9 +122,9 @@ describe.each(['in memory', 'replayed', 'flushed', 'compacted'])('heads that are
   test('the reads of the server stop at them', async () => {
     await using db = await filled(place)
     const keys = { source: Buffer.from('azbc'), spans: Uint32Array.of(0, 1, 1, 1, 2, 1, 3, 1), from: 0, count: 4 }
-    expect(db.getFramed(keys, { target: Buffer.alloc(99), missing: Buffer.from('-'), ends: new Uint32Array(4) })).toBe(
-      2
-    )
+    expect(
+      db.getRespEncoded(keys, { target: Buffer.alloc(99), missing: Buffer.from('-'), ends: new Uint32Array(4) })
+    ).toBe(2)
   })
 })
 

@@ -254,9 +254,9 @@ export const validArguments: Record<FunctionName, Make> = {
     const sizes = new Uint32Array([3, 3, 3])
     return [engine, 0, keys, sizes, 0, 3, -1, 0, 2, [bytes(10), bytes(10)], 10, new Int32Array(3)]
   },
-  getFramed: ({ engine }) => {
-    const places = new Uint32Array([0, 3, 3, 3])
-    return [engine, 0, -1, 1, 2, Buffer.from('keykey'), places, 0, 2, bytes(100), bytes(5), new Uint32Array(2)]
+  getRespEncoded: ({ engine }) => {
+    const spans = new Uint32Array([0, 3, 3, 3])
+    return [engine, 0, -1, 1, 2, Buffer.from('keykey'), spans, 0, 2, bytes(100), bytes(5), new Uint32Array(2)]
   },
   encodePuts: () => [bytes(200), 10, 0, Buffer.from('keyvalue'), new Uint32Array([0, 3, 3, 5]), 0, 1],
   openScan: ({ engine }) => [engine, 0, 0, bytes(1), bytes(2), -1, 0],
@@ -286,7 +286,7 @@ export const validArguments: Record<FunctionName, Make> = {
   finishConnection: ({ reactor }) => [reactor, 0],
   closeConnection: ({ reactor }) => [reactor, 0],
   addressesOf: ({ reactor }) => [reactor, 0],
-  collectJob: ({ engine, table }) => {
+  valueGcJob: ({ engine, table }) => {
     const output = { path: '/d/3.sst', id: idOf(3) }
     return [engine, { files: [table], runs: [[table]], output, table: tableOptions }]
   },

@@ -7,7 +7,7 @@ import type { Spans } from '../../../lib/base/spans.ts'
 import { Inbox } from '../../../server/connection/inbox.ts'
 import { Lookahead } from '../../../server/connection/lookahead.ts'
 import { type Burst, burstAt } from '../../../server/protocol/resp-bursts.ts'
-import type { Framed, Reads } from '../../../server/store/store.ts'
+import type { Reads, RespOutput } from '../../../server/store/store.ts'
 import { RawClient, requestOf, respOf } from '../support/raw-client.ts'
 import { atEnd, databaseStore, served } from '../support/served.ts'
 import { stopTurnClock } from '../support/turns.ts'
@@ -23,7 +23,7 @@ function burstOf(...keys: string[]): Burst {
 /** Replies to each key with the key in brackets, up to the key "stop". */
 function storeOf() {
   const calls: string[][] = []
-  const getFramed = ({ source, spans, from, count }: Spans, { target, ends }: Framed) => {
+  const getRespEncoded = ({ source, spans, from, count }: Spans, { target, ends }: RespOutput) => {
     const keys: string[] = []
     let end = 0
     let item = from
@@ -39,7 +39,7 @@ function storeOf() {
     calls.push(keys)
     return item
   }
-  return { calls, store: { getFramed } as unknown as Reads }
+  return { calls, store: { getRespEncoded } as unknown as Reads }
 }
 
 /** A lookahead, and what it has passed on as "count text". */
@@ -111,10 +111,10 @@ test('many connections share few lookups and read current values', async () => {
   stopTurnClock()
   const store = await databaseStore()
   let calls = 0
-  const getFramed = store.reads.getFramed
-  store.reads.getFramed = (...args) => {
+  const getRespEncoded = store.reads.getRespEncoded
+  store.reads.getRespEncoded = (...args) => {
     calls++
-    return getFramed(...args)
+    return getRespEncoded(...args)
   }
   const server = await served({ store })
   const peers = await Promise.all(Array.from({ length: 40 }, () => RawClient.connect(server.address)))
@@ -166,12 +166,12 @@ test('an inbox returns its input in chunks, and by lines on request', () => {
 
 test('a chunk that was decoded before its turn is not replaced by the next one', async () => {
   const store = await databaseStore()
-  const putPlaced = store.putPlaced.bind(store)
+  const putZeroCopy = store.putZeroCopy.bind(store)
   // Slow writes, so that turns exceed their time and chunks arrive in between.
-  store.putPlaced = (...args) => {
+  store.putZeroCopy = (...args) => {
     const until = performance.now() + 1
     while (performance.now() < until);
-    return putPlaced(...args)
+    return putZeroCopy(...args)
   }
   const server = await served({ store })
   const sockets = await Promise.all(

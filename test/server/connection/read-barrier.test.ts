@@ -8,11 +8,11 @@ import { stopTurnClock } from '../support/turns.ts'
 /** A database that can only be read after a read barrier. The test decides when barriers complete. */
 async function barrierStore() {
   const store = await databaseStore()
-  const read = store.reads.getFramed
+  const read = store.reads.getRespEncoded
   const state = { barriers: 0, lookups: 0, held: Promise.resolve(), error: undefined as Error | undefined }
   Object.assign(store.reads, { isCurrent: false })
   let shared: Promise<void> | undefined
-  store.reads.getFramed = (...args) => {
+  store.reads.getRespEncoded = (...args) => {
     state.lookups++
     return read(...args)
   }

@@ -21,15 +21,15 @@ async function peerOf(store: Store, options = {}): Promise<RawClient> {
 async function countedStore() {
   const store = await databaseStore()
   const calls = { reads: 0, puts: 0 }
-  const getFramed = store.reads.getFramed
-  const putPlaced = store.putPlaced.bind(store)
-  store.reads.getFramed = (...args) => {
+  const getRespEncoded = store.reads.getRespEncoded
+  const putZeroCopy = store.putZeroCopy.bind(store)
+  store.reads.getRespEncoded = (...args) => {
     calls.reads++
-    return getFramed(...args)
+    return getRespEncoded(...args)
   }
-  store.putPlaced = (...args) => {
+  store.putZeroCopy = (...args) => {
     calls.puts++
-    return putPlaced(...args)
+    return putZeroCopy(...args)
   }
   return { store, calls }
 }
@@ -119,8 +119,8 @@ test('statistics and the slow log include the requests of bursts', async () => {
 
 test('each request of a refused burst gets its own reply', async () => {
   const store = await databaseStore()
-  store.putPlaced = () => Promise.reject(new NotGranted())
-  store.reads.getFramed = () => {
+  store.putZeroCopy = () => Promise.reject(new NotGranted())
+  store.reads.getRespEncoded = () => {
     throw new Error('unreadable')
   }
   const peer = await peerOf(store)

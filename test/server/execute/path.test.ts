@@ -206,7 +206,7 @@ test('a plain GET that needs the disk loads the keys of the next ones with it', 
   const ask = await connect()
   const { latest, snapshot } = store.reads
   const prefetched: string[] = []
-  store.reads.getFramed = () => undefined
+  store.reads.getRespEncoded = () => undefined
   store.reads.latest = () => (prefetched.length > 0 ? latest() : cold(latest() as Snapshot))
   store.reads.snapshot = () =>
     Object.assign(snapshot(), { prefetch: async (_: number, keys: Buffer[]) => prefetched.push(...keys.map(String)) })

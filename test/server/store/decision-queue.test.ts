@@ -37,7 +37,7 @@ class FakeDatabase implements QueuedDatabase {
   refusalOf = (): undefined => undefined
   roomBytes = (): number => 2 ** 26
 
-  async putPlaced(runs: readonly Spans[]): Promise<void> {
+  async putZeroCopy(runs: readonly Spans[]): Promise<void> {
     this.log.push(runs.map(({ source, from, count }) => `${count - from} in ${Buffer.from(source)}`).join(', '))
   }
 
@@ -64,7 +64,7 @@ const update = (key: string): Decision => ({
   keys: [Buffer.from(key)],
   decide: (view: DecisionView) => view.put(Buffer.from(key), view.get(Buffer.from(key))?.value ?? Buffer.alloc(0))
 })
-const placed = (key: string): Spans => ({
+const zeroCopy = (key: string): Spans => ({
   source: Buffer.from(key),
   spans: Uint32Array.of(0, 1, 0, 1),
   from: 0,
@@ -105,14 +105,14 @@ test('group commit: writes collect during a sync, and the next batch begins befo
   expect(seen.slice(3)).toEqual(['answered b', 'answered c'])
 })
 
-test('placed puts keep their order among writes and decisions', async () => {
+test('zero-copy puts keep their order among writes and decisions', async () => {
   const { database, queue, decide } = start()
   const { warm } = database.cool()
-  const calls: Promise<unknown>[] = [queue.putPlaced(placed('x'))]
+  const calls: Promise<unknown>[] = [queue.putZeroCopy(zeroCopy('x'))]
   expect(database.log).toEqual(['1 in x'])
-  calls.push(decide(put('a')), queue.putPlaced(placed('y')), decide(update('b')), queue.putPlaced(placed('z')))
+  calls.push(decide(put('a')), queue.putZeroCopy(zeroCopy('y')), decide(update('b')), queue.putZeroCopy(zeroCopy('z')))
   await turn()
-  calls.push(queue.putPlaced(placed('v')), queue.putPlaced(placed('w')), decide(put('c')))
+  calls.push(queue.putZeroCopy(zeroCopy('v')), queue.putZeroCopy(zeroCopy('w')), decide(put('c')))
   warm()
   await Promise.all(calls)
   expect(database.log).toEqual(['1 in x', 'a y', 'b z', '1 in v, 1 in w', 'c'])
@@ -183,7 +183,7 @@ test('a batch ends after a slice of work, and the next one begins in the next tu
   }
   const calls = [...'abcde'].map((key) => decide({ ...put(key), units: 3_000 }))
   expect(await endTurn()).toEqual(['a b'])
-  calls.push(queue.putPlaced(placed('f')))
+  calls.push(queue.putZeroCopy(zeroCopy('f')))
   expect(await endTurn()).toEqual(['c d'])
   expect(await endTurn()).toEqual(['e'])
   for (const disk of disks) disk()

@@ -44,7 +44,7 @@ export abstract class MockStore implements Store {
   readonly reads: Reads = {
     isCurrent: false,
     barrier: () => this.barrier(),
-    getFramed: () => undefined,
+    getRespEncoded: () => undefined,
     latest: () => this.source(false),
     snapshot: () => this.source(true),
     pin: () => this.pinned(),
@@ -89,7 +89,7 @@ export abstract class MockStore implements Store {
     return this.decide(writeDecision(operations))
   }
 
-  putPlaced(puts: Spans): Promise<void> {
+  putZeroCopy(puts: Spans): Promise<void> {
     return this.write(writesAt(puts) as StoreOperation[])
   }
 

@@ -7,7 +7,7 @@ import type { Source } from '../../../../lib/base/source.ts'
 import type { Spans } from '../../../../lib/base/spans.ts'
 import type { Member } from '../../../../lib/member/member.ts'
 import { servedEnd } from '../../../store/shard-state.ts'
-import type { Framed, Reads, Snapshot } from '../../../store/store.ts'
+import type { Reads, RespOutput, Snapshot } from '../../../store/store.ts'
 import { type LogIndex, none } from '../../raft/types.ts'
 import type { MemberDatabases } from '../databases.ts'
 import type { Leadership } from '../leadership.ts'
@@ -55,11 +55,11 @@ export class MemberReads implements Reads {
     return ageMs > boundMs ? refresh() : undefined
   }
 
-  getFramed(keys: Spans, framed: Framed): number | undefined {
+  getRespEncoded(keys: Spans, respOutput: RespOutput): number | undefined {
     const { databases } = this.#context
     const { ownership } = databases
     const served = ownership === undefined ? keys : { ...keys, count: servedEnd(keys, 2, ownership) }
-    const next = served.count === keys.from ? undefined : this.#getFramed(served, framed)
+    const next = served.count === keys.from ? undefined : this.#getRespEncoded(served, respOutput)
     return databases.ownership === ownership ? next : undefined
   }
 
@@ -67,16 +67,16 @@ export class MemberReads implements Reads {
    * Undefined also if an entry is due. A value that exists at a later time exists in the applied state too, so only
    * missing keys cost a second lookup.
    */
-  #getFramed(keys: Spans, framed: Framed): number | undefined {
+  #getRespEncoded(keys: Spans, respOutput: RespOutput): number | undefined {
     const { member, databases, time } = this.#context
     if (member.damage !== undefined) return undefined
-    const read = () => databases.spaceOf(0).getFramed(keys, framed)
+    const read = () => databases.spaceOf(0).getRespEncoded(keys, respOutput)
     const dueMs = time.dueMs()
     const next = member.readAt(dueMs, read)
     const count = (next ?? 0) - keys.from
-    if (!hasMissing(framed, count) || !member.mayExpireBy(dueMs)) return next
-    const end = framed.ends[count - 1]
-    return read() === next && framed.ends[count - 1] === end ? next : undefined
+    if (!hasMissing(respOutput, count) || !member.mayExpireBy(dueMs)) return next
+    const end = respOutput.ends[count - 1]
+    return read() === next && respOutput.ends[count - 1] === end ? next : undefined
   }
 
   latest(isShortOnly = false): Source {
@@ -151,7 +151,7 @@ export class MemberReads implements Reads {
 }
 
 /** The reply for a missing key is shorter than that for any value. */
-function hasMissing({ ends, missing }: Framed, count: number): boolean {
+function hasMissing({ ends, missing }: RespOutput, count: number): boolean {
   for (let i = 0, start = 0; i < count; start = ends[i++] as number) if (ends[i] === start + missing.length) return true
   return false
 }

@@ -3,7 +3,7 @@
 import type { Source } from '../../../../lib/base/source.ts'
 import { Workspace } from '../../../../lib/engine/write/workspace/workspace.ts'
 import { type Write, WriteSet } from '../../../../lib/engine/write/workspace/write-set.ts'
-import { isPlaced, recordWriteIn, type Writes, writesAt } from '../../../store/databases.ts'
+import { isZeroCopy, recordWriteIn, type Writes, writesAt } from '../../../store/databases.ts'
 import type { LogIndex } from '../../raft/types.ts'
 
 interface Proposed {
@@ -51,7 +51,8 @@ export class ProposedWrites {
     const set = this.#set
     for (; this.#inSet < this.#entries.length; this.#inSet++) {
       const entry = this.#entries[this.#inSet] as Proposed
-      for (const writes of entry.group) for (const write of isPlaced(writes) ? writesAt(writes) : writes) set.add(write)
+      for (const writes of entry.group)
+        for (const write of isZeroCopy(writes) ? writesAt(writes) : writes) set.add(write)
       entry.end = set.writes.length
     }
     return new Workspace(source, { writes: set })

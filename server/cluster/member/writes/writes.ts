@@ -78,7 +78,7 @@ export class LeaderWrites {
     this.#reads = reads
     this.#applied = applied
     const deciding: QueuedDatabase = {
-      putPlaced: (runs) => this.#propose(runs),
+      putZeroCopy: (runs) => this.#propose(runs),
       decide: (run, { mayBlock }) => this.#decide(run, mayBlock),
       commitInSlices: (workspace, check) => this.#commitInSlices(workspace, check),
       refusalOf: (bytes) => disks.refusal ?? disks.refusalOf(bytes),
@@ -98,8 +98,8 @@ export class LeaderWrites {
     return this.#queue.isLocked
   }
 
-  putPlaced(puts: Spans): Promise<void> {
-    return this.#whenReady(() => this.#queue.putPlaced(puts))
+  putZeroCopy(puts: Spans): Promise<void> {
+    return this.#whenReady(() => this.#queue.putZeroCopy(puts))
   }
 
   /** Writes to the system space. */

@@ -72,11 +72,11 @@ async function scan(store: Store): Promise<boolean> {
 }
 
 async function framedGet(store: ClusterMember): Promise<boolean> {
-  const framed = { target: Buffer.alloc(100), missing: Buffer.from('$-1\r\n'), ends: new Uint32Array(1) }
+  const respOutput = { target: Buffer.alloc(100), missing: Buffer.from('$-1\r\n'), ends: new Uint32Array(1) }
   const keys = { source: key, spans: Uint32Array.of(0, key.length), from: 0, count: 1 }
   await store.reads.barrier()
-  const next = store.reads.getFramed(keys, framed)
-  return next === undefined ? get(store) : framed.target.includes(key)
+  const next = store.reads.getRespEncoded(keys, respOutput)
+  return next === undefined ? get(store) : respOutput.target.includes(key)
 }
 
 async function localGet(store: ClusterMember): Promise<boolean> {

@@ -19,14 +19,14 @@ async function start() {
 test('a write meets a fence that is only in its batch, or only proposed', async () => {
   const { members, leader } = await start()
   const fence = () => leader.shard.change(() => recordAt('fenced'))
-  const outcomes = await Promise.allSettled([leader.putPlaced(set), fence(), leader.putPlaced(set)])
+  const outcomes = await Promise.allSettled([leader.putZeroCopy(set), fence(), leader.putZeroCopy(set)])
   expect(outcomes.map(({ status }) => status)).toEqual(['fulfilled', 'fulfilled', 'rejected'])
   await leader.shard.change(() => recordAt('copying'))
   members.isolate(1)
   const lost = fence().catch(() => 'lost')
   await members.pass(1)
   // Full batches do not wait for the one before them.
-  await expect(leader.putPlaced({ ...set, source: Buffer.alloc(300_000, '{b}v') })).rejects.toBe(notServed)
+  await expect(leader.putZeroCopy({ ...set, source: Buffer.alloc(300_000, '{b}v') })).rejects.toBe(notServed)
   let step: string | undefined
   leader
     .decide({
@@ -42,7 +42,7 @@ test('a write meets a fence that is only in its batch, or only proposed', async 
   await leader.refresh()
   members.leader?.store?.transferLeader(1)
   await members.until(() => leader.leadership.isReady)
-  await leader.putPlaced(set)
+  await leader.putZeroCopy(set)
 })
 
 test('the record follows a snapshot, a restart and the repair of a table', async () => {

@@ -1,4 +1,4 @@
-// RunCollection: rewrites value files without their garbage. jobs.h describes the job.
+// RunValueGc: rewrites value files without their garbage. jobs.h describes the job.
 #include <algorithm>
 
 #include "core/compaction/job_outputs.h"
@@ -60,7 +60,7 @@ class References {
   std::unique_ptr<Cursor> cursor_;
 };
 
-Status CopyReferred(const CollectionJob& job, JobOutputs* outputs, JobProgress* progress,
+Status CopyReferred(const ValueGcJob& job, JobOutputs* outputs, JobProgress* progress,
                     JobResult* result) {
   std::vector<References> runs(job.runs.begin(), job.runs.end());
   JobPace pace(progress);
@@ -88,7 +88,7 @@ Status CopyReferred(const CollectionJob& job, JobOutputs* outputs, JobProgress* 
 
 }  // namespace
 
-Status RunCollection(const CollectionJob& job, JobProgress* progress, JobResult* result) {
+Status RunValueGc(const ValueGcJob& job, JobProgress* progress, JobResult* result) {
   *result = JobResult();
   for (const auto& file : job.files) {
     if (file->properties().values == 0)

@@ -19,11 +19,11 @@ async function memory(): Promise<Database> {
 }
 
 const source = Buffer.from('apple pear é')
-const places = Uint32Array.from([0, 5, 6, 4, 11, 2, 11, 0])
-const framed = (database: Database, target: Buffer, from = 0, count = 4) => {
+const spans = Uint32Array.from([0, 5, 6, 4, 11, 2, 11, 0])
+const respOutput = (database: Database, target: Buffer, from = 0, count = 4) => {
   const ends = new Uint32Array(4)
   const missing = Buffer.from('$-1\r\n')
-  const next = native.getFramed(database.engine, 0, -1, 5, 2, source, places, from, count, target, missing, ends)
+  const next = native.getRespEncoded(database.engine, 0, -1, 5, 2, source, spans, from, count, target, missing, ends)
   return {
     next,
     text: target.toString('utf8', 0, ends[next - from - 1] ?? 0),
@@ -31,22 +31,22 @@ const framed = (database: Database, target: Buffer, from = 0, count = 4) => {
   }
 }
 
-test('getFramed writes replies of the Redis protocol', async () => {
+test('getRespEncoded writes replies of the Redis protocol', async () => {
   const database = await memory()
   database.write({ put: 'apple', value: 'red' }, { put: 'é', value: '' }, { put: '', value: 'nothing' })
   database.write({ put: 'pear', value: 'late', expiresAt: 5 })
   const all = '$3\r\nred\r\n$-1\r\n$0\r\n\r\n$7\r\nnothing\r\n'
-  expect(framed(database, Buffer.alloc(100))).toEqual({ next: 4, text: all, ends: [9, 14, 20, all.length] })
-  expect(framed(database, Buffer.alloc(100), 2, 3)).toEqual({ next: 3, text: '$0\r\n\r\n', ends: [6] })
+  expect(respOutput(database, Buffer.alloc(100))).toEqual({ next: 4, text: all, ends: [9, 14, 20, all.length] })
+  expect(respOutput(database, Buffer.alloc(100), 2, 3)).toEqual({ next: 3, text: '$0\r\n\r\n', ends: [6] })
   for (let room = 0; room < all.length; room++) {
-    const { next, text } = framed(database, Buffer.alloc(room))
+    const { next, text } = respOutput(database, Buffer.alloc(room))
     expect(next).toBeLessThan(4)
     expect(all.startsWith(text)).toBe(true)
-    expect(text + framed(database, Buffer.alloc(100), next).text).toBe(all)
+    expect(text + respOutput(database, Buffer.alloc(100), next).text).toBe(all)
   }
 })
 
-test('getFramed answers more keys than one lookup handles', async () => {
+test('getRespEncoded answers more keys than one lookup handles', async () => {
   const database = await memory()
   const names = Array.from({ length: 700 }, (_, i) => nameOf(i))
   for (const name of names) database.write({ put: name, value: name })
@@ -54,7 +54,7 @@ test('getFramed answers more keys than one lookup handles', async () => {
   const where = Uint32Array.from(names.flatMap((name, i) => [i * name.length, name.length]))
   const target = Buffer.alloc(20_000)
   const ends = new Uint32Array(700)
-  expect(native.getFramed(database.engine, 0, -1, 1, 2, keys, where, 0, 700, target, Buffer.of(), ends)).toBe(700)
+  expect(native.getRespEncoded(database.engine, 0, -1, 1, 2, keys, where, 0, 700, target, Buffer.of(), ends)).toBe(700)
   expect(target.toString('latin1', 0, ends[699])).toBe(names.map((name) => `$8\r\n${name}\r\n`).join(''))
 })
 
@@ -72,11 +72,11 @@ test('encodePuts writes puts as a batch has them', () => {
   expect(frame.subarray(start, end)).toEqual(bytes.subarray(start, end))
 })
 
-test('places outside the source and frames that are too small are rejected', async () => {
+test('spans outside the source and frames that are too small are rejected', async () => {
   const { engine } = await memory()
   const ends = new Uint32Array(2)
   const read = (where: number[], count: number, target = Buffer.alloc(10)) =>
-    native.getFramed(engine, 0, -1, 1, 2, source, Uint32Array.from(where), 0, count, target, Buffer.of(), ends)
+    native.getRespEncoded(engine, 0, -1, 1, 2, source, Uint32Array.from(where), 0, count, target, Buffer.of(), ends)
   for (const where of [
     [13, 1],
     [14, 0],

@@ -4,7 +4,7 @@
 #include "binding/arguments.h"
 #include "binding/convert.h"
 #include "binding/exports.h"
-#include "binding/places.h"
+#include "binding/spans.h"
 #include "core/util/coding.h"
 
 namespace varve::binding {
@@ -15,9 +15,9 @@ constexpr size_t kKeyPair = 0;
 constexpr size_t kValuePair = 1;
 
 // An upper bound for: kind, length of the stored key, stored key, length of the value, value.
-size_t PutBytesMax(const Places& places, size_t item, Slice prefix) {
-  return 1 + 2 * kVarint32BytesMax + prefix.size() + places.At(item, kKeyPair).size() +
-         places.At(item, kValuePair).size();
+size_t PutBytesMax(const Spans& spans, size_t item, Slice prefix) {
+  return 1 + 2 * kVarint32BytesMax + prefix.size() + spans.At(item, kKeyPair).size() +
+         spans.At(item, kValuePair).size();
 }
 
 char* Append(char* to, Slice bytes) {
@@ -31,14 +31,14 @@ napi_value EncodePuts(napi_env env, napi_callback_info info) {
   char* frame = arguments.Bytes(0, "frame", &frame_bytes);
   size_t at = arguments.Integer(1, "at");
   const std::string prefix = SpacePrefix(arguments.Integer(2, "space", kSpaceMax));
-  Places places;
-  if (!places.Read(env, &arguments, 3, 2)) return nullptr;
-  for (size_t item = places.from(); item < places.count(); ++item) {
-    if (at > frame_bytes || PutBytesMax(places, item, prefix) > frame_bytes - at) {
+  Spans spans;
+  if (!spans.Read(env, &arguments, 3, 2)) return nullptr;
+  for (size_t item = spans.from(); item < spans.count(); ++item) {
+    if (at > frame_bytes || PutBytesMax(spans, item, prefix) > frame_bytes - at) {
       return Throw(env, Status::InvalidArgument("frame has no room for the puts"));
     }
-    const Slice key = places.At(item, kKeyPair);
-    const Slice value = places.At(item, kValuePair);
+    const Slice key = spans.At(item, kKeyPair);
+    const Slice value = spans.At(item, kValuePair);
     char* to = frame + at;
     *to++ = static_cast<char>(Kind::kPut);
     to = EncodeVarint32(to, static_cast<uint32_t>(prefix.size() + key.size()));
@@ -49,10 +49,10 @@ napi_value EncodePuts(napi_env env, napi_callback_info info) {
   return MakeNumber(env, static_cast<uint64_t>(at));
 }
 
-constexpr Export kPlacedPutExports[] = {{"encodePuts", EncodePuts}};
+constexpr Export kZeroCopyPutExports[] = {{"encodePuts", EncodePuts}};
 
 }  // namespace
 
-Exports PlacedPutExports() { return kPlacedPutExports; }
+Exports ZeroCopyPutExports() { return kZeroCopyPutExports; }
 
 }  // namespace varve::binding

@@ -12,8 +12,8 @@
 #include "binding/arguments.h"
 #include "binding/convert.h"
 #include "binding/exports.h"
-#include "binding/places.h"
 #include "binding/scratch.h"
+#include "binding/spans.h"
 
 namespace varve::binding {
 
@@ -59,24 +59,24 @@ class Target {
   size_t at_ = 0;
 };
 
-void GatherKeys(const Places& places, Slice prefix, Sequence sequence, size_t from, size_t count,
+void GatherKeys(const Spans& spans, Slice prefix, Sequence sequence, size_t from, size_t count,
                 LookupScratch* scratch) {
   size_t total = 0;
-  for (size_t i = 0; i < count; ++i) total += prefix.size() + places.At(from + i, 0).size();
+  for (size_t i = 0; i < count; ++i) total += prefix.size() + spans.At(from + i, 0).size();
   scratch->bytes.resize(total);
   char* to = scratch->bytes.data();
   for (size_t i = 0; i < count; ++i) {
-    to = scratch->WriteKey(i, to, prefix, places.At(from + i, 0), sequence);
+    to = scratch->WriteKey(i, to, prefix, spans.At(from + i, 0), sequence);
   }
 }
 
 // Answers the next keys, as many as are looked up together, and advances *next. *stopped: key *next
 // needs the disk or more room, or has the head of a collection.
-Status AnswerSlice(const View& view, const ReadContext& context, const Places& places, Slice prefix,
+Status AnswerSlice(const View& view, const ReadContext& context, const Spans& spans, Slice prefix,
                    Slice missing, Target* target, uint32_t* ends, LookupScratch* scratch,
                    size_t* next, bool* stopped) {
-  const size_t count = std::min(LookupScratch::kKeys, places.count() - *next);
-  GatherKeys(places, prefix, context.sequence, *next, count, scratch);
+  const size_t count = std::min(LookupScratch::kKeys, spans.count() - *next);
+  GatherKeys(spans, prefix, context.sequence, *next, count, scratch);
   const Status status = view.GetMany(scratch->keys.data(), count, context.tier,
                                      scratch->results.data(), scratch->blocked.data());
   if (!status.ok() && !status.IsWouldBlock()) return status;
@@ -96,13 +96,13 @@ Status AnswerSlice(const View& view, const ReadContext& context, const Places& p
       *stopped = true;
       return Status::Ok();
     }
-    ends[*next - places.from()] = static_cast<uint32_t>(target->at());
+    ends[*next - spans.from()] = static_cast<uint32_t>(target->at());
     *next += 1;
   }
   return Status::Ok();
 }
 
-napi_value GetFramed(napi_env env, napi_callback_info info) {
+napi_value GetRespEncoded(napi_env env, napi_callback_info info) {
   Arguments<12> arguments(env, info);
   LookupScratch* scratch = &arguments.environment().scratch();
   Engine* engine = arguments.Handle<Engine>(0, "engine");
@@ -111,26 +111,26 @@ napi_value GetFramed(napi_env env, napi_callback_info info) {
   if (!view) return Throw(env, Status::InvalidArgument("the engine has no view yet"));
   const std::string prefix = SpacePrefix(arguments.Integer(1, "space", kSpaceMax));
   const ReadContext context = ReadContextArguments(*engine, &arguments, 2);
-  Places places;
-  if (!places.Read(env, &arguments, 5, 1)) return nullptr;
+  Spans spans;
+  if (!spans.Read(env, &arguments, 5, 1)) return nullptr;
   size_t target_bytes = 0, ends_length = 0;
   char* bytes = arguments.Bytes(9, "target", &target_bytes);
   const Slice missing = arguments.Bytes(10, "missing");
   uint32_t* ends = arguments.Uint32Array(11, "ends", &ends_length);
   if (arguments.failed()) return nullptr;
   if (context.now_ms == 0) return Throw(env, Status::InvalidArgument("nowMs must be the time"));
-  if (ends_length < places.count() - places.from()) {
+  if (ends_length < spans.count() - spans.from()) {
     return Throw(env, Status::InvalidArgument("ends must have a number for each item"));
   }
   if (target_bytes > UINT32_MAX) {
     return Throw(env, Status::InvalidArgument("the target must not be larger than 4 GiB"));
   }
   Target target(bytes, target_bytes);
-  size_t next = places.from();
+  size_t next = spans.from();
   bool stopped = false;
   Status status;
-  while (status.ok() && next < places.count() && !stopped) {
-    status = AnswerSlice(*view, context, places, prefix, missing, &target, ends, scratch, &next,
+  while (status.ok() && next < spans.count() && !stopped) {
+    status = AnswerSlice(*view, context, spans, prefix, missing, &target, ends, scratch, &next,
                          &stopped);
   }
   scratch->Recycle();
@@ -138,10 +138,10 @@ napi_value GetFramed(napi_env env, napi_callback_info info) {
   return MakeNumber(env, static_cast<uint64_t>(next));
 }
 
-constexpr Export kFramedReadExports[] = {{"getFramed", GetFramed}};
+constexpr Export kRespReadExports[] = {{"getRespEncoded", GetRespEncoded}};
 
 }  // namespace
 
-Exports FramedReadExports() { return kFramedReadExports; }
+Exports RespReadExports() { return kRespReadExports; }
 
 }  // namespace varve::binding
