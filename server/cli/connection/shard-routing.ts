@@ -1,5 +1,4 @@
 // Takes the requests of the command line to the shards that they are for, through moves and elections.
-import { setImmediate } from 'node:timers/promises'
 import { mergedPage, shareOf } from '../../client/shards/merged-page.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import type { RequestArgument } from '../../protocol/resp-requests.ts'
@@ -7,21 +6,11 @@ import { mergeMaps, rangeOf, type Shard, type ShardMap, shardOf } from '../../to
 import { slotOf } from '../../topology/slots.ts'
 import { connectionExit, exit, exitCodes } from '../terminal/exit.ts'
 import { type ClientFlags, targetOf, withTarget } from './address.ts'
-import { isConnectionLost, isTemporary, type RetryPolicy, retry, temporaryExit } from './retry.ts'
+import { isConnectionLost, isTemporary, retry, temporaryExit } from './retry.ts'
 import { connectTo, mapAt, type ShardWire, targetOfMember } from './shards.ts'
-import { isReplyError, type Target, type Wire } from './wire.ts'
+import { type Target, type Wire } from './wire.ts'
 
-interface RouterOptions {
-  /** How long temporary errors are outlasted. */
-  readonly timeoutMs?: number
-  /** Lets a follower forward writes, instead of naming its leader. */
-  readonly allowsForwarding?: boolean
-}
-
-interface Connection extends ShardWire {
-  /** Set by the first request that the member refuses. The others on the same connection wait for it too. */
-  retired?: Promise<void>
-}
+const policy = { timeoutMs: 15_000, pauseMs: 50 } as const
 
 /** A member's answer to VARVE.SHARDS MAP. */
 export interface Membership {
@@ -32,18 +21,13 @@ export interface Membership {
 type Work<T> = (wire: Wire, target: Target) => Promise<T>
 
 export class ShardRouter {
-  readonly #policy: RetryPolicy
-  readonly #allowsForwarding: boolean
-  /** By the id of the shard, and by the database that they have selected. */
-  readonly #connections = new Map<string, (Promise<Connection> | undefined)[]>()
+  readonly #wires = new Map<string, Promise<ShardWire>>()
   #server: Target
   #map: ShardMap
 
-  constructor(server: Target, map: ShardMap, { timeoutMs = 15_000, allowsForwarding = false }: RouterOptions = {}) {
+  constructor(server: Target, map: ShardMap) {
     this.#server = server
     this.#map = map
-    this.#policy = { timeoutMs, pauseMs: 50 }
-    this.#allowsForwarding = allowsForwarding
   }
 
   /** Undefined if the server is no shard. */
@@ -77,22 +61,20 @@ export class ShardRouter {
 
   /** Repeats the work while a member refuses it because it is not the leader, or does not serve the slot. */
   use<T>(idOf: () => string | undefined, work: Work<T>): Promise<T> {
-    let last = this.#server
-    const noted: Work<T> = (wire, target) => {
-      last = target
-      return work(wire, target)
-    }
-    return retry(this.#policy, () => this.#attempt(idOf(), this.#server.database ?? 0, noted)).catch((error: unknown) =>
-      Promise.reject(connectionExit(error, last))
-    )
-  }
-
-  /**
-   * Like `use`, at the owner of a slot, but an error reply stays as it is. Concurrent calls are pipelined on one
-   * connection, so the work must send all its requests at once.
-   */
-  atSlot<T>(slot: number, database: number, work: Work<T>): Promise<T> {
-    return retry(this.#policy, () => this.#attempt(rangeOf(this.#map.ranges, slot)?.shardId, database, work))
+    return retry(policy, async () => {
+      const { shard, target, wire } = await this.#connect(idOf())
+      try {
+        return await work(wire, target)
+      } catch (error) {
+        const fault = connectionExit(error, target)
+        if (!isTemporary(error)) throw fault
+        // The next member may answer, if this one is stopping.
+        await this.#learnFrom(wire).catch(() => undefined)
+        this.#wires.delete(shard.id)
+        await wire.close()
+        throw temporaryExit(fault.message)
+      }
+    })
   }
 
   /** Runs idempotent work at the first member of any shard that answers. `askMap` reads that member's map. */
@@ -135,7 +117,7 @@ export class ShardRouter {
   /** Like `callPage`, for the keys of all shards. */
   readonly page = (...words: readonly RequestArgument[]): Promise<readonly ReplyValue[]> => {
     const args = ['PAGE', ...words, 'COLLECTIONS']
-    return retry(this.#policy, async () => {
+    return retry(policy, async () => {
       const { owners } = this
       const atEach = <T>(work: (wire: Wire) => Promise<T>) =>
         Promise.all(owners.map(({ id }) => this.use(() => id, work)))
@@ -147,47 +129,20 @@ export class ShardRouter {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    const all = [...this.#connections.values()].flat()
-    await Promise.allSettled(all.map(async (opened) => (await opened)?.wire.close()))
+    await Promise.allSettled([...this.#wires.values()].map(async (opened) => (await opened).wire.close()))
   }
 
-  async #attempt<T>(id: string | undefined, database: number, work: Work<T>): Promise<T> {
-    const connection = await this.#connect(id ?? '', database)
-    try {
-      return await work(connection.wire, connection.target)
-    } catch (error) {
-      if (!isReplyError(error)) throw connectionExit(error, connection.target)
-      if (isTemporary(error)) {
-        connection.retired ??= this.#retire(connection, database)
-        await connection.retired
-      }
-      throw error
-    }
-  }
-
-  #connect(id: string, database: number): Promise<Connection> {
-    const byDatabase = this.#connections.get(id) ?? []
-    const open = byDatabase[database]
+  #connect(id = ''): Promise<ShardWire> {
+    const [open, shard] = [this.#wires.get(id), shardOf(this.#map, id)]
     if (open !== undefined) return open
-    const shard = shardOf(this.#map, id)
     if (shard === undefined) throw exit(exitCodes.failed, unserved)
-    this.#connections.set(id, byDatabase)
-    byDatabase[database] = connectTo(shard, { ...this.#server, database }).then((opened) => {
+    const opening = connectTo(shard, this.#server).then((opened) => {
       // Without it, a former leader closes the connection instead of answering.
-      if (!this.#allowsForwarding) opened.wire.call('CLIENT', 'CAPA', 'redirect').catch(() => undefined)
+      opened.wire.call('CLIENT', 'CAPA', 'redirect').catch(() => undefined)
       return opened
     })
-    return byDatabase[database]
-  }
-
-  /** Learns the member's map, and closes the connection, so that the next attempt chooses a member again. */
-  async #retire({ shard, wire }: Connection, database: number): Promise<void> {
-    // The next member may answer, if this one is stopping.
-    await this.#learnFrom(wire).catch(() => undefined)
-    delete this.#connections.get(shard.id)?.[database]
-    // Attempts that have just taken this connection send their requests in this turn.
-    await setImmediate()
-    await wire.close()
+    this.#wires.set(id, opening)
+    return opening
   }
 
   async #learnFrom(wire: Wire): Promise<void> {

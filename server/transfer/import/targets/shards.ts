@@ -1,12 +1,15 @@
 // ShardsTarget: an import writes each key to the shard of its slot, and functions to all shards.
 //
 // Each slot has at most one unanswered request. Items that arrive meanwhile follow together, as one transaction. So a
-// redirect concerns a whole request, and the writes of a key keep their order while its slot moves.
+// redirect concerns a whole request, and the writes of a key keep their order while its slot moves. The routes are a
+// table of its own, because a call of ShardRouter for each write takes noticeably more processor time.
 import { itemsIn } from '../../../cli/connection/replies.ts'
-import { isTemporary } from '../../../cli/connection/retry.ts'
-import { ShardRouter } from '../../../cli/connection/shard-routing.ts'
+import { isTemporary, retry } from '../../../cli/connection/retry.ts'
 import type { ShardWire } from '../../../cli/connection/shards.ts'
-import { isReplyError, replyError, type Wire } from '../../../cli/connection/wire.ts'
+import { isReplyError, replyError, type Target as Server, Wire } from '../../../cli/connection/wire.ts'
+import { type Address, codeOf, connectionExit } from '../../../cli/terminal/exit.ts'
+import { parseEndpoint } from '../../../config/readers.ts'
+import { endpointText } from '../../../net/addresses.ts'
 import { ReplyError } from '../../../protocol/resp-replies.ts'
 import type { ShardMap } from '../../../topology/shards/map.ts'
 import { slotCount, slotOf } from '../../../topology/slots.ts'
@@ -26,13 +29,17 @@ interface Write {
 
 /** With more unanswered writes, many would meet another of their slot. */
 const windowMax = { writes: 4_096, bytes: 4 * 2 ** 20 } as const
-const timeoutMs = 60_000
+const retryPolicy = { timeoutMs: 60_000, pauseMs: 100 } as const
 
 export class ShardsTarget implements Target {
   stored = 0
   failure: Failure | undefined
-  readonly #router: ShardRouter
+  readonly #server: Server
   readonly #shards: readonly ShardWire[]
+  /** The address for each slot, as host:port. */
+  readonly #routes: string[]
+  /** By address, and by the database that they have selected. */
+  readonly #wires = new Map<string, Promise<Wire>[]>()
   /** For each slot of a database with an unanswered request, the writes that follow it. */
   readonly #waiting = new Map<number, Write[]>()
   readonly #open = { writes: 0, bytes: 0 }
@@ -43,9 +50,13 @@ export class ShardsTarget implements Target {
   /** REQUIRES: there is at least one shard. */
   constructor(map: ShardMap, shards: readonly ShardWire[]) {
     this.#shards = shards
-    const { target } = shards[0] as ShardWire
-    this.#router = new ShardRouter(target, map, { timeoutMs, allowsForwarding: true })
-    this.#database = target.database ?? 0
+    this.#server = (shards[0] as ShardWire).target
+    this.#database = this.#server.database ?? 0
+    this.#routes = new Array<string>(slotCount)
+    for (const { shardId, first, last } of map.ranges) {
+      const { host, port } = shards.find(({ shard }) => shard.id === shardId)?.target ?? this.#server
+      this.#routes.fill(endpointText({ host, port }), first, last + 1)
+    }
   }
 
   room(): Promise<void> | undefined {
@@ -78,7 +89,7 @@ export class ShardsTarget implements Target {
   async drain(): Promise<void> {
     await this.#loading
     await this.#until(() => this.#open.writes === 0)
-    await this.#router[Symbol.asyncDispose]()
+    await Promise.allSettled([...this.#wires.values()].flat().map(async (wire) => (await wire).close()))
   }
 
   #isBelow(share: number): boolean {
@@ -141,10 +152,53 @@ export class ShardsTarget implements Target {
   }
 
   /** Resolves to the error of each request, if it has one. */
-  #deliver(database: number, slot: number, requests: readonly WriteRequest[]): Promise<readonly unknown[]> {
-    return this.#router
-      .atSlot(slot, database, (wire) => sendTogether(wire, requests))
-      .catch((error: unknown) => requests.map(() => error))
+  async #deliver(database: number, slot: number, requests: readonly WriteRequest[]): Promise<readonly unknown[]> {
+    const route = this.#routes[slot] as string
+    try {
+      return await sendTogether(await this.#wireTo(route, database), requests)
+    } catch (error) {
+      if (!isTemporary(error)) return requests.map(() => this.#explained(error, route))
+      this.#follow(slot, error)
+      return this.#deliverAgain(database, slot, requests)
+    }
+  }
+
+  #deliverAgain(database: number, slot: number, requests: readonly WriteRequest[]): Promise<readonly unknown[]> {
+    return retry(retryPolicy, async () => {
+      const route = this.#routes[slot] as string
+      try {
+        return await sendTogether(await this.#wireTo(route, database), requests)
+      } catch (error) {
+        this.#follow(slot, error)
+        throw this.#explained(error, route)
+      }
+    }).catch((error: unknown) => requests.map(() => error))
+  }
+
+  /** MOVED ends with the address of the slot's owner, and READONLY with that of the leader. */
+  #follow(slot: number, error: unknown): void {
+    if (!isReplyError(error) || (error.word !== 'MOVED' && error.word !== 'READONLY')) return
+    const address = /(\S+:\d+)\.?$/.exec(error.message)?.[1]
+    if (address !== undefined) this.#routes[slot] = address
+  }
+
+  #explained(error: unknown, route: string): unknown {
+    return !isReplyError(error) && codeOf(error).startsWith('E')
+      ? connectionExit(error, this.#serverAt(route, 0))
+      : error
+  }
+
+  #serverAt(route: string, database: number): Server {
+    return { ...this.#server, ...(parseEndpoint(route) as Address), socket: undefined, database }
+  }
+
+  #wireTo(route: string, database: number): Promise<Wire> {
+    const wires = this.#wires.get(route) ?? []
+    if (wires[database] === undefined) {
+      wires[database] = Wire.connect(this.#serverAt(route, database))
+      this.#wires.set(route, wires)
+    }
+    return wires[database]
   }
 }
 
