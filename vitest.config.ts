@@ -1,7 +1,6 @@
 import { availableParallelism } from 'node:os'
 import { dirname, relative, resolve } from 'node:path'
 import { defineConfig, type Plugin } from 'vitest/config'
-import { isolatedFiles } from './test/support/sharing.ts'
 
 const root = import.meta.dirname
 const isLong = Boolean(process.env['VARVE_LONG'])
@@ -24,27 +23,33 @@ const builtModules: Plugin = {
   }
 }
 
-const isolated = isolatedFiles(root)
+/** These tests allocate gigabytes, collect garbage, and end their process if they find a fault. */
+const isolated = 'test/native-binding/**/*.test.ts'
 const system = 'test/system/**/*.test.ts'
 const long = 'test/long/**/*.test.ts'
 const tidy = 'test/tidy.test.ts'
+const setup = 'test/support/setup.ts'
 const project = (name: string, include: string[], options = {}) => ({
   extends: true as const,
-  test: { name, include, ...options }
+  test: { name, include, setupFiles: [setup], ...options }
 })
 
 export default defineConfig({
   plugins: [builtModules],
   test: {
     projects: [
-      project('isolated', isolated),
-      project('shared', ['test/**/*.test.ts'], { exclude: [...isolated, system, long, tidy], isolate: false }),
+      project('isolated', [isolated]),
+      project('shared', ['test/**/*.test.ts'], {
+        exclude: [isolated, system, long, tidy],
+        isolate: false,
+        setupFiles: ['test/support/shared-setup.ts', setup]
+      }),
       project('system', [system], { globalSetup: ['test/support/buckets/seaweed.ts'] }),
       project('long', [long]),
       project('tidy', [tidy])
     ],
     pool: 'forks',
-    setupFiles: ['test/support/setup.ts'],
+    sequence: { setupFiles: 'list' },
     maxWorkers: isLong ? 1 : availableParallelism(),
     testTimeout: hangMs,
     hookTimeout: hangMs,
