@@ -17,6 +17,12 @@ export const entries = [
 export const programs = ['server/cli.ts', 'server/lua/worker.ts', 'server/transfer/import/redis/checksum-thread.ts']
 
 /**
+ * The entry files through which the server imports the library. They belong to no bundle: the build takes each name
+ * straight from its source, so that its use loads only the bundle of that source.
+ */
+export const isInternalEntry = (source) => source.startsWith('lib/internal/')
+
+/**
  * These load all bundles that they import, directly or not. So a running server never pauses to load code, and does
  * not need a descriptor or its package for that.
  */

@@ -8,7 +8,7 @@ import { isBuiltin } from 'node:module'
 import { posix, relative } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import { inRoot, root } from '../support/project.mjs'
-import { bundleOf, completeBundles, entries, lazyPackages } from './bundle-table.mjs'
+import { bundleOf, completeBundles, entries, isInternalEntry, lazyPackages } from './bundle-table.mjs'
 import { SetupError } from './run.mjs'
 
 export const loaderFile = 'dist/bundles/loader.cjs'
@@ -17,12 +17,13 @@ export const builtFile = (source, extension) => `dist/${source.replace(/\.ts$/, 
 
 const [listId, addonId] = ['\0exports', '\0native']
 const isSource = (id) => /^(lib|server)\/.*\.ts$/.test(id)
+const staticImport = /^let ([\w$]+) = require\("([^"]+)"\);$/gm
 const loadCall = (source) => `load('${bundleOf(source)}', '${source}')`
 const escaped = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
 const loaderFrom = (source) => posix.relative(posix.dirname(`dist/${source}`), loaderFile)
 
-/** Bundles `sources`, and leaves out all other modules. Adds the bundles that they import to `imports`. */
-async function generate(input, sources, format, { plugin = {}, imports = new Set() } = {}) {
+/** Bundles `sources`, and leaves out all other modules. */
+async function generate(input, sources, format, plugin = {}) {
   const { rolldown } = await import('rolldown')
   const resolveId = (specifier, importer, { kind }) => {
     if (importer === undefined || importer === listId) return specifier === listId ? listId : inRoot(specifier)
@@ -31,10 +32,9 @@ async function generate(input, sources, format, { plugin = {}, imports = new Set
     if (specifier.startsWith('@oxc-project/runtime') || importer.includes('@oxc-project')) return null
     if (!specifier.startsWith('.')) return { id: specifier, external: true, moduleSideEffects: false }
     const source = posix.join(posix.dirname(relative(root, importer).replaceAll('\\', '/')), specifier)
-    if (kind !== 'dynamic-import') {
-      if (sources.includes(source)) return inRoot(source)
-      imports.add(bundleOf(source))
-    }
+    if (kind !== 'dynamic-import' && (sources.includes(source) || isInternalEntry(source))) return inRoot(source)
+    if (isInternalEntry(source))
+      throw new Error(`${importer} must import ${source} statically. Its names load when used.`)
     return { id: source, external: true, moduleSideEffects: false }
   }
   const load = (id) => (id === addonId ? `export default require('#native')` : null)
@@ -86,14 +86,14 @@ function withLazyImports(code) {
     return isLazy ? `let ${name} = $lazily(() => ${name} = require("${id}"));` : line
   }
   return code
-    .replace(/^let ([\w$]+) = require\("([^"]+)"\);$/gm, deferred)
+    .replace(staticImport, deferred)
     .replace(/__toESM\((require\("[^"]+"\))(, 1)?\)/g, '$1')
     .replace(/\brequire\("([^"]+)"\)/g, (call, id) => (isSource(id) ? `$${loadCall(id)}` : call))
 }
 
 /** The files of a bundle, by their paths: the bundle, and for each source a module that exports its names. */
 export async function bundleFiles(name, sources, hash) {
-  const [exported, imports] = [new Map(), new Set()]
+  const exported = new Map()
   const plugin = {
     name: 'exports',
     async load(id) {
@@ -103,7 +103,10 @@ export async function bundleFiles(name, sources, hash) {
       return listOf(exported)
     }
   }
-  const code = withLazyImports(await generate(listId, sources, 'cjs', { plugin, imports }))
+  const generated = await generate(listId, sources, 'cjs', plugin)
+  const imported = [...generated.matchAll(staticImport)].map(([, , id]) => id)
+  const imports = new Set(imported.filter(isSource).map(bundleOf))
+  const code = withLazyImports(generated)
   // V8 compiles a function in parentheses at once. It would parse any other twice.
   const bundle = `'use strict';
 exports.hash = '${hash}';

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, posix } from 'node:path'
 import { filesUnder, inRoot, scratch, toolPath } from '../support/project.mjs'
-import { bundleOf, entries, programs } from './bundle-table.mjs'
+import { bundleOf, entries, isInternalEntry, programs } from './bundle-table.mjs'
 import { builtFile, bundleFile, bundleFiles, loaderFile, loaderText, programFiles } from './bundles.mjs'
 import { luaFiles } from './lua.mjs'
 import { runQuietly, SetupError } from './run.mjs'
@@ -50,7 +50,7 @@ function hashOf(texts) {
 /** The parts of dist/ that are built separately. `make` returns pairs of a path of `outputs` and its content. */
 function units() {
   const bundles = new Map()
-  for (const source of sourceFiles().filter((one) => !programs.includes(one)))
+  for (const source of sourceFiles().filter((one) => !programs.includes(one) && !isInternalEntry(one)))
     bundles.set(bundleOf(source), [...(bundles.get(bundleOf(source)) ?? []), source])
   const outputsOf = (source) => (entries.includes(source) ? ['.js', '.cjs'] : ['.js']).map((x) => builtFile(source, x))
   const single = (inputs, built, content) => ({ inputs, outputs: [built], make: () => [[built, content()]] })
@@ -74,7 +74,7 @@ export const hasDeclarations = () => existsSync(declarationsList) && allExist(re
 
 /** Writes the files whose sources have changed, and removes the files whose sources are gone. */
 export async function writeModules(report) {
-  const compiler = hashOf(compilerFiles.map(read))
+  const compiler = hashOf([...compilerFiles, ...sourceFiles().filter(isInternalEntry)].map(read))
   const known = readJson(hashesFile, {})
   rmSync(hashesFile, { force: true })
   const hashes = {}
