@@ -1,37 +1,36 @@
 // `varve inspect wal|manifest|table|levels <dir>`: prints the files of a data directory as text. It only reads, and
 // needs no server.
 import { Command } from 'commander'
+import { inspectLevels, inspectManifest, inspectTable, inspectWal } from '../../lib/repair/inspect.ts'
 import { databaseExit } from './local/database-errors.ts'
 import { examples, print } from './terminal/output.ts'
-
-type Inspection = typeof import('../../lib/repair/inspect.ts')
 
 interface Subject {
   readonly name: string
   readonly description: string
-  readonly run: (inspection: Inspection, dir: string, flags: { file?: string }) => Promise<void>
+  readonly run: (dir: string, flags: { file?: string }) => Promise<void>
 }
 
 const subjects: readonly Subject[] = [
   {
     name: 'wal',
     description: 'the records of the write-ahead log',
-    run: ({ inspectWal }, dir) => inspectWal(dir, print)
+    run: (dir) => inspectWal(dir, print)
   },
   {
     name: 'manifest',
     description: 'the manifest: the edits that lead to the current set of tables',
-    run: ({ inspectManifest }, dir) => inspectManifest(dir, print)
+    run: (dir) => inspectManifest(dir, print)
   },
   {
     name: 'table',
     description: 'the tables: properties, sections and blocks of each',
-    run: ({ inspectTable }, dir, { file }) => inspectTable(dir, print, file === undefined ? {} : { file })
+    run: (dir, { file }) => inspectTable(dir, print, file === undefined ? {} : { file })
   },
   {
     name: 'levels',
     description: 'the tables of each level',
-    run: ({ inspectLevels }, dir) => inspectLevels(dir, print)
+    run: (dir) => inspectLevels(dir, print)
   }
 ]
 
@@ -51,7 +50,7 @@ function subcommand({ name, description, run }: Subject): Command {
   if (name === 'table') command.option('--file <name>', 'only this table, such as 000012.sst')
   return command.action(async (dir: string, flags: { file?: string }) => {
     try {
-      await run(await import('../../lib/repair/inspect.ts'), dir, flags)
+      await run(dir, flags)
     } catch (error) {
       throw databaseExit(error)
     }

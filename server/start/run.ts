@@ -1,7 +1,9 @@
 // The life of a server: starts its components one after the other, and stops them when its host says so. The HTTP port opens
 // first and closes last, so probes are answered during a long recovery, an election and the shutdown.
+
 import { resolve } from 'node:path'
 import { isUrl } from '../../lib/base/urls.ts'
+import { checkNoOtherStore } from '../../lib/database/other-stores.ts'
 import type { Users } from '../auth/users.ts'
 import { type BackupOutcome, type BackupSource, Backups } from '../backup/backups.ts'
 import { answerRequests } from '../backup/checkpoint-requests.ts'
@@ -152,7 +154,6 @@ async function shardingOf(
 /** The directory of another store must stay as it is. All other errors are left to the code that opens it. */
 async function prepareDirectory(path: string): Promise<void> {
   try {
-    const { checkNoOtherStore } = await import('../../lib/database/other-stores.ts')
     await checkNoOtherStore(path)
   } catch (error) {
     if (codeOf(error) === 'VARVE_OTHER_STORE') throw error

@@ -1,9 +1,12 @@
 // serve: a server inside a program. It leaves the process alone: its signals, its output, its flags and its end.
+
 import { mkdtemp, rm } from 'node:fs/promises'
 import type { Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { sleep } from '../../lib/base/clock.ts'
 import { invalid, VarveError } from '../../lib/base/errors.ts'
+import { keepAliveTimers } from '../../lib/base/timers.ts'
 import { Client } from '../client/client.ts'
 import type { KeyEncoding, KeyOf, ValueEncoding, ValueOf } from '../client/encoding.ts'
 import type { Target } from '../client/endpoints.ts'
@@ -19,15 +22,6 @@ import { keysAsNames } from './listen.ts'
 import { effectiveOf, type ServeOptions } from './options.ts'
 import { type Host, runServer, type Serving } from './run.ts'
 import { warnOfReadableSecrets } from './warnings.ts'
-// `runServer` loads these on demand. Loaded with this module, they do not delay the first call of `serve`.
-/** @internal */
-import '../../lib/database/other-stores.ts'
-/** @internal */
-import '../server.ts'
-/** @internal */
-import '../store/stand-alone.ts'
-import { sleep } from '../../lib/base/clock.ts'
-import { keepAliveTimers } from '../../lib/base/timers.ts'
 
 /** The options of `Client.connect` without those that say where the server is. */
 export type EmbeddedClientOptions<K extends KeyEncoding = 'utf8', V extends ValueEncoding = 'utf8'> = Omit<

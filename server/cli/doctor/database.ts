@@ -1,7 +1,9 @@
 // The checks of `varve doctor` on a data directory: its lock, manifest, tables and write-ahead log. They are quick
 // because they skip the entries of tables; `varve verify` reads every byte.
+
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { inspectManifest, inspectTable, inspectWal } from '../../../lib/repair/inspect.ts'
 import { lockedText } from '../local/database-errors.ts'
 import { isShared } from '../local/sharing.ts'
 import { codeOf, messageOf } from '../terminal/exit.ts'
@@ -10,7 +12,6 @@ import { bad, type Finding, warning, well } from './finding.ts'
 
 export async function databaseFindings(directory: string): Promise<readonly Finding[]> {
   if (!existsSync(join(directory, 'CURRENT'))) return [well('database', `${directory} has no database yet`)]
-  const { inspectManifest, inspectTable, inspectWal } = await import('../../../lib/repair/inspect.ts')
   const lock = await lockFinding(directory)
   const files = await Promise.all([
     fileFinding('manifest', 'edits', 'edit', (write) => inspectManifest(directory, write)),

@@ -1,9 +1,12 @@
 // The checks of `varve doctor` on the machine: Node.js, the addon, the limit of file descriptors, the clock, and the
 // disk of a directory.
+
 import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { type FileHandle, open, rm, statfs } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { about } from '../../../lib/base/addon.ts'
 import type { SyncWay } from '../../../lib/repair/inspect.ts'
+import { inspectSyncs } from '../../../lib/repair/inspect.ts'
 import { codeOf, messageOf } from '../terminal/exit.ts'
 import { sizeText } from '../terminal/output.ts'
 import { bad, type Finding, warning, well } from './finding.ts'
@@ -31,7 +34,6 @@ function nodeFinding(): Finding {
 
 async function addonFinding(): Promise<Finding> {
   try {
-    const { about } = await import('../../../lib/base/addon.ts')
     const { crc32c, contract } = about
     return well('addon', `${loadedAddon() ?? 'loaded'}, contract ${contract}, crc32c by ${crc32c}`)
   } catch (error) {
@@ -160,7 +162,6 @@ async function syncFinding(place: string): Promise<Finding> {
       await file.datasync()
       times.push(performance.now() - start)
     }
-    const { inspectSyncs } = await import('../../../lib/repair/inspect.ts')
     return judgedSync(
       times.sort((a, b) => a - b),
       await inspectSyncs(place)

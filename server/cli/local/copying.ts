@@ -1,6 +1,7 @@
 // Shared by the commands that copy or rewrite a data directory: opening it, a progress bar in bytes, and Ctrl-C.
 
 import type { Copies } from '../../../lib/database/checkpoint-copies.ts'
+import { withCopiesOf } from '../../../lib/database/checkpoint-copies.ts'
 import type { CopyOptions, Database, OpenOptions } from '../../../lib/index.ts'
 import { RequestError, takesRequests, withRequestedCheckpoint } from '../../backup/checkpoint-requests.ts'
 import { recordAt, recordIn } from '../../shards/copies/directory.ts'
@@ -88,7 +89,6 @@ async function withRunningServer<Result>(
   signal: AbortSignal,
   work: (copies: Copies, record: ShardRecord | undefined) => Promise<Result>
 ): Promise<Result> {
-  const { withCopiesOf } = await import('../../../lib/database/checkpoint-copies.ts')
   try {
     return await withRequestedCheckpoint(dir, signal, async (path) => {
       const record = await recordAt(path)

@@ -1,6 +1,8 @@
 // Opens a data directory in place of a server, for `varve import --dir` and `varve export --dir`, and tells it from the
 // directory of another store.
+
 import type { OtherStore } from '../../../lib/database/other-stores.ts'
+import { checkNoOtherStore, findOtherStore } from '../../../lib/database/other-stores.ts'
 import type { Database } from '../../../lib/index.ts'
 import type { KeySpace } from '../../store/databases.ts'
 import { codeOf } from '../terminal/exit.ts'
@@ -37,7 +39,6 @@ export async function withDirectory<T>(
 }
 
 export async function otherStoreOf(path: string): Promise<OtherStore | undefined> {
-  const { findOtherStore } = await import('../../../lib/database/other-stores.ts')
   return findOtherStore(path).catch((error: unknown) => Promise.reject(databaseExit(error)))
 }
 
@@ -47,7 +48,6 @@ export async function otherStoreOf(path: string): Promise<OtherStore | undefined
  */
 export async function refuseOtherStore(path: string): Promise<void> {
   try {
-    const { checkNoOtherStore } = await import('../../../lib/database/other-stores.ts')
     await checkNoOtherStore(path)
   } catch (error) {
     if (codeOf(error) === 'VARVE_OTHER_STORE') throw databaseExit(error)

@@ -1,7 +1,9 @@
 // Opens a data directory exclusively, or beside the processes that have it open with the option `shared`.
+
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Database, OpenOptions } from '../../../lib/index.ts'
+import { openShared } from '../../../lib/database/open.ts'
+import { type Database, type OpenOptions, open } from '../../../lib/index.ts'
 import { takesRequests } from '../../backup/checkpoint-requests.ts'
 import { codeOf } from '../../start/errors.ts'
 
@@ -12,7 +14,6 @@ export const isShared = (dir: string): boolean => existsSync(join(dir, 'SOCKET')
 const changeMs = 2_000
 
 export async function openBeside<Key, Value>(dir: string, options: OpenOptions): Promise<Database<Key, Value>> {
-  const { open, openShared } = await import('../../../lib/database/open.ts')
   const beside = (lockTimeoutMs = 0) =>
     options.readOnly ? open(dir, { ...options, lock: false }) : openShared(dir, { ...options, lockTimeoutMs }, true)
   const exclusive = () =>

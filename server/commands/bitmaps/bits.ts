@@ -2,7 +2,7 @@
 import { deleteSubEntriesAt } from '../../../lib/collections/structures/any.ts'
 import { Bitmap } from '../../../lib/collections/structures/bitmaps/bitmap.ts'
 import { byteOf, countOnes, firstBit, maskOf } from '../../../lib/collections/structures/bitmaps/bits.ts'
-import { Combination, operators } from '../../../lib/collections/structures/bitmaps/logic.ts'
+import { BitOperation, operators } from '../../../lib/collections/structures/bitmaps/logic.ts'
 import { bitmapBytesMax } from '../../../lib/collections/structures/bitmaps/pages.ts'
 import { fetched } from '../../../lib/collections/structures/store.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
@@ -132,7 +132,7 @@ const bitop: Command = {
     const [word, key, store] = [wordOf(argument(args, 0)), argument(args, 1), db.collections]
     const operator = operators.find((each) => each === word) ?? refuse(syntaxError)
     if (operator === 'NOT' && args.length !== 3) return errorReply('BITOP NOT must be called with a single source key.')
-    const combination = new Combination(operator)
+    const combination = new BitOperation(operator)
     for (const source of args.slice(2)) {
       yield* combination.add(yield* fetched(store, () => bitmapOf(db, source, db.readAny(source))))
       if (db.isSliceOver) yield

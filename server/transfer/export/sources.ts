@@ -1,6 +1,9 @@
 // What an export reads: a server, or a closed or shared data directory. All pages show one moment.
+
 import type { Page, PageRange, Source } from '../../../lib/base/source.ts'
+import { collectionOf } from '../../../lib/collections/structures/any.ts'
 import type { Collection } from '../../../lib/collections/structures/collection.ts'
+import { portionedCountOf, portionOf } from '../../../lib/collections/structures/elements.ts'
 import { fetched } from '../../../lib/collections/structures/store.ts'
 import type { Database } from '../../../lib/index.ts'
 import { isUnknownOption, type KeyRange, type PageEntry, pagesOf } from '../../cli/connection/range.ts'
@@ -49,13 +52,10 @@ const pageLimits = { entriesMax: 256, bytesMax: 2 ** 20 } as const
 
 /** Of a shard, the pages have only the keys of its slots. The database closes the snapshot. */
 export async function pagesOfSpace(db: Database<Buffer, Buffer>, space: KeySpace): Promise<Pages> {
-  const [{ collectionOf }, { portionedCountOf, portionOf }, { Encoding }, { collectionsIn, inTurns }] =
-    await Promise.all([
-      import('../../../lib/collections/structures/any.ts'),
-      import('../../../lib/collections/structures/elements.ts'),
-      import('../rdb/write-value.ts'),
-      import('../../store/snapshot-collections.ts')
-    ])
+  const [{ Encoding }, { collectionsIn, inTurns }] = await Promise.all([
+    import('../rdb/write-value.ts'),
+    import('../../store/snapshot-collections.ts')
+  ])
   const idOf = (number: number) => (number === systemDatabase ? db.systemBytes : space).storedId
   const source: Source = db.source({ idOf, snapshot: db.snapshot(), mode: 'blocking' })
   const store = collectionsIn(source, 0)

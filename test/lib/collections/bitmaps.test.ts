@@ -9,7 +9,7 @@ import {
   readField,
   writeField
 } from '../../../lib/collections/structures/bitmaps/bits.ts'
-import { Combination, type Operator, operators } from '../../../lib/collections/structures/bitmaps/logic.ts'
+import { BitOperation, type Operator, operators } from '../../../lib/collections/structures/bitmaps/logic.ts'
 import { plainBytesMax } from '../../../lib/collections/structures/bitmaps/pages.ts'
 import { verifyBitmap } from '../../../lib/collections/structures/verify.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
@@ -104,7 +104,7 @@ class Model {
       operator,
       sources.map((source) => this.value(source))
     )
-    const [combination, result] = [new Combination(operator), new Bitmap(this.store, Buffer.from(name), undefined)]
+    const [combination, result] = [new BitOperation(operator), new Bitmap(this.store, Buffer.from(name), undefined)]
     for (const source of sources) finish(combination.add(this.open(source)))
     finish(result.prepare(combination.length, combination.length > plainBytesMax))
     finish(combination.into(result))

@@ -20,7 +20,7 @@ function apply(operator: Operator, result: Buffer, operand: Buffer): void {
   else for (let i = 0; i < a.length; i++) a[i] = ~(b[i] as number)
 }
 
-export class Combination {
+export class BitOperation {
   /** That of the longest operand, and so of the result. */
   length = 0
   readonly #operator: Operator
