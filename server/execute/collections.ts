@@ -1,16 +1,8 @@
 // CommandCollections: the store of the collections in one database, for the commands of one client. Grants and observers
 // concern only heads. Sub-entries can be reached only through a head, and each change of them writes it.
-import {
-  CacheMiss,
-  type Entry,
-  type Page,
-  type PageLimits,
-  type PageRange,
-  type Range,
-  type Steps,
-  type Values
-} from '../../lib/base/source.ts'
-import { type CollectionStore, type Thresholds, unitsOfPage } from '../../lib/collections/structures/store.ts'
+import { CacheMiss, type Entry, type Steps } from '../../lib/base/source.ts'
+import { WorkspaceStore } from '../../lib/collections/calls/workspace-store.ts'
+import type { CollectionStore, Thresholds } from '../../lib/collections/structures/store.ts'
 import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
 import { CommandRefusal, type Keyspace } from '../commands/base/keyspace.ts'
 import { errorReply, type Reply } from '../protocol/reply.ts'
@@ -35,20 +27,25 @@ export const withUpgradeAdvice = (reply: Reply): Reply =>
     ? notFinalized
     : reply
 
-export class CommandCollections implements CollectionStore {
+export class CommandCollections extends WorkspaceStore implements CollectionStore {
   readonly #db: View
   readonly #execution: View['execution']
 
   constructor(db: View) {
+    super()
     this.#db = db
     this.#execution = db.execution
+  }
+
+  get workspace(): Workspace {
+    return this.#execution.workspace
   }
 
   get spaceName(): string {
     const { caller, workspace, database } = this.#db
     const { library, databases } = caller.server.store
     const stored = workspace.order?.[database] ?? database
-    // A waiter may run in a batch of the program, which a read of the slots would end.
+    // A waiter may run within a batch of the library. `nameOf` may read the database, which would submit that batch.
     return library?.spaceOf(stored) ?? databases.nameOf(stored)
   }
 
@@ -91,36 +88,16 @@ export class CommandCollections implements CollectionStore {
     this.#db.delSilently(key)
   }
 
-  getSubEntry(key: Key, wantsValue: boolean): Buffer | undefined {
-    const value = this.#execution.workspace.get(systemDatabase, key, wantsValue)?.value
-    this.#execution.units += value === undefined ? 1 : 1 + (value.length >>> 10)
-    return value
+  protected get systemSpace(): number {
+    return systemDatabase
   }
 
-  getSubEntries(keys: readonly Key[]): Values | undefined {
-    this.#execution.units += keys.length
-    return this.#execution.workspace.getMany(systemDatabase, keys)
+  protected countRead(bytes: number): void {
+    this.#execution.units += 1 + (bytes >>> 10)
   }
 
-  pageSubEntries(range: PageRange, limits: PageLimits): Page {
-    const page = this.#execution.workspace.page(systemDatabase, range, limits)
-    this.#execution.units += unitsOfPage(page)
-    return page
-  }
-
-  putSubEntry(key: Key, value: Uint8Array, flags: number): void {
-    this.#db.countWrite(true, key.length + value.length)
-    this.#execution.workspace.put(systemDatabase, key, value, undefined, flags)
-  }
-
-  delSubEntry(key: Key): void {
-    this.#db.countWrite(true, key.length)
-    this.#execution.workspace.del(systemDatabase, key)
-  }
-
-  deleteSubEntries(range: Range): void {
-    this.#db.countWrite(true, 0)
-    this.#execution.workspace.deleteRange(systemDatabase, range)
+  protected countWrite(bytes: number): void {
+    this.#db.countWrite(true, bytes)
   }
 
   forget(): void {

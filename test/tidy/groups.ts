@@ -141,7 +141,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...server('commands/server commands/connection')
   ],
   'server/execute': [
-    ...lib('base collections/structures engine/write collections/waits'),
+    ...lib('base collections/structures engine/write collections/waits collections/calls'),
     ...server('protocol topology store auth lua services commands/base commands/sessions commands/pubsub'),
     ...server('commands/connection commands')
   ],

@@ -1,27 +1,20 @@
 // LocalStore: the CollectionStore of one call of the library. Its workspace has the ids of spaces as their numbers.
 import { noBytes } from '../../base/empty.ts'
-import {
-  CacheMiss,
-  type Entry,
-  type Page,
-  type PageLimits,
-  type PageRange,
-  type Range,
-  type Steps
-} from '../../base/source.ts'
+import { CacheMiss, type Entry, type Steps } from '../../base/source.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { type SourceOptions, StoredSource } from '../../engine/write/workspace/stored-source.ts'
 import type { KeyAccess, Workspace } from '../../engine/write/workspace/workspace.ts'
-import { type CollectionStore, defaultThresholds, unitsOfPage } from '../structures/store.ts'
+import { type CollectionStore, defaultThresholds } from '../structures/store.ts'
 import type { CollectionsContext } from './context.ts'
+import { WorkspaceStore } from './workspace-store.ts'
 
 /** A read counts as about two microseconds. */
 const sliceUnits = 300
 const randomNumberBytes = 6
 
-export class LocalStore implements CollectionStore {
+export class LocalStore extends WorkspaceStore implements CollectionStore {
   readonly thresholds = defaultThresholds
   readonly workspace: Workspace
   /** The work of this slice. The driver resets it. */
@@ -34,6 +27,7 @@ export class LocalStore implements CollectionStore {
 
   /** A transaction passes `heads`, because it keeps them with its other writes and not in the workspace. */
   constructor(parts: CollectionsContext, space: KnownSpace, workspace: Workspace, heads: KeyAccess = workspace) {
+    super()
     this.#parts = parts
     this.#space = space
     this.workspace = workspace
@@ -86,30 +80,16 @@ export class LocalStore implements CollectionStore {
     this.#heads.del(this.#space.id, key)
   }
 
-  getSubEntry(key: Uint8Array, wantsValue: boolean): Buffer | undefined {
-    const value = this.workspace.get(systemSpace, key, wantsValue)?.value
-    this.units += 2 + ((value?.length ?? 0) >>> 8)
-    return value
+  protected get systemSpace(): number {
+    return systemSpace
   }
 
-  pageSubEntries(range: PageRange, limits: PageLimits): Page {
-    const page = this.workspace.page(systemSpace, range, limits)
-    this.units += unitsOfPage(page)
-    return page
+  protected countRead(bytes: number): void {
+    this.units += 2 + (bytes >>> 8)
   }
 
-  putSubEntry(key: Uint8Array, value: Uint8Array, flags: number): void {
-    this.units += 1 + (value.length >>> 10)
-    this.workspace.put(systemSpace, key, value, undefined, flags)
-  }
-
-  delSubEntry(key: Uint8Array): void {
-    this.units++
-    this.workspace.del(systemSpace, key)
-  }
-
-  deleteSubEntries(range: Range): void {
-    this.workspace.deleteRange(systemSpace, range)
+  protected countWrite(bytes: number): void {
+    this.units += 1 + (bytes >>> 10)
   }
 
   forget(): void {

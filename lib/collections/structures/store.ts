@@ -62,13 +62,6 @@ export interface CollectionStore {
   flush(): Steps<void>
 }
 
-/** The work of reading a page of sub-entries. Its bytes count too, because they bound the memory of a slice. @see spend */
-export function unitsOfPage({ entries }: Page): number {
-  let bytes = 0
-  for (const entry of entries) bytes += entry[1].length
-  return 10 + entries.length + (bytes >>> 10)
-}
-
 /** A host tries a few slices at once before it begins again in slices. Work on many elements spares it that attempt. */
 export function announce(store: CollectionStore, elements: number): void {
   if (elements > 4_000) store.spend(5_000)

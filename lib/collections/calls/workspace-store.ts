@@ -1,0 +1,52 @@
+// WorkspaceStore: the half of a CollectionStore that keeps sub-entries in a workspace. The store of the library
+// (store.ts) and that of commands (server/execute/collections.ts) add the access to heads, which differs between them.
+import type { Page, PageLimits, PageRange, Range, Values } from '../../base/source.ts'
+import type { Workspace } from '../../engine/write/workspace/workspace.ts'
+
+export abstract class WorkspaceStore {
+  abstract readonly workspace: Workspace
+  /** The number of the system space in the workspace. */
+  protected abstract get systemSpace(): number
+
+  /** @see CollectionStore.spend */
+  abstract spend(units: number): void
+  /** Counts the work of reading a value of this size. */
+  protected abstract countRead(bytes: number): void
+  /** Counts the work of a write before it is made. It may throw to prevent the write. */
+  protected abstract countWrite(bytes: number): void
+
+  getSubEntry(key: Uint8Array, wantsValue: boolean): Buffer | undefined {
+    const value = this.workspace.get(this.systemSpace, key, wantsValue)?.value
+    this.countRead(value?.length ?? 0)
+    return value
+  }
+
+  getSubEntries(keys: readonly Uint8Array[]): Values | undefined {
+    this.spend(keys.length)
+    return this.workspace.getMany(this.systemSpace, keys)
+  }
+
+  pageSubEntries(range: PageRange, limits: PageLimits): Page {
+    const page = this.workspace.page(this.systemSpace, range, limits)
+    // The bytes count too, because they bound the memory of a slice.
+    let bytes = 0
+    for (const entry of page.entries) bytes += entry[1].length
+    this.spend(10 + page.entries.length + (bytes >>> 10))
+    return page
+  }
+
+  putSubEntry(key: Uint8Array, value: Uint8Array, flags: number): void {
+    this.countWrite(key.length + value.length)
+    this.workspace.put(this.systemSpace, key, value, undefined, flags)
+  }
+
+  delSubEntry(key: Uint8Array): void {
+    this.countWrite(key.length)
+    this.workspace.del(this.systemSpace, key)
+  }
+
+  deleteSubEntries(range: Range): void {
+    this.countWrite(0)
+    this.workspace.deleteRange(this.systemSpace, range)
+  }
+}
