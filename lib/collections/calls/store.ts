@@ -19,16 +19,16 @@ export class LocalStore extends WorkspaceStore implements CollectionStore {
   readonly workspace: Workspace
   /** The work of this slice. The driver resets it. */
   units = 0
-  readonly #parts: CollectionsContext
+  readonly #context: CollectionsContext
   readonly #space: KnownSpace
   readonly #heads: KeyAccess
   #random = noBytes
   #randomAt = 0
 
   /** A transaction passes `heads`, because it keeps them with its other writes and not in the workspace. */
-  constructor(parts: CollectionsContext, space: KnownSpace, workspace: Workspace, heads: KeyAccess = workspace) {
+  constructor(context: CollectionsContext, space: KnownSpace, workspace: Workspace, heads: KeyAccess = workspace) {
     super()
-    this.#parts = parts
+    this.#context = context
     this.#space = space
     this.workspace = workspace
     this.#heads = heads
@@ -52,7 +52,7 @@ export class LocalStore extends WorkspaceStore implements CollectionStore {
 
   random(): number {
     if (this.#randomAt === this.#random.length) {
-      this.#random = Buffer.from(this.#parts.environment.random(16 * randomNumberBytes))
+      this.#random = Buffer.from(this.#context.environment.random(16 * randomNumberBytes))
       this.#randomAt = 0
     }
     this.#randomAt += randomNumberBytes
@@ -60,11 +60,11 @@ export class LocalStore extends WorkspaceStore implements CollectionStore {
   }
 
   randomBytes(count: number): Uint8Array {
-    return this.#parts.environment.random(count)
+    return this.#context.environment.random(count)
   }
 
   checkCreatable(): void {
-    if (!this.#parts.allowsCollections) throw new CacheMiss(() => this.#parts.prepareCollections())
+    if (!this.#context.allowsCollections) throw new CacheMiss(() => this.#context.prepareCollections())
   }
 
   get(key: Uint8Array, wantsValue = true): Entry | undefined {
@@ -103,5 +103,8 @@ export class LocalStore extends WorkspaceStore implements CollectionStore {
 const idOf = (space: number): number => space
 
 /** The stored entries, for a read or for a write that was accepted before `close`. */
-export const sourceOf = (parts: CollectionsContext, snapshot?: Snapshot, mode?: SourceOptions['mode']): StoredSource =>
-  new StoredSource(parts, { idOf, snapshot, mode, outlastsClose: true })
+export const sourceOf = (
+  context: CollectionsContext,
+  snapshot?: Snapshot,
+  mode?: SourceOptions['mode']
+): StoredSource => new StoredSource(context, { idOf, snapshot, mode, outlastsClose: true })

@@ -26,7 +26,7 @@ const ofAttempts = new WeakMap<Attempt, TransactionCalls>()
 const sliceWrites = 256
 
 export class TransactionCalls {
-  readonly #parts: CollectionsContext
+  readonly #context: CollectionsContext
   readonly #attempt: Attempt
   readonly #source: StoredSource
   /**
@@ -39,22 +39,22 @@ export class TransactionCalls {
   /** Resolves when the calls that had to wait have ended. */
   #last: Promise<unknown> | undefined
 
-  static of(parts: CollectionsContext, attempt: Attempt): TransactionCalls {
-    const calls = ofAttempts.get(attempt) ?? new TransactionCalls(parts, attempt)
+  static of(context: CollectionsContext, attempt: Attempt): TransactionCalls {
+    const calls = ofAttempts.get(attempt) ?? new TransactionCalls(context, attempt)
     ofAttempts.set(attempt, calls)
     return calls
   }
 
-  private constructor(parts: CollectionsContext, attempt: Attempt) {
-    this.#parts = parts
+  private constructor(context: CollectionsContext, attempt: Attempt) {
+    this.#context = context
     this.#attempt = attempt
-    this.#source = sourceOf(parts, attempt.snapshot)
+    this.#source = sourceOf(context, attempt.snapshot)
     this.#layers = [new Workspace(this.#source)]
     attempt.track(this)
   }
 
   run(space: KnownSpace, request: CollectionRequest, isWrite: boolean): Promise<unknown> {
-    const { turn } = this.#parts
+    const { turn } = this.#context
     const states = this.#statesOf(space, request)
     const attempt = (): [LocalStore, (answer: unknown) => unknown] => {
       const heads = this.#headsOf(states)
@@ -63,7 +63,7 @@ export class TransactionCalls {
           this.#attempt.pendingOf(space).setState(text, states.get(text) as KeyState, write)
         return answer
       }
-      return [new LocalStore(this.#parts, space, this.#top(isWrite), heads), keep]
+      return [new LocalStore(this.#context, space, this.#top(isWrite), heads), keep]
     }
     if (this.#last === undefined && Array.isArray(request.items)) {
       const [store, keep] = attempt()
@@ -80,17 +80,17 @@ export class TransactionCalls {
     const states = this.#statesOf(space, request)
     const freeze = async (): Promise<Frozen> => {
       const copies = new Map([...states].map(([text, state]) => [text, { ...state }]))
-      const store = new LocalStore(this.#parts, space, this.#top(false), this.#headsOf(copies))
+      const store = new LocalStore(this.#context, space, this.#top(false), this.#headsOf(copies))
       const readers = this.#readers.add(store)
       return { store, check: () => this.#attempt.check(), close: () => readers.delete(store) }
     }
-    return cursorOn(this.#last === undefined ? freeze() : this.#queue(states, freeze), request, this.#parts.turn)
+    return cursorOn(this.#last === undefined ? freeze() : this.#queue(states, freeze), request, this.#context.turn)
   }
 
   /** Waits for the calls, and adds the sub-entries to the writes of the attempt. */
   async close(): Promise<void> {
     await this.#last
-    const { spaces, turn } = this.#parts
+    const { spaces, turn } = this.#context
     for (const layer of this.#layers) {
       const { length } = layer.writes
       for (let start = 0; start < length; start += sliceWrites) {
