@@ -1,4 +1,6 @@
-// LocalStore: the CollectionStore of one call of the library. Its workspace has the ids of spaces as their numbers.
+// LocalStore: the CollectionStore of one call of the library. Through it the structures read and write heads in the
+// call's space, and sub-entries in the system space. The writes stay in a workspace, which the caller stores. It also
+// counts the work, so that a long operation knows when to yield.
 import { noBytes } from '../../base/empty.ts'
 import { CacheMiss, type Entry, type Steps } from '../../base/source.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
@@ -10,14 +12,14 @@ import { type CollectionStore, defaultThresholds } from '../structures/store.ts'
 import type { CollectionsContext } from './context.ts'
 import { WorkspaceStore } from './workspace-store.ts'
 
-/** A read counts as about two microseconds. */
+/** The work of one slice, in units of about a microsecond. */
 const sliceUnits = 300
 const randomNumberBytes = 6
 
 export class LocalStore extends WorkspaceStore implements CollectionStore {
   readonly thresholds = defaultThresholds
   readonly workspace: Workspace
-  /** The work of this slice. The driver resets it. */
+  /** The work of the present slice. running.ts resets it at each yield. */
   units = 0
   readonly #context: CollectionsContext
   readonly #space: KnownSpace
@@ -63,6 +65,9 @@ export class LocalStore extends WorkspaceStore implements CollectionStore {
     return this.#context.environment.random(count)
   }
 
+  /**
+   * The first collection needs a new format version in the manifest. The call waits for that as it does for the disk.
+   */
   checkCreatable(): void {
     if (!this.#context.allowsCollections) throw new CacheMiss(() => this.#context.prepareCollections())
   }
@@ -96,13 +101,16 @@ export class LocalStore extends WorkspaceStore implements CollectionStore {
     this.workspace.forget()
   }
 
-  /** Each call of the library is one atomic batch. */
+  /** Does nothing, because each call of the library is one atomic batch. */
   *flush(): Steps<void> {}
 }
 
 const idOf = (space: number): number => space
 
-/** The stored entries, for a read or for a write that was accepted before `close`. */
+/**
+ * The stored entries below a workspace: those of the snapshot, or else the latest. They stay readable while the
+ * database closes, so that the calls from before `close` can finish.
+ */
 export const sourceOf = (
   context: CollectionsContext,
   snapshot?: Snapshot,

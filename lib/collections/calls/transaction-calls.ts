@@ -1,11 +1,10 @@
-// TransactionCalls: the calls of collections in one attempt of a transaction. They run one after the other.
+// TransactionCalls: runs the calls of collections within one attempt of a transaction, in the order in which they were
+// made. A call runs at once if it can. One that is long or needs the disk runs in slices, and later calls queue behind
+// it.
 //
-// A call runs at once if it can, and otherwise in slices. The heads that it writes join the transaction's uncommitted
-// puts and deletes (engine/write/transactions/pending.ts). Its sub-entries stay in a workspace until `close` adds them
-// too. Only heads are checked for conflicts, because each change of a collection rewrites its head.
-//
-// A call takes the `KeyState` of its keys when it is made. If the transaction puts or deletes such a key while the call
-// waits, the call does not see that write and does not overwrite it. A get of the key waits for the call (`busy`).
+// The writes are kept in two places until the commit. Heads join the transaction's pending writes, so that its `get`,
+// `put` and `del` see them. Sub-entries stay in a workspace until `close`. Only heads are checked for conflicts, which
+// is enough because each change of a collection rewrites its head.
 import { noop } from '../../base/empty.ts'
 import { textOf } from '../../base/key-text.ts'
 import { CacheMiss, type Entry } from '../../base/source.ts'
@@ -29,14 +28,11 @@ export class TransactionCalls {
   readonly #context: CollectionsContext
   readonly #attempt: Attempt
   readonly #source: StoredSource
-  /**
-   * The written sub-entries, as a stack of workspaces in which each reads through the one before it. Writes go to the
-   * last. If an open iteration reads that one, a write first adds a layer, so the iteration does not see it.
-   */
+  /** The written sub-entries, as a stack of workspaces. Each reads through those below it, and only the last changes. */
   readonly #layers: Workspace[]
   /** The open iterations that read the last layer. */
   #readers = new Set<unknown>()
-  /** Resolves when the calls that had to wait have ended. */
+  /** Resolves when the queued calls have ended; undefined if there are none. */
   #last: Promise<unknown> | undefined
 
   static of(context: CollectionsContext, attempt: Attempt): TransactionCalls {
@@ -56,6 +52,7 @@ export class TransactionCalls {
   run(space: KnownSpace, request: CollectionRequest, isWrite: boolean): Promise<unknown> {
     const { turn } = this.#context
     const states = this.#statesOf(space, request)
+    // Each try gets a new store. `keep` passes its heads to the transaction, so a try that fails leaves none behind.
     const attempt = (): [LocalStore, (answer: unknown) => unknown] => {
       const heads = this.#headsOf(states)
       const keep = (answer: unknown): unknown => {
@@ -76,6 +73,7 @@ export class TransactionCalls {
     })
   }
 
+  /** The cursor shows the collection with the transaction's earlier writes, and without its later ones. */
   iterate(space: KnownSpace, request: CollectionRequest): Cursor {
     const states = this.#statesOf(space, request)
     const freeze = async (): Promise<Frozen> => {
@@ -87,7 +85,9 @@ export class TransactionCalls {
     return cursorOn(this.#last === undefined ? freeze() : this.#queue(states, freeze), request, this.#context.turn)
   }
 
-  /** Waits for the calls, and adds the sub-entries to the writes of the attempt. */
+  /**
+   * The attempt calls this at its end. It waits for the queued calls, and adds the sub-entries to the pending writes.
+   */
   async close(): Promise<void> {
     await this.#last
     const { spaces, turn } = this.#context
@@ -101,6 +101,9 @@ export class TransactionCalls {
     }
   }
 
+  /**
+   * Runs `work` after the queued calls. Its keys are marked as busy meanwhile, so the transaction's reads of them wait.
+   */
   #queue<Answer>(states: ReadonlyMap<string, KeyState>, work: () => Promise<Answer>): Promise<Answer> {
     const answer = (this.#last ?? Promise.resolve()).then(work)
     const last: Promise<void> = answer.then(noop, noop).then(() => {
@@ -112,6 +115,7 @@ export class TransactionCalls {
     return last.then(() => answer)
   }
 
+  /** The workspace for a call. A write starts a new layer if an iteration reads the last one, which must not change. */
   #top(isWrite: boolean): Workspace {
     if (isWrite && this.#readers.size > 0) {
       this.#layers.push(new Workspace(this.#layers.at(-1) as Workspace))
@@ -120,11 +124,19 @@ export class TransactionCalls {
     return this.#layers.at(-1) as Workspace
   }
 
+  /**
+   * The pending state of each key at the time of the call. A later `put` or `del` gives the key a new state, so a
+   * queued call neither sees nor overwrites that write.
+   */
   #statesOf(space: KnownSpace, { keys }: CollectionRequest): Map<string, KeyState> {
     const pending = this.#attempt.pendingOf(space)
     return new Map(keys.map(textOf).map((text) => [text, pending.stateOf(text)]))
   }
 
+  /**
+   * Reads a head from the pending writes, or else from the snapshot, and then notes it for the check of conflicts.
+   * Written heads are collected in `written`.
+   */
   #headsOf(states: ReadonlyMap<string, KeyState>): KeyAccess & { readonly written: Map<string, Pending> } {
     const { readSet, timeMs } = this.#attempt
     const written = new Map<string, Pending>()
