@@ -6,22 +6,28 @@ import type { Log } from './log.ts'
 
 /** An overloaded server has many slow commands, and logging each would add to the load. */
 const intervalMs = 1_000
+/**
+ * The time of a command includes its waits for the disk and for a majority, which can exceed the threshold of SLOWLOG
+ * in a healthy cluster. So only a much longer time is a reason to warn.
+ */
+const warnMicros = 1_000_000
 
 /**
- * Returns a listener that writes at most one line a second, with the number of slow commands that were left out since
- * the previous line.
+ * Returns a listener that writes at most one line a second at each level, with the number of slow commands that were
+ * left out since the previous line.
  */
-export function slowCommandLogger(log: Pick<Log, 'warn'>, nowMs: () => number): (entry: SlowEntry) => void {
-  let lastLineMs = Number.NEGATIVE_INFINITY
+export function slowCommandLogger(log: Pick<Log, 'info' | 'warn'>, nowMs: () => number): (entry: SlowEntry) => void {
+  const lastLineMs = { info: Number.NEGATIVE_INFINITY, warn: Number.NEGATIVE_INFINITY }
   let suppressed = 0
   return ({ words: [command], micros, address }) => {
-    if (nowMs() - lastLineMs < intervalMs) {
+    const level = micros >= warnMicros ? 'warn' : 'info'
+    if (nowMs() - lastLineMs[level] < intervalMs) {
       suppressed++
       return
     }
-    lastLineMs = nowMs()
+    lastLineMs[level] = nowMs()
     const others = suppressed === 0 ? {} : { others: suppressed }
     suppressed = 0
-    log.warn({ command, micros, client: address, ...others }, 'a slow command; SLOWLOG GET has its arguments')
+    log[level]({ command, micros, client: address, ...others }, 'a slow command; SLOWLOG GET has its arguments')
   }
 }
