@@ -7,7 +7,7 @@ import { Push, ReplyError, ReplyParser, type ReplyValue } from '../protocol/resp
 import { nextTick } from './clock.ts'
 import { Fifo } from './fifo.ts'
 
-export interface ChannelOptions<RoutedRequest> {
+export interface ChannelOptions<Request> {
   readonly clock: Clock
   /** Ends the channel if requests are unanswered, and for so long nothing arrives and no upload makes progress. */
   readonly silenceMs: number
@@ -15,11 +15,11 @@ export interface ChannelOptions<RoutedRequest> {
   readonly valueBytesMax?: number
   /** @see ReplyParser */
   readonly keepsTypes?: boolean
-  onReply(request: RoutedRequest, reply: ReplyValue): void
+  onReply(request: Request, reply: ReplyValue): void
   /** Called after `onReply` for all replies that arrived together. */
   onReplies(): void
   /** `unanswered` are the requests without a reply, in the order in which they were sent. */
-  onEnd(unanswered: readonly RoutedRequest[], reason: EndReason): void
+  onEnd(unanswered: readonly Request[], reason: EndReason): void
 }
 
 /**
@@ -37,11 +37,11 @@ export class ChannelError extends Error {
   }
 }
 
-export class Channel<RoutedRequest extends { readonly bytes: Buffer }> {
+export class Channel<Request extends { readonly bytes: Buffer }> {
   readonly #socket: Socket
-  readonly #options: ChannelOptions<RoutedRequest>
+  readonly #options: ChannelOptions<Request>
   readonly #parser: ReplyParser
-  readonly #sent = new Fifo<RoutedRequest>()
+  readonly #sent = new Fifo<Request>()
   #outgoing: Buffer[] = []
   #isOpen = true
   /** When data last arrived or an upload was completed. */
@@ -51,7 +51,7 @@ export class Channel<RoutedRequest extends { readonly bytes: Buffer }> {
   /** Size of the requests without a reply. */
   unansweredBytes = 0
 
-  constructor(socket: Socket, options: ChannelOptions<RoutedRequest>) {
+  constructor(socket: Socket, options: ChannelOptions<Request>) {
     this.#socket = socket
     this.#options = options
     const { valueBytesMax, silenceMs } = options
@@ -85,7 +85,7 @@ export class Channel<RoutedRequest extends { readonly bytes: Buffer }> {
   }
 
   /** With `mayWait` the server may be silent for any time. REQUIRES: isOpen. */
-  send(request: RoutedRequest, mayWait = false): void {
+  send(request: Request, mayWait = false): void {
     this.unansweredBytes += request.bytes.length
     if (this.#sent.isEmpty && !mayWait) this.#watch()
     this.#sent.push(request)
@@ -198,7 +198,7 @@ export class Channel<RoutedRequest extends { readonly bytes: Buffer }> {
     if (!this.#isOpen) return
     this.#isOpen = false
     this.#unwatch()
-    const unanswered: RoutedRequest[] = []
+    const unanswered: Request[] = []
     for (let request = this.#sent.shift(); request !== undefined; request = this.#sent.shift()) unanswered.push(request)
     this.#options.onEnd(unanswered, reason)
   }

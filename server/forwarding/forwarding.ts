@@ -67,7 +67,7 @@ export class Forwarder implements Forwarding {
   /** These calls have no timers, which would cost time for each write. `sweep` checks their deadlines. */
   readonly #pending: PendingCalls<readonly Reply[], PendingRequest>
   readonly #stops: readonly ((() => void) | undefined)[]
-  /** Functions that end the current pauses between attempts. */
+  /** Ends the current pauses between attempts. */
   readonly #wakeSignal = new WakeSignal()
   #lastId = 0
   #leads: boolean

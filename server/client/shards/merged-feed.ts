@@ -96,8 +96,8 @@ export class MergedFeed {
   }
 
   #resume(token: string): void {
-    for (const arg of token.split(',')) {
-      const [, id = '', position, mark] = /^([^=]*)=([^~]+)(~?)$/.exec(arg) ?? []
+    for (const part of token.split(',')) {
+      const [, id = '', position, mark] = /^([^=]*)=([^~]+)(~?)$/.exec(part) ?? []
       const point = resumePointOf(position)
       if (point === undefined && position !== 'start' && position !== 'gone')
         throw invalid(`since is no token of a feed: ${token}.`)

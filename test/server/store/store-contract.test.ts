@@ -31,7 +31,7 @@ const leader = async () => {
   const members = new ThreeMembers(seedOf('three members'))
   const endpoint = { host: '127.0.0.1', port: 0, tls: false }
   const store = new MemberStore(
-    { members, endpoints: [endpoint, endpoint, endpoint], messageListeners: new Map(), cutMessages: new Set() },
+    { members, endpoints: [endpoint, endpoint, endpoint], dispatchers: new Map(), cutMessages: new Set() },
     members.leaderAt as number
   )
   return { store, close: () => store.close() }

@@ -28,18 +28,18 @@ export interface Group {
   readonly members: ThreeMembers
   readonly endpoints: Endpoint[]
   /** The listeners for messages between members, by the id of the receiver. */
-  readonly messageListeners: Map<string, PeerDispatcher<string>>
+  readonly dispatchers: Map<string, PeerDispatcher<string>>
   /** Connections that lose all messages, as "from to". */
   readonly cutMessages: Set<string>
 }
 
 export interface MemberClock {
-  readonly monotonicMs: () => number
+  readonly dateMs: () => number
   readonly after: (ms: number, call: () => void) => () => void
 }
 
 /** Calls wait for a leader without a time limit, so that a slow machine fails none of them. */
-const patientClock: MemberClock = { monotonicMs: Date.now, after: () => () => {} }
+const patientClock: MemberClock = { dateMs: Date.now, after: () => () => {} }
 
 const readTriesMax = 1_000
 
@@ -60,7 +60,7 @@ export class MemberStore extends MockStore implements ClusterView {
     this.#group = group
     this.#at = at
     this.#clock = clock
-    this.#leaderQueue = new LeaderQueue({ nowMs: clock.monotonicMs, after: clock.after, isReady: () => this.#isReady })
+    this.#leaderQueue = new LeaderQueue({ nowMs: clock.dateMs, after: clock.after, isReady: () => this.#isReady })
     this.#learn(group.members.leaderAt)
     group.members.onChange(() => this.#hear())
   }
@@ -119,18 +119,18 @@ export class MemberStore extends MockStore implements ClusterView {
 
   readonly peerMessages: PeerMessages = {
     send: (to, note) => {
-      const { members, messageListeners, cutMessages } = this.#group
+      const { members, dispatchers, cutMessages } = this.#group
       if (cutMessages.has(`${this.ownId} ${to}`)) return false
       const bytes = Buffer.from(note)
       members.later(() => {
-        messageListeners.get(to)?.dispatch(this.ownId, bytes)
+        dispatchers.get(to)?.dispatch(this.ownId, bytes)
       })
       return true
     },
     on: (kind, parse, handle) => {
-      const { messageListeners } = this.#group
-      const dispatcher = messageListeners.get(this.ownId) ?? new PeerDispatcher<string>()
-      messageListeners.set(this.ownId, dispatcher)
+      const { dispatchers } = this.#group
+      const dispatcher = dispatchers.get(this.ownId) ?? new PeerDispatcher<string>()
+      dispatchers.set(this.ownId, dispatcher)
       return dispatcher.on(kind, parse, handle)
     }
   }
@@ -156,7 +156,7 @@ export class MemberStore extends MockStore implements ClusterView {
 
   protected source(isSnapshot: boolean): Snapshot {
     const { entries } = this.#member
-    return (isSnapshot ? entries.copy() : entries).source(this.#clock.monotonicMs())
+    return (isSnapshot ? entries.copy() : entries).source(this.#clock.dateMs())
   }
 
   /** A follower has to ask for the commit index first. */

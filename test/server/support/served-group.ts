@@ -32,8 +32,8 @@ export async function serveGroup(
   clock?: MemberClock
 ): Promise<ServedGroup> {
   const ports = await steadyPorts(3)
-  const members = new ThreeMembers(seed, clock?.monotonicMs)
-  const group: Group = { members, endpoints: [], messageListeners: new Map(), cutMessages: new Set() }
+  const members = new ThreeMembers(seed, clock?.dateMs)
+  const group: Group = { members, endpoints: [], dispatchers: new Map(), cutMessages: new Set() }
   // All names have to exist before the first server starts, because members know each other from the beginning.
   for (let at = 0; at < 3; at++) group.endpoints.push({ host: '127.0.0.1', port: 0, tls: false })
   const stores = group.endpoints.map((_, at) => new MemberStore(group, at, clock))
