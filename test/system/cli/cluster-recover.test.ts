@@ -76,7 +76,7 @@ test('an interrupted recovery keeps the member from starting until it is repeate
   const site = await Site.ofThree()
   await site.stop(1, 2, 3)
   const refound = vi.spyOn(Survivor.prototype, 'refound').mockImplementationOnce(async function (this: Survivor) {
-    await this.settle()
+    await this.flushLog()
     throw new Error('interrupted')
   })
   expect(await recover(site, 1)).toMatchObject(refusal('interrupted'))
