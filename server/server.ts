@@ -125,7 +125,7 @@ export class Server {
   readonly #broker = new Broker()
   readonly #activity: Activity
   readonly #clusterClients: ClusterClients | undefined
-  #stopSweeps = () => {}
+  #stopTicks = () => {}
   #stopWatchingUsers = () => {}
   #stopCountingExpiries = () => {}
   #lastId = 0
@@ -176,7 +176,7 @@ export class Server {
   }
 
   #serve(store: Store): void {
-    this.#stopSweeps = this.#clock.everySecond(() => this.#sweep())
+    this.#stopTicks = this.#clock.everySecond(() => this.#tick())
     this.#stopWatchingUsers = this.#users.onChange(() => {
       closeRevokedSubscribers(this.#callers.values())
       this.#view.waits.checkAccess()
@@ -271,19 +271,19 @@ export class Server {
   }
 
   /** Checks the time limits of all connections; cheaper than a timer for each. */
-  #sweep(): void {
+  #tick(): void {
     const nowMs = this.#clock.dateMs()
-    for (const connection of this.#connections.values()) connection.sweep(nowMs)
-    this.#clusterClients?.sweep()
-    this.#activity.sweep()
+    for (const connection of this.#connections.values()) connection.tick(nowMs)
+    this.#clusterClients?.tick()
+    this.#activity.tick()
     this.#view.waits.plan()
     this.#memory.tick()
-    this.#statistics.expiring.sweep()
+    this.#statistics.expiring.countDue()
     this.#statistics.samples.take(this.#view)
   }
 
   async #stop(graceMs: number): Promise<void> {
-    this.#stopSweeps()
+    this.#stopTicks()
     this.#view.waits.close()
     this.#activity.pause.close()
     const scriptsClosed = this.#view.scripts.close()

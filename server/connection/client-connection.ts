@@ -76,7 +76,7 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
   /** While a request waits for a write: the approximate memory of the input that has arrived since. */
   #waitedBytes: number | undefined
   #stage: Stage = stages.open
-  /** Input has arrived since the last sweep. */
+  /** Input has arrived since the last tick. */
   #isActive = false
   #endsWithReply = false
   #whenServed: Promise<void> | undefined
@@ -181,10 +181,10 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
   }
 
   /** Disconnects a client that exceeds its time limits; called about once a second. */
-  sweep(nowMs: number): void {
+  tick(nowMs: number): void {
     if (this.#isActive) this.#activeMs = nowMs
     this.#isActive = false
-    this.caller.keptSnapshot?.sweep(nowMs)
+    this.caller.keptSnapshot?.tick(nowMs)
     const isOver = this.#timeouts.isOver(
       {
         isAuthenticated: this.caller.isAuthenticated,

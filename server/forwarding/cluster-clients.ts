@@ -32,7 +32,7 @@ interface ClusterClientsContext extends ForwarderContext {
 /** The time that clients get to move to another member. A member that is removed stays connected for longer. */
 const drainMs = 1_000
 /** A member becomes stale after about 4 seconds, so its clients wait for about 10. */
-const staleSweepsMax = 7
+const staleTicksMax = 7
 
 const followsRedirects = ({ isClusterClient, link, knowsRedirect, server }: Caller): boolean =>
   isClusterClient || link.isOnClusterPort || knowsRedirect || server.store.shard?.ownership !== undefined
@@ -60,7 +60,7 @@ export class ClusterClients {
   readonly #notices: SentinelNotices
   readonly #stopFollowingSlots: (() => void) | undefined
   #isDrained = false
-  #staleSweeps = 0
+  #staleTicks = 0
 
   constructor(context: ClusterClientsContext) {
     const { view, broker, masterName, nowMs } = context
@@ -136,12 +136,12 @@ export class ClusterClients {
   }
 
   /** Has to be called about once a second. */
-  sweep(): void {
-    this.forwarder.sweep()
+  tick(): void {
+    this.forwarder.tick()
     this.ports.announce()
-    this.#notices.sweep()
-    this.deliveries.sweep()
-    this.#freshness.sweep()
+    this.#notices.tick()
+    this.deliveries.tick()
+    this.#freshness.tick()
     if (this.#freshness.isStale) this.#tellListeners()
     this.#releaseWaits()
   }
@@ -190,8 +190,8 @@ export class ClusterClients {
     const { view, connections, server } = this.#context
     const wasDrained = this.#isDrained
     this.#isDrained = view.drains?.member?.id === view.ownId
-    this.#staleSweeps = this.#freshness.isStale ? this.#staleSweeps + 1 : 0
-    if ((wasDrained || !this.#isDrained) && this.#staleSweeps < staleSweepsMax) return
+    this.#staleTicks = this.#freshness.isStale ? this.#staleTicks + 1 : 0
+    if ((wasDrained || !this.#isDrained) && this.#staleTicks < staleTicksMax) return
     for (const { caller } of connections.values()) server().waits.of(caller)?.end('release')
   }
 

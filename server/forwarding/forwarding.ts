@@ -64,7 +64,7 @@ export class Forwarder implements Forwarding {
   readonly #context: ForwarderContext
   readonly #leaderQueue: LeaderQueue
   readonly #waits: ClusterWaits
-  /** These calls have no timers, which would cost time for each write. `sweep` checks their deadlines. */
+  /** These calls have no timers, which would cost time for each write. `tick` checks their deadlines. */
   readonly #pending: PendingCalls<readonly Reply[], PendingRequest>
   readonly #stops: readonly ((() => void) | undefined)[]
   /** Ends the current pauses between attempts. */
@@ -129,10 +129,10 @@ export class Forwarder implements Forwarding {
   }
 
   /** Gives up requests without an answer. The server calls this about once a second. */
-  sweep(): void {
+  tick(): void {
     const nowMs = this.#context.nowMs()
     this.#abandon(({ untilMs }) => nowMs >= untilMs)
-    this.#waits.sweep()
+    this.#waits.tick()
   }
 
   /** Settles all requests: sent ones with an unknown outcome, others as refused. Nothing is sent afterwards. */

@@ -1,18 +1,18 @@
 // Freshness: finds out whether this member is up to date, by a read barrier once a second. That notices every cause
-// alike: a cut in the network, a missing majority, and a disk that hangs or is full. It counts sweeps instead of
+// alike: a cut in the network, a missing majority, and a disk that hangs or is full. It counts ticks instead of
 // measuring time, so a jump of the clock has no effect.
 
 import type { Reads } from '../store/store.ts'
 import { startGraceMs } from '../topology/events.ts'
 
 /** Longer than an election with the default timeout takes. */
-const staleSweeps = 4
+const staleTicks = 4
 
 export class Freshness {
   readonly #reads: Pick<Reads, 'barrier'>
   readonly #onChange: (isStale: boolean) => void
-  #sweeps = 0
-  /** The sweep that began the newest barrier that has succeeded. */
+  #ticks = 0
+  /** The tick that began the newest barrier that has succeeded. */
   #confirmed = 0
   #isStale = false
   #isReportedStale = false
@@ -30,22 +30,22 @@ export class Freshness {
   }
 
   /** Has to be called about once a second. */
-  sweep(): void {
+  tick(): void {
     const barrier = this.#reads.barrier()
     if (barrier === undefined) return
-    const sweep = ++this.#sweeps
+    const tick = ++this.#ticks
     const confirm = (): void => {
-      this.#confirmed = Math.max(this.#confirmed, sweep)
+      this.#confirmed = Math.max(this.#confirmed, tick)
       // A member that is always just at the limit would otherwise change its state twice a second.
-      if (this.#sweeps - sweep < staleSweeps - 1) this.#set(false)
+      if (this.#ticks - tick < staleTicks - 1) this.#set(false)
     }
     barrier.then(confirm, () => undefined)
-    if (sweep - this.#confirmed >= staleSweeps) this.#set(true)
+    if (tick - this.#confirmed >= staleTicks) this.#set(true)
   }
 
   #set(isStale: boolean): void {
     this.#isStale = isStale
-    const isStarting = !this.#wasFresh && this.#sweeps * 1_000 <= startGraceMs
+    const isStarting = !this.#wasFresh && this.#ticks * 1_000 <= startGraceMs
     if (!isStale) this.#wasFresh = true
     if (isStarting || isStale === this.#isReportedStale) return
     this.#isReportedStale = isStale

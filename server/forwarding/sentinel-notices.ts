@@ -36,7 +36,7 @@ export class SentinelNotices {
   #confirmedTerm: unknown
   #delayed: LeaderSwitch | undefined
   #releasedMs = 0
-  #sweptIndex = -1
+  #indexAtTick = -1
 
   constructor(context: NoticesContext) {
     this.#context = context
@@ -66,10 +66,10 @@ export class SentinelNotices {
   }
 
   /** Has to be called about once a second. */
-  sweep(): void {
+  tick(): void {
     const { view, nowMs } = this.#context
-    const isIdle = view.commitIndex === this.#sweptIndex
-    this.#sweptIndex = view.commitIndex
+    const isIdle = view.commitIndex === this.#indexAtTick
+    this.#indexAtTick = view.commitIndex
     if (this.#delayed === undefined) {
       if (nowMs() - this.#releasedMs >= movingMs) this.#formerLeaders.clear()
     } else if (leaderOf(view) !== undefined && (isIdle || !this.formerLeaders.every(this.#isReachable))) this.#release()

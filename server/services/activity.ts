@@ -56,7 +56,7 @@ export class Activity {
   }
 
   /** Has to be called about once a second. */
-  sweep(): void {
+  tick(): void {
     this.usage.tick()
     this.longStrings.tick()
     this.quota.tick()

@@ -33,7 +33,7 @@ export class KeptSnapshot {
   }
 
   /** Closes the snapshot if it has not been used for long. */
-  sweep(nowMs: number): void {
+  tick(nowMs: number): void {
     if (this.#pinned !== undefined && nowMs - this.#usedMs > snapshotIdleMs) void this.close()
   }
 

@@ -6,7 +6,7 @@ import type { ServerView } from '../base/caller.ts'
 import type { Fields } from './info-text.ts'
 
 export function statistics({ statistics: { counts, samples, expiring }, broker, trackingTable }: ServerView): Fields {
-  expiring.sweep()
+  expiring.countDue()
   const tracked = trackingTable.sizes
   return [
     ['total_connections_received', counts.connectionsReceived],

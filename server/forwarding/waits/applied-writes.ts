@@ -25,7 +25,7 @@ export class AppliedWrites {
   }
 
   /** A listener adds work to every write. */
-  sweep(): void {
+  tick(): void {
     if (this.#context.server().waits.waiters.count === 0) this.close()
   }
 

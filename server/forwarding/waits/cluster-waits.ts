@@ -52,10 +52,10 @@ export class ClusterWaits {
     this.#applied.leaderChanged()
   }
 
-  sweep(): void {
-    this.#leader.sweep()
-    this.#member.sweep()
-    this.#applied.sweep()
+  tick(): void {
+    this.#leader.tick()
+    this.#member.tick()
+    this.#applied.tick()
   }
 
   close(): void {

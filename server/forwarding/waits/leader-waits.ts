@@ -22,7 +22,7 @@ interface Link {
   /** The numbers of messages in both directions. */
   received: number
   sent: number
-  silentSweeps: number
+  silentTicks: number
   isEnded: boolean
   readonly attempts: Map<number, Attempt>
   readonly outcomes: WaitOutcome[]
@@ -37,11 +37,11 @@ interface Attempt {
   caller: Caller | undefined
 }
 
-/** A member that has waits sends a message in each of its sweeps. */
-const silentSweepsMax = 3
+/** A member that has waits sends a message in each of its ticks. */
+const silentTicksMax = 3
 /** The longest time for which a new leader waits for the waits of other members. */
 const gatheringMs = 250
-const sweepsPerCleaning = 600
+const ticksPerCleaning = 600
 
 export class LeaderWaits {
   readonly #context: ForwarderContext
@@ -55,7 +55,7 @@ export class LeaderWaits {
   /** The term in which this member leads; undefined if it does not. */
   #term: number | undefined
   #gathering: { readonly missing: Set<string>; readonly cancel: () => void } | undefined
-  #sweeps = 0
+  #ticks = 0
 
   constructor(context: ForwarderContext, send: (to: string, answers: Answers) => boolean) {
     this.#context = context
@@ -69,7 +69,7 @@ export class LeaderWaits {
       this.#send(from, { run: calls.run, link: calls.link, sequence: 0, outcomes: [], isEnded: true })
       return
     }
-    link.silentSweeps = 0
+    link.silentTicks = 0
     const nowMs = this.#context.nowMs()
     for (const wait of calls.waits) {
       const attempt = { link, wait, beganMs: nowMs - wait.ageMs, isCancelled: wait.isCancelled, caller: undefined }
@@ -100,13 +100,13 @@ export class LeaderWaits {
     }
   }
 
-  sweep(): void {
+  tick(): void {
     const { view, store } = this.#context
     for (const link of this.#links.values()) {
       if (link.attempts.size === 0 || link.member === view.ownId) continue
-      if (++link.silentSweeps >= silentSweepsMax || !this.#isReachable(link)) this.#end(link)
+      if (++link.silentTicks >= silentTicksMax || !this.#isReachable(link)) this.#end(link)
     }
-    if (++this.#sweeps % sweepsPerCleaning === 0 && this.#term !== undefined && store.databases.allowsCollections)
+    if (++this.#ticks % ticksPerCleaning === 0 && this.#term !== undefined && store.databases.allowsCollections)
       deleteOldReplies(store).catch(() => undefined)
   }
 
@@ -132,7 +132,7 @@ export class LeaderWaits {
     let link = this.#links.get(name)
     if (link === undefined || link.number < number) {
       if (link !== undefined) this.#end(link)
-      const counts = { received: 0, sent: 0, silentSweeps: 0 }
+      const counts = { received: 0, sent: 0, silentTicks: 0 }
       link = { member, incarnation, number, ...counts, isEnded: false, attempts: new Map(), outcomes: [] }
       this.#links.set(name, link)
     }

@@ -44,8 +44,8 @@ export class MemberLink {
   #isFlushDue = false
   #isClosed = false
   #cancelReopening: (() => void) | undefined
-  /** The sweeps with a ping since the last answer. */
-  silentSweeps = 0
+  /** The ticks with a ping since the last answer. */
+  silentTicks = 0
 
   constructor(context: ForwarderContext, owner: LinkOwner) {
     this.#context = context
@@ -78,7 +78,7 @@ export class MemberLink {
   receive(from: string, { run, link: number, sequence, outcomes, isEnded }: Answers): void {
     const link = this.#link
     if (link?.number !== number || link.leader !== from || run !== this.#context.server().runId) return
-    if (!isEnded) this.silentSweeps = 0
+    if (!isEnded) this.silentTicks = 0
     for (const outcome of outcomes) this.#owner.finished(outcome)
     if (isEnded || link.received++ !== sequence) this.#reopenSoon()
   }
@@ -88,8 +88,8 @@ export class MemberLink {
     if (this.#link?.leader !== leaderOf(view)?.id || this.#link?.term !== view.term) this.#open()
   }
 
-  sweep(hasWaits: boolean): void {
-    this.silentSweeps = hasWaits ? this.silentSweeps + 1 : 0
+  tick(hasWaits: boolean): void {
+    this.silentTicks = hasWaits ? this.silentTicks + 1 : 0
     this.#isPingDue = hasWaits
     if (hasWaits || this.#received.length > 0) this.#flushSoon()
   }

@@ -30,9 +30,9 @@ import { putBackOf } from './put-back.ts'
 import { isMisplaced, PutBackRelay } from './put-back-relay.ts'
 
 /** The connections of waiting clients close after this many seconds without an answer of a leader. */
-const silentSweepsMax = 10
+const silentTicksMax = 10
 /** The same for a wait that is cancelled, or whose time is over. */
-const cancelledSweepsMax = 4
+const cancelledTicksMax = 4
 /** The leader ends a wait at its time. The member cancels one that is this much later. */
 const overdueMs = 500
 const retryDelayMs = 50
@@ -68,8 +68,8 @@ class Wait implements LinkedWait {
   sentCount = 0
   /** Set when it is cancelled: the reply if it has taken nothing. */
   ending: Reply | undefined
-  /** The sweeps since it was cancelled. */
-  sweeps = 0
+  /** The ticks since it was cancelled. */
+  ticks = 0
 
   constructor(number: number, sender: Sender, { name, args }: CommandRequest, nowMs: () => number) {
     this.number = number
@@ -145,14 +145,14 @@ export class MemberWaits {
     return reply.finally(unregister)
   }
 
-  sweep(): void {
-    this.link.sweep(this.#waits.size > 0)
-    const isSilent = this.link.silentSweeps > silentSweepsMax
+  tick(): void {
+    this.link.tick(this.#waits.size > 0)
+    const isSilent = this.link.silentTicks > silentTicksMax
     for (const wait of this.#waits.values()) {
       if (wait.client === undefined) {
-        if (++wait.sweeps * 1_000 >= idleMsMax || this.#orphans.size > orphansMax) this.#remove(wait)
+        if (++wait.ticks * 1_000 >= idleMsMax || this.#orphans.size > orphansMax) this.#remove(wait)
       } else if (wait.ending !== undefined || wait.blocking === undefined) {
-        if (++wait.sweeps > cancelledSweepsMax || isSilent) this.#giveUp(wait)
+        if (++wait.ticks > cancelledTicksMax || isSilent) this.#giveUp(wait)
       } else if (!wait.wasSent) {
         if (wait.ageMs >= leaderWaitMs) this.#cancel(wait, refused)
       } else if (isSilent) this.#giveUp(wait)

@@ -158,7 +158,7 @@ class ExpiryWatch {
     const nowMs = this.#context.clock.dateMs()
     if (!this.#isScanning) void this.#scanAll()
     this.#reportGaps(nowMs)
-    this.#times.sweep()
+    this.#times.prune()
     const hasUrgent = await this.scan.readUrgent()
     let hasDue = false
     for (const database of databaseIndexes) {

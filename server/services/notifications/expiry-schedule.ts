@@ -1,7 +1,7 @@
 // ExpirySchedule: keys by the time at which they expire, in buckets of a tenth of a second. Keys are latin1 text.
 import { DeletedRanges } from './deleted-ranges.ts'
 
-const sweptAtOnce = 2_000
+const prunedAtOnce = 2_000
 export const bucketMs = 100
 /** The approximate memory that a key takes in addition to its bytes. */
 const keyOverheadBytes = 256
@@ -12,10 +12,10 @@ export class ExpirySchedule {
   /** All buckets before this one are empty. */
   #first = Number.POSITIVE_INFINITY
   #bytes = 0
-  /** Counts the deleted ranges. A range hides the keys that were added before it, until a sweep has removed them. */
+  /** Counts the deleted ranges. A range hides the keys that were added before it, until `prune` has removed them. */
   #serial = 0
   #deleted: DeletedRanges | undefined
-  #sweep: { readonly deleted: DeletedRanges; readonly keys: Iterator<string>; left: number } | undefined
+  #pruning: { readonly deleted: DeletedRanges; readonly keys: Iterator<string>; left: number } | undefined
 
   get bytes(): number {
     return this.#bytes
@@ -27,22 +27,22 @@ export class ExpirySchedule {
   }
 
   /** Removes some of the keys that deleted ranges hide. */
-  sweep(): void {
-    if (this.#sweep === undefined) {
+  prune(): void {
+    if (this.#pruning === undefined) {
       if (this.#deleted === undefined) return
-      this.#sweep = { deleted: this.#deleted, keys: this.#entries.keys(), left: this.#entries.size }
+      this.#pruning = { deleted: this.#deleted, keys: this.#entries.keys(), left: this.#entries.size }
       this.#deleted = undefined
     }
-    const sweep = this.#sweep
-    for (let count = 0; count < sweptAtOnce && sweep.left > 0; count++, sweep.left--) {
-      const { done, value: key } = sweep.keys.next()
+    const pruning = this.#pruning
+    for (let count = 0; count < prunedAtOnce && pruning.left > 0; count++, pruning.left--) {
+      const { done, value: key } = pruning.keys.next()
       if (!done && this.#isHidden(key, this.#entries.get(key)?.serial ?? 0)) this.take(key)
     }
-    if (sweep.left === 0) this.#sweep = undefined
+    if (pruning.left === 0) this.#pruning = undefined
   }
 
   #isHidden(key: string, serial: number): boolean {
-    return serial < Math.max(this.#deleted?.serialOf(key) ?? 0, this.#sweep?.deleted.serialOf(key) ?? 0)
+    return serial < Math.max(this.#deleted?.serialOf(key) ?? 0, this.#pruning?.deleted.serialOf(key) ?? 0)
   }
 
   /** REQUIRES: the key is not in the schedule. */

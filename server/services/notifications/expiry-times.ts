@@ -62,8 +62,8 @@ export class ExpiryTimes {
   }
 
   /** Has to be called several times a second. */
-  sweep(): void {
-    for (const schedule of this.#tables.values()) schedule.sweep()
+  prune(): void {
+    for (const schedule of this.#tables.values()) schedule.prune()
   }
 
   /** Some keys in memory that are due. They stay in the table. */

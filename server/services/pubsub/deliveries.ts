@@ -21,8 +21,8 @@ export interface DeliveriesContext {
 
 interface Outgoing {
   sent: number
-  /** The value of `sent` at the last sweep. */
-  swept: number
+  /** The value of `sent` at the last tick. */
+  sentAtTick: number
 }
 
 interface Incoming {
@@ -65,16 +65,16 @@ export class Deliveries {
   }
 
   /** Has to be called about once a second. */
-  sweep(): void {
+  tick(): void {
     const { view, incarnation } = this.#context
     const others = othersOf(view).map(({ id }) => id)
     for (const counts of [this.#outgoing, this.#incoming])
       for (const id of counts.keys()) if (!others.includes(id)) counts.delete(id)
     for (const id of others) {
       const outgoing = this.#outgoingTo(id)
-      const { sent, swept } = outgoing
-      outgoing.swept = sent
-      if (this.#tell(id, { run: incarnation, sent }) || sent === swept) continue
+      const { sent, sentAtTick } = outgoing
+      outgoing.sentAtTick = sent
+      if (this.#tell(id, { run: incarnation, sent }) || sent === sentAtTick) continue
       for (const other of others) if (other !== id) this.#tell(other, { tell: id })
     }
   }
@@ -86,7 +86,7 @@ export class Deliveries {
   #outgoingTo(id: string): Outgoing {
     let outgoing = this.#outgoing.get(id)
     if (outgoing === undefined) {
-      outgoing = { sent: 0, swept: 0 }
+      outgoing = { sent: 0, sentAtTick: 0 }
       this.#outgoing.set(id, outgoing)
     }
     return outgoing

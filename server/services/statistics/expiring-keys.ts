@@ -28,7 +28,7 @@ interface Note {
 interface Notes {
   /** By the hashes of their keys. Of two keys with the same hash, only the first has a note. */
   readonly byHash: Map<number, Note>
-  /** The ranges that were deleted since the last sweep. */
+  /** The ranges that were deleted since the last pass of `countDue`. */
   deleted: DeletedRanges | undefined
 }
 
@@ -38,8 +38,8 @@ const halvingBytes = 128 * 2 ** 10
 const noteBytes = 100
 /** The filter has 2^13 words of 32 bits, which fit into the fastest cache of a processor. */
 const filterShift = 32 - 13
-/** Only a sweep clears the bits of removed notes. */
-const sweepGapMsMax = 10_000
+/** Only a pass of `countDue` clears the bits of removed notes. */
+const passGapMsMax = 10_000
 
 export class ExpiringKeys implements WriteObserver {
   readonly #onExpired: (count: number) => void
@@ -48,7 +48,7 @@ export class ExpiringKeys implements WriteObserver {
   #isLeader: () => boolean = () => true
   /** Has a bit set for the hash of each note, so that most writes need no lookup. */
   readonly #filter = new Int32Array(2 ** (32 - filterShift))
-  #sweepAtMs = 0
+  #nextPassMs = 0
   #bytes = 0
   #serial = 0
   #random = 1
@@ -75,10 +75,10 @@ export class ExpiringKeys implements WriteObserver {
   }
 
   /** Counts the keys that are due. Has to be called about once a second. */
-  sweep(): void {
+  countDue(): void {
     const [nowMs, isLeader] = [this.#nowMs(), this.#isLeader()]
-    if (this.#sweepAtMs > nowMs && (isLeader || this.#bytes === 0)) return
-    this.#sweepAtMs = nowMs + sweepGapMsMax
+    if (this.#nextPassMs > nowMs && (isLeader || this.#bytes === 0)) return
+    this.#nextPassMs = nowMs + passGapMsMax
     this.#filter.fill(0)
     for (const notes of this.#databases) {
       notes.byHash.forEach((note, hash) => {
@@ -92,7 +92,7 @@ export class ExpiringKeys implements WriteObserver {
   #mark(hash: number, atMs: number): void {
     const word = hash >>> filterShift
     this.#filter[word] = (this.#filter[word] as number) | (1 << (hash & 31))
-    this.#sweepAtMs = Math.min(this.#sweepAtMs, atMs)
+    this.#nextPassMs = Math.min(this.#nextPassMs, atMs)
   }
 
   #noteOf({ byHash }: Notes, hash: number): Note | undefined {
@@ -119,7 +119,7 @@ export class ExpiringKeys implements WriteObserver {
       const { gte, lt } = operation.range
       notes.deleted ??= new DeletedRanges()
       notes.deleted.add(gte === undefined ? '' : latin1Key(gte), lt && latin1Key(lt), ++this.#serial)
-      this.#sweepAtMs = 0
+      this.#nextPassMs = 0
       return
     }
     // The record of an expiry deletes nothing that was written after it.

@@ -171,7 +171,7 @@ export class Statistics implements Observer {
   }
 
   reset(): void {
-    this.expiring.sweep()
+    this.expiring.countDue()
     this.samples.reset()
     this.#tallies.clear()
     this.#errors.clear()

@@ -60,7 +60,7 @@ export class Announcer {
   }
 
   /** Has to be called about once a second. */
-  sweep(): void {
+  tick(): void {
     const { view } = this.#context
     const { own, others } = this.#live
     for (const id of this.#contacts.keys()) {

@@ -80,7 +80,7 @@ export class Broadcast {
   }
 
   /** Has to be called about once a second. */
-  sweep(): void {
+  tick(): void {
     if (this.#losses.size + this.#received.size === 0) return
     const recipients = this.#recipients()
     const ids = new Set<unknown>(recipients.map(({ member }) => member.id))

@@ -63,7 +63,7 @@ export class ShardConnections {
     return admission
   }
 
-  sweep(): void {
+  tick(): void {
     for (const [key, connection] of this.#open) {
       if (connection.idleMs > idleMsMax || this.#live.map === undefined) connection.close('The connection was idle.')
       if (connection.isEnded) this.#open.delete(key)

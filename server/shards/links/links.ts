@@ -12,7 +12,7 @@ import { found, join, left } from './join.ts'
 import { LeaderCalls } from './leader-calls.ts'
 import { LiveMap } from './live-map.ts'
 
-const sweepMs = 1_000
+const tickMs = 1_000
 
 export class Links implements ShardLinks {
   readonly calls: LeaderCalls
@@ -24,7 +24,7 @@ export class Links implements ShardLinks {
   #broadcast: Broadcast | undefined
   #stops: readonly (() => void)[] = []
   /** Undefined while the member has no map, and so no timer. */
-  #cancelSweep: (() => void) | undefined
+  #cancelTick: (() => void) | undefined
 
   constructor(options: Omit<LinksContext, 'members'>) {
     const context = { ...options, members: () => this.#members() }
@@ -54,12 +54,12 @@ export class Links implements ShardLinks {
     }
     const update = (): void => {
       if (this.map === undefined) return
-      this.#cancelSweep ??= clock.after(sweepMs, () => this.#sweep())
+      this.#cancelTick ??= clock.after(tickMs, () => this.#tick())
       // Listeners run while the member applies entries, where it cannot take a write.
       queueMicrotask(() => this.#guarded(() => this.#announcer.update()))
     }
     this.#stops = [this.#live.onChange(update), view.onChange(update)]
-    this.#sweep()
+    this.#tick()
   }
 
   onChange(listener: () => void): () => void {
@@ -97,7 +97,7 @@ export class Links implements ShardLinks {
 
   async close(): Promise<void> {
     for (const stop of this.#stops) stop()
-    this.#cancelSweep?.()
+    this.#cancelTick?.()
     this.#announcer.close()
     this.#context.channel.close()
     await this.#broadcast?.close()
@@ -112,12 +112,12 @@ export class Links implements ShardLinks {
     return { head: {} }
   }
 
-  #sweep(): void {
-    this.#cancelSweep = this.map && this.#context.clock.after(sweepMs, () => this.#sweep())
+  #tick(): void {
+    this.#cancelTick = this.map && this.#context.clock.after(tickMs, () => this.#tick())
     this.#guarded(() => {
-      this.#connections.sweep()
-      this.#broadcast?.sweep()
-      this.#announcer.sweep()
+      this.#connections.tick()
+      this.#broadcast?.tick()
+      this.#announcer.tick()
       this.#live.save()
     })
   }

@@ -155,7 +155,7 @@ describe('a unique index', () => {
     expect(await keysOf(db.index('value', whole, { unique: true }), { eq: 'v1000' })).toBe('z')
   })
 
-  test('frees the keys of a large deleted range at once, and is swept after reopening', async () => {
+  test('frees the keys of a large deleted range at once, and loses its orphans after reopening', async () => {
     const db = await filled(2000)
     const index = db.index('value', whole, { unique: true })
     await index.ready

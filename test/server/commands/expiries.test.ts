@@ -89,7 +89,7 @@ test.each([
   await expect.poll(() => expired.sort(), patiently).toEqual([...expected, ...times.keys()].sort())
 })
 
-test('deleted ranges hide exactly the earlier keys, before, during and after sweeps', () => {
+test('deleted ranges hide exactly the earlier keys, before, during and after pruning', () => {
   const { below } = drawsOf(randomOf(seedOf('expiries')))
   const [schedule, model] = [new ExpirySchedule(), new Map<string, number>()]
   const wrong: string[] = []
@@ -100,7 +100,7 @@ test('deleted ranges hide exactly the earlier keys, before, during and after swe
     if (schedule.take(key) !== model.get(key)) wrong.push(key)
     schedule.add(key, step)
     model.set(key, step)
-    if (below(2_000) === 0) schedule.sweep()
+    if (below(2_000) === 0) schedule.prune()
     if (below(50) > 0) continue
     schedule.deleteRange(key, end)
     for (let each = number; each < Number(end ?? 16_000); each++) model.delete(String(each))

@@ -63,7 +63,7 @@ test('a key that is written again just after its time has expired, and many keys
   expect(expired).toBe(1)
   for (let i = 0; i < 50_000; i++) put(`key:${i}`, 20)
   nowMs = 20
-  keys.sweep()
+  keys.countDue()
   expect(Math.abs(expired - 50_001)).toBeLessThan(2_500)
 })
 

@@ -85,9 +85,9 @@ test('a snapshot is closed when it is replaced, unused for long, or left by its 
       async () => 'read'
     )
   ).toBe('read')
-  kept.sweep(1_000 + snapshotIdleMs)
+  kept.tick(1_000 + snapshotIdleMs)
   expect(closed).toEqual([1])
-  kept.sweep(1_001 + snapshotIdleMs)
+  kept.tick(1_001 + snapshotIdleMs)
   expect(closed).toEqual([1, 2])
   await kept.take(store)
   // A connection may end while a page is read: the snapshot is closed behind it.

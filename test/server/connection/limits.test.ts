@@ -164,7 +164,7 @@ describe('time limits over sockets', () => {
       expect(await stalled.exchange(first, '+PONG')).toBe('+PONG')
       await calm.exchange(ping, pong)
       await stalled.sent(start)
-      // Waits until the server has received the unfinished request, so that the following sweeps see it.
+      // Waits until the server has received the unfinished request, so that the following ticks see it.
       while (server.memory.inputBytes === 0 && !start.startsWith('*1000')) await calm.exchange(ping, pong)
       for (let i = 0; i < 5; i++) await calm.exchange(ping, pong)
       clock.pass(5)

@@ -8,7 +8,7 @@ function member() {
   const pass = async (seconds: number, state: 'with a leader' | 'cut off'): Promise<void> => {
     barrier = state === 'with a leader' ? Promise.resolve() : new Promise(() => {})
     for (let i = 0; i < seconds; i++) {
-      freshness.sweep()
+      freshness.tick()
       await new Promise(setImmediate)
     }
   }

@@ -36,16 +36,16 @@ test('calls and maps follow the leader, and a restart needs no other shard', asy
 
 test('only a shard has the timer of the links, and a call to itself has a time limit', async () => {
   using after = vi.spyOn(systemClock, 'after')
-  using sweep = vi.spyOn(Announcer.prototype, 'sweep')
+  using tick = vi.spyOn(Announcer.prototype, 'tick')
   const fire = (ms: number): void => {
-    sweep.mockClear()
+    tick.mockClear()
     for (const [length, call] of after.mock.calls.splice(0)) if (length === ms) call()
   }
   const a = (await ServedShards.unsharded({ a: 1 })).member('a')
   fire(1_000)
-  expect(sweep).not.toHaveBeenCalled()
+  expect(tick).not.toHaveBeenCalled()
   await a.shards.found('a')
-  await until(() => sweep.mock.calls.length > 0)
+  await until(() => tick.mock.calls.length > 0)
 
   a.shards.calls.handle('hang', () => new Promise(() => {}))
   const hanging = call(a, a, 'hang')

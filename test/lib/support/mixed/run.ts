@@ -199,7 +199,7 @@ async function sizeOf(world: World): Promise<Size> {
 }
 
 async function compactFully(world: World): Promise<void> {
-  // The builds and sweeps of indexes end first.
+  // The builds and the orphan GC of indexes end first.
   await world.host.sleep(200)
   await world.host.run(world.db.compact())
 }
