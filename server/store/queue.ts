@@ -235,14 +235,11 @@ export class DecisionQueue {
     }
   }
 
-  /**
-   * Executes the batch. A synced batch waits, and grows, while another one is being written, unless `isUrgent` forces
-   * it to begin. That flag is unrelated to urgent decisions.
-   */
-  #run(isUrgent = false): void {
+  /** Executes the batch. A synced batch waits, and grows, while another one is being written, unless `isForced`. */
+  #run(isForced = false): void {
     const [zeroCopy, waiting, sync] = [this.#zeroCopy, this.#waiting, this.#sync]
     if (this.#isBlocked || zeroCopy.length + waiting.length === 0) return
-    if ((sync || this.#isAlwaysSynced) && this.#syncing > 0 && !isUrgent) return
+    if ((sync || this.#isAlwaysSynced) && this.#syncing > 0 && !isForced) return
     this.#zeroCopy = []
     this.#waiting = []
     this.#count = this.#bytes = 0
