@@ -66,7 +66,7 @@ describe('layers', () => {
     expect(layerFaults([file('lib/somewhere/new.ts', '')])).toHaveLength(1)
     expect(
       layerFaults([
-        file('server/connection/client-connection.ts', `import { LsmTree } from '../lib/engine/tree/lsm-tree.ts'`)
+        file('server/connection/client-connection.ts', `import { LsmTree } from '../../lib/engine/tree/lsm-tree.ts'`)
       ])
     ).toHaveLength(1)
   })
