@@ -1,4 +1,5 @@
-// Transaction: reads from a snapshot, sees its own writes, and commits all of them or none (engine/write/transactions/attempt.ts).
+// Transaction: reads from a snapshot, sees its own writes, and commits all of them or none
+// (engine/write/transactions/attempt.ts).
 
 import { invalid } from '../base/errors.ts'
 import { textOf } from '../base/key-text.ts'

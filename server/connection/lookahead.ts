@@ -2,7 +2,7 @@
 // connections is served. The call overlaps the memory latency of many keys; a call for a single key waits for each
 // access to memory.
 //
-//   turn ─▶ prepare() of each connection ─▶ add(burst) ─▶ lookUp() ─▶ lookedUp() of each ─▶ serve() of each, for what is left
+//   turn ─▶ prepare() of each connection ─▶ add(burst) ─▶ lookUp() ─▶ lookedUp() of each ─▶ serve() for the rest
 //
 // Such a reply is as correct as one that is read when the connection is served: it is read after the request has
 // arrived and before the reply is sent, and the connection runs no other request in between.

@@ -67,7 +67,7 @@ export function announce(store: CollectionStore, elements: number): void {
   if (elements > 4_000) store.spend(5_000)
 }
 
-/** Calls `step` until it returns false. A step is repeated after a CacheMiss, so it has to read before it has any effect. */
+/** Calls `step` until it returns false. A CacheMiss repeats a step, so it has to read before it has any effect. */
 export function* repeat(store: CollectionStore, step: () => boolean): Steps<void> {
   for (let goesOn = true; goesOn; ) {
     try {

@@ -74,8 +74,8 @@ export interface Lineage {
   /** In a copy: the position at which it left the original, and the sequence of the same state in this lineage. */
   readonly fork?: { readonly origin: ResumePoint; readonly sequence: number; readonly seal?: number }
   /**
-   * In a copy that `restoreIfMissing` has made: the chunk that has sealed the archive. The new lineage keeps it in
-   * `fork`.
+   * In a copy that `restoreIfMissing` has made: the number of the log object that has fenced the archive. The new
+   * lineage keeps it in `fork`.
    */
   readonly seal?: number
   /** If the data has been in a cluster: the lineages that it has come from, the newest first. */

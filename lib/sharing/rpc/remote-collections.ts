@@ -1,5 +1,5 @@
-// RemoteCollectionCalls: the calls of collections in an attached thread. It reads from snapshots. The owner runs its
-// writes, so they have no conflicts, however many threads use a collection.
+// RemoteCollectionCalls: the calls of collections in an attached thread or a sharing process. It reads from snapshots.
+// The owner runs its writes, so they have no conflicts, however many threads use a collection.
 import { abortedError, checkSignal, onAbort } from '../../base/abort.ts'
 import { noop } from '../../base/empty.ts'
 import type { VarveError } from '../../base/errors.ts'

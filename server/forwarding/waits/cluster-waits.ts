@@ -52,6 +52,7 @@ export class ClusterWaits {
     this.#applied.leaderChanged()
   }
 
+  /** Has to be called about once a second. */
   tick(): void {
     this.#leader.tick()
     this.#member.tick()

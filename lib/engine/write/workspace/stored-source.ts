@@ -55,7 +55,8 @@ export interface SourceOptions {
   /** Without a snapshot, the source shows the latest state. Closing the source closes the snapshot. */
   readonly snapshot?: Snapshot | undefined
   /**
-   * `blocking`: reads wait for the disk instead of throwing a CacheMiss. `short`: they also throw one for a long value.
+   * By default, a read that needs the disk throws a CacheMiss. With `blocking` it waits instead. With `short`, a long
+   * value causes a CacheMiss too.
    */
   readonly mode?: 'blocking' | 'short' | undefined
   /** Pages leave out the entries that expire up to this time, although `get` returns them. */
