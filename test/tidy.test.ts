@@ -35,6 +35,17 @@ describe('layers', () => {
     expect(layerFaults(filesMatching(/^(lib|server)\/.*\.ts$|^native\/.*\.(cc|h)$/))).toEqual([])
   })
 
+  test('the server reaches the library only through its public API and its entry files', () => {
+    const allowed = groups.filter(({ name }) => name.startsWith('server')).flatMap(({ imports }) => imports)
+    expect(allowed.filter((name) => /^lib\/(?!internal\/)/.test(name))).toEqual([])
+    expect(layerFaults([file('server/store/a.ts', `import '../../lib/base/errors.ts'`)])).toHaveLength(1)
+  })
+
+  test('the entry files only re-export, because the build copies them into each bundle that imports them', () => {
+    const rest = ({ text }: SourceFile) => text.replace(/^\/\/.*|^export (type )?\{[^}]*\} from '.*'/gm, '').trim()
+    expect(filesMatching(/^lib\/internal\//).flatMap((entry) => rest(entry) || [])).toEqual([])
+  })
+
   test('no imports form a circle, between files or between folders', () => {
     expect(importCircles(filesMatching(/^(lib|server)\/.*\.ts$/))).toEqual([])
     expect(groupCircles(groups)).toEqual([])

@@ -5,8 +5,7 @@
 //   app:counter                        grants this key alone
 //   *                                  grants all keys
 
-import { isEmpty, keyAfter, prefixEnd } from '../../lib/base/key-ranges.ts'
-import type { PageRange } from '../../lib/base/source.ts'
+import { isEmpty, keyAfter, type PageRange, prefixEnd } from '../../lib/internal/base.ts'
 import type { Key, Range } from '../store/store.ts'
 import type { Role } from './categories.ts'
 import { type Commands, canRun, hasRole, isAllowing, standIn } from './command-rules.ts'

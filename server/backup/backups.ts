@@ -3,8 +3,8 @@
 import { stat, statfs } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { messageOf } from '../../lib/base/errors.ts'
 import { type Backup, type BucketOptions, backups, type Database, pruneBackups } from '../../lib/index.ts'
+import { messageOf } from '../../lib/internal/base.ts'
 
 /** The database of a server. */
 export interface BackupSource {

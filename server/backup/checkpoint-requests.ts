@@ -12,7 +12,7 @@ import { existsSync } from 'node:fs'
 import { copyFile, mkdir, readdir, readFile, rename, rm, stat, utimes, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { messageOf } from '../../lib/base/errors.ts'
+import { messageOf } from '../../lib/internal/base.ts'
 import type { BackupSource } from './backups.ts'
 
 const pollMs = 250

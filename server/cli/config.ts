@@ -1,7 +1,7 @@
 // `varve config set|show`: saves and prints the address and the user with which the other commands connect to a server.
 // `config check|print` (config-check.ts) concern the configuration of a server.
 import { Command, InvalidArgumentError } from 'commander'
-import { nearest } from '../../lib/base/nearest.ts'
+import { nearest } from '../../lib/internal/base.ts'
 import { redisParameters } from '../config/redis-parameters.ts'
 import { checkSubcommand, printSubcommand } from './config-check.ts'
 import { addressOf, parsePort } from './connection/address.ts'

@@ -1,6 +1,6 @@
 // What users of Redis and of other stores type first. A command name with an obvious meaning is accepted, and other
 // errors name the equivalent. serve/redis-flags.ts has the flags of redis-server that are accepted.
-import { isUrl } from '../../lib/base/urls.ts'
+import { isUrl } from '../../lib/internal/base.ts'
 import { redisParameters } from '../config/redis-parameters.ts'
 
 /** Each property names one or more words, separated by spaces. */

@@ -1,7 +1,7 @@
 // `varve inspect wal|manifest|table|levels <dir>`: prints the files of a data directory as text. It only reads, and
 // needs no server.
 import { Command } from 'commander'
-import { inspectLevels, inspectManifest, inspectTable, inspectWal } from '../../lib/repair/inspect.ts'
+import { inspectLevels, inspectManifest, inspectTable, inspectWal } from '../../lib/internal/tools.ts'
 import { databaseExit } from './local/database-errors.ts'
 import { examples, print } from './terminal/output.ts'
 

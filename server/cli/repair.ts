@@ -1,7 +1,7 @@
 // `varve repair <dir>`: saves the readable part of a damaged data directory and reports what is lost.
 import { Command } from 'commander'
-import { isSubEntryKey } from '../../lib/collections/structures/sub-entries.ts'
 import type { DamagedFile, KeyBound, Lost, RepairedCollection } from '../../lib/index.ts'
+import { isSubEntryKey } from '../../lib/internal/collections.ts'
 import { copying, entriesOf, type JsonFlag, plural } from './local/copying.ts'
 import { CollectionProgress, collectionJson, collectionText, keyText } from './terminal/damaged-collections.ts'
 import { exitCodes } from './terminal/exit.ts'

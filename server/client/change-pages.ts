@@ -1,7 +1,6 @@
 // ChangePages: asks one group for pages of changes (CHANGES), on a connection of its own because the server holds the
 // request until there is a change.
-import { onAbort } from '../../lib/base/abort.ts'
-import { encodeToken, type ResumePoint } from '../../lib/base/resume-token.ts'
+import { encodeToken, onAbort, type ResumePoint } from '../../lib/internal/base.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import { encodeRequest, type RequestArgument } from '../protocol/resp-requests.ts'
 import { type ClientError, isTransient } from './errors.ts'

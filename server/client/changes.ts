@@ -1,7 +1,13 @@
 // ChangeFeed: the object that `client.changes` returns. It reads the pages of one group, or the merged feed of all
 // shards.
-import { closingIterator } from '../../lib/base/closing-iterator.ts'
-import { barePoint, encodeToken, type ResumePoint, resumePointOf, unnamed } from '../../lib/base/resume-token.ts'
+import {
+  barePoint,
+  closingIterator,
+  encodeToken,
+  type ResumePoint,
+  resumePointOf,
+  unnamed
+} from '../../lib/internal/base.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import { bytesOrNone, listOf, numberOf } from './answers.ts'
 import { ChangePages, type FeedRequest } from './change-pages.ts'

@@ -2,7 +2,7 @@
 // assigned to the requests in order. A channel ends once, and then returns its unanswered requests. The connections of
 // varve/client and of the command line are built on it.
 import type { Socket } from 'node:net'
-import type { Clock } from '../../lib/base/clock.ts'
+import type { Clock } from '../../lib/internal/base.ts'
 import { Push, ReplyError, ReplyParser, type ReplyValue } from '../protocol/resp-replies.ts'
 import { nextTick } from './clock.ts'
 import { Fifo } from './fifo.ts'

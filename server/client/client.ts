@@ -1,11 +1,15 @@
 // Client: the API of varve/client, with the calls of a database over the network.
-import type { BoundKey, Coder, KeyType } from '../../lib/collections/api/backend.ts'
-import { Handle } from '../../lib/collections/api/handle.ts'
-import { Hash } from '../../lib/collections/api/hash.ts'
-import { List } from '../../lib/collections/api/list.ts'
-import { MemberSet } from '../../lib/collections/api/set.ts'
-import { SortedSet } from '../../lib/collections/api/sorted-set.ts'
-import { Stream } from '../../lib/collections/api/streams/stream.ts'
+import {
+  type BoundKey,
+  type Coder,
+  Handle,
+  Hash,
+  type KeyType,
+  List,
+  MemberSet,
+  SortedSet,
+  Stream
+} from '../../lib/internal/client.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestArgument } from '../protocol/resp-requests.ts'
 import {

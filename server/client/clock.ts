@@ -1,7 +1,7 @@
 // The clock and timers of the client. They are captured when the module is loaded, so that calls still end in time if a
 // test installs fake timers later.
 
-import type { Clock } from '../../lib/base/clock.ts'
+import type { Clock } from '../../lib/internal/base.ts'
 
 const { setTimeout, clearTimeout } = globalThis
 /** Calls a function after the pending microtasks of this turn. */

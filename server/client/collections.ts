@@ -1,6 +1,6 @@
 // ClientBackend: the collections of a client (lib/collections/api/). Each call is one command, and an iteration one for
 // each page.
-import { noop } from '../../lib/base/empty.ts'
+import { noop } from '../../lib/internal/base.ts'
 import type {
   Answers,
   Backend,
@@ -14,9 +14,9 @@ import type {
   Elements,
   Item,
   Reads,
+  Row,
   Writes
-} from '../../lib/collections/api/backend.ts'
-import type { Row } from '../../lib/collections/api/streams/requests.ts'
+} from '../../lib/internal/client.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestArgument } from '../protocol/resp-requests.ts'
 import { listOf } from './answers.ts'

@@ -1,7 +1,7 @@
 // The only place where the client uses a clock, randomness and sockets, so that tests can replace them.
 import { connect as connectPlain, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
-import type { Clock } from '../../lib/base/clock.ts'
+import type { Clock } from '../../lib/internal/base.ts'
 import { connectOptionsOf } from '../net/addresses.ts'
 import { realClock } from './clock.ts'
 import type { Target } from './endpoints.ts'

@@ -1,6 +1,6 @@
 // The errors of the client: one class and a table of codes. docs/server/client.md repeats the table, and a test
 // compares them.
-import { shareClass } from '../../lib/base/errors.ts'
+import { shareClass } from '../../lib/internal/base.ts'
 import type { ReplyError } from '../protocol/resp-replies.ts'
 
 export const clientErrorCodes = {

@@ -8,44 +8,47 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 export type {
+  Between,
+  ClaimIdleOptions,
+  ClaimOptions,
   CollectionCallOptions,
+  CollectionIterator,
   CollectionReadOptions,
   CollectionWaitOptions,
   CollectionWriteOptions,
-  KeyType
-} from '../../lib/collections/api/backend.ts'
-export type { CollectionIterator, RandomOptions } from '../../lib/collections/api/handle.ts'
-export type { Hash } from '../../lib/collections/api/hash.ts'
-export type { List, ListDeleteOptions, MoveOptions } from '../../lib/collections/api/list.ts'
-export type { MemberSet } from '../../lib/collections/api/set.ts'
-export type {
-  Between,
+  Consumer,
+  ConsumerFollowOptions,
+  ConsumerGroup,
+  ConsumerInfo,
+  ConsumerReadOptions,
+  FollowOptions,
+  GroupCreateOptions,
+  GroupInfo,
+  Hash,
+  IdRange,
+  KeyType,
+  List,
+  ListDeleteOptions,
+  MemberSet,
+  MoveOptions,
+  PendingEntry,
+  PendingRange,
+  RandomOptions,
+  ReadPendingOptions,
   ScoredMember,
   SortedSet,
   SortedSetAddOptions,
   SortedSetRange,
-  SortedSetSelection
-} from '../../lib/collections/api/sorted-set.ts'
-export type {
-  ClaimIdleOptions,
-  ClaimOptions,
-  Consumer,
-  ConsumerFollowOptions,
-  ConsumerReadOptions,
-  ReadPendingOptions
-} from '../../lib/collections/api/streams/consumer.ts'
-export type { FollowOptions } from '../../lib/collections/api/streams/following.ts'
-export type { ConsumerGroup, GroupCreateOptions, PendingRange } from '../../lib/collections/api/streams/group.ts'
-export type { IdRange, StreamEntry } from '../../lib/collections/api/streams/handle.ts'
-export type { ConsumerInfo, GroupInfo, PendingEntry, StreamInfo } from '../../lib/collections/api/streams/requests.ts'
-export type {
+  SortedSetSelection,
   Stream,
   StreamAddOptions,
+  StreamEntry,
+  StreamInfo,
   StreamPosition,
   StreamRange,
   StreamReadOptions,
   StreamTrim
-} from '../../lib/collections/api/streams/stream.ts'
+} from '../../lib/internal/client.ts'
 export type { Push, ReplyValue } from '../protocol/resp-replies.ts'
 export { ReplyError } from '../protocol/resp-replies.ts'
 export type { RequestArgument } from '../protocol/resp-requests.ts'

@@ -1,8 +1,7 @@
 // Reads a range page by page and requests the next page while the current one is being used. The pages are not one
 // snapshot: concurrent writes may or may not be included, but no key appears twice.
 
-import { noBytes } from '../../lib/base/empty.ts'
-import { keyAfter } from '../../lib/base/key-ranges.ts'
+import { keyAfter, noBytes } from '../../lib/internal/base.ts'
 import type { RequestArgument } from '../protocol/resp-requests.ts'
 import type { Range } from '../store/store.ts'
 import { bytesOrNone, listOf, numberOf } from './answers.ts'

@@ -9,9 +9,7 @@
 //    rejected.
 // 4. When the leader changes, the old connections are retired: they close after their last reply. Nothing new is sent
 //    until then, which keeps the order of calls.
-import { onAbort } from '../../lib/base/abort.ts'
-import { backoffMs } from '../../lib/base/backoff.ts'
-import { sleep, WakeSignal } from '../../lib/base/clock.ts'
+import { backoffMs, onAbort, sleep, WakeSignal } from '../../lib/internal/base.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import { Call, type CallOptions } from './call.ts'
 import { Connection } from './connection.ts'

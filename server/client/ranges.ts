@@ -1,7 +1,6 @@
 // Converts range options to byte bounds: inclusive start, exclusive end.
 
-import { noBytes } from '../../lib/base/empty.ts'
-import { intersection, isEmpty, keyAfter, rangeOfPrefix } from '../../lib/base/key-ranges.ts'
+import { intersection, isEmpty, keyAfter, noBytes, rangeOfPrefix } from '../../lib/internal/base.ts'
 import type { Range } from '../store/store.ts'
 import { type Input, type KeyEncoding, keyBytes } from './encoding.ts'
 import { invalid } from './errors.ts'

@@ -1,14 +1,14 @@
 // The commands of Redis for the operations of lib/collections/api/streams/requests.ts, their replies as answers, and
 // their refusals.
-import type { CollectionRequest } from '../../lib/collections/api/backend.ts'
 import {
+  type CollectionRequest,
   lowIdText,
   noGroupText,
   type Row,
   type StreamArguments,
   type StreamReads,
   type StreamWrites
-} from '../../lib/collections/api/streams/requests.ts'
+} from '../../lib/internal/client.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestArgument } from '../protocol/resp-requests.ts'
 import { bytesOrNone, type Command, listOf, mapOf, numberOf } from './answers.ts'

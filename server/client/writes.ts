@@ -5,9 +5,8 @@
 //
 // A group is one APPLY, which the server executes atomically, so the order of the calls is kept. Within a group, a
 // workspace shows each decision the writes of the earlier ones.
-import type { Source } from '../../lib/base/source.ts'
-import { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
-import type { Write } from '../../lib/engine/write/workspace/write-set.ts'
+import type { Source } from '../../lib/internal/base.ts'
+import { Workspace, type Write } from '../../lib/internal/workspace.ts'
 import type { RequestArgument } from '../protocol/resp-requests.ts'
 import { type DecisionOutcome, runDecision, writeDecision } from '../store/decisions.ts'
 import { type Decision, type Key, keyBytesMax, type StoreOperation } from '../store/store.ts'

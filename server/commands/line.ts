@@ -1,7 +1,7 @@
 // The commands of the line protocol, which specifies their names, arguments and replies. They take the same path as
 // the RESP commands.
 
-import { typeNames, typeOf } from '../../lib/collections/structures/head.ts'
+import { typeNames, typeOf } from '../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey } from '../protocol/description.ts'
 import { errorReply, linesReply, ok, pong, valueOrMissing } from '../protocol/reply.ts'
 import type { ArgumentShape } from '../protocol/text.ts'

@@ -1,6 +1,6 @@
 // The type of the server's configuration. The keys with their allowed values and defaults are in keys.ts; load.ts
 // builds a configuration from a file, the environment and flags.
-import type { BucketOptions } from '../../lib/options/bucket.ts'
+import type { BucketOptions } from '../../lib/internal/tools.ts'
 import { bareHost } from '../net/addresses.ts'
 import { table, type Values } from './keys.ts'
 import { durationMs, type Peer, parseEndpoint } from './readers.ts'

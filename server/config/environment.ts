@@ -1,7 +1,7 @@
 // Reads configuration keys from environment variables: `server.port` is VARVE_SERVER_PORT, and `peers` is VARVE_PEERS
 // with host:port pairs separated by commas. The same readers as for files check the values. A variable that begins like
 // a section but names no key is an error, because it was probably misspelt.
-import { nearest } from '../../lib/base/nearest.ts'
+import { nearest } from '../../lib/internal/base.ts'
 import { childrenOf, isKey, type KeyName, keyNames, type LayerResult, type Setting, table } from './keys.ts'
 import { isList, shown, speltValue } from './readers.ts'
 

@@ -2,7 +2,7 @@
 // known one.
 import type { Node, YAMLMap } from 'yaml'
 import { Document, isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, Scalar, visit } from 'yaml'
-import { nearest } from '../../lib/base/nearest.ts'
+import { nearest } from '../../lib/internal/base.ts'
 import { childrenOf, isKey, type KeyName, type LayerResult, type Setting, table } from './keys.ts'
 import { isList, type ListReader, type Reader, shown, speltValue } from './readers.ts'
 import { redisConfFaults } from './redis-parameters.ts'

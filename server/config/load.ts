@@ -1,7 +1,7 @@
 // Builds the effective configuration and records the source of every value. The sources in descending precedence are
 // the flags, the environment, the file and the defaults.
 
-import { messageOf } from '../../lib/base/errors.ts'
+import { messageOf } from '../../lib/internal/base.ts'
 import { socketPathFault } from '../net/addresses.ts'
 import type { ServerConfig } from './config.ts'
 import { configOf } from './config.ts'

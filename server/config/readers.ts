@@ -2,8 +2,8 @@
 // share them.
 
 import { isIPv6 } from 'node:net'
-import { isUrl } from '../../lib/base/urls.ts'
-import { isRegion, parseEndpoint as parseHttpUrl, parseKey, parseLocation } from '../../lib/options/bucket.ts'
+import { isUrl } from '../../lib/internal/base.ts'
+import { isRegion, parseEndpoint as parseHttpUrl, parseKey, parseLocation } from '../../lib/internal/tools.ts'
 
 export interface Reader<T> {
   /** The expected value, as the end of a sentence. */

@@ -8,7 +8,7 @@
 // arrived and before the reply is sent, and the connection runs no other request in between.
 
 import { performance } from 'node:perf_hooks'
-import { SlabBuffer } from '../../lib/base/slab-buffer.ts'
+import { SlabBuffer } from '../../lib/internal/base.ts'
 import { respOutputs } from '../execute/fast-path.ts'
 import { copyShort } from '../net/copy-short.ts'
 import { turn } from '../net/turn.ts'

@@ -2,8 +2,7 @@
 // uses those of data/calls.ts.
 
 import { isUtf8 } from 'node:buffer'
-import { keyAfter } from '../../lib/base/key-ranges.ts'
-import type { Steps } from '../../lib/base/source.ts'
+import { keyAfter, type Steps } from '../../lib/internal/base.ts'
 import { beginningOf } from '../protocol/printable.ts'
 import { nounOf } from '../protocol/type-names.ts'
 import { listKeys } from './data/listing.ts'

@@ -1,8 +1,7 @@
 // countKeys: the number of keys as a command sees them. A snapshot knows the number of its own keys, and the writes of a
 // transaction or script correct it.
 
-import { textOf } from '../../lib/base/key-text.ts'
-import { CacheMiss, type Steps } from '../../lib/base/source.ts'
+import { CacheMiss, type Steps, textOf } from '../../lib/internal/base.ts'
 import { canAccessKey, grantedRanges } from '../auth/access.ts'
 import { eachKey, eachPage, type Keyspace } from '../commands/base/keyspace.ts'
 

@@ -5,7 +5,7 @@
 // REDIRECT. All others get READONLY. Clients that use Sentinel cannot act on READONLY, but they retry on a new connection
 // when theirs closes. Shortly after a change of leader, these connections are therefore closed without a reply.
 
-import { messageOf } from '../../lib/base/errors.ts'
+import { messageOf } from '../../lib/internal/base.ts'
 import { NotGranted } from '../auth/access.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'

@@ -13,11 +13,9 @@
 // yields after each slice. A short attempt gives up after four slices. A sliced execution (sliced-execution.ts) lets
 // the event loop continue after each.
 
-import { cacheBuckets } from '../../lib/base/hash.ts'
-import { CacheMiss, type Page, type PageLimits, type PageRange } from '../../lib/base/source.ts'
-import { isPaged } from '../../lib/collections/structures/head.ts'
-import type { CollectionStore } from '../../lib/collections/structures/store.ts'
-import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
+import { CacheMiss, cacheBuckets, type Page, type PageLimits, type PageRange } from '../../lib/internal/base.ts'
+import { type CollectionStore, isPaged } from '../../lib/internal/collections.ts'
+import type { Workspace } from '../../lib/internal/workspace.ts'
 import { canAccessKey, canAccessRange, grantedPart, NotGranted, needs } from '../auth/access.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'

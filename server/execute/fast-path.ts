@@ -1,7 +1,7 @@
 // The fast path: answers a burst of plain GET or SET requests (protocol/resp-bursts.ts) with one call of the store and
 // one buffer of replies. Whether it applies follows from `admit` and the observers, so it knows no single feature.
 
-import { noBytes } from '../../lib/base/empty.ts'
+import { noBytes } from '../../lib/internal/base.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import { missing, ok, type Reply } from '../protocol/reply.ts'
 import { type Burst, burstItemsMax, requestsOf } from '../protocol/resp-bursts.ts'

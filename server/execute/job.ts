@@ -19,10 +19,9 @@
 // so they share a savepoint. If one of them throws, they run again, each with its own save.
 
 import { setImmediate } from 'node:timers/promises'
-import { CacheMiss, type Source } from '../../lib/base/source.ts'
-import { fetchesMax } from '../../lib/engine/write/decisions.ts'
-import { compareKeys } from '../../lib/engine/write/workspace/key-index.ts'
-import { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
+import { CacheMiss, type Source } from '../../lib/internal/base.ts'
+import { fetchesMax } from '../../lib/internal/store.ts'
+import { compareKeys, Workspace } from '../../lib/internal/workspace.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import { savePostponed } from '../commands/base/collections.ts'
 import { type AdmittedRequest, isHeavy } from '../commands/base/command.ts'

@@ -1,12 +1,16 @@
 // The script of a job queue pops an id, and reads the key that ends with it. In a backlog that key is on disk, so each
 // job would wait for a read of its own and run twice. When such a script needs the disk, the keys of the next ids are
 // read with it.
-import { CacheMiss, type Source } from '../../lib/base/source.ts'
-import { idOf, typeOf } from '../../lib/collections/structures/head.ts'
-import { StoredList } from '../../lib/collections/structures/list.ts'
-import { StoredSortedSet } from '../../lib/collections/structures/sorted-set.ts'
-import { drain } from '../../lib/collections/structures/store.ts'
-import { allSubEntriesOf, fewSubEntriesMax } from '../../lib/collections/structures/sub-entries.ts'
+import { CacheMiss, type Source } from '../../lib/internal/base.ts'
+import {
+  allSubEntriesOf,
+  drain,
+  fewSubEntriesMax,
+  idOf,
+  StoredList,
+  StoredSortedSet,
+  typeOf
+} from '../../lib/internal/collections.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import { argument } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'

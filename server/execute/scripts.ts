@@ -3,7 +3,7 @@
 // long transaction chooses for each of its scripts, because a call from the worker thread costs two switches of
 // threads.
 
-import { CacheMiss } from '../../lib/base/source.ts'
+import { CacheMiss } from '../../lib/internal/base.ts'
 import { isRefusal, refusalOf } from '../auth/permission.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import { isSteps, type ReplyOrSteps, type Steps } from '../commands/base/keyspace.ts'

@@ -13,8 +13,8 @@
 // has read (store/isolation.ts), the request starts again.
 
 import { setImmediate } from 'node:timers/promises'
-import { CacheMiss, type Source } from '../../lib/base/source.ts'
-import { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
+import { CacheMiss, type Source } from '../../lib/internal/base.ts'
+import { Workspace } from '../../lib/internal/workspace.ts'
 import { isHeavy } from '../commands/base/command.ts'
 import type { Steps } from '../commands/base/keyspace.ts'
 import { fenced } from '../commands/base/slots.ts'

@@ -1,6 +1,6 @@
 // The checks of a shard that depend on the kind of request. A job checks the keys that each request names, in the state
 // on which it runs, and its keyspace checks each key again when it is used.
-import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
+import type { Workspace } from '../../lib/internal/workspace.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import { checkAllSlots, crossSlot, fenced, notLocal, redirectTo } from '../commands/base/slots.ts'
 import type { Invocation } from '../lua/host.ts'

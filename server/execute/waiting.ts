@@ -9,14 +9,8 @@
 // If the server cannot continue a wait, as at a shutdown, it *releases* it: the connection closes without a reply.
 // Clients then send the request again, whereas they would take an empty reply for a timeout, and log an error reply.
 
-import type {
-  Wait as QueuedWait,
-  SpaceNumbers,
-  Waiter,
-  WaitOutcome,
-  Work
-} from '../../lib/collections/waits/waiters.ts'
-import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
+import type { Wait as QueuedWait, SpaceNumbers, Waiter, WaitOutcome, Work } from '../../lib/internal/collections.ts'
+import type { Workspace } from '../../lib/internal/workspace.ts'
 import { noAccess } from '../auth/access.ts'
 import { isRefusal, refusalOf } from '../auth/permission.ts'
 import { refuse } from '../commands/base/arguments.ts'

@@ -9,7 +9,7 @@
 //    client's connection.
 // 4. Blocking writes take another way (waits/), on which they can be sent again.
 
-import { sleep, WakeSignal } from '../../lib/base/clock.ts'
+import { sleep, WakeSignal } from '../../lib/internal/base.ts'
 import type { Forwarding } from '../commands/base/caller.ts'
 import { Caller } from '../commands/base/caller.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'

@@ -2,7 +2,7 @@
 // message of another shape is dropped, and the sender reports an unknown outcome after its timeout.
 
 import { setImmediate } from 'node:timers/promises'
-import { fieldsOf, isCount, isObject } from '../../lib/base/fields.ts'
+import { fieldsOf, isCount, isObject } from '../../lib/internal/base.ts'
 import { encodePeerMessage } from '../peers/messages.ts'
 import { encodeInChunks, splitReplies } from '../protocol/chunks.ts'
 import type { CommandRequest } from '../protocol/description.ts'

@@ -4,7 +4,7 @@
 // and repeats the calls that were unanswered. A write that was being forwarded would run twice. The reply to SENTINEL
 // MASTER therefore waits, on whichever member. The peer messages are { asked: id } and { answered: id }.
 
-import { type Fields, fieldsOf } from '../../lib/base/fields.ts'
+import { type Fields, fieldsOf } from '../../lib/internal/base.ts'
 import type { ClientConnection } from '../connection/client-connection.ts'
 import { encodePeerMessage } from '../peers/messages.ts'
 import { PendingCalls } from '../peers/pending-calls.ts'

@@ -5,7 +5,7 @@
 // it gets the event when the writes pause or the former leader is lost. The former leader confirms that it forwards with
 // the peer message { term }.
 
-import { fieldsOf } from '../../lib/base/fields.ts'
+import { fieldsOf } from '../../lib/internal/base.ts'
 import { encodePeerMessage } from '../peers/messages.ts'
 import type { Subscriber } from '../services/pubsub/broker.ts'
 import type { LeaderSwitch } from '../topology/leader-watch.ts'

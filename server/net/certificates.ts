@@ -4,7 +4,7 @@
 import { type FSWatcher, readFileSync, watch } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
-import { messageOf } from '../../lib/base/errors.ts'
+import { messageOf } from '../../lib/internal/base.ts'
 import { certificatesIn, explicitCurveFault } from './pem.ts'
 
 export interface CertificatePaths {

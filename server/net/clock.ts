@@ -1,6 +1,6 @@
 // The Clock of a server and of a cluster member.
 import { performance } from 'node:perf_hooks'
-import type { Cancel, Clock } from '../../lib/base/clock.ts'
+import type { Cancel, Clock } from '../../lib/internal/base.ts'
 
 export interface ServerClock extends Clock {
   /**

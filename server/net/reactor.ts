@@ -8,7 +8,7 @@
 import { lookup } from 'node:dns/promises'
 import { getSystemErrorName } from 'node:util'
 import native from '#native'
-import { SlabBuffer } from '../../lib/base/slab-buffer.ts'
+import { SlabBuffer } from '../../lib/internal/base.ts'
 import type { Address, Connection, ListenEvents, Listener, ListenOptions } from './connection.ts'
 import { copyShort } from './copy-short.ts'
 import { ReactorConnection, type ReactorPort } from './reactor-connection.ts'

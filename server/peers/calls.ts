@@ -3,7 +3,7 @@
 //   request  { id, name, argument }
 //   answer   { id, result } or { id, error }
 
-import { type Fields, fieldsOf, isCount } from '../../lib/base/fields.ts'
+import { type Fields, fieldsOf, isCount } from '../../lib/internal/base.ts'
 import type { PeerDispatcher } from './dispatcher.ts'
 import { encodePeerMessage } from './messages.ts'
 import { PendingCalls } from './pending-calls.ts'

@@ -6,7 +6,7 @@
 // In the JSON, {"$bytes":[from,length]} refers to bytes in the parts, {"$int":"…"} is a big integer and {"$number":"…"}
 // is a number that JSON cannot express, such as Infinity. Only members send these messages; invalid ones are dropped
 // all the same.
-import { fieldsOf, isCount } from '../../lib/base/fields.ts'
+import { fieldsOf, isCount } from '../../lib/internal/base.ts'
 
 /** A message stores the position of its kind in this list, so a new kind goes at the end. */
 const peerMessageKinds = [

@@ -1,6 +1,6 @@
 // PendingCalls: the requests to other members that wait for their answers, by request id. A call ends once, so an
 // answer that is late, repeated or has an unknown id is ignored. `Request` is what the owner keeps about each call.
-import type { Cancel, Clock } from '../../lib/base/clock.ts'
+import type { Cancel, Clock } from '../../lib/internal/base.ts'
 
 interface Call<Answer, Request> {
   readonly request: Request

@@ -1,6 +1,6 @@
 // The description of a command: its name, its number of arguments, which of them are keys or channels, and the access
 // that it needs. The functions find these parts in the arguments of a request.
-import type { Range } from '../../lib/base/source.ts'
+import type { Range } from '../../lib/internal/base.ts'
 import { spells } from './request.ts'
 
 export type Arguments = readonly Buffer[]

@@ -1,5 +1,5 @@
 // Long arguments of requests. Each has a buffer of its own, which a store may free once it has copied the bytes.
-import { availableMemoryBytes, freedBytesMin } from '../../lib/base/memory.ts'
+import { availableMemoryBytes, freedBytesMin } from '../../lib/internal/base.ts'
 
 /**
  * The default limit of a value. A compaction holds a value of each table that it merges, while the next value is in

@@ -5,7 +5,7 @@
 //   "*2\r\n$3\r\nGET\r\n$5\r\nhello\r\n*2\r\n$3\r\nGET\r\n…"  →  GET, 2 items, spans [17, 5, 41, …]
 //
 // Requests in any other form, and those that continue in the next chunk, are left to the codec (resp.ts).
-import { keyBytesMax } from '../../lib/base/keys.ts'
+import { keyBytesMax } from '../../lib/internal/base.ts'
 import { carriageReturn, lineFeed } from './line-ends.ts'
 import type { Decoded, RequestLimits } from './request.ts'
 

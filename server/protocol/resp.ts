@@ -9,7 +9,7 @@
 // 2. Every byte is examined once and copied a bounded number of times.
 // 3. Malformed input gets an error reply and ends the connection, because nothing after it can be decoded reliably.
 
-import { SlabBuffer } from '../../lib/base/slab-buffer.ts'
+import { SlabBuffer } from '../../lib/internal/base.ts'
 import { encodeInChunks, splitReplies } from './chunks.ts'
 import { decodeInline, inlineTooBig } from './inline.ts'
 import { carriageReturn, lineFeed } from './line-ends.ts'

@@ -1,7 +1,7 @@
 // Activity: the parts of a server that observe or delay the requests of all its clients.
 
-import type { Clock } from '../../lib/base/clock.ts'
-import { defaultThresholds, type Thresholds } from '../../lib/collections/structures/store.ts'
+import type { Clock } from '../../lib/internal/base.ts'
+import { defaultThresholds, type Thresholds } from '../../lib/internal/collections.ts'
 import type { DatabaseSummary, Store } from '../store/store.ts'
 import { CrossSlots } from './cross-slots.ts'
 import { KeyUsage } from './key-usage.ts'

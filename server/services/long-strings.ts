@@ -1,6 +1,6 @@
 // LongStrings: the long plain strings of which commands have lately read a few bits. The store reads a value only as a
 // whole, so each GETBIT on an imported bitmap would copy all of it. The sequence of an entry tells whether it is still valid.
-import type { Entry } from '../../lib/base/source.ts'
+import type { Entry } from '../../lib/internal/base.ts'
 import { valueBytesForMemory } from '../protocol/long-arguments.ts'
 
 /** A shorter value is read faster than it is looked up twice. */

@@ -3,7 +3,7 @@
 //
 // Bursts of plain GET and SET take a fast path that creates no requests. An observer has to say how it goes with that:
 // it accounts for a burst in `answeredBurst`, or it `ignores` the command. Otherwise the fast path is off.
-import type { Write } from '../../lib/engine/write/workspace/write-set.ts'
+import type { Write } from '../../lib/internal/workspace.ts'
 import type { CommandDescription, CommandRequest } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
 import type { Burst } from '../protocol/resp-bursts.ts'

@@ -1,5 +1,5 @@
 // Pause: the state of CLIENT PAUSE. connection/pausing.ts decides which requests wait.
-import { type Clock, timerMsMax } from '../../lib/base/clock.ts'
+import { type Clock, timerMsMax } from '../../lib/internal/base.ts'
 
 export type PauseMode = 'ALL' | 'WRITE'
 

@@ -7,11 +7,9 @@
 //    take their elements. A short request does that itself, in its own batch (`serveAfter`). In all other cases the
 //    store's queue gets a decision from `urgent`, which it runs before any other. A decision is a function that reads
 //    and writes atomically.
-import { afterAnyTime, type Clock } from '../../lib/base/clock.ts'
-import type { Spans } from '../../lib/base/spans.ts'
-import { type OpenBatch, Waiters } from '../../lib/collections/waits/waiters.ts'
-import { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
-import { isHead, type Write } from '../../lib/engine/write/workspace/write-set.ts'
+import { afterAnyTime, type Clock, type Spans } from '../../lib/internal/base.ts'
+import { type OpenBatch, Waiters } from '../../lib/internal/collections.ts'
+import { isHead, Workspace, type Write } from '../../lib/internal/workspace.ts'
 import {
   type Decision,
   databaseIndexes,

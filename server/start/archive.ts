@@ -1,8 +1,7 @@
 // The archive of a server: its options from the configuration, and the restore with which a new cluster begins.
 
-import { invalid } from '../../lib/base/errors.ts'
-import { isUrl } from '../../lib/base/urls.ts'
 import { type ArchiveOptions, type Database, open } from '../../lib/index.ts'
+import { invalid, isUrl } from '../../lib/internal/base.ts'
 import type { Effective } from '../config/load.ts'
 import type { Log } from '../logging/log.ts'
 import { foldersIn, hasCopies, isSet } from '../shards/copies/folders.ts'

@@ -3,7 +3,7 @@
 //
 // BullMQ's workers are such clients. If their connection ends instead, `close()` of a worker with an active job repeats
 // its last command in an endless chain of microtasks, which stops the event loop.
-import { timers } from '../../lib/base/timers.ts'
+import { timers } from '../../lib/internal/store.ts'
 import { defaultLimits } from '../connection/limits.ts'
 import { MemorySocket } from '../net/memory-socket.ts'
 import { errorReply, ok } from '../protocol/reply.ts'

@@ -1,6 +1,6 @@
 // Opens the ports of a server: those for clients, and the one for HTTP.
 
-import { invalid, messageOf } from '../../lib/base/errors.ts'
+import { invalid, messageOf } from '../../lib/internal/base.ts'
 import type { ServerConfig } from '../config/config.ts'
 import { version } from '../config/version.ts'
 import type { ConsoleApi } from '../console/api.ts'

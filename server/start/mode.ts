@@ -1,6 +1,6 @@
 // Decides whether a configuration is that of a single server or of a member of a cluster.
 
-import { invalid } from '../../lib/base/errors.ts'
+import { invalid } from '../../lib/internal/base.ts'
 import type { KeyName } from '../config/keys.ts'
 import type { Effective } from '../config/load.ts'
 import type { Log } from '../logging/log.ts'

@@ -1,9 +1,8 @@
 // The options of `serve`, and the configuration that follows from them. Environment variables are not read: they belong
 // to the program.
 import { readFileSync } from 'node:fs'
-import { invalid } from '../../lib/base/errors.ts'
-import { checkOptions } from '../../lib/base/known-options.ts'
 import type { Database } from '../../lib/index.ts'
+import { checkOptions, invalid } from '../../lib/internal/base.ts'
 import { readObjectLayer } from '../config/file.ts'
 import { type KeyName, type Setting, table, type Values } from '../config/keys.ts'
 import { type Effective, loadConfig } from '../config/load.ts'

@@ -2,8 +2,8 @@
 // first and closes last, so probes are answered during a long recovery, an election and the shutdown.
 
 import { resolve } from 'node:path'
-import { isUrl } from '../../lib/base/urls.ts'
-import { checkNoOtherStore } from '../../lib/database/other-stores.ts'
+import { isUrl } from '../../lib/internal/base.ts'
+import { checkNoOtherStore } from '../../lib/internal/tools.ts'
 import type { Users } from '../auth/users.ts'
 import { type BackupOutcome, type BackupSource, Backups } from '../backup/backups.ts'
 import { answerRequests } from '../backup/checkpoint-requests.ts'

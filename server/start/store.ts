@@ -1,6 +1,7 @@
 // Opens the store of a server: a database alone, that of the program, or a member of a cluster if the configuration has peers.
-import { invalid, messageOf, VarveError } from '../../lib/base/errors.ts'
+
 import type { Database } from '../../lib/index.ts'
+import { invalid, messageOf, VarveError } from '../../lib/internal/base.ts'
 import type { ClusterNode, NodeOptions } from '../cluster/member/node.ts'
 import type { ServerConfig } from '../config/config.ts'
 import type { Effective } from '../config/load.ts'

@@ -1,6 +1,6 @@
 // Opens the users of a server, and adds the administrator of the configuration.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { invalid, messageOf } from '../../lib/base/errors.ts'
+import { invalid, messageOf } from '../../lib/internal/base.ts'
 import { Users } from '../auth/users.ts'
 import type { ServerConfig } from '../config/config.ts'
 import type { SystemRecords } from '../store/store.ts'

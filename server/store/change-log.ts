@@ -1,15 +1,18 @@
 // ChangeLog: the changes of the numbered databases, read from the log of the engine. Members of a cluster apply the same
 // log, so a change has the same sequence on all of them.
 
-import { keyAfter } from '../../lib/base/key-ranges.ts'
-import type { ResumePoint } from '../../lib/base/resume-token.ts'
-import { timers } from '../../lib/base/timers.ts'
-import type { Dispatcher } from '../../lib/changes/dispatcher.ts'
-import type { History } from '../../lib/changes/history.ts'
-import { type ChangePage, ChangePages, type PageRequest } from '../../lib/changes/pages.ts'
-import type { WatchedSpace } from '../../lib/changes/subscriptions.ts'
-import { systemSpace } from '../../lib/engine/write/spaces/space-records.ts'
 import { VarveError } from '../../lib/index.ts'
+import { keyAfter, type ResumePoint } from '../../lib/internal/base.ts'
+import {
+  type ChangePage,
+  ChangePages,
+  type Dispatcher,
+  type History,
+  type PageRequest,
+  systemSpace,
+  timers,
+  type WatchedSpace
+} from '../../lib/internal/store.ts'
 import { moveMarkerKey } from '../topology/shards/moves.ts'
 
 export type { ChangePage }

@@ -1,9 +1,8 @@
 // DatabaseWrites: executes the batches of a DecisionQueue on a database in this process, and reports their changes.
-import type { Source } from '../../lib/base/source.ts'
-import type { Spans } from '../../lib/base/spans.ts'
-import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
-import type { Write } from '../../lib/engine/write/workspace/write-set.ts'
+
 import type { Database } from '../../lib/index.ts'
+import type { Source, Spans } from '../../lib/internal/base.ts'
+import type { Workspace, Write } from '../../lib/internal/workspace.ts'
 import { isLongArgument } from '../protocol/long-arguments.ts'
 import { type Change, Changes } from './changes.ts'
 import { Databases, type IdOf, spaceNameOf, swappedBy, writesAt } from './databases.ts'

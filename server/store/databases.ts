@@ -7,12 +7,10 @@
 //   databases    {"formatVersion":1,"slots":[1,0,2,3,4,5,6,7,8,9,10,11,12,13,14,15]}
 //   swapped:<n>  true; the sequence of this entry tells change feeds when database n was last swapped
 
-import type { Spans } from '../../lib/base/spans.ts'
-import { Batch } from '../../lib/bytes/batch.ts'
-import type { SourceOptions, StoredSource } from '../../lib/engine/write/workspace/stored-source.ts'
-import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
-import { addWrite, type Write } from '../../lib/engine/write/workspace/write-set.ts'
 import { type Database, type Space, VarveError } from '../../lib/index.ts'
+import type { Spans } from '../../lib/internal/base.ts'
+import { Batch, type SourceOptions, type StoredSource } from '../../lib/internal/store.ts'
+import { addWrite, type Workspace, type Write } from '../../lib/internal/workspace.ts'
 import { isRecordWrite } from './shard-state.ts'
 import { eachLogged } from './sliced-commit.ts'
 import { countedKeysMax, type DatabaseSummary, databaseIndexes, type Key, systemDatabase } from './store.ts'

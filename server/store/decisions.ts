@@ -1,9 +1,7 @@
 // Runs one decision, an atomic read-modify-write, on the workspace that it shares with the other decisions of its batch
 // (queue.ts). A savepoint keeps its failure from affecting them.
-import { CacheMiss } from '../../lib/base/source.ts'
-import type { Spans } from '../../lib/base/spans.ts'
-import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
-import { type Write, writeBytes } from '../../lib/engine/write/workspace/write-set.ts'
+import { CacheMiss, type Spans } from '../../lib/internal/base.ts'
+import { type Workspace, type Write, writeBytes } from '../../lib/internal/workspace.ts'
 import {
   type Decision,
   type DecisionView,

@@ -7,8 +7,15 @@
 //
 // To bound its memory it may report a false conflict, but it never misses a real one.
 
-import { textOf } from '../../lib/base/key-text.ts'
-import type { Entry, Page, PageLimits, PageRange, Range, Source } from '../../lib/base/source.ts'
+import {
+  type Entry,
+  type Page,
+  type PageLimits,
+  type PageRange,
+  type Range,
+  type Source,
+  textOf
+} from '../../lib/internal/base.ts'
 import type { Change } from './changes.ts'
 
 /** The limit for the size of the keys that a footprint lists. */

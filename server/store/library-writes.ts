@@ -3,11 +3,9 @@
 // 1. Watches and changes get all writes from the write observer, so those of clients and of the program keep one order.
 // 2. The write lock does not hold back the program. A request that runs under it reads through an Isolation instead.
 // 3. An index may refuse a write, and with it the whole batch. While there are indexes, each request has its own batch.
-import type { Source } from '../../lib/base/source.ts'
-import type { LoggedOperation } from '../../lib/bytes/batch-reader.ts'
-import type { Waiters } from '../../lib/collections/waits/waiters.ts'
-import { SharedHandle } from '../../lib/database/shared-handle.ts'
-import type { WriteListener } from '../../lib/engine/write/observer.ts'
+import type { Source } from '../../lib/internal/base.ts'
+import type { Waiters } from '../../lib/internal/collections.ts'
+import { type LoggedOperation, SharedHandle, type WriteListener } from '../../lib/internal/store.ts'
 import { type Change, Changes } from './changes.ts'
 import { spaceNameOf, systemSpace } from './databases.ts'
 import { Isolation } from './isolation.ts'

@@ -1,7 +1,6 @@
 // Hides the keys that a shard stores without owning them: those that are arriving, and those that are not cleaned up yet.
 
-import { rangeAfter } from '../../lib/base/key-ranges.ts'
-import type { Page, PageLimits, PageRange, Source } from '../../lib/base/source.ts'
+import { type Page, type PageLimits, type PageRange, rangeAfter, type Source } from '../../lib/internal/base.ts'
 import type { Ownership } from '../topology/shards/ownership.ts'
 import { slotOf } from '../topology/slots.ts'
 import { type OwnedSource, ownershipIn } from './shard-state.ts'

@@ -19,12 +19,9 @@
 // 6. An observer may insert an *urgent* decision ahead of those that wait, except under the write lock. Clients that
 //    are blocked in a command such as BLPOP are served in this way, before a later request can take their element.
 
-import { noop } from '../../lib/base/empty.ts'
-import { CacheMiss, type Source } from '../../lib/base/source.ts'
-import type { Spans } from '../../lib/base/spans.ts'
-import { fetchesMax } from '../../lib/engine/write/decisions.ts'
-import { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
-import type { Write } from '../../lib/engine/write/workspace/write-set.ts'
+import { CacheMiss, noop, type Source, type Spans } from '../../lib/internal/base.ts'
+import { fetchesMax } from '../../lib/internal/store.ts'
+import { Workspace, type Write } from '../../lib/internal/workspace.ts'
 import type { Ownership } from '../topology/shards/ownership.ts'
 import { writesAt } from './databases.ts'
 import { bytesOf, type DecisionOutcome, runDecision, View, writeDecision } from './decisions.ts'

@@ -9,7 +9,7 @@ import {
   type Pair,
   type Source,
   type Steps
-} from '../../lib/base/source.ts'
+} from '../../lib/internal/base.ts'
 import type { Ownership } from '../topology/shards/ownership.ts'
 import { ownedPart } from './owned-keys.ts'
 import { ownershipIn } from './shard-state.ts'

@@ -5,10 +5,8 @@
 // 2. The commands of clients (execute/slots.ts), `putZeroCopy` and `getRespEncoded` are checked against it.
 //    All other calls of the store reach every key, which is how a move copies and deletes them.
 
-import { putFlags, type Source } from '../../lib/base/source.ts'
-import type { Spans } from '../../lib/base/spans.ts'
-import { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
-import type { Write } from '../../lib/engine/write/workspace/write-set.ts'
+import { putFlags, type Source, type Spans } from '../../lib/internal/base.ts'
+import { Workspace, type Write } from '../../lib/internal/workspace.ts'
 import { type MoveMarker, moveMarkerKey } from '../topology/shards/moves.ts'
 import { Ownership } from '../topology/shards/ownership.ts'
 import { parseRecord, type ShardRecord, shardRecordKey } from '../topology/shards/record.ts'

@@ -4,8 +4,7 @@
 //
 // The commit is atomic all the same: the write lock keeps other writes out, and the log gets a single batch.
 import { setImmediate } from 'node:timers/promises'
-import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
-import type { Write } from '../../lib/engine/write/workspace/write-set.ts'
+import type { Workspace, Write } from '../../lib/internal/workspace.ts'
 import { StoreError } from './store.ts'
 
 /** The limits of a batch of the log, and of the memory for its writes. */

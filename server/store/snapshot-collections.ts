@@ -1,7 +1,7 @@
 // Reads collections from a snapshot, outside of a command's execution: for MIGRATE and for exports.
 import { setImmediate } from 'node:timers/promises'
-import { CacheMiss, type Entry, type Source, type Steps } from '../../lib/base/source.ts'
-import { type CollectionStore, defaultThresholds } from '../../lib/collections/structures/store.ts'
+import { CacheMiss, type Entry, type Source, type Steps } from '../../lib/internal/base.ts'
+import { type CollectionStore, defaultThresholds } from '../../lib/internal/collections.ts'
 import { systemDatabase } from './store.ts'
 import { WholeStrings } from './whole-strings.ts'
 

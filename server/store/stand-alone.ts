@@ -2,9 +2,10 @@
 //
 // Writes that arrive within one turn of the event loop are executed as one batch, with one record of the write-ahead
 // log. The batch is executed as soon as the event loop has read all sockets of the turn, so writes hardly wait for it.
-import type { Spans } from '../../lib/base/spans.ts'
+
 import type { ArchiveOptions, Database, Stats } from '../../lib/index.ts'
 import { open } from '../../lib/index.ts'
+import type { Spans } from '../../lib/internal/base.ts'
 import { turn } from '../net/turn.ts'
 import { ChangeLog } from './change-log.ts'
 import type { Changes } from './changes.ts'

@@ -8,12 +8,10 @@
 //    (see `writtenNothing`). It is never written in part.
 // 4. Writes and decisions take effect in the order of their calls. One that fails does not affect the others.
 
-import type { Entry, PageLimits, PageRange, Pair, Range, Source } from '../../lib/base/source.ts'
-import type { Spans } from '../../lib/base/spans.ts'
-import type { Waiters } from '../../lib/collections/waits/waiters.ts'
-import type { Workspace } from '../../lib/engine/write/workspace/workspace.ts'
-import type { Write } from '../../lib/engine/write/workspace/write-set.ts'
 import type { Stats } from '../../lib/index.ts'
+import type { Entry, PageLimits, PageRange, Pair, Range, Source, Spans } from '../../lib/internal/base.ts'
+import type { Waiters } from '../../lib/internal/collections.ts'
+import type { Workspace, Write } from '../../lib/internal/workspace.ts'
 import type { Ownership } from '../topology/shards/ownership.ts'
 import type { ShardRecord } from '../topology/shards/record.ts'
 import type { ClusterView } from '../topology/view.ts'
@@ -23,7 +21,7 @@ import type { Isolation } from './isolation.ts'
 import type { Watches } from './watches.ts'
 import type { WriteLock } from './write-lock.ts'
 
-export { keyBytesMax } from '../../lib/base/keys.ts'
+export { keyBytesMax } from '../../lib/internal/base.ts'
 export type { Entry, PageLimits, Range }
 
 export type Key = Uint8Array

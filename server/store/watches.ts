@@ -7,9 +7,8 @@
 // 2. In doubt a watch is touched: by a put that fails later, by a swap whose keys cannot be looked up, and when
 //    a snapshot replaces the tables of a member.
 // 3. Memory grows with the watched keys, not with the writes. Puts are examined only while a missing key is watched.
-import { fnv1a } from '../../lib/base/hash.ts'
-import type { Spans } from '../../lib/base/spans.ts'
-import type { Write } from '../../lib/engine/write/workspace/write-set.ts'
+import { fnv1a, type Spans } from '../../lib/internal/base.ts'
+import type { Write } from '../../lib/internal/workspace.ts'
 
 type Key = Uint8Array
 

@@ -1,9 +1,8 @@
 // WholeStrings: gives the readers of a source a paged string (lib/collections/structures/bitmaps/pages.ts) as a plain
 // entry. A long one is joined by a CacheMiss, in slices, and is kept for the repeated read.
 import { setImmediate } from 'node:timers/promises'
-import { CacheMiss, type Entry, type PageRange, type Source } from '../../lib/base/source.ts'
-import { allBitmapPagesOf, BitmapPageCheck, positionOf } from '../../lib/collections/structures/bitmaps/pages.ts'
-import { isPaged, sizeOf } from '../../lib/collections/structures/head.ts'
+import { CacheMiss, type Entry, type PageRange, type Source } from '../../lib/internal/base.ts'
+import { allBitmapPagesOf, BitmapPageCheck, isPaged, positionOf, sizeOf } from '../../lib/internal/collections.ts'
 import { systemDatabase } from './store.ts'
 
 /** A string up to this length is joined within the call. */

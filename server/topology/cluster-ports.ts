@@ -2,7 +2,7 @@
 // with each start, so it is not stored: every server announces its own in a peer message, { port, asks }. The receiver of
 // `asks` answers with its port. For a member that has announced none, its ordinary port is used.
 
-import { type Fields, fieldsOf } from '../../lib/base/fields.ts'
+import { type Fields, fieldsOf } from '../../lib/internal/base.ts'
 import { encodePeerMessage } from '../peers/messages.ts'
 import { type ClusterMember, type ClusterView, endpointOf, leaderOf, memberOf, othersOf } from './view.ts'
 

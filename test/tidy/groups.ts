@@ -10,16 +10,27 @@ export interface Group {
 
 const core = (...folders: string[]): string[] => folders.map((folder) => `native/core/${folder}`)
 
-const server = (folders: string): string[] => folders.split(' ').map((folder) => `server/${folder}`)
-const lib = (folders: string): string[] => folders.split(' ').map((folder) => `lib/${folder}`)
+const below = (folder: string, names: string): string[] => names.split(/\s+/).map((name) => `${folder}/${name}`)
+const lib = (folders: string): string[] => below('lib', folders)
+const internal = (files: string): string[] => below('lib/internal', files).map((path) => `${path}.ts`)
+const server = (folders: string): string[] => below('server', folders)
+const commands = (folders: string): string[] => below('server/commands', folders)
 
-/** For each folder, the other folders that its files may import. */
+/** What every definition of a command may use. */
+const forCommands = [
+  'lib',
+  ...internal('base collections'),
+  ...server('protocol store auth topology services commands/base')
+]
+
+/** For each folder, the other folders that its files may import. The lowest layers come first. */
 const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/base': [],
   'lib/bytes': lib('base'),
   'lib/disk': lib('base'),
   'lib/options': lib('base bytes'),
   'lib/collections/structures': lib('base bytes'),
+  // The classes of collections that users hold, also in `varve/client`.
   'lib/collections/api': lib('base bytes collections/structures'),
   'lib/engine/log': lib('base bytes disk'),
   'lib/engine/tree': lib('base disk options'),
@@ -31,189 +42,189 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/indexes': lib('base bytes disk engine/log engine/read engine/write'),
   'lib/changes': lib('base bytes disk engine/log engine/tree engine/read engine/write indexes'),
   'lib/collections/waits': lib('base engine/write'),
-  'lib/collections/calls': [
-    ...lib('base bytes options collections/structures collections/api engine/tree engine/read engine/write'),
-    ...lib('collections/waits')
-  ],
+  'lib/collections/calls':
+    lib(`base bytes options collections/structures collections/api engine/tree engine/read engine/write
+    collections/waits`),
   'lib/backup/buckets': lib('base disk options'),
   'lib/backup/copies': lib('base disk options engine/tree backup/buckets'),
   'lib/backup/archive': lib(
     'base disk options engine/log engine/tree engine/compaction changes backup/buckets backup/copies'
   ),
   'lib/repair/files': lib('base disk options engine/log engine/tree backup/copies'),
-  'lib/components': [
-    ...lib('base disk options engine/log engine/tree engine/compaction engine/read engine/write changes'),
-    ...lib('indexes collections/calls backup/buckets backup/copies backup/archive')
-  ],
+  'lib/components':
+    lib(`base disk options engine/log engine/tree engine/compaction engine/read engine/write indexes changes
+    collections/calls backup/buckets backup/copies backup/archive`),
   'lib/backup': lib('bytes engine/write backup/copies backup/archive'),
   'lib/sharing/readers': lib('base disk options engine/log engine/tree engine/read indexes changes components'),
-  'lib/sharing/rpc': [
-    ...lib('base bytes disk options collections/api engine/log engine/tree engine/read engine/write changes'),
-    ...lib('collections/calls components')
-  ],
+  'lib/sharing/rpc':
+    lib(`base bytes disk options collections/api engine/log engine/tree engine/read engine/write changes
+    collections/calls components`),
   'lib/sharing/threads': lib(
     'base disk options engine/tree engine/compaction engine/read indexes components sharing/rpc'
   ),
-  'lib/sharing/processes': [
-    ...lib('base disk options engine/log engine/tree engine/read engine/write indexes backup/copies components'),
-    ...lib('sharing/rpc')
-  ],
-  'lib/database': [
-    ...lib('base bytes disk options collections/structures engine/log engine/compaction engine/read engine/write'),
-    ...lib('indexes changes collections/waits collections/calls backup/copies components'),
-    ...lib('engine/tree sharing/readers sharing/rpc sharing/threads'),
-    ...lib('sharing/processes')
-  ],
-  'lib/repair': [
-    ...lib('base disk options collections/structures engine/log engine/tree engine/read engine/write'),
-    ...lib('collections/calls backup/copies repair/files components database')
-  ],
-  'lib/member': [
-    ...lib('base bytes disk options engine/log engine/tree engine/read engine/write backup/copies backup/archive'),
-    ...lib('components database')
-  ],
+  'lib/sharing/processes':
+    lib(`base disk options engine/log engine/tree engine/read engine/write indexes backup/copies components
+    sharing/rpc`),
+  'lib/database':
+    lib(`base bytes disk options collections/structures engine/log engine/tree engine/compaction engine/read
+    engine/write indexes changes collections/waits collections/calls backup/copies components
+    sharing/readers sharing/rpc sharing/threads sharing/processes`),
+  'lib/repair': lib(`base disk options collections/structures engine/log engine/tree engine/read engine/write
+    collections/calls backup/copies repair/files components database`),
+  // The storage of a cluster member. Its write-ahead log is the log of the Raft group.
+  'lib/member':
+    lib(`base bytes disk options engine/log engine/tree engine/read engine/write backup/copies backup/archive
+    components database`),
+  // lib/index.ts, the public API.
+  lib: lib(`base bytes options collections/api engine/read engine/write indexes changes collections/calls
+    backup/copies backup/archive repair/files components backup database repair`),
   'lib/adapters': ['lib', ...lib('base bytes options')],
-  lib: [
-    ...lib('base bytes options collections/api engine/read engine/write indexes changes collections/calls'),
-    ...lib('backup/copies backup/archive repair/files components backup database repair')
-  ],
-  'server/protocol': lib('base'),
-  'server/transfer/rdb': lib('base collections/structures'),
+
+  // The entry files, which have what the server needs beyond the public API.
+  'lib/internal/base.ts': lib('base'),
+  'lib/internal/workspace.ts': lib('engine/write'),
+  'lib/internal/collections.ts': lib('collections/structures collections/waits'),
+  'lib/internal/client.ts': lib('collections/api'),
+  'lib/internal/store.ts': lib('base bytes engine/write changes database'),
+  'lib/internal/member.ts': lib('member'),
+  'lib/internal/tools.ts': lib('base bytes disk options collections/calls backup/buckets backup database repair'),
+
+  'server/protocol': internal('base'),
+  'server/transfer/rdb': internal('base collections'),
   'server/files': [],
-  'server/net': lib('base'),
-  'server/topology': [...lib('base'), ...server('peers')],
-  'server/peers': lib('base'),
-  'server/backup': ['lib', ...lib('base')],
-  'server/shards/copies': ['lib', ...lib('base backup/buckets database'), ...server('topology store')],
-  'server/shards/moves': [
-    'lib',
-    ...lib('base bytes collections/structures engine/write changes'),
-    ...server('net topology peers store services logging cluster/member')
-  ],
-  'server/config': [...lib('base options'), ...server('net')],
-  'server/store': [
-    'lib',
-    ...lib('base bytes collections/structures engine/write changes collections/waits database'),
-    ...server('protocol net topology')
-  ],
-  'server/auth': [...lib('base'), ...server('protocol net store')],
-  'server/client': [...lib('base collections/api engine/write'), ...server('protocol net topology store')],
-  'server/lua': server('protocol store'),
+  'server/net': internal('base'),
+  'server/peers': internal('base'),
+  'server/topology': [...internal('base'), ...server('peers')],
+  'server/backup': ['lib', ...internal('base')],
+  'server/store': ['lib', ...internal('base workspace collections store'), ...server('protocol net topology')],
+  'server/shards/copies': ['lib', ...internal('base tools'), ...server('topology store')],
+  'server/auth': [...internal('base'), ...server('protocol net store')],
   'server/services': [
     'lib',
-    ...lib('base collections/structures engine/write collections/waits'),
-    ...server('protocol topology peers store auth')
+    ...internal('base workspace collections'),
+    ...server('protocol peers topology store auth')
   ],
+  'server/config': [...internal('base tools'), ...server('net')],
+  'server/lua': server('protocol store'),
+  'server/logging': server('services config lua'),
+  'server/cluster/raft': [],
+  'server/cluster/transport': [...internal('base'), ...server('net peers cluster/raft')],
+  'server/cluster/snapshots': [...internal('base member'), ...server('peers cluster/raft cluster/transport')],
+  'server/cluster/member': [
+    'lib',
+    ...internal('base workspace collections store member'),
+    ...server('files net peers topology store cluster/raft cluster/transport cluster/snapshots')
+  ],
+  'server/shards/moves': [
+    'lib',
+    ...internal('base workspace collections store'),
+    ...server('peers topology store services logging cluster/member')
+  ],
+  'server/client': [...internal('base workspace client'), ...server('protocol net topology store')],
   'server/commands/base': [
     'lib',
-    ...lib('base collections/structures engine/write'),
-    ...server('protocol topology backup store auth lua services')
+    ...internal('base workspace collections'),
+    ...server('protocol topology backup store auth services lua')
   ],
-  'server/commands/strings': server('protocol commands/base'),
-  'server/commands/bitmaps': [...lib('collections/structures'), ...server('protocol commands/base')],
-  'server/commands/hashes': [...lib('base'), ...server('protocol commands/base')],
-  'server/commands/lists': [...lib('collections/structures'), ...server('protocol commands/base')],
-  'server/commands/sets': [...lib('collections/structures'), ...server('protocol commands/base')],
-  'server/commands/sorted-sets': [...lib('collections/structures'), ...server('protocol commands/base')],
-  'server/commands/streams': [...lib('collections/structures'), ...server('protocol commands/base')],
-  'server/commands/geo': [...lib('collections/structures'), ...server('protocol commands/base commands/sorted-sets')],
-  'server/commands/hyperloglog': server('protocol auth commands/base'),
-  'server/commands/keys': [
-    ...lib('base collections/structures'),
-    ...server('protocol transfer/rdb net topology store auth services commands/base')
-  ],
-  'server/commands/sessions': server('protocol store services commands/base'),
-  'server/commands/pubsub': server('protocol topology store auth services commands/base'),
-  'server/commands/cluster': [...lib('base'), ...server('protocol topology auth services commands/base')],
-  'server/commands/transactions': server('protocol store commands/base commands/keys'),
-  'server/commands/scripting': [...lib('base'), ...server('protocol auth lua commands/base commands/keys')],
-  'server/commands/server': [
-    'lib',
-    ...lib('collections/structures'),
-    ...server('config protocol topology backup store auth services commands/base commands/cluster')
-  ],
-  'server/commands/connection': server('protocol auth services commands/base commands/pubsub commands/server'),
+  'server/commands/strings': forCommands,
+  'server/commands/bitmaps': forCommands,
+  'server/commands/hashes': forCommands,
+  'server/commands/lists': forCommands,
+  'server/commands/sets': forCommands,
+  'server/commands/sorted-sets': forCommands,
+  'server/commands/streams': forCommands,
+  'server/commands/geo': [...forCommands, ...commands('sorted-sets')],
+  'server/commands/hyperloglog': forCommands,
+  'server/commands/keys': [...forCommands, ...server('transfer/rdb net')],
+  'server/commands/sessions': forCommands,
+  'server/commands/pubsub': forCommands,
+  'server/commands/cluster': forCommands,
+  'server/commands/transactions': [...forCommands, ...commands('keys')],
+  'server/commands/scripting': [...forCommands, ...server('lua'), ...commands('keys')],
+  'server/commands/server': [...forCommands, ...server('backup config'), ...commands('cluster')],
+  'server/commands/connection': [...forCommands, ...commands('pubsub server')],
+  // The tables of all commands.
   'server/commands': [
-    ...lib('collections/structures'),
-    ...server('protocol store commands/base commands/strings commands/bitmaps commands/hashes commands/lists'),
-    ...server('commands/sets commands/sorted-sets commands/streams commands/geo commands/hyperloglog commands/keys'),
-    ...server('commands/sessions commands/pubsub commands/cluster commands/transactions commands/scripting'),
-    ...server('commands/server commands/connection')
+    ...forCommands,
+    ...commands(`strings bitmaps hashes lists sets sorted-sets streams geo hyperloglog keys sessions pubsub cluster
+      transactions scripting server connection`)
   ],
   'server/execute': [
-    ...lib('base collections/structures engine/write collections/waits collections/calls'),
-    ...server('protocol topology store auth lua services commands/base commands/sessions commands/pubsub'),
-    ...server('commands/connection commands')
+    ...forCommands,
+    ...internal('workspace store tools'),
+    ...server('lua commands'),
+    ...commands('sessions pubsub connection')
   ],
-  'server/connection': [...lib('base'), ...server('protocol net store auth services commands/base commands execute')],
+  'server/connection': [
+    ...internal('base'),
+    ...server('protocol net store auth services commands execute'),
+    ...commands('base')
+  ],
   'server/forwarding': [
-    ...lib('base'),
-    ...server('protocol topology peers store services commands/base commands/pubsub commands/cluster execute'),
-    ...server('connection')
+    ...internal('base'),
+    ...server('protocol peers topology store services execute connection'),
+    ...commands('base pubsub cluster')
   ],
-  'server/logging': server('config lua services'),
   'server/http': ['lib', ...server('net topology backup services')],
   'server/console': [
     'lib',
-    ...lib('base collections/structures'),
-    ...server('protocol net topology store auth services commands/base commands/keys commands/cluster commands'),
-    ...server('execute http')
+    ...internal('base collections'),
+    ...server('protocol net topology store auth services commands execute http'),
+    ...commands('base keys cluster')
   ],
-  'server/console/directory': ['lib', ...lib('bytes database'), ...server('net store auth services http console')],
-  'server/shards/links': [...lib('base'), ...server('net topology peers store logging cluster/transport')],
-  'server/shards': server('net topology shards/moves config logging shards/links shards/controller cluster/member'),
-  'server/shards/etcd': [...lib('base'), ...server('net config')],
-  'server/shards/controller': [...lib('base'), ...server('net topology config store logging shards/etcd')],
-  'server/cluster/raft': [],
-  'server/cluster/transport': [...lib('base'), ...server('peers net cluster/raft')],
-  'server/cluster/snapshots': [...lib('base member'), ...server('net peers cluster/raft cluster/transport')],
-  'server/cluster/member': [
-    'lib',
-    ...lib('base collections/structures engine/write changes member'),
-    ...server('files net topology peers store cluster/raft cluster/transport cluster/snapshots')
+  // `varve console`, which reads a directory without a server.
+  'server/console/directory': ['lib', ...internal('tools'), ...server('net store auth services http console')],
+  'server/shards/links': [...internal('base'), ...server('peers topology store logging cluster/transport')],
+  'server/shards/etcd': [...internal('base'), ...server('net config')],
+  'server/shards/controller': [...internal('base'), ...server('topology store config logging shards/etcd')],
+  'server/shards': server('net topology config logging cluster/member shards/moves shards/links shards/controller'),
+  // server/server.ts, which connects the components.
+  server: [
+    ...server('protocol net topology backup store auth services config lua commands execute connection forwarding'),
+    ...commands('base pubsub')
   ],
+  // The simulator replaces the disks, the threads and the time of the engine.
   'server/simulation': [
     'lib',
     'server',
-    ...lib('base disk options collections/structures repair member'),
-    ...server('protocol net topology shards/moves store cluster/raft cluster/transport cluster/member')
+    ...internal('base collections store member tools'),
+    ...server('protocol net topology store cluster/raft cluster/transport cluster/member shards/moves')
   ],
-  server: [
-    ...server('protocol net topology backup config store auth lua services commands/base commands/pubsub commands'),
-    ...server('execute connection forwarding')
-  ],
+  // `varve/server`, which starts and stops all components of a server, also for `varve serve`.
   'server/start': [
     'lib',
     'server',
-    ...lib('base database'),
-    ...server('protocol net topology backup shards/copies config store auth client connection logging http console'),
-    ...server('shards cluster/member')
+    ...internal('base store tools'),
+    ...server(`protocol net topology backup store shards/copies auth config logging cluster/member client
+      connection http console shards`)
   ],
-  'server/cli/terminal': ['lib', ...lib('base'), ...server('net start')],
+  'server/cli/terminal': ['lib', ...internal('base'), ...server('net start')],
   'server/cli/local': [
     'lib',
-    ...lib('base database'),
-    ...server('topology backup shards/copies config store cluster/member start cli/terminal')
+    ...internal('base tools'),
+    ...server('topology backup store shards/copies config cluster/member start cli/terminal')
   ],
   'server/cli/connection': [
-    ...lib('base collections/structures'),
-    ...server('files protocol transfer/rdb net topology config store client cli/terminal cli/local')
+    ...internal('base collections'),
+    ...server('protocol transfer/rdb files net topology store config client cli/terminal cli/local')
   ],
   'server/transfer': [
     'lib',
     'server',
-    ...lib('base bytes collections/structures collections/calls database'),
-    ...server('files protocol transfer/rdb net topology shards/copies config store auth lua commands/base'),
-    ...server('commands/streams commands execute start cli/terminal cli/local cli/connection')
+    ...internal('base collections store tools'),
+    ...server(`protocol transfer/rdb files net topology store shards/copies auth config lua commands execute start
+      cli/terminal cli/local cli/connection`),
+    ...commands('base streams')
   ],
   'server/cli': [
     'lib',
     'server',
-    ...lib('base collections/structures backup/buckets backup repair member'),
-    ...server('files protocol net topology backup shards/copies config store auth client commands logging'),
-    ...server('console/directory shards/etcd cluster/member simulation start cli/terminal cli/local cli/connection'),
-    ...server('transfer')
+    ...internal('base collections member tools'),
+    ...server(`protocol files net topology backup store shards/copies auth config logging cluster/member client
+      commands console/directory shards/etcd simulation start cli/terminal cli/local cli/connection
+      transfer`)
   ],
+  // The program `varve`.
   'server/cli.ts': server('cli/terminal cli'),
 
   // The sources of libraries, which the build copies there.

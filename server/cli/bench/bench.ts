@@ -1,8 +1,7 @@
 // `varve bench`: measures the throughput of a server and the percentiles of its latency. All its keys begin with
 // `varve-bench:`; it removes them at the end.
 import { Command, InvalidArgumentError } from 'commander'
-import { noBytes } from '../../../lib/base/empty.ts'
-import { prefixEnd } from '../../../lib/base/key-ranges.ts'
+import { noBytes, prefixEnd } from '../../../lib/internal/base.ts'
 import type { RequestArgument } from '../../protocol/resp-requests.ts'
 import { addClientFlags, type ClientFlags, targetOf } from '../connection/address.ts'
 import { ShardRouter } from '../connection/shard-routing.ts'

@@ -1,14 +1,15 @@
 // Collections on the command line: their elements in replies, requests and JSON, and their counts by type.
 import { isUtf8 } from 'node:buffer'
-import { type AnyElement, itemsOf } from '../../../lib/collections/structures/elements.ts'
 import {
+  type AnyElement,
+  bytesOfElement,
   elementAt,
   formOf,
+  itemsOf,
   type StreamElement,
+  textOfId,
   wordsOfElement
-} from '../../../lib/collections/structures/streams/elements.ts'
-import { textOfId } from '../../../lib/collections/structures/streams/ids.ts'
-import { bytesOfElement } from '../../../lib/collections/structures/streams/transfer.ts'
+} from '../../../lib/internal/collections.ts'
 import { scoreText } from '../../protocol/printable.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import { nounOf, type RedisType, redisTypes } from '../../protocol/type-names.ts'

@@ -1,7 +1,6 @@
 // Reads key ranges of a server page by page, and formats keys and values as text.
 import { Option } from 'commander'
-import { noBytes } from '../../../lib/base/empty.ts'
-import { keyAfter, prefixEnd } from '../../../lib/base/key-ranges.ts'
+import { keyAfter, noBytes, prefixEnd } from '../../../lib/internal/base.ts'
 import { printable, textOrBase64 } from '../../protocol/printable.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import type { RequestArgument } from '../../protocol/resp-requests.ts'

@@ -1,5 +1,5 @@
 // Connections to all shards of a cluster, with the login and the TLS options of the first one.
-import { fieldsOf } from '../../../lib/base/fields.ts'
+import { fieldsOf } from '../../../lib/internal/base.ts'
 import { endpointText } from '../../net/addresses.ts'
 import type { OwnedRange, Shard, ShardMap, ShardMember } from '../../topology/shards/map.ts'
 import { parseMap, parseRanges } from '../../topology/shards/map-parser.ts'

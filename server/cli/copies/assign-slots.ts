@@ -1,7 +1,7 @@
 // Turns the copy of a shard into the data directory of that shard, or into a database without shards.
 import { readdir } from 'node:fs/promises'
 import { open } from '../../../lib/index.ts'
-import { ownerOf } from '../../../lib/member/member.ts'
+import { ownerOf } from '../../../lib/internal/member.ts'
 import {
   type Assignment,
   assignSlotsInCluster,

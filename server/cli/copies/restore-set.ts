@@ -3,7 +3,6 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { mkdir, readdir, rename, rm, rmdir } from 'node:fs/promises'
 import { join, relative } from 'node:path'
-import { restoreSystemRecord } from '../../../lib/backup/backups.ts'
 import {
   archiveSpans,
   type BackupInfo,
@@ -13,6 +12,7 @@ import {
   type RestoreOptions,
   restore
 } from '../../../lib/index.ts'
+import { restoreSystemRecord } from '../../../lib/internal/tools.ts'
 import { syncDirectory } from '../../files/sync-directory.ts'
 import { type Assignment, assignSlotsInSet, shardNameOf } from '../../shards/copies/assign-slots.ts'
 import { recordAt, refuseRestoredSet, stagingName } from '../../shards/copies/directory.ts'

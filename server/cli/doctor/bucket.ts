@@ -1,6 +1,7 @@
 // Checks whether a bucket can hold an archive, and what can be restored from it.
-import { openBucket } from '../../../lib/backup/buckets/bucket.ts'
+
 import { archiveSpans, type BucketOptions } from '../../../lib/index.ts'
+import { openBucket } from '../../../lib/internal/tools.ts'
 import { spanText } from '../local/bucket.ts'
 import { codeOf, messageOf } from '../terminal/exit.ts'
 import { bad, type Finding, warning, well } from './finding.ts'

@@ -3,7 +3,7 @@
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { inspectManifest, inspectTable, inspectWal } from '../../../lib/repair/inspect.ts'
+import { inspectManifest, inspectTable, inspectWal } from '../../../lib/internal/tools.ts'
 import { lockedText } from '../local/database-errors.ts'
 import { isShared } from '../local/sharing.ts'
 import { codeOf, messageOf } from '../terminal/exit.ts'

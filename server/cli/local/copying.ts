@@ -1,8 +1,7 @@
 // Shared by the commands that copy or rewrite a data directory: opening it, a progress bar in bytes, and Ctrl-C.
 
-import type { Copies } from '../../../lib/database/checkpoint-copies.ts'
-import { withCopiesOf } from '../../../lib/database/checkpoint-copies.ts'
 import type { CopyOptions, Database, OpenOptions } from '../../../lib/index.ts'
+import { type Copies, withCopiesOf } from '../../../lib/internal/tools.ts'
 import { RequestError, takesRequests, withRequestedCheckpoint } from '../../backup/checkpoint-requests.ts'
 import { recordAt, recordIn } from '../../shards/copies/directory.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'

@@ -1,5 +1,5 @@
 // Errors of a database as messages and exit codes of the command line.
-import { lockAdvice } from '../../../lib/base/errors.ts'
+import { lockAdvice } from '../../../lib/internal/base.ts'
 import { codeOf, type Exit, exit, exitCodes, isExit, messageOf } from '../terminal/exit.ts'
 import { isShared } from './sharing.ts'
 

@@ -1,9 +1,8 @@
 // Opens a data directory in place of a server, for `varve import --dir` and `varve export --dir`, and tells it from the
 // directory of another store.
 
-import type { OtherStore } from '../../../lib/database/other-stores.ts'
-import { checkNoOtherStore, findOtherStore } from '../../../lib/database/other-stores.ts'
 import type { Database } from '../../../lib/index.ts'
+import { checkNoOtherStore, findOtherStore, type OtherStore } from '../../../lib/internal/tools.ts'
 import type { KeySpace } from '../../store/databases.ts'
 import { codeOf } from '../terminal/exit.ts'
 import { databaseExit } from './database-errors.ts'

@@ -2,8 +2,8 @@
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { openShared } from '../../../lib/database/open.ts'
 import { type Database, type OpenOptions, open } from '../../../lib/index.ts'
+import { openShared } from '../../../lib/internal/tools.ts'
 import { takesRequests } from '../../backup/checkpoint-requests.ts'
 import { codeOf } from '../../start/errors.ts'
 

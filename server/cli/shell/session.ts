@@ -1,8 +1,6 @@
 // Shell: runs the lines of `varve shell` over one connection, and completes commands and keys.
 
-import { noBytes } from '../../../lib/base/empty.ts'
-import { prefixEnd } from '../../../lib/base/key-ranges.ts'
-import { nearest } from '../../../lib/base/nearest.ts'
+import { nearest, noBytes, prefixEnd } from '../../../lib/internal/base.ts'
 import { targetOf } from '../../client/endpoints.ts'
 import { lineCommands } from '../../commands/line.ts'
 import { commands } from '../../commands/table.ts'

@@ -7,7 +7,7 @@
 //   4  damaged data
 //   130  stopped by Ctrl-C
 
-import { messageOf } from '../../../lib/base/errors.ts'
+import { messageOf } from '../../../lib/internal/base.ts'
 import { type Endpoint, endpointText } from '../../net/addresses.ts'
 import { codeOf } from '../../start/errors.ts'
 

@@ -1,7 +1,7 @@
 // Refuses a URL wherever a command takes a path. The placeholder of an argument or option says whether it is one.
 // An argument such as <file|url> also takes the URL of a server, and one such as <dest|bucket> that of a bucket.
 import type { Command } from 'commander'
-import { urlFault } from '../../../lib/base/urls.ts'
+import { urlFault } from '../../../lib/internal/base.ts'
 import { exit, exitCodes } from './exit.ts'
 
 const placeholders = new Set(['dir', 'dest', 'target', 'others', 'file', 'config.yaml'])

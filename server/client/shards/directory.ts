@@ -2,8 +2,7 @@
 // after a redirect, after a failed connection, and at intervals, so that an idle client outlasts the shards that it
 // knew.
 
-import { type Backoff, backoffMs } from '../../../lib/base/backoff.ts'
-import { sleep, WakeSignal } from '../../../lib/base/clock.ts'
+import { type Backoff, backoffMs, sleep, WakeSignal } from '../../../lib/internal/base.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import { encodeRequest } from '../../protocol/resp-requests.ts'
 import { hasTls, mergeMaps, rangeOf, type Shard, type ShardMap, shardOf } from '../../topology/shards/map.ts'

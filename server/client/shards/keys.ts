@@ -1,5 +1,5 @@
 // Where the requests have their first key. A test compares it with the server's table of commands.
-import { keyBytesMax } from '../../../lib/base/keys.ts'
+import { keyBytesMax } from '../../../lib/internal/base.ts'
 import type { RequestArgument } from '../../protocol/resp-requests.ts'
 import { slotOf } from '../../topology/slots.ts'
 

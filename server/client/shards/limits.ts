@@ -1,6 +1,5 @@
 // The time limit and the signal of a call that takes several requests.
-import { onAbort } from '../../../lib/base/abort.ts'
-import type { Clock } from '../../../lib/base/clock.ts'
+import { type Clock, onAbort } from '../../../lib/internal/base.ts'
 import type { CallOptions } from '../call.ts'
 import { aborted, ClientError } from '../errors.ts'
 import { type Settings, time } from '../options.ts'

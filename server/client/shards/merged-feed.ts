@@ -6,7 +6,7 @@
 // Its token is `shard=position,…`. A position is the token of that shard's feed, `start`, or `gone` for a shard that
 // was removed before the feed began. A `~` follows while the feed passes over what a group did before it got its first
 // slots.
-import { barePoint, encodeToken, type ResumePoint, resumePointOf, unnamed } from '../../../lib/base/resume-token.ts'
+import { barePoint, encodeToken, type ResumePoint, resumePointOf, unnamed } from '../../../lib/internal/base.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import { encodeRequest, type RequestArgument } from '../../protocol/resp-requests.ts'
 import { parseSlots, type Slots } from '../../topology/shards/slot-set.ts'

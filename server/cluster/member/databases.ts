@@ -1,8 +1,8 @@
 // MemberDatabases: the numbered databases (store/databases.ts) of a member. It encodes the leader's writes to them, and
 // reports the changes of applied entries.
-import { isMovedAfter } from '../../../lib/changes/moved.ts'
-import { type Batch, type EntryBody, type Member, operationsOf } from '../../../lib/member/member.ts'
-import { SpaceIds } from '../../../lib/member/space-ids.ts'
+
+import { type Batch, type EntryBody, type Member, operationsOf, SpaceIds } from '../../../lib/internal/member.ts'
+import { isMovedAfter } from '../../../lib/internal/store.ts'
 import { type Change, Changes } from '../../store/changes.ts'
 import { Databases, type IdOf, positionsKey, spaceNameOf, systemSpace, type Writes } from '../../store/databases.ts'
 import { databaseIndexes } from '../../store/store.ts'

@@ -8,9 +8,10 @@
 // 3. Members report their state to each other in peer messages of the kind `disk`. No report means that there is room.
 // 4. A record that makes the log file grow is checked against the free space of that moment. The leader refuses a long
 //    record for which no majority has room, because all later writes would wait behind it.
-import type { Fields } from '../../../lib/base/fields.ts'
+
 import { VarveError } from '../../../lib/index.ts'
-import type { Member } from '../../../lib/member/member.ts'
+import type { Fields } from '../../../lib/internal/base.ts'
+import type { Member } from '../../../lib/internal/member.ts'
 import { encodePeerMessage } from '../../peers/messages.ts'
 import { payloadBytes } from '../raft/entry.ts'
 import { membersOf } from '../raft/membership.ts'

@@ -7,8 +7,7 @@
 //
 // A member is *healthy* if it has room on its disk and can answer a linearizable read, which shows that it has caught up.
 
-import type { Clock } from '../../../lib/base/clock.ts'
-import { fieldsOf } from '../../../lib/base/fields.ts'
+import { type Clock, fieldsOf } from '../../../lib/internal/base.ts'
 import type { PeerCalls } from '../../peers/calls.ts'
 import { StoreError } from '../../store/store.ts'
 import { ChangeRefused } from '../../topology/membership.ts'

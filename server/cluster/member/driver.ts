@@ -7,7 +7,7 @@
 //    event loop. An append with entries to the same peer replaces it, because it carries the commit index too.
 // 3. Writing, applying and sending run concurrently. The next Ready is taken without waiting for them.
 
-import type { EntryBody } from '../../../lib/member/member.ts'
+import type { EntryBody } from '../../../lib/internal/member.ts'
 import type { RawNode } from '../raft/node.ts'
 import {
   type Entry,

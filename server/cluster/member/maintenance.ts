@@ -1,6 +1,6 @@
 // Maintenance: the periodic tasks of a member. It repeats the first campaign of a new cluster, decides how much of the
 // log is retained for other members, and transfers leadership away from a member with a slow disk or a damaged table.
-import type { Member } from '../../../lib/member/member.ts'
+import type { Member } from '../../../lib/internal/member.ts'
 import { type LogIndex, none } from '../raft/types.ts'
 import type { Driver } from './driver.ts'
 import type { Leadership } from './leadership.ts'

@@ -1,5 +1,5 @@
 // What a member needs from its owner: the server (node.ts), the simulator or a test.
-import type { Member } from '../../../lib/member/member.ts'
+import type { Member } from '../../../lib/internal/member.ts'
 import type {
   InstallSnapshot,
   LogIndex,

@@ -5,10 +5,9 @@
 //   write, decide ─▶ LeaderWrites ─▶ Driver (RawNode) ─▶ log and peers ─▶ applied ─▶ answered
 //   reads         ─▶ MemberReads ─▶ ReadIndex (the leader's commit index) ─▶ applied ─▶ database
 
-import { fieldsOf } from '../../../lib/base/fields.ts'
-import type { Spans } from '../../../lib/base/spans.ts'
 import type { Stats } from '../../../lib/index.ts'
-import { emptyBody, type IncomingSnapshot, type Member } from '../../../lib/member/member.ts'
+import { fieldsOf, type Spans } from '../../../lib/internal/base.ts'
+import { emptyBody, type IncomingSnapshot, type Member } from '../../../lib/internal/member.ts'
 import { PeerDispatcher } from '../../peers/dispatcher.ts'
 import { ChangeLog } from '../../store/change-log.ts'
 import type { Changes } from '../../store/changes.ts'

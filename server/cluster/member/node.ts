@@ -6,8 +6,8 @@
 // made up for. After the event loop was blocked, the messages that arrived in the meantime are thus handled before a
 // peer is considered silent.
 import { randomBytes, randomInt, randomUUID } from 'node:crypto'
-import type { Clock } from '../../../lib/base/clock.ts'
-import { type Member, openMember } from '../../../lib/member/member.ts'
+import type { Clock } from '../../../lib/internal/base.ts'
+import { type Member, openMember } from '../../../lib/internal/member.ts'
 import { turn } from '../../net/turn.ts'
 import { encodePeerMessage } from '../../peers/messages.ts'
 import { type InstallSnapshot, none, type RaftConfig } from '../raft/types.ts'

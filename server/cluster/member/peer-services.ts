@@ -1,7 +1,7 @@
 // PeerServices: the work that members do for each other outside of the log, over the transport of a node: snapshots,
 // digests and drains.
-import { fieldsOf } from '../../../lib/base/fields.ts'
-import type { Member } from '../../../lib/member/member.ts'
+import { fieldsOf } from '../../../lib/internal/base.ts'
+import type { Member } from '../../../lib/internal/member.ts'
 import { PeerCalls } from '../../peers/calls.ts'
 import type { ClusterView } from '../../topology/view.ts'
 import type { NodeId } from '../raft/types.ts'

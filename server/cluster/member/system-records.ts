@@ -1,8 +1,8 @@
 // The records in the system space of a member's database, for example its users. They are replicated through the log,
 // so every member has them.
 
-import type { Write } from '../../../lib/engine/write/workspace/write-set.ts'
-import type { Member } from '../../../lib/member/member.ts'
+import type { Member } from '../../../lib/internal/member.ts'
+import type { Write } from '../../../lib/internal/workspace.ts'
 import type { SystemRecords } from '../../store/store.ts'
 import { systemDatabase } from '../../store/store.ts'
 

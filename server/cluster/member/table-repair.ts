@@ -6,8 +6,8 @@
 // Applying is paused because the tables can only be replaced by ones that are at least as new as the applied state. The
 // log stays, because the member has acknowledged its entries.
 
-import { type Backoff, backoffMs } from '../../../lib/base/backoff.ts'
-import type { IncomingSnapshot, Member } from '../../../lib/member/member.ts'
+import { type Backoff, backoffMs } from '../../../lib/internal/base.ts'
+import type { IncomingSnapshot, Member } from '../../../lib/internal/member.ts'
 import { StoreError } from '../../store/store.ts'
 import { type LogIndex, type NodeId, none } from '../raft/types.ts'
 import { memberListOf } from './membership/member-list.ts'

@@ -1,6 +1,6 @@
 // MemberView: the state of the cluster as this member sees it, for its server and clients (topology/view.ts).
 
-import type { Clock } from '../../../lib/base/clock.ts'
+import type { Clock } from '../../../lib/internal/base.ts'
 import { PeerDispatcher } from '../../peers/dispatcher.ts'
 import { refusalTo } from '../../peers/messages.ts'
 import { StoreError } from '../../store/store.ts'

@@ -1,7 +1,7 @@
 // What the parts that send and receive snapshots need of their node.
 
-import type { Clock } from '../../../lib/base/clock.ts'
-import type { IncomingSnapshot, Member } from '../../../lib/member/member.ts'
+import type { Clock } from '../../../lib/internal/base.ts'
+import type { IncomingSnapshot, Member } from '../../../lib/internal/member.ts'
 import type { PeerCalls } from '../../peers/calls.ts'
 import type { InstallSnapshot, LogIndex, NodeId, Status } from '../raft/types.ts'
 

@@ -1,6 +1,6 @@
 // Receiver: takes one snapshot at a time, and passes it to the member when all its tables are on disk.
-import type { Fields } from '../../../lib/base/fields.ts'
-import type { IncomingSnapshot } from '../../../lib/member/member.ts'
+import type { Fields } from '../../../lib/internal/base.ts'
+import type { IncomingSnapshot } from '../../../lib/internal/member.ts'
 import { countOf } from '../../peers/calls.ts'
 import { type InstallSnapshot, type NodeId, none } from '../raft/types.ts'
 import type { SnapshotContext } from './context.ts'

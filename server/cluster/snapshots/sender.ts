@@ -1,9 +1,8 @@
 // Sender: sends the tables of this member to another one, by order of the leader, which may be this member. After a
 // failure it keeps the same tables for a while, so that the next attempt has only their rest to send.
 
-import { sleep } from '../../../lib/base/clock.ts'
-import type { Fields } from '../../../lib/base/fields.ts'
-import type { Version } from '../../../lib/member/member.ts'
+import { type Fields, sleep } from '../../../lib/internal/base.ts'
+import type { Version } from '../../../lib/internal/member.ts'
 import { countOf } from '../../peers/calls.ts'
 import type { LogIndex, Membership, NodeId, Term } from '../raft/types.ts'
 import { TransportFault } from '../transport/fault.ts'

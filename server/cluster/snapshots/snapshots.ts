@@ -7,8 +7,7 @@
 //
 // A transfer from a follower continues if the leader fails, and the next leader turns to the same follower.
 
-import { sleep } from '../../../lib/base/clock.ts'
-import type { Fields } from '../../../lib/base/fields.ts'
+import { type Fields, sleep } from '../../../lib/internal/base.ts'
 import type { InstallSnapshot, NodeId } from '../raft/types.ts'
 import { resumableMs, type SnapshotContext, transfersMax } from './context.ts'
 import { Receiver } from './receiver.ts'

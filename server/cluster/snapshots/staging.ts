@@ -3,7 +3,7 @@
 // No such file is trusted: each transfer syncs and verifies all tables, also those that it has not written.
 import { link, mkdir, open, readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { IncomingSnapshot, IncomingTable, Member, TableFile, Version } from '../../../lib/member/member.ts'
+import type { IncomingSnapshot, IncomingTable, Member, TableFile, Version } from '../../../lib/internal/member.ts'
 import { badBytes } from '../transport/fault.ts'
 import type { Chunks } from './stream.ts'
 

@@ -6,8 +6,8 @@
 // the preamble gives. Members with varve 0.1.0 neither send nor accept a preamble.
 
 import { open } from 'node:fs/promises'
-import { fieldsOf } from '../../../lib/base/fields.ts'
-import { decodeVersion, encodeVersion, type Member, type Version } from '../../../lib/member/member.ts'
+import { fieldsOf } from '../../../lib/internal/base.ts'
+import { decodeVersion, encodeVersion, type Member, type Version } from '../../../lib/internal/member.ts'
 import { countOf } from '../../peers/calls.ts'
 import type { NodeId } from '../raft/types.ts'
 import { badBytes } from '../transport/fault.ts'

@@ -5,7 +5,7 @@
 //   connection with FIN or RST and without a `bye`, which is how a crashed process appears.
 // - Invalid bytes end the connection. Other errors that a handler throws are not caught here.
 import type { Socket } from 'node:net'
-import type { Clock } from '../../../lib/base/clock.ts'
+import type { Clock } from '../../../lib/internal/base.ts'
 import { handshakeByte } from '../../net/tls.ts'
 import { ByteReader } from './bytes.ts'
 import { badBytes, faultOf, TransportFault } from './fault.ts'

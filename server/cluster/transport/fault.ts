@@ -1,6 +1,6 @@
 // TransportFault is the error class of the connections between members. Its code names the kind of error, its message
 // is a sentence for the log.
-import { messageOf } from '../../../lib/base/errors.ts'
+import { messageOf } from '../../../lib/internal/base.ts'
 
 const transportFaultCodes = {
   BYTES: 'The received bytes violate the protocol, so the connection is closed.',

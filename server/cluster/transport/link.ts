@@ -9,7 +9,7 @@
 // bytes that the operating system has not accepted yet. A message above this limit is accepted only if the queue is
 // empty.
 
-import { backoffMs } from '../../../lib/base/backoff.ts'
+import { backoffMs } from '../../../lib/internal/base.ts'
 import type { PeerMessage as RaftMessage } from '../raft/types.ts'
 import { type Address, parseAddress } from './address.ts'
 import type { SteadyChannel } from './channels.ts'

@@ -2,7 +2,7 @@
 // have arrived and their checksum is correct; otherwise it throws a TransportFault. The sender waits while the consumer
 // is behind.
 import native from '#native'
-import { messageOf } from '../../../lib/base/errors.ts'
+import { messageOf } from '../../../lib/internal/base.ts'
 import type { InstallSnapshot } from '../raft/types.ts'
 import type { Accepted } from './acceptor.ts'
 import { ByteReader } from './bytes.ts'

@@ -1,7 +1,7 @@
 // TlsFailures: reports failed TLS handshakes. Members retry several times a second, and any machine can cause such a
 // failure, so each cause is reported once a minute for each peer, and the number of reports in a minute is limited.
 
-import type { Clock } from '../../../lib/base/clock.ts'
+import type { Clock } from '../../../lib/internal/base.ts'
 import { TransportFault } from './fault.ts'
 
 const periodMs = 60_000

@@ -16,7 +16,7 @@
 //   connection is not lost.
 import { setMaxListeners } from 'node:events'
 import type { LookupFunction } from 'node:net'
-import type { Clock } from '../../../lib/base/clock.ts'
+import type { Clock } from '../../../lib/internal/base.ts'
 import { invariant } from '../raft/invariant.ts'
 import type { InstallSnapshot, NodeId, PeerMessage as RaftMessage } from '../raft/types.ts'
 import { type Accepted, Acceptor } from './acceptor.ts'

@@ -1,6 +1,6 @@
 // Wiring: the settings, codecs and events that all parts of one transport share.
 import type { LookupFunction } from 'node:net'
-import type { Clock } from '../../../lib/base/clock.ts'
+import type { Clock } from '../../../lib/internal/base.ts'
 import { hostsOf } from './address.ts'
 import type { TransportFault } from './fault.ts'
 import type { Versions, Welcome } from './handshake.ts'

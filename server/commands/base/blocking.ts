@@ -1,5 +1,5 @@
 // The pops that wait for an element. Each is a plain pop and a timeout in seconds, as in Redis.
-import { type CollectionType, typeOf } from '../../../lib/collections/structures/head.ts'
+import { type CollectionType, typeOf } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument } from '../../protocol/description.ts'
 import { isNil, missingArray, type Reply } from '../../protocol/reply.ts'
 import type { Entry } from '../../store/store.ts'

@@ -1,14 +1,15 @@
 // What the commands of all types of collections share: opening a collection, changing it and notifying.
-import { cacheBucketOf } from '../../../lib/base/hash.ts'
+import { cacheBucketOf } from '../../../lib/internal/base.ts'
 import {
   type AnyCollection,
+  type Collection,
+  type CollectionType,
   classes,
   deleteSubEntriesAt,
   putMoved,
-  saveOver
-} from '../../../lib/collections/structures/any.ts'
-import type { Collection } from '../../../lib/collections/structures/collection.ts'
-import { type CollectionType, typeOf } from '../../../lib/collections/structures/head.ts'
+  saveOver,
+  typeOf
+} from '../../../lib/internal/collections.ts'
 import { type Arguments, argument } from '../../protocol/description.ts'
 import { integerReply, type Reply } from '../../protocol/reply.ts'
 import { redisNameOf } from '../../protocol/type-names.ts'

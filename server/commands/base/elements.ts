@@ -1,8 +1,15 @@
 // Replies with the elements of collections. Long ones are sent in chunks.
-import type { Collection } from '../../../lib/collections/structures/collection.ts'
-import type { Sampled } from '../../../lib/collections/structures/random.ts'
-import { sample } from '../../../lib/collections/structures/random.ts'
-import { announce, drain, each, fetched, type Reader, repeat } from '../../../lib/collections/structures/store.ts'
+import {
+  announce,
+  type Collection,
+  drain,
+  each,
+  fetched,
+  type Reader,
+  repeat,
+  type Sampled,
+  sample
+} from '../../../lib/internal/collections.ts'
 import type { Shape } from '../../protocol/chunks.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { arrayReply, missing, type Reply, sizeOf, textValue, valueReply } from '../../protocol/reply.ts'

@@ -1,7 +1,7 @@
 // Expiry times in the arguments of SET, GETEX, EXPIRE and similar commands, with the checks and error texts of Redis.
 
-import { putFlags } from '../../../lib/base/source.ts'
-import { deleteSubEntriesAt } from '../../../lib/collections/structures/any.ts'
+import { putFlags } from '../../../lib/internal/base.ts'
+import { deleteSubEntriesAt } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import type { Entry, Key } from '../../store/store.ts'

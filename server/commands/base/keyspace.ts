@@ -10,10 +10,9 @@ import {
   type PageRange,
   type Pair,
   type Steps
-} from '../../../lib/base/source.ts'
-import type { Collection } from '../../../lib/collections/structures/collection.ts'
-import type { CollectionStore } from '../../../lib/collections/structures/store.ts'
-import type { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
+} from '../../../lib/internal/base.ts'
+import type { Collection, CollectionStore } from '../../../lib/internal/collections.ts'
+import type { Workspace } from '../../../lib/internal/workspace.ts'
 import type { Invocation } from '../../lua/host.ts'
 import type { Shape } from '../../protocol/chunks.ts'
 import type { Arguments } from '../../protocol/description.ts'

@@ -1,5 +1,5 @@
 // Sorting in memory, for the commands that have to hold all their elements.
-import type { CollectionStore } from '../../../lib/collections/structures/store.ts'
+import type { CollectionStore } from '../../../lib/internal/collections.ts'
 import type { Steps } from './keyspace.ts'
 
 /** The limit for the elements of one command, each with the overhead. */

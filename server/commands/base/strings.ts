@@ -1,8 +1,13 @@
 // What the commands share that use a part of a string, which may be paged
 // (lib/collections/structures/bitmaps/pages.ts). A command that needs all of it calls `read` or `get` of the keyspace.
-import { Bitmap, windowBytes } from '../../../lib/collections/structures/bitmaps/bitmap.ts'
-import { bitmapBytesMax, plainBytesMax } from '../../../lib/collections/structures/bitmaps/pages.ts'
-import { isPaged, sizeOf } from '../../../lib/collections/structures/head.ts'
+import {
+  Bitmap,
+  bitmapBytesMax,
+  isPaged,
+  plainBytesMax,
+  sizeOf,
+  windowBytes
+} from '../../../lib/internal/collections.ts'
 import { valueBytesForMemory } from '../../protocol/long-arguments.ts'
 import { errorReply, integerReply, type Reply } from '../../protocol/reply.ts'
 import type { Entry } from '../../store/store.ts'

@@ -1,12 +1,5 @@
 // BITFIELD and BITFIELD_RO: integers of any width at any position of a string, as in Redis.
-import {
-  type Field,
-  lengthFor,
-  readField,
-  wrapped,
-  writeField
-} from '../../../lib/collections/structures/bitmaps/bits.ts'
-import { fetched } from '../../../lib/collections/structures/store.ts'
+import { type Field, fetched, lengthFor, readField, wrapped, writeField } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { arrayReply, errorReply, integerReply, missing, type Reply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'

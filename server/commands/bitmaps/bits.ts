@@ -1,10 +1,16 @@
 // SETBIT, GETBIT, BITCOUNT, BITPOS and BITOP: the bits of strings, as in Redis. The errors have the same precedence.
-import { deleteSubEntriesAt } from '../../../lib/collections/structures/any.ts'
-import { Bitmap } from '../../../lib/collections/structures/bitmaps/bitmap.ts'
-import { byteOf, countOnes, firstBit, maskOf } from '../../../lib/collections/structures/bitmaps/bits.ts'
-import { BitOperation, operators } from '../../../lib/collections/structures/bitmaps/logic.ts'
-import { bitmapBytesMax } from '../../../lib/collections/structures/bitmaps/pages.ts'
-import { fetched } from '../../../lib/collections/structures/store.ts'
+import {
+  Bitmap,
+  BitOperation,
+  bitmapBytesMax,
+  byteOf,
+  countOnes,
+  deleteSubEntriesAt,
+  fetched,
+  firstBit,
+  maskOf,
+  operators
+} from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply } from '../../protocol/reply.ts'
 import { integerAt, isSecondOf, refuse } from '../base/arguments.ts'

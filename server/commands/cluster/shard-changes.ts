@@ -1,7 +1,7 @@
 // The subcommands of VARVE.SHARDS that `varve shards` sends. Arguments and replies are JSON, with the types of
 // topology/shards/status.ts. A request that may succeed later is refused with TRYAGAIN.
 
-import { type Fields, fieldsOf } from '../../../lib/base/fields.ts'
+import { type Fields, fieldsOf } from '../../../lib/internal/base.ts'
 import { type Arguments, argument } from '../../protocol/description.ts'
 import { errorReply, missing, type Reply, textValue } from '../../protocol/reply.ts'
 import { parseMap } from '../../topology/shards/map-parser.ts'

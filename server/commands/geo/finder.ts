@@ -3,9 +3,13 @@
 // A cell with many members is divided into quarters, and those that cannot hold a match are skipped. So the work depends on
 // the size of the result, and hardly on that of the cells. For the nearest or farthest members, the best quarter comes
 // first, and the members that are found in it rule out most others.
-import type { Scored } from '../../../lib/collections/structures/scores.ts'
-import type { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
-import { type CollectionStore, fetched, type Reader } from '../../../lib/collections/structures/store.ts'
+import {
+  type CollectionStore,
+  fetched,
+  type Reader,
+  type Scored,
+  type StoredSortedSet
+} from '../../../lib/internal/collections.ts'
 import { errorReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
 import type { Steps } from '../base/keyspace.ts'

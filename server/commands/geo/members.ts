@@ -1,6 +1,5 @@
 // GEOADD, GEOPOS, GEOHASH and GEODIST: members of a sorted set whose scores are positions, as in Redis.
-import type { AddOptions } from '../../../lib/collections/structures/sorted-set.ts'
-import { each } from '../../../lib/collections/structures/store.ts'
+import { type AddOptions, each } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { missing, missingArray, type Reply, textValue } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'

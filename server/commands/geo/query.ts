@@ -1,7 +1,6 @@
 // Query: the arguments of the GEOSEARCH and GEORADIUS commands. They are checked in the order of Redis, which decides the
 // error for a request with several faults.
-import type { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
-import { repeat } from '../../../lib/collections/structures/store.ts'
+import { repeat, type StoredSortedSet } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
 import { syntaxError } from '../base/expiry.ts'

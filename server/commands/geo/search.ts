@@ -1,7 +1,6 @@
 // GEOSEARCH, GEOSEARCHSTORE and the older GEORADIUS commands: the members of a sorted set in a circle or a box, as in Redis.
 // Only a sorted result is held in memory. Any other is sent or stored while it is found.
-import type { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
-import { drain, type Reader, readerOf } from '../../../lib/collections/structures/store.ts'
+import { drain, type Reader, readerOf, type StoredSortedSet } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { arrayReply, emptyArray, integerReply, type Reply, valueReply } from '../../protocol/reply.ts'
 import { sortedSets, store } from '../base/collections.ts'

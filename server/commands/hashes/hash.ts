@@ -1,5 +1,5 @@
 // The commands of hashes, as in Redis.
-import type { Pair } from '../../../lib/base/source.ts'
+import type { Pair } from '../../../lib/internal/base.ts'
 import { type Arguments, argument, oneKey } from '../../protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply, valueOrMissing, valueReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'

@@ -2,9 +2,7 @@
 // [WITHCOLLECTIONS] [WITHMOVES]: one page of the changes of the selected database (docs/server/changes.md). The
 // client asks for each page, so a slow one occupies no memory here.
 
-import { noBytes } from '../../../lib/base/empty.ts'
-import { rangeOfPrefix } from '../../../lib/base/key-ranges.ts'
-import { barePoint, type ResumePoint, resumePointOf } from '../../../lib/base/resume-token.ts'
+import { barePoint, noBytes, type ResumePoint, rangeOfPrefix, resumePointOf } from '../../../lib/internal/base.ts'
 import { canAccessRange, NotGranted } from '../../auth/access.ts'
 import { canRun } from '../../auth/command-rules.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'

@@ -1,7 +1,6 @@
 // SELECT, SWAPDB, MOVE and COPY: the commands that name one of the numbered databases, as in Redis.
 
-import { collectionOf, copyPagedTo, copyTo } from '../../../lib/collections/structures/any.ts'
-import { isPaged } from '../../../lib/collections/structures/head.ts'
+import { collectionOf, copyPagedTo, copyTo, isPaged } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply } from '../../protocol/reply.ts'
 import { putMovedEntry } from '../base/collections.ts'

@@ -1,7 +1,7 @@
 // DEL and UNLINK key … remove keys and return how many existed. FLUSHDB and FLUSHALL [ASYNC | SYNC] remove all keys of
 // the selected database or of all databases, as in Redis.
 
-import { deleteSubEntriesAt } from '../../../lib/collections/structures/any.ts'
+import { deleteSubEntriesAt } from '../../../lib/internal/collections.ts'
 import { allKeys, argument, wordOf } from '../../protocol/description.ts'
 import { integerReply, ok } from '../../protocol/reply.ts'
 import { databaseIndexes } from '../../store/store.ts'

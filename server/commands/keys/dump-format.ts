@@ -5,7 +5,7 @@
 // varve reads every version (Redis 8.8 writes 14, Valkey 9 writes 80), because the type decides whether it knows a value.
 // The payload of FUNCTION DUMP has the type F5 and a string for each library.
 
-import type { Collection } from '../../../lib/collections/structures/collection.ts'
+import type { Collection } from '../../../lib/internal/collections.ts'
 import { valueBytesForMemory } from '../../protocol/long-arguments.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import { bytesPerStep, checksumOf } from '../../transfer/rdb/checksum.ts'

@@ -1,10 +1,15 @@
 // DUMP key and RESTORE key ttl payload [REPLACE] [ABSTTL] [IDLETIME s | FREQ n]: a value in the serialized form of Redis,
 // with which tools copy keys between servers. IDLETIME and FREQ are hints for eviction, so they are only checked.
 
-import { classes, collectionOf, deleteSubEntriesAt, saveOver } from '../../../lib/collections/structures/any.ts'
-import type { Collection } from '../../../lib/collections/structures/collection.ts'
-import { fetched } from '../../../lib/collections/structures/store.ts'
-import { deleteAllSubEntries } from '../../../lib/collections/structures/sub-entries.ts'
+import {
+  type Collection,
+  classes,
+  collectionOf,
+  deleteAllSubEntries,
+  deleteSubEntriesAt,
+  fetched,
+  saveOver
+} from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, missing, ok, type Reply, valueReply } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'

@@ -1,7 +1,6 @@
 // KEYS pattern, DBSIZE and RANDOMKEY, as in Redis. These commands walk over many keys.
 
-import { noBytes } from '../../../lib/base/empty.ts'
-import { rangeOfPrefix } from '../../../lib/base/key-ranges.ts'
+import { noBytes, rangeOfPrefix } from '../../../lib/internal/base.ts'
 import { BulkStrings } from '../../protocol/bulk-strings.ts'
 import { argument } from '../../protocol/description.ts'
 import { globOf } from '../../protocol/glob.ts'

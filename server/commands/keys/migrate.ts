@@ -3,10 +3,7 @@
 // command is for administrators. It is not forwarded: the address may mean another machine at the leader, and the
 // command may take longer than a follower waits.
 
-import { collectionOf } from '../../../lib/collections/structures/any.ts'
-import { idOf } from '../../../lib/collections/structures/head.ts'
-import { fetched } from '../../../lib/collections/structures/store.ts'
-import { deleteAllSubEntries } from '../../../lib/collections/structures/sub-entries.ts'
+import { collectionOf, deleteAllSubEntries, fetched, idOf } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, shownText, wordOf } from '../../protocol/description.ts'
 import { errorReply, ok, type Reply } from '../../protocol/reply.ts'
 import { PinnedDatabase } from '../../store/reading.ts'

@@ -1,9 +1,7 @@
 // MEMORY USAGE key [SAMPLES n] and OBJECT ENCODING | REFCOUNT | IDLETIME | FREQ key: properties of one entry in the
 // terms of Redis.
 
-import { collectionOf } from '../../../lib/collections/structures/any.ts'
-import { bitmapPageBytes, bitmapPageCountOf } from '../../../lib/collections/structures/bitmaps/pages.ts'
-import { isPaged } from '../../../lib/collections/structures/head.ts'
+import { bitmapPageBytes, bitmapPageCountOf, collectionOf, isPaged } from '../../../lib/internal/collections.ts'
 import { argument, keyAfterWord, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, missing, ok, type Reply, textValue } from '../../protocol/reply.ts'
 import { embeddedBytesMax } from '../../services/key-usage.ts'

@@ -18,11 +18,16 @@
 // at which they are read. A shard shows the slots that it owned at that moment. WITHSLOTS adds them as the last item;
 // without it or PINNED, a shard that lacks some slots refuses.
 
-import type { Pair, Steps } from '../../../lib/base/source.ts'
-import { collectionOf } from '../../../lib/collections/structures/any.ts'
-import { type AnyElement, itemsOf, portionedCountOf, portionOf } from '../../../lib/collections/structures/elements.ts'
-import { isPaged } from '../../../lib/collections/structures/head.ts'
-import { fetched } from '../../../lib/collections/structures/store.ts'
+import type { Pair, Steps } from '../../../lib/internal/base.ts'
+import {
+  type AnyElement,
+  collectionOf,
+  fetched,
+  isPaged,
+  itemsOf,
+  portionedCountOf,
+  portionOf
+} from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import {
   arrayReply,

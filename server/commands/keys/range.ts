@@ -2,10 +2,8 @@
 // `from` (inclusive) to `to` (exclusive) in byte order. An empty `from` is the start of all keys, an empty `to` the
 // end. The SCAN of the line protocol uses the same code.
 
-import { isEmpty } from '../../../lib/base/key-ranges.ts'
-import type { Pair } from '../../../lib/base/source.ts'
-import { sizeOf } from '../../../lib/collections/structures/head.ts'
-import { fetched } from '../../../lib/collections/structures/store.ts'
+import { isEmpty, type Pair } from '../../../lib/internal/base.ts'
+import { fetched, sizeOf } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, ok, type Reply } from '../../protocol/reply.ts'
 import type { Range } from '../../store/store.ts'

@@ -4,8 +4,7 @@
 // As in Redis, a scan returns every key that exists during the whole scan. Here each key is returned once and in order.
 // If the pattern begins with literal bytes, only keys with that prefix are read.
 
-import { noBytes } from '../../../lib/base/empty.ts'
-import { keyAfter, rangeOfPrefix } from '../../../lib/base/key-ranges.ts'
+import { keyAfter, noBytes, rangeOfPrefix } from '../../../lib/internal/base.ts'
 import { argument } from '../../protocol/description.ts'
 import { arrayReply, errorReply, type Reply, textValue, valueReply } from '../../protocol/reply.ts'
 import { typeNameOf } from '../base/collections.ts'

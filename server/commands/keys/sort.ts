@@ -1,15 +1,20 @@
 // SORT and SORT_RO: the elements of a list, set or sorted set, ordered by themselves or by the values of other keys, as in
 // Redis. Sorting needs all elements in memory, so their size is limited.
 
-import { noBytes } from '../../../lib/base/empty.ts'
-import { collectionOf } from '../../../lib/collections/structures/any.ts'
-import { StoredHash } from '../../../lib/collections/structures/hash.ts'
-import type { StoredList } from '../../../lib/collections/structures/list.ts'
-import type { Scored } from '../../../lib/collections/structures/scores.ts'
-import { StoredSet } from '../../../lib/collections/structures/set.ts'
-import type { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
-import { drain, each, type Reader, readerOf } from '../../../lib/collections/structures/store.ts'
-import { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
+import { noBytes } from '../../../lib/internal/base.ts'
+import {
+  collectionOf,
+  drain,
+  each,
+  type Reader,
+  readerOf,
+  type Scored,
+  StoredHash,
+  type StoredList,
+  StoredSet,
+  type StoredSortedSet,
+  StoredStream
+} from '../../../lib/internal/collections.ts'
 import { canAccessRange } from '../../auth/access.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, type Reply, valueOrMissing } from '../../protocol/reply.ts'

@@ -1,5 +1,5 @@
 // The commands that push and pop at the ends of lists, as in Redis.
-import type { StoredList } from '../../../lib/collections/structures/list.ts'
+import type { StoredList } from '../../../lib/internal/collections.ts'
 import { type Arguments, allButLast, argument, oneKey } from '../../protocol/description.ts'
 import {
   arrayReply,

@@ -1,7 +1,7 @@
 // FUNCTION and its subcommands. A function runs with the rights of its caller, so only administrators may change
 // libraries.
 
-import { atOnce } from '../../../lib/base/source.ts'
+import { atOnce } from '../../../lib/internal/base.ts'
 import { type Library, type LibraryFunction, withAdded } from '../../lua/function-library.ts'
 import { type Libraries, librariesBytesMax, librariesTooLarge } from '../../lua/function-store.ts'
 import type { Running } from '../../lua/scripts.ts'

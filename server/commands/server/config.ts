@@ -1,7 +1,7 @@
 // CONFIG: varve's parameters under their names in Redis. Parameters without an effect are left out, except for a few
 // that tools read to learn that a feature is off, or set to tune lists.
 
-import type { Thresholds } from '../../../lib/collections/structures/store.ts'
+import type { Thresholds } from '../../../lib/internal/collections.ts'
 import { redisParameters } from '../../config/redis-parameters.ts'
 import { type Arguments, argument } from '../../protocol/description.ts'
 import { globMatches } from '../../protocol/glob.ts'

@@ -4,10 +4,10 @@ import {
   combine,
   combineInto,
   countOf,
+  drain,
+  type Scored,
   type SetOperation
-} from '../../../lib/collections/structures/algebra.ts'
-import type { Scored } from '../../../lib/collections/structures/scores.ts'
-import { drain } from '../../../lib/collections/structures/store.ts'
+} from '../../../lib/internal/collections.ts'
 import { allKeys, argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, valueReply } from '../../protocol/reply.ts'
 import { atLeast, keysAfterCount } from '../base/arguments.ts'

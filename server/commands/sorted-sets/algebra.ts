@@ -2,15 +2,15 @@
 import {
   type Aggregate,
   type Combination,
+  collectionOf,
   combine,
   combineInto,
   countOf,
   inOrder,
-  type SetOperation
-} from '../../../lib/collections/structures/algebra.ts'
-import { collectionOf } from '../../../lib/collections/structures/any.ts'
-import { StoredSet } from '../../../lib/collections/structures/set.ts'
-import { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
+  type SetOperation,
+  StoredSet,
+  StoredSortedSet
+} from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { integerReply } from '../../protocol/reply.ts'
 import { atLeast, integerAt, keysAfterCount, refuse } from '../base/arguments.ts'

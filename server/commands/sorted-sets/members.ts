@@ -1,7 +1,5 @@
 // The commands that add, remove and read single members of a sorted set, as in Redis.
-import type { Scored } from '../../../lib/collections/structures/scores.ts'
-import type { AddOptions } from '../../../lib/collections/structures/sorted-set.ts'
-import { each } from '../../../lib/collections/structures/store.ts'
+import { type AddOptions, each, type Scored } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { numberText } from '../../protocol/number-text.ts'
 import {

@@ -1,6 +1,5 @@
 // The commands that pop the members with the lowest or highest scores, as in Redis.
-import type { Scored } from '../../../lib/collections/structures/scores.ts'
-import type { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
+import type { Scored, StoredSortedSet } from '../../../lib/internal/collections.ts'
 import { type Arguments, allButLast, argument, oneKey } from '../../protocol/description.ts'
 import { arrayReply, emptyArray, missingArray, type Reply, valueReply } from '../../protocol/reply.ts'
 import { countAt, keysAfterCount, multiPopOf } from '../base/arguments.ts'

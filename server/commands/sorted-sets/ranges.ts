@@ -1,7 +1,5 @@
 // The commands that read, count, store and remove ranges of a sorted set, by rank, score or member, as in Redis.
-import { limitedRanks, type Ranks } from '../../../lib/collections/structures/sequence.ts'
-import type { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
-import { announce } from '../../../lib/collections/structures/store.ts'
+import { announce, limitedRanks, type Ranks, type StoredSortedSet } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { integerReply } from '../../protocol/reply.ts'
 import { integerAt, refuse } from '../base/arguments.ts'

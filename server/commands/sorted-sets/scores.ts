@@ -1,6 +1,5 @@
 // Scores and the bounds of ranges in arguments and replies.
-import type { Scored } from '../../../lib/collections/structures/scores.ts'
-import type { Bound, MemberBound } from '../../../lib/collections/structures/sorted-set.ts'
+import type { Bound, MemberBound, Scored } from '../../../lib/internal/collections.ts'
 import { doubleReply, valueReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
 import { type Form, pairs, singles } from '../base/elements.ts'

@@ -1,16 +1,19 @@
 // The commands that add, read and remove the entries of a stream, as in Redis.
-import { limitedRanks } from '../../../lib/collections/structures/sequence.ts'
 import {
+  addAndTrim,
   compareIds,
+  excessOf,
   highestId,
   idAtTime,
   idInMillisecond,
   isLowest,
+  limitedRanks,
   parseId,
-  type StreamId
-} from '../../../lib/collections/structures/streams/ids.ts'
-import type { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
-import { addAndTrim, excessOf, removeOldest, type Trim } from '../../../lib/collections/structures/streams/trim.ts'
+  removeOldest,
+  type StoredStream,
+  type StreamId,
+  type Trim
+} from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { emptyArray, integerReply, missing, missingArray, ok, type Reply } from '../../protocol/reply.ts'
 import { integerAt, refuse } from '../base/arguments.ts'

@@ -1,6 +1,5 @@
 // XGROUP: creates, changes and deletes consumer groups and their consumers, as in Redis.
-import { addGroup, findGroup } from '../../../lib/collections/structures/streams/group.ts'
-import type { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
+import { addGroup, findGroup, type StoredStream } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, keyAfterWord, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, ok } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'

@@ -1,13 +1,13 @@
 // Stream ids in arguments, and ids and entries in replies.
-import type { StreamEntry } from '../../../lib/collections/structures/streams/entries.ts'
 import {
   highestId,
   lowestId,
   neighbourOf,
   parseId,
+  type StreamEntry,
   type StreamId,
   textOfId
-} from '../../../lib/collections/structures/streams/ids.ts'
+} from '../../../lib/internal/collections.ts'
 import { bytesOfText } from '../../protocol/number-text.ts'
 import { arrayReply, type Reply, valueReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'

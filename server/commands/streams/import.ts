@@ -1,8 +1,6 @@
 // XIMPORT key [element …]: adds what ELEMENTS has returned of a stream. The commands of Redis cannot set all of that: the
 // time at which a consumer was seen, or a pending entry that is gone from the stream.
-import { repeat } from '../../../lib/collections/structures/store.ts'
-import { elementAt } from '../../../lib/collections/structures/streams/elements.ts'
-import { addElement } from '../../../lib/collections/structures/streams/transfer.ts'
+import { addElement, elementAt, repeat } from '../../../lib/internal/collections.ts'
 import { argument, oneKey } from '../../protocol/description.ts'
 import { integerReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'

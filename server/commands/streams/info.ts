@@ -1,10 +1,15 @@
 // XINFO: describes a stream, its groups and their consumers, as in Redis.
-import { fetched, visitEach } from '../../../lib/collections/structures/store.ts'
-import { lagOf } from '../../../lib/collections/structures/streams/delivery.ts'
-import { groupsOf, type Listing, type StoredGroup } from '../../../lib/collections/structures/streams/group.ts'
-import type { Consumer } from '../../../lib/collections/structures/streams/group-records.ts'
-import type { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
-import { trimStepOf } from '../../../lib/collections/structures/streams/trim.ts'
+import {
+  type Consumer,
+  fetched,
+  groupsOf,
+  type Listing,
+  lagOf,
+  type StoredGroup,
+  type StoredStream,
+  trimStepOf,
+  visitEach
+} from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, keyAfterWord, wordOf } from '../../protocol/description.ts'
 import { arrayReply, integerReply, mapReply, missing, type Reply, textValue, valueReply } from '../../protocol/reply.ts'
 import { integerAt, refuse } from '../base/arguments.ts'

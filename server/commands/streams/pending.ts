@@ -1,16 +1,21 @@
 // The commands that list, acknowledge and claim the pending entries of a consumer group, as in Redis.
-import { each, visitEach } from '../../../lib/collections/structures/store.ts'
 import {
   type Claim,
   claim,
   claimantOf,
   claimIdle,
+  compareIds,
+  each,
+  findGroup,
+  lowestId,
+  type Pending,
+  parseId,
+  type StoredGroup,
+  type StreamEntry,
+  type StreamId,
+  visitEach,
   visitPending
-} from '../../../lib/collections/structures/streams/delivery.ts'
-import type { StreamEntry } from '../../../lib/collections/structures/streams/entries.ts'
-import { findGroup, type StoredGroup } from '../../../lib/collections/structures/streams/group.ts'
-import type { Pending } from '../../../lib/collections/structures/streams/group-records.ts'
-import { compareIds, lowestId, parseId, type StreamId } from '../../../lib/collections/structures/streams/ids.ts'
+} from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, shownText, wordOf } from '../../protocol/description.ts'
 import {
   arrayReply,

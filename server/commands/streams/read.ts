@@ -1,9 +1,14 @@
 // XREAD and XREADGROUP: read the entries after an id from several streams, and may wait for them, as in Redis.
-import { each, fetched } from '../../../lib/collections/structures/store.ts'
-import { deliverAgain, deliverNew } from '../../../lib/collections/structures/streams/delivery.ts'
-import { findGroup, type StoredGroup } from '../../../lib/collections/structures/streams/group.ts'
-import type { StreamId } from '../../../lib/collections/structures/streams/ids.ts'
-import type { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
+import {
+  deliverAgain,
+  deliverNew,
+  each,
+  fetched,
+  findGroup,
+  type StoredGroup,
+  type StoredStream,
+  type StreamId
+} from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { arrayReply, errorReply, missingArray, type Reply, valueReply } from '../../protocol/reply.ts'
 import { integerAt, refuse } from '../base/arguments.ts'

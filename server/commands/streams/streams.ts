@@ -1,7 +1,5 @@
 // What the commands of streams share: opening a stream and finding a group in it.
-import { findGroup, type StoredGroup } from '../../../lib/collections/structures/streams/group.ts'
-import type { Consumer } from '../../../lib/collections/structures/streams/group-records.ts'
-import type { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
+import { type Consumer, findGroup, type StoredGroup, type StoredStream } from '../../../lib/internal/collections.ts'
 import { shownText } from '../../protocol/description.ts'
 import { errorReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'

@@ -1,5 +1,5 @@
 // The calls that read keys and values: `list` (listing.ts) and `value` (value.ts). They name bytes in base64.
-import type { Source } from '../../../lib/base/source.ts'
+import type { Source } from '../../../lib/internal/base.ts'
 import { NotGranted } from '../../auth/access.ts'
 import { HttpError } from '../../http/answer.ts'
 import { collectionsIn, inTurns } from '../../store/snapshot-collections.ts'

@@ -1,7 +1,7 @@
 // KeySpaces: the data that the view of keys reads, and what its visitor may read of it. A server has its numbered
 // databases, and a directory its named spaces and its indexes.
 
-import type { Source } from '../../../lib/base/source.ts'
+import type { Source } from '../../../lib/internal/base.ts'
 import type { Access } from '../../auth/access.ts'
 import { HttpError } from '../../http/answer.ts'
 import { ownedPart } from '../../store/owned-keys.ts'

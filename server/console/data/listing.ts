@@ -5,9 +5,16 @@
 // 2. A folder costs at most `countedMax` keys from its first match on. Then the listing seeks past it, and its count is
 //    a lower bound.
 
-import { intersection, isEmpty, keyAfter, rangeOfPrefix } from '../../../lib/base/key-ranges.ts'
-import type { Pair, Range, Steps } from '../../../lib/base/source.ts'
-import { fetched } from '../../../lib/collections/structures/store.ts'
+import {
+  intersection,
+  isEmpty,
+  keyAfter,
+  type Pair,
+  type Range,
+  rangeOfPrefix,
+  type Steps
+} from '../../../lib/internal/base.ts'
+import { fetched } from '../../../lib/internal/collections.ts'
 import { grantedPart } from '../../auth/access.ts'
 import { HttpError } from '../../http/answer.ts'
 import type { Glob } from '../../protocol/glob.ts'

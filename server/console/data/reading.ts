@@ -1,7 +1,6 @@
 // What the reads of the view of keys share: their context, and the summary of a key.
-import type { Entry, Source, Steps } from '../../../lib/base/source.ts'
-import { sizeOf, typeOf } from '../../../lib/collections/structures/head.ts'
-import type { CollectionStore } from '../../../lib/collections/structures/store.ts'
+import type { Entry, Source, Steps } from '../../../lib/internal/base.ts'
+import { type CollectionStore, sizeOf, typeOf } from '../../../lib/internal/collections.ts'
 import { HttpError } from '../../http/answer.ts'
 import { type Glob, globOf } from '../../protocol/glob.ts'
 import { type RedisType, redisNameOf } from '../../protocol/type-names.ts'

@@ -1,6 +1,6 @@
 // Rows: one page of the elements of a collection. It bounds their number, their bytes and the work of a search.
-import type { Steps } from '../../../lib/base/source.ts'
-import { type CollectionStore, type Reader, visitEach } from '../../../lib/collections/structures/store.ts'
+import type { Steps } from '../../../lib/internal/base.ts'
+import { type CollectionStore, type Reader, visitEach } from '../../../lib/internal/collections.ts'
 import type { Glob } from '../../protocol/glob.ts'
 
 /** Bytes in base64. They are only the beginning if there are fewer than `length`. */

@@ -1,10 +1,17 @@
 // The pages of a stream: its entries, its groups, and the consumers and pending entries of a group. @see value.ts
-import type { Steps } from '../../../lib/base/source.ts'
-import { fetched } from '../../../lib/collections/structures/store.ts'
-import { lagOf } from '../../../lib/collections/structures/streams/delivery.ts'
-import { findGroup, groupsOf, type Listing } from '../../../lib/collections/structures/streams/group.ts'
-import { highestId, lowestId, parseId, textOfId } from '../../../lib/collections/structures/streams/ids.ts'
-import type { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
+import type { Steps } from '../../../lib/internal/base.ts'
+import {
+  fetched,
+  findGroup,
+  groupsOf,
+  highestId,
+  type Listing,
+  lagOf,
+  lowestId,
+  parseId,
+  type StoredStream,
+  textOfId
+} from '../../../lib/internal/collections.ts'
 import { HttpError } from '../../http/answer.ts'
 import { bytesIn, countIn, type Fields } from '../request.ts'
 import { checkMayRun, type Rights } from './key-spaces.ts'

@@ -5,16 +5,20 @@
 //
 // `find` is a pattern for names, or for the values of a list; in a stream it is the id at which to begin. `reverse` turns
 // the order of lists, sorted sets and streams. Like a listing, a call does bounded work and returns `next` if there is more.
-import type { Pair, Steps } from '../../../lib/base/source.ts'
-import { type AnyCollection, collectionOf } from '../../../lib/collections/structures/any.ts'
-import { Bitmap } from '../../../lib/collections/structures/bitmaps/bitmap.ts'
-import { StoredHash } from '../../../lib/collections/structures/hash.ts'
-import type { Scored } from '../../../lib/collections/structures/scores.ts'
-import type { Sequence } from '../../../lib/collections/structures/sequence.ts'
-import { StoredSet } from '../../../lib/collections/structures/set.ts'
-import { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
-import { fetched, type Scanned } from '../../../lib/collections/structures/store.ts'
-import { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
+import type { Pair, Steps } from '../../../lib/internal/base.ts'
+import {
+  type AnyCollection,
+  Bitmap,
+  collectionOf,
+  fetched,
+  type Scanned,
+  type Scored,
+  type Sequence,
+  StoredHash,
+  StoredSet,
+  StoredSortedSet,
+  StoredStream
+} from '../../../lib/internal/collections.ts'
 import { canAccessKey, NotGranted } from '../../auth/access.ts'
 import { HttpError } from '../../http/answer.ts'
 import { beginningOf, scoreText } from '../../protocol/printable.ts'

@@ -1,7 +1,8 @@
 // The calls `list` and `value` for a directory. They are those of a server, and add `decoded` to the keys and values that
 // are in a binary encoding of the library.
-import { encodeOrderedPrefix } from '../../../lib/bytes/ordered.ts'
+
 import type { Database } from '../../../lib/index.ts'
+import { encodeOrderedPrefix } from '../../../lib/internal/tools.ts'
 import { fullAccess } from '../../auth/access.ts'
 import { HttpError } from '../../http/answer.ts'
 import { systemDatabase } from '../../store/store.ts'

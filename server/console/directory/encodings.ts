@@ -1,8 +1,7 @@
 // Recognises what the encodings of the library have stored. A directory does not record the encodings, so bytes are
 // decoded only if they are no readable text, and if the whole of them is valid in the encoding.
 import { isUtf8 } from 'node:buffer'
-import { valueEncodingOf } from '../../../lib/bytes/encodings.ts'
-import { decodeOrdered, type OrderedKey } from '../../../lib/bytes/ordered.ts'
+import { decodeOrdered, type OrderedKey, valueEncodingOf } from '../../../lib/internal/tools.ts'
 
 export interface Decoded {
   readonly encoding: 'ordered' | 'msgpack'

@@ -3,7 +3,7 @@
 import { stat, statfs } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ReadOnlyInspector } from '../../../lib/database/inspector.ts'
+import { ReadOnlyInspector } from '../../../lib/internal/tools.ts'
 import type { ServerClock } from '../../net/clock.ts'
 import { History } from '../../services/statistics/history.ts'
 import { tableBytesOf } from '../../services/statistics/trends.ts'

@@ -1,8 +1,8 @@
 // The indexes of a directory: their states, and pages of their entries with the objects that these lead to. The stored
 // entries are all that this needs, so it also works for an index whose function only the program has.
-import { encodeOrderedPrefix } from '../../../lib/bytes/ordered.ts'
-import type { StoredIndex } from '../../../lib/database/inspector.ts'
+
 import type { Database, Snapshot } from '../../../lib/index.ts'
+import { encodeOrderedPrefix, type StoredIndex } from '../../../lib/internal/tools.ts'
 import type { KeySpace } from '../../store/databases.ts'
 import { excerpt } from '../keys.ts'
 import type { Fields } from '../request.ts'

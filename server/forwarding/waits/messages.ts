@@ -1,7 +1,7 @@
 // The messages for waits. They belong to a *link*: the numbered messages between one process of a member and the leader
 // of one term. A link ends as soon as a message is missing, and the member sends its waits again on the next one.
 
-import { fieldsOf, isCount } from '../../../lib/base/fields.ts'
+import { fieldsOf, isCount } from '../../../lib/internal/base.ts'
 import { decodePeerMessage } from '../../peers/messages.ts'
 import type { CommandRequest } from '../../protocol/description.ts'
 import type { Reply } from '../../protocol/reply.ts'

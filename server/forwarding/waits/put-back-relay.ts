@@ -7,7 +7,7 @@
 // 3. A shard with stored replies delays its removal (shards/moves/cleanup.ts), because it cannot call or answer
 //    afterwards.
 
-import { sleep } from '../../../lib/base/clock.ts'
+import { sleep } from '../../../lib/internal/base.ts'
 import { Caller } from '../../commands/base/caller.ts'
 import { admitted } from '../../execute/accept.ts'
 import { run } from '../../execute/dispatch.ts'

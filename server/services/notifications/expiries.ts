@@ -7,7 +7,7 @@
 // 4. Only the shard that owns a key reports it.
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
-import type { Clock } from '../../../lib/base/clock.ts'
+import type { Clock } from '../../../lib/internal/base.ts'
 import type { Change } from '../../store/changes.ts'
 import { databaseIndexes, type Store } from '../../store/store.ts'
 import { ownsKey } from '../../topology/shards/move-steps.ts'

@@ -4,7 +4,7 @@
 // Each member of a cluster has its own setting, but only the leader knows which command made a write. So a member
 // tells the others every second which classes of events it wants, and the leader sends it these events.
 
-import { type Fields, fieldsOf } from '../../../lib/base/fields.ts'
+import { type Fields, fieldsOf } from '../../../lib/internal/base.ts'
 import { canObserveKey } from '../../auth/access.ts'
 import { encodePeerMessage } from '../../peers/messages.ts'
 import type { CommandDescription } from '../../protocol/description.ts'

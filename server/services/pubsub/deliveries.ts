@@ -7,7 +7,7 @@
 //
 // The peer messages of the kind `deliveries` are { run: incarnation, sent }, { tell: member } and { isLost: true }.
 
-import { type Fields, fieldsOf } from '../../../lib/base/fields.ts'
+import { type Fields, fieldsOf } from '../../../lib/internal/base.ts'
 import { encodePeerMessage } from '../../peers/messages.ts'
 import { type ClusterView, othersOf } from '../../topology/view.ts'
 

@@ -2,7 +2,7 @@
 // subscribers. Delivery stays at most once: a member that is unreachable or has a full queue does not get the message.
 // It learns of the loss from `Deliveries`.
 
-import { fieldsOf } from '../../../lib/base/fields.ts'
+import { fieldsOf } from '../../../lib/internal/base.ts'
 import { encodePeerMessage } from '../../peers/messages.ts'
 import { type ClusterView, othersOf } from '../../topology/view.ts'
 import type { Broker, ChannelKind, RelayCounts } from './broker.ts'

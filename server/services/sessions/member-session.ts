@@ -6,9 +6,8 @@
 // A wait that has taken nothing has no entry, so waiting writes nothing. An entry is deleted when the member reports that
 // it has the reply. Those whose report never comes are deleted after `keptMs`.
 
-import { keyAfter } from '../../../lib/base/key-ranges.ts'
-import { putFlags } from '../../../lib/base/source.ts'
-import type { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
+import { keyAfter, putFlags } from '../../../lib/internal/base.ts'
+import type { Workspace } from '../../../lib/internal/workspace.ts'
 import { isNil, type Reply, sizeOf } from '../../protocol/reply.ts'
 import { encodeResp } from '../../protocol/resp-encoder.ts'
 import { type Decision, type Key, type Store, StoreError, systemDatabase } from '../../store/store.ts'

@@ -1,6 +1,6 @@
 // RequestId: the place of a write in its client session. SessionStep decides by it whether the write is executed.
 
-import type { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
+import type { Workspace } from '../../../lib/internal/workspace.ts'
 import { type Arguments, argument } from '../../protocol/description.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import { spells } from '../../protocol/request.ts'

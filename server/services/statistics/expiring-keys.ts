@@ -6,9 +6,8 @@
 //    for as many. So memory is bounded, and the count becomes an estimate without a bias.
 // 2. Only the writes that this server has executed are known: none from before its start, or before it became the leader.
 
-import { fnv1a } from '../../../lib/base/hash.ts'
-import type { Spans } from '../../../lib/base/spans.ts'
-import type { Write } from '../../../lib/engine/write/workspace/write-set.ts'
+import { fnv1a, type Spans } from '../../../lib/internal/base.ts'
+import type { Write } from '../../../lib/internal/workspace.ts'
 import { spells } from '../../protocol/request.ts'
 import { isZeroCopy } from '../../store/databases.ts'
 import { databaseIndexes, type Store, type WriteObserver } from '../../store/store.ts'

@@ -2,7 +2,7 @@
 // while it has their slots at the planned epoch. So a deposed controller can order only what its successor would.
 
 import { randomBytes } from 'node:crypto'
-import type { Fields } from '../../../lib/base/fields.ts'
+import type { Fields } from '../../../lib/internal/base.ts'
 import { dataBytesOf } from '../../store/store.ts'
 import { mergeMaps } from '../../topology/shards/map.ts'
 import { plannedIdOf, type ShardOperation } from '../../topology/shards/operation.ts'

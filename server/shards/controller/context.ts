@@ -1,6 +1,6 @@
 // What the parts of the control of a sharded cluster work with.
 
-import type { Clock } from '../../../lib/base/clock.ts'
+import type { Clock } from '../../../lib/internal/base.ts'
 import type { ShardsConfig } from '../../config/config.ts'
 import type { Log } from '../../logging/log.ts'
 import type { Store } from '../../store/store.ts'

@@ -1,5 +1,5 @@
 // Control: ShardControl on any member. It sends changes on to the controller.
-import type { Fields } from '../../../lib/base/fields.ts'
+import type { Fields } from '../../../lib/internal/base.ts'
 import { type Shard, slotsIn, slotsOfShard } from '../../topology/shards/map.ts'
 import { isActive, type ShardOperation } from '../../topology/shards/operation.ts'
 import { sizeOf, without } from '../../topology/shards/slot-set.ts'

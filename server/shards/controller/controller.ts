@@ -3,7 +3,7 @@
 // Each change of the operation, and each order, follows a write to etcd that requires the lease of this term. The
 // operation is then announced to all shards, from which it returns if etcd loses it.
 
-import { type Backoff, backoffMs } from '../../../lib/base/backoff.ts'
+import { type Backoff, backoffMs } from '../../../lib/internal/base.ts'
 import { type ShardMap, shardOf, slotsOfShard } from '../../topology/shards/map.ts'
 import { isActive, plannedIdOf, type ShardOperation, titleOf } from '../../topology/shards/operation.ts'
 import { slotsText, unionOf, without } from '../../topology/shards/slot-set.ts'

@@ -6,7 +6,7 @@
 //   <cluster>/wanted          Wanted, written by the controller
 //
 // A cluster that is restored from backups has a new id, so it does not disturb the original.
-import { fieldsOf } from '../../../lib/base/fields.ts'
+import { fieldsOf } from '../../../lib/internal/base.ts'
 import type { Shard, ShardMap } from '../../topology/shards/map.ts'
 import { parseMap, parseShard } from '../../topology/shards/map-parser.ts'
 import type { ShardOperation } from '../../topology/shards/operation.ts'

@@ -1,7 +1,6 @@
 // Asks the leaders of all shards for their state.
 
-import { withinMs } from '../../../lib/base/clock.ts'
-import type { Fields } from '../../../lib/base/fields.ts'
+import { type Fields, withinMs } from '../../../lib/internal/base.ts'
 import { mergeRanges, type ShardMap } from '../../topology/shards/map.ts'
 import type { MoveProgress } from '../../topology/shards/moves.ts'
 import type { ShardOperation } from '../../topology/shards/operation.ts'

@@ -7,9 +7,9 @@
 // A restored set has a new cluster id, so it never writes to the folders of its original.
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { openBucket } from '../../../lib/backup/buckets/bucket.ts'
-import { isUrl } from '../../../lib/base/urls.ts'
 import type { BucketOptions, Database } from '../../../lib/index.ts'
+import { isUrl } from '../../../lib/internal/base.ts'
+import { openBucket } from '../../../lib/internal/tools.ts'
 import { Databases } from '../../store/databases.ts'
 import { databaseIndexes } from '../../store/store.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'

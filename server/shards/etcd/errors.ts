@@ -1,5 +1,5 @@
 // The failures of requests to etcd, with messages that say what to do.
-import { fieldsOf } from '../../../lib/base/fields.ts'
+import { fieldsOf } from '../../../lib/internal/base.ts'
 import { certificateCause, handshakeCause } from '../../net/tls-causes.ts'
 
 export interface EtcdError extends Error {

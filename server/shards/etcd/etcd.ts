@@ -2,8 +2,7 @@
 // JSON. The gateway writes bytes as base64 and 64-bit numbers as strings, and leaves out fields that are 0, false or
 // empty.
 
-import type { Clock } from '../../../lib/base/clock.ts'
-import { type Fields, fieldsOf } from '../../../lib/base/fields.ts'
+import { type Clock, type Fields, fieldsOf } from '../../../lib/internal/base.ts'
 import type { EtcdConfig } from '../../config/config.ts'
 import { Gateway, parsed } from './gateway.ts'
 

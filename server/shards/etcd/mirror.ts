@@ -3,7 +3,7 @@
 // A watch is never resumed. When it ends, the keys are listed again, so neither a compaction nor a restored etcd leaves a
 // gap. A watch can also fall silent, so the mirror compares itself with etcd at intervals.
 
-import type { Clock } from '../../../lib/base/clock.ts'
+import type { Clock } from '../../../lib/internal/base.ts'
 import { blameOf } from './errors.ts'
 import type { Etcd, EtcdEntry, EtcdEvent } from './etcd.ts'
 import { Rounds } from './rounds.ts'

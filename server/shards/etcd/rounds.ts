@@ -1,5 +1,5 @@
 // Rounds: runs a function again and again, never twice at a time.
-import type { Clock } from '../../../lib/base/clock.ts'
+import type { Clock } from '../../../lib/internal/base.ts'
 
 export class Rounds {
   readonly #clock: Clock

@@ -6,7 +6,7 @@
 //   answer   { digest, map, unreachable }
 
 import { isDeepStrictEqual } from 'node:util'
-import type { Fields } from '../../../lib/base/fields.ts'
+import type { Fields } from '../../../lib/internal/base.ts'
 import type { ShardCalls } from '../../topology/shards/calls.ts'
 import type { Shard, ShardMap } from '../../topology/shards/map.ts'
 import { parseMap } from '../../topology/shards/map-parser.ts'

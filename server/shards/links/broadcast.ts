@@ -9,8 +9,7 @@
 //            with the bytes (channel bytes · message bytes)*
 
 import { randomBytes } from 'node:crypto'
-import { withinMs } from '../../../lib/base/clock.ts'
-import { fieldsOf } from '../../../lib/base/fields.ts'
+import { fieldsOf, withinMs } from '../../../lib/internal/base.ts'
 import { ByteReader, ByteWriter } from '../../cluster/transport/bytes.ts'
 import type { CallMessage } from '../../cluster/transport/shards/call-frames.ts'
 import { countOf } from '../../peers/calls.ts'

@@ -1,6 +1,7 @@
 // What the parts of the links get from their member.
+
+import type { Clock } from '../../../lib/internal/base.ts'
 import type { ShardChannel } from '../../cluster/transport/shards/shard-channel.ts'
-import type { Clock } from '../../../lib/base/clock.ts'
 
 import type { Log } from '../../logging/log.ts'
 import type { ShardState } from '../../store/shard-state.ts'

@@ -4,8 +4,7 @@
 //   request  { name, fields }
 //   answer   { fields } or { error }; from a member that does not lead { isFollower: true, leader }
 
-import { withinMs } from '../../../lib/base/clock.ts'
-import { fieldsOf } from '../../../lib/base/fields.ts'
+import { fieldsOf, withinMs } from '../../../lib/internal/base.ts'
 import { faultOf } from '../../cluster/transport/fault.ts'
 import type { CallMessage } from '../../cluster/transport/shards/call-frames.ts'
 import type { ShardCalls, ShardMessage } from '../../topology/shards/calls.ts'

@@ -1,5 +1,5 @@
 // Links: connects a member with the other shards of its cluster. On an unsharded member it only waits for a record.
-import { fieldsOf } from '../../../lib/base/fields.ts'
+import { fieldsOf } from '../../../lib/internal/base.ts'
 import type { CallMessage } from '../../cluster/transport/shards/call-frames.ts'
 import type { ShardMap, ShardMember } from '../../topology/shards/map.ts'
 import type { ShardClients, ShardLinks } from '../../topology/shards/view.ts'

@@ -13,19 +13,17 @@
 // - Deleting an owner entry also deletes the sub-entries of its collection.
 // - Expiry times are those that clients see. A shard stores them in its *log time*, which never goes back and can
 //   therefore be ahead of its members' clocks. That difference is its *lead* (cluster/member/time/log-time.ts).
-import { type Entry, putFlags } from '../../../lib/base/source.ts'
-import { Batch } from '../../../lib/bytes/batch.ts'
-import { type LoggedOperation, operationsOf } from '../../../lib/bytes/batch-reader.ts'
-import { movedBrackets } from '../../../lib/changes/moved.ts'
-import { deleteOrphans } from '../../../lib/collections/structures/orphans.ts'
+import { type Entry, putFlags } from '../../../lib/internal/base.ts'
 import {
+  deleteOrphans,
   isOwnerKey,
   isSubEntryKey,
   ownerKey,
   ownerOf,
   ownerValue
-} from '../../../lib/collections/structures/sub-entries.ts'
-import type { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
+} from '../../../lib/internal/collections.ts'
+import { Batch, type LoggedOperation, movedBrackets, operationsOf } from '../../../lib/internal/store.ts'
+import type { Workspace } from '../../../lib/internal/workspace.ts'
 import { subEntriesIn } from '../../cluster/member/writes/leader-orphan-gc.ts'
 import { type Key, type StoredDatabases, systemDatabase } from '../../store/store.ts'
 import { ownsKey } from '../../topology/shards/move-steps.ts'

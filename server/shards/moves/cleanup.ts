@@ -4,9 +4,8 @@
 // Keys are not ordered by slot, so it reads all keys, a page at a time and at the rate of the move. It then deletes the
 // sub-entries of the deleted collections, and removes the move from the record. Its position is not stored, so a new
 // leader starts from the beginning.
-import { noBytes } from '../../../lib/base/empty.ts'
-import type { Page } from '../../../lib/base/source.ts'
-import { type OrphanStep, type OrphanStore, orphanGcStep } from '../../../lib/collections/structures/orphans.ts'
+import { noBytes, type Page } from '../../../lib/internal/base.ts'
+import { type OrphanStep, type OrphanStore, orphanGcStep } from '../../../lib/internal/collections.ts'
 import { subEntriesIn } from '../../cluster/member/writes/leader-orphan-gc.ts'
 import { hasReplies } from '../../services/sessions/member-session.ts'
 import { fetched } from '../../store/reading.ts'

@@ -1,8 +1,7 @@
 // What all files of a move share (moves.ts has the overview): their dependencies, and the way to change the shard's
 // record. The network and the time come only from the context, so the simulator can run moves deterministically.
 
-import type { Clock } from '../../../lib/base/clock.ts'
-import type { PageLimits } from '../../../lib/base/source.ts'
+import type { Clock, PageLimits } from '../../../lib/internal/base.ts'
 import type { ClusterMember } from '../../cluster/member/member.ts'
 import type { Log } from '../../logging/log.ts'
 import type { DecisionView } from '../../store/store.ts'

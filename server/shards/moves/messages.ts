@@ -9,7 +9,7 @@
 //   target → source   move.ask       { name }                             SourceState
 //
 // These names and the fields below are sent as JSON, also to other releases. In them, `piece` means a batch.
-import { fieldsOf } from '../../../lib/base/fields.ts'
+import { fieldsOf } from '../../../lib/internal/base.ts'
 import { countOf } from '../../peers/calls.ts'
 import type { Move, MoveOrder, MoveProgress } from '../../topology/shards/moves.ts'
 import { type SlotRange, unionOf } from '../../topology/shards/slot-set.ts'

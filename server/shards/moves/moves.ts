@@ -20,7 +20,7 @@
 // Every member has a Moves, which watches the record. On the leader it starts a MoveTask (task.ts) for the recorded
 // step, and answers the calls of the other shard. Each step is committed before the other shard hears of it, so after a
 // crash the next leader continues from the record.
-import type { Fields } from '../../../lib/base/fields.ts'
+import type { Fields } from '../../../lib/internal/base.ts'
 import type { ShardMessage } from '../../topology/shards/calls.ts'
 import { slotsIn } from '../../topology/shards/map.ts'
 import type { Move, MoveControl, MoveOrder, MoveProgress } from '../../topology/shards/moves.ts'

@@ -5,9 +5,7 @@
 // slots. It then reads the sub-entries of large collections, in the order of the collections' ids. It finds these
 // through their owner entries (batch.ts) instead of their heads, so it also finds a collection that is renamed during
 // the scan, or whose head is missing.
-import { noBytes } from '../../../lib/base/empty.ts'
-import { keyAfter } from '../../../lib/base/key-ranges.ts'
-import type { PageLimits, Source } from '../../../lib/base/source.ts'
+import { keyAfter, noBytes, type PageLimits, type Source } from '../../../lib/internal/base.ts'
 import {
   allOwners,
   allSubEntriesOf,
@@ -15,7 +13,7 @@ import {
   type Owner,
   ownerKey,
   ownerOf
-} from '../../../lib/collections/structures/sub-entries.ts'
+} from '../../../lib/internal/collections.ts'
 import { fetched } from '../../store/reading.ts'
 import { databaseIndexes, type Key, type StoredDatabases, systemDatabase } from '../../store/store.ts'
 import { slotOf } from '../../topology/slots.ts'

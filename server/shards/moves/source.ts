@@ -8,9 +8,8 @@
 // Once the fence is committed, the target may take over at any moment. So only its answer lifts the fence, and no
 // timeout does: otherwise both shards could serve the same slots.
 
-import { noop } from '../../../lib/base/empty.ts'
-import type { Fields } from '../../../lib/base/fields.ts'
-import { allSubEntries } from '../../../lib/collections/structures/sub-entries.ts'
+import { type Fields, noop } from '../../../lib/internal/base.ts'
+import { allSubEntries } from '../../../lib/internal/collections.ts'
 import { putMarker } from '../../store/shard-state.ts'
 import { slotsIn } from '../../topology/shards/map.ts'
 import { abortedIn, completedIn } from '../../topology/shards/move-steps.ts'

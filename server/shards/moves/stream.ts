@@ -12,17 +12,11 @@
 // 2. Changes of entries that the scan has not reached are left out, because the scan will read their result.
 // 3. A logged sub-entry has only the id of its collection, and no key. An id never changes its slot, so the present
 //    owner entry (batch.ts) tells whether it moves. If that is missing, the collection is deleted later in the log.
-import type { Source } from '../../../lib/base/source.ts'
-import type { LoggedOperation } from '../../../lib/bytes/batch-reader.ts'
-import { Cursor, type Logged } from '../../../lib/changes/cursor.ts'
-import {
-  idOfSubEntry,
-  isOwnerKey,
-  isSubEntryKey,
-  ownerKey,
-  ownerOf
-} from '../../../lib/collections/structures/sub-entries.ts'
+
 import { VarveError } from '../../../lib/index.ts'
+import type { Source } from '../../../lib/internal/base.ts'
+import { idOfSubEntry, isOwnerKey, isSubEntryKey, ownerKey, ownerOf } from '../../../lib/internal/collections.ts'
+import { Cursor, type Logged, type LoggedOperation } from '../../../lib/internal/store.ts'
 import { positionsKey, systemSpace } from '../../store/databases.ts'
 import { fetched } from '../../store/reading.ts'
 import { type Key, systemDatabase } from '../../store/store.ts'

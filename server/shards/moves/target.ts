@@ -4,9 +4,8 @@
 // Once the source is fenced, the target alone decides whether the move is completed or aborted. Both are changes of its
 // record, so whichever is committed first excludes the other, and later calls are answered with that outcome.
 
-import { noBytes } from '../../../lib/base/empty.ts'
-import { type Fields, fieldsOf } from '../../../lib/base/fields.ts'
 import { VarveError } from '../../../lib/index.ts'
+import { type Fields, fieldsOf, noBytes } from '../../../lib/internal/base.ts'
 import { countOf } from '../../peers/calls.ts'
 import { putMarker } from '../../store/shard-state.ts'
 import { type DecisionView, systemDatabase } from '../../store/store.ts'

@@ -4,10 +4,7 @@
 // A task is over when its Raft term ends, or when the move ends or reaches its cleanup, which is a task of its own. It
 // keeps nothing that the next leader needs.
 
-import { type Backoff, backoffMs } from '../../../lib/base/backoff.ts'
-import { sleep, WakeSignal } from '../../../lib/base/clock.ts'
-import { messageOf } from '../../../lib/base/errors.ts'
-import type { PageLimits } from '../../../lib/base/source.ts'
+import { type Backoff, backoffMs, messageOf, type PageLimits, sleep, WakeSignal } from '../../../lib/internal/base.ts'
 import { type DecisionView, databaseIndexes } from '../../store/store.ts'
 import type { Move, MoveProgress } from '../../topology/shards/moves.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'

@@ -4,7 +4,7 @@
 // The *lag* is the number of logged operations that the move has not read yet. If it persists, the throttle makes it
 // shrink: for every two operations that the move reads, clients may add one. While the lag is above that allowance, the
 // throttle holds the store's write lock, so the writes to all slots wait. Reads go on.
-import { noop } from '../../../lib/base/empty.ts'
+import { noop } from '../../../lib/internal/base.ts'
 import { WriteLock } from '../../store/write-lock.ts'
 import type { MovesContext } from './context.ts'
 

@@ -1,9 +1,8 @@
 // The final checks of a simulation, after all writes have ended: all nodes hold the same entries, and no acknowledged
 // write is missing.
 import native from '#native'
-import { Disk } from '../../../lib/disk/fs.ts'
 import type { Database } from '../../../lib/index.ts'
-import { checkCollections } from '../../../lib/repair/collections/check.ts'
+import { checkCollections, Disk } from '../../../lib/internal/tools.ts'
 import { type Cell, execute } from '../models.ts'
 import { fold, hashText } from '../random.ts'
 import { Violation } from '../violation.ts'

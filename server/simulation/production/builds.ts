@@ -1,8 +1,7 @@
 // Builds: notices that a leader has stored the first batches of a collection, but not its head.
 
-import { orphanGcStep } from '../../../lib/collections/structures/orphans.ts'
-import { allOwners } from '../../../lib/collections/structures/sub-entries.ts'
 import type { Database } from '../../../lib/index.ts'
+import { allOwners, orphanGcStep } from '../../../lib/internal/collections.ts'
 import type { ProductionNode } from './node.ts'
 
 /** A batch of a build has more writes. */

@@ -1,6 +1,6 @@
 // ProductionCluster: the nodes of a simulation of production code with their hosts and network, and the events from
 // outside.
-import type { FlushedState } from '../../../lib/member/member.ts'
+import type { FlushedState } from '../../../lib/internal/member.ts'
 import { type MemberList, memberListOf, ownVersion, storedOf } from '../../cluster/member/membership/member-list.ts'
 import type { Report } from '../../cluster/member/membership/peers.ts'
 import { emptyMembership } from '../../cluster/raft/membership.ts'

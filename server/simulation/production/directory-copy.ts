@@ -1,7 +1,7 @@
 // Copies the data directory of a stopped node, and puts such a copy back, without virtual time passing.
 import native from '#native'
-import { Disk } from '../../../lib/disk/fs.ts'
-import { isDatabaseFile } from '../../../lib/member/survivor.ts'
+import { isDatabaseFile } from '../../../lib/internal/member.ts'
+import { Disk } from '../../../lib/internal/tools.ts'
 import type { Host } from './host.ts'
 import { directory } from './node.ts'
 

@@ -1,7 +1,7 @@
 // EngineTime: replaces the monotonic clock and the timers of the engine by those of a scheduler, until `end` is called.
 // The timers of JavaScript stay real, so that servers and clients on sockets can take part in a test.
-import { type Cancel, timerMsMax } from '../../../lib/base/clock.ts'
-import { timers } from '../../../lib/base/timers.ts'
+import { type Cancel, timerMsMax } from '../../../lib/internal/base.ts'
+import { timers } from '../../../lib/internal/store.ts'
 import { Scheduler } from '../scheduler.ts'
 
 export interface EngineTimeOptions {

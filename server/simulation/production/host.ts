@@ -6,7 +6,7 @@
 // 2. A power cut or the end of a process takes effect immediately. `drain` then executes the clean-up of the dead
 //    process without virtual time passing.
 import native from '#native'
-import type { Environment } from '../../../lib/options/options.ts'
+import type { Environment } from '../../../lib/internal/tools.ts'
 import type { Random } from '../random.ts'
 import type { Scheduler } from '../scheduler.ts'
 import { Violation } from '../violation.ts'

@@ -5,9 +5,8 @@
 // failure. Events that were scheduled for one process do not reach the next one. A paused process does nothing and
 // handles everything that arrived when it resumes.
 
-import type { Clock } from '../../../lib/base/clock.ts'
-import type { FlushedState } from '../../../lib/member/member.ts'
-import { becomeMember, type Member, openMember } from '../../../lib/member/member.ts'
+import type { Clock } from '../../../lib/internal/base.ts'
+import { becomeMember, type FlushedState, type Member, openMember } from '../../../lib/internal/member.ts'
 import { ClusterMember } from '../../cluster/member/member.ts'
 import { Excluded } from '../../cluster/member/membership/exclusion.ts'
 import { storedOf } from '../../cluster/member/membership/member-list.ts'

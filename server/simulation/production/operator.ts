@@ -1,6 +1,6 @@
 // Operator: acts as the operator of a simulation. It adds, removes and replaces members, restores old copies, and
 // recovers the cluster. It does one thing at a time and repeats it until it is done, while other faults continue.
-import { Survivor } from '../../../lib/member/survivor.ts'
+import { Survivor } from '../../../lib/internal/member.ts'
 import type { MembershipChanges } from '../../cluster/member/membership/changes.ts'
 import { storedOf } from '../../cluster/member/membership/member-list.ts'
 import {

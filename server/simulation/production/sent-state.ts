@@ -1,5 +1,5 @@
 // SentState: remembers the highest term and vote that a node has sent. After a restart its disk must still contain them.
-import type { Member } from '../../../lib/member/member.ts'
+import type { Member } from '../../../lib/internal/member.ts'
 import { type NodeId, none, type PeerMessage, type Term } from '../../cluster/raft/types.ts'
 import { Violation } from '../violation.ts'
 

@@ -2,7 +2,7 @@
 // commands and the forwarding to the leader as those of a socket do.
 import { createHash } from 'node:crypto'
 import { EventEmitter } from 'node:events'
-import type { Clock } from '../../../lib/base/clock.ts'
+import type { Clock } from '../../../lib/internal/base.ts'
 import type { ClusterMember } from '../../cluster/member/member.ts'
 import { MemberView } from '../../cluster/member/view.ts'
 import type { NodeId } from '../../cluster/raft/types.ts'

@@ -1,7 +1,7 @@
 // The settings of a cluster of production code, drawn from the seed: the speed of disks, links and clocks, and small
 // memtables, so that flushes, compactions, log truncation and snapshots happen within seconds.
 
-import type { MemberOptions } from '../../../lib/member/member.ts'
+import type { MemberOptions } from '../../../lib/internal/member.ts'
 import type { ClusterMemberOptions } from '../../cluster/member/member-options.ts'
 import type { NetworkConditions } from '../network.ts'
 import type { Random } from '../random.ts'

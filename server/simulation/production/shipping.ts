@@ -1,8 +1,8 @@
 // Copies the tables of a member to another host, as the server does with the bytes of a snapshot
 // (server/cluster/snapshots/), between disks in memory.
 import native from '#native'
-import { Disk } from '../../../lib/disk/fs.ts'
-import type { IncomingSnapshot, IncomingTable, Member, TableFile, Version } from '../../../lib/member/member.ts'
+import type { IncomingSnapshot, IncomingTable, Member, TableFile, Version } from '../../../lib/internal/member.ts'
+import { Disk } from '../../../lib/internal/tools.ts'
 import type { Host } from './host.ts'
 
 interface ShippedTable {

@@ -1,7 +1,6 @@
 // SteppedDisk: a file system in memory, with executors that run a task only when `step` is called.
 import native from '#native'
-import { settleJobs } from '../../../lib/disk/jobs.ts'
-import type { Environment } from '../../../lib/options/options.ts'
+import { type Environment, settleJobs } from '../../../lib/internal/tools.ts'
 
 export class SteppedDisk {
   readonly fs = native.memoryFileSystem()

@@ -4,8 +4,8 @@
 //
 // The replacements affect the whole process, so only one simulation is possible at a time.
 
-import type { Cancel } from '../../../lib/base/clock.ts'
-import { timers } from '../../../lib/base/timers.ts'
+import type { Cancel } from '../../../lib/internal/base.ts'
+import { timers } from '../../../lib/internal/store.ts'
 import type { Scheduler } from '../scheduler.ts'
 import { EngineTime } from './engine-time.ts'
 

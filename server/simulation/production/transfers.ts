@@ -1,5 +1,5 @@
 // Transfers: the snapshots that one process of a node sends and receives. It stands in for server/cluster/snapshots/.
-import type { Member } from '../../../lib/member/member.ts'
+import type { Member } from '../../../lib/internal/member.ts'
 import type { StoredMembership } from '../../cluster/member/log/log.ts'
 import type { ClusterMember } from '../../cluster/member/member.ts'
 import { emptyMembership } from '../../cluster/raft/membership.ts'

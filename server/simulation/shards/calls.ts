@@ -2,7 +2,7 @@
 // seconds after their call has failed. A request goes to any member that takes itself for the leader, also to a deposed
 // one.
 
-import type { Clock } from '../../../lib/base/clock.ts'
+import type { Clock } from '../../../lib/internal/base.ts'
 import type { ShardCalls, ShardMessage } from '../../topology/shards/calls.ts'
 import type { ProductionNode } from '../production/node.ts'
 import { pickOf, type Random } from '../random.ts'

@@ -1,8 +1,7 @@
 // ShardedCluster: two or three groups of production code. Each process runs a member, a server and `Moves`. They all
 // share one live map, which is always somewhat out of date.
 
-import type { Clock } from '../../../lib/base/clock.ts'
-import { noop } from '../../../lib/base/empty.ts'
+import { type Clock, noop } from '../../../lib/internal/base.ts'
 import type { ClusterMember } from '../../cluster/member/member.ts'
 import { Moves } from '../../shards/moves/moves.ts'
 import type { Shard, ShardMap } from '../../topology/shards/map.ts'

@@ -1,5 +1,5 @@
 // Requests from a member of one shard to the leader of another, or of its own.
-import type { Fields } from '../../../lib/base/fields.ts'
+import type { Fields } from '../../../lib/internal/base.ts'
 
 export interface ShardMessage {
   readonly fields: Fields

@@ -1,5 +1,5 @@
 // Checks the maps that come from the network, from etcd or from disk. Unknown fields are left out.
-import { fieldsOf } from '../../../lib/base/fields.ts'
+import { fieldsOf } from '../../../lib/internal/base.ts'
 import { slotCount } from '../slots.ts'
 import type { OwnedRange, Shard, ShardMap, ShardMember } from './map.ts'
 

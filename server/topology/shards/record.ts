@@ -1,5 +1,5 @@
 // The system record `shard`. A group serves a slot only if this record says so; without it, the group serves all slots.
-import { fieldsOf } from '../../../lib/base/fields.ts'
+import { fieldsOf } from '../../../lib/internal/base.ts'
 import type { OwnedRange, ShardMap } from './map.ts'
 import { parseMap, parseRanges } from './map-parser.ts'
 import type { EndedMove, Move } from './moves.ts'

@@ -1,11 +1,14 @@
 // What an export reads: a server, or a closed or shared data directory. All pages show one moment.
 
-import type { Page, PageRange, Source } from '../../../lib/base/source.ts'
-import { collectionOf } from '../../../lib/collections/structures/any.ts'
-import type { Collection } from '../../../lib/collections/structures/collection.ts'
-import { portionedCountOf, portionOf } from '../../../lib/collections/structures/elements.ts'
-import { fetched } from '../../../lib/collections/structures/store.ts'
 import type { Database } from '../../../lib/index.ts'
+import type { Page, PageRange, Source } from '../../../lib/internal/base.ts'
+import {
+  type Collection,
+  collectionOf,
+  fetched,
+  portionedCountOf,
+  portionOf
+} from '../../../lib/internal/collections.ts'
 import { isUnknownOption, type KeyRange, type PageEntry, pagesOf } from '../../cli/connection/range.ts'
 import type { Wire } from '../../cli/connection/wire.ts'
 import { say } from '../../cli/terminal/output.ts'

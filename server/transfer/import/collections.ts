@@ -1,6 +1,5 @@
 // Reads the records of hashes, lists, sets, sorted sets and streams, as an export writes them (`jsonPart`).
-import type { AnyElement } from '../../../lib/collections/structures/elements.ts'
-import { elementAt, formOf } from '../../../lib/collections/structures/streams/elements.ts'
+import { type AnyElement, elementAt, formOf } from '../../../lib/internal/collections.ts'
 import { type Part, scoreOf } from '../../cli/connection/collections.ts'
 import { printable } from '../../cli/connection/range.ts'
 import { badLine } from '../../cli/terminal/exit.ts'

@@ -1,7 +1,6 @@
 // Checks a value of an RDB file completely, without storing it and in bounded memory.
-import { atOnce } from '../../../lib/base/source.ts'
-import { memberBytesMax, sizeMax } from '../../../lib/collections/structures/head.ts'
-import type { StreamElement } from '../../../lib/collections/structures/streams/elements.ts'
+import { atOnce } from '../../../lib/internal/base.ts'
+import { memberBytesMax, type StreamElement, sizeMax } from '../../../lib/internal/collections.ts'
 import { malformed, RdbFault } from './fault.ts'
 import type { RdbInput } from './input.ts'
 import { type RdbCollection, readValue, repeatedMember, stringType } from './read-value.ts'

@@ -1,5 +1,5 @@
 // The CRC-64/Jones with which RDB files and the payloads of DUMP end. It is little-endian, and begins with zeros.
-import type { Steps } from '../../../lib/base/source.ts'
+import type { Steps } from '../../../lib/internal/base.ts'
 
 /** About a millisecond of work on bytes. */
 export const bytesPerStep = 2 ** 19

@@ -7,8 +7,7 @@
 //   intset   = width u32 · count u32 · ascending integers
 //
 // A count of FFFF, in a zipmap from FE on, means that the items have to be counted.
-import { noBytes } from '../../../lib/base/empty.ts'
-import { SlabBuffer } from '../../../lib/base/slab-buffer.ts'
+import { noBytes, SlabBuffer } from '../../../lib/internal/base.ts'
 import { malformed } from './fault.ts'
 import { decimalBytes } from './input.ts'
 

@@ -3,11 +3,8 @@
 //
 //   string  = length · bytes | C0 int8 | C1 int16 LE | C2 int32 LE | C3 · compressed length · length · LZF bytes
 //   length  = 00xxxxxx | 01xxxxxx xxxxxxxx | 80 uint32 BE | 81 uint64 BE
-import { noBytes } from '../../../lib/base/empty.ts'
-import { SlabBuffer } from '../../../lib/base/slab-buffer.ts'
-import type { Steps } from '../../../lib/base/source.ts'
-import { uint32At } from '../../../lib/collections/structures/items.ts'
-import { allocateKey, viewOf } from '../../../lib/collections/structures/memory.ts'
+import { noBytes, SlabBuffer, type Steps } from '../../../lib/internal/base.ts'
+import { allocateKey, uint32At, viewOf } from '../../../lib/internal/collections.ts'
 import { malformed, RdbFault } from './fault.ts'
 import { checkCompressed, checkLengths, Decompression } from './lzf.ts'
 

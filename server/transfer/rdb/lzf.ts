@@ -1,6 +1,6 @@
 // LZF, with which Redis compresses strings. A control byte below 32 begins literal bytes, any other a reference to
 // earlier output.
-import { allocatePage, viewOf } from '../../../lib/collections/structures/memory.ts'
+import { allocatePage, viewOf } from '../../../lib/internal/collections.ts'
 import { bytesPerStep } from './checksum.ts'
 import { malformed } from './fault.ts'
 

@@ -1,7 +1,6 @@
 // The pending entries of one consumer group. The RDB format lists them first, and then says which consumer has each, so
 // they are kept in memory meanwhile, with 32 bytes each: id · time of the delivery (double) · deliveries u64.
-import { viewOf } from '../../../lib/collections/structures/memory.ts'
-import { compareIds, type StreamId, streamIdBytes } from '../../../lib/collections/structures/streams/ids.ts'
+import { compareIds, type StreamId, streamIdBytes, viewOf } from '../../../lib/internal/collections.ts'
 import { malformed, RdbFault } from './fault.ts'
 import type { RdbInput } from './input.ts'
 

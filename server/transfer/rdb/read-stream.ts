@@ -11,20 +11,23 @@
 //   producers  two limits · count · { name · count · { name of a message · id } } · two counters
 //
 // An id is two lengths, a raw id 16 bytes, and a time an int64 LE.
-import { noBytes } from '../../../lib/base/empty.ts'
-import type { Steps } from '../../../lib/base/source.ts'
-import { uint32At } from '../../../lib/collections/structures/items.ts'
-import { addedUpTo } from '../../../lib/collections/structures/streams/delivery.ts'
-import type { StreamElement } from '../../../lib/collections/structures/streams/elements.ts'
-import { findGroup, type StoredGroup } from '../../../lib/collections/structures/streams/group.ts'
-import { lowestId, type StreamId, streamIdBytes, streamIdOf } from '../../../lib/collections/structures/streams/ids.ts'
-import type { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
+import { noBytes, type Steps } from '../../../lib/internal/base.ts'
 import {
   addElement,
+  addedUpTo,
   addToGroup,
   bytesOfElement,
-  faultAfter
-} from '../../../lib/collections/structures/streams/transfer.ts'
+  faultAfter,
+  findGroup,
+  lowestId,
+  type StoredGroup,
+  type StoredStream,
+  type StreamElement,
+  type StreamId,
+  streamIdBytes,
+  streamIdOf,
+  uint32At
+} from '../../../lib/internal/collections.ts'
 import { bytesOfItem, type Item, type Items, Listpack } from './compact.ts'
 import { malformed, unsupported } from './fault.ts'
 import type { RdbInput } from './input.ts'

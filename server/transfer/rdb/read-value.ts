@@ -7,14 +7,16 @@
 //   stream      see read-stream.ts
 //
 // Hashes whose fields can expire have a time beside each field. They are read as long as no field has one.
-import { noBytes } from '../../../lib/base/empty.ts'
-import type { Steps } from '../../../lib/base/source.ts'
-import type { Collection } from '../../../lib/collections/structures/collection.ts'
-import type { AnyElement, PlainElement } from '../../../lib/collections/structures/elements.ts'
-import type { CollectionType } from '../../../lib/collections/structures/head.ts'
-import type { Reader } from '../../../lib/collections/structures/store.ts'
-import type { StreamElement } from '../../../lib/collections/structures/streams/elements.ts'
-import type { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
+import { noBytes, type Steps } from '../../../lib/internal/base.ts'
+import type {
+  AnyElement,
+  Collection,
+  CollectionType,
+  PlainElement,
+  Reader,
+  StoredStream,
+  StreamElement
+} from '../../../lib/internal/collections.ts'
 import { bytesOfItem, Intset, type Item, type Items, Listpack, Ziplist, Zipmap } from './compact.ts'
 import { malformed, unsupported } from './fault.ts'
 import type { RdbInput } from './input.ts'

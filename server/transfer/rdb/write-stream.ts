@@ -1,12 +1,17 @@
 // Writes a stream in the format of Redis 7.0 (read-stream.ts). Redis keeps the nodes as they are, so they have about the
 // size that it would give them.
-import type { Steps } from '../../../lib/base/source.ts'
-import { damaged } from '../../../lib/collections/structures/head.ts'
-import { drain, fetched, type Reader } from '../../../lib/collections/structures/store.ts'
-import type { StreamEntry } from '../../../lib/collections/structures/streams/entries.ts'
-import { groupsOf, type StoredGroup } from '../../../lib/collections/structures/streams/group.ts'
-import type { StreamId } from '../../../lib/collections/structures/streams/ids.ts'
-import type { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
+import type { Steps } from '../../../lib/internal/base.ts'
+import {
+  damaged,
+  drain,
+  fetched,
+  groupsOf,
+  type Reader,
+  type StoredGroup,
+  type StoredStream,
+  type StreamEntry,
+  type StreamId
+} from '../../../lib/internal/collections.ts'
 import { Listpack } from './listpack.ts'
 import type { RdbOutput } from './output.ts'
 import { entryFlags } from './read-stream.ts'

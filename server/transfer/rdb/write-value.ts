@@ -1,9 +1,7 @@
 // Writes values of the RDB format, in the plain encodings and without compression. Redis chooses its own encoding when
 // it loads them.
-import type { Steps } from '../../../lib/base/source.ts'
-import type { Collection } from '../../../lib/collections/structures/collection.ts'
-import type { PlainElement } from '../../../lib/collections/structures/elements.ts'
-import { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
+import type { Steps } from '../../../lib/internal/base.ts'
+import { type Collection, type PlainElement, StoredStream } from '../../../lib/internal/collections.ts'
 import { type Framing, RdbOutput } from './output.ts'
 import { opcodes } from './read-file.ts'
 import { streamTypes } from './read-stream.ts'

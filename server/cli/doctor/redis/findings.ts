@@ -1,6 +1,6 @@
 // The checks of `varve doctor <url>`: what a server of Redis uses that varve does not offer. A finding is bad if data
 // cannot be imported or a program would fail, and a warning if something has to be set up or looked at.
-import { memberBytesMax } from '../../../../lib/collections/structures/head.ts'
+import { memberBytesMax } from '../../../../lib/internal/collections.ts'
 import { supportOf } from '../../../commands/support.ts'
 import { valueBytesForMemory } from '../../../protocol/long-arguments.ts'
 import { redisTypes } from '../../../protocol/type-names.ts'

@@ -1,7 +1,7 @@
 // Collects what `varve doctor <url>` judges: the statistics of each node, and the types and sizes of a sample of its keys.
 // All commands only read, and each may be forbidden.
 import { setTimeout } from 'node:timers/promises'
-import { memberBytesMax } from '../../../../lib/collections/structures/head.ts'
+import { memberBytesMax } from '../../../../lib/internal/collections.ts'
 import { valueBytesForMemory } from '../../../protocol/long-arguments.ts'
 import { ReplyError, type ReplyValue } from '../../../protocol/resp-replies.ts'
 import { keyBytesMax } from '../../../store/store.ts'

@@ -8,7 +8,7 @@
 // A node that has formed the cluster continues to answer, because another node may have stopped before it learned that
 // the cluster is formed.
 
-import { type Clock, sleep, WakeSignal } from '../../../../lib/base/clock.ts'
+import { type Clock, sleep, WakeSignal } from '../../../../lib/internal/base.ts'
 import { type Address, parseAddress } from '../../transport/address.ts'
 import type { Answer, OnStatement } from '../../transport/exchange.ts'
 import { badBytes, TransportFault } from '../../transport/fault.ts'

@@ -6,14 +6,14 @@
 // The optional `payload` is the proposer's own data, for example addresses, encoded as base64url.
 
 import { setImmediate } from 'node:timers/promises'
-import { isSubEntryKey } from '../../../../lib/collections/structures/sub-entries.ts'
+import { isSubEntryKey } from '../../../../lib/internal/collections.ts'
 import {
   type EntryBody,
   emptyBody,
   type LogEntry,
   subBatchesOf,
   subBatchOperationsMax
-} from '../../../../lib/member/member.ts'
+} from '../../../../lib/internal/member.ts'
 import type { Entry, MembershipChange, Payload } from '../../raft/types.ts'
 
 /** Creates the payload of a normal entry: batches, or an empty entry that carries only its time. */

@@ -9,7 +9,7 @@
 //    hands out later entries again once it knows that they are committed.
 
 import { isDeepStrictEqual } from 'node:util'
-import { type FlushedState, holdsHeads, type IncomingSnapshot, type Member } from '../../../../lib/member/member.ts'
+import { type FlushedState, holdsHeads, type IncomingSnapshot, type Member } from '../../../../lib/internal/member.ts'
 import { limitEntries } from '../../raft/entry.ts'
 import { invariant } from '../../raft/invariant.ts'
 import { emptyMembership, membersOf } from '../../raft/membership.ts'

@@ -3,7 +3,7 @@
 //
 //   kind u8 (0 batches · 1 no-op · 255 data of a membership change) · bytes
 //   for kinds 0 and 1, the bytes are: operations uint32 LE · timeMs float64 LE · payload
-import type { EntryBody } from '../../../../lib/member/member.ts'
+import type { EntryBody } from '../../../../lib/internal/member.ts'
 import { badBytes } from '../../transport/fault.ts'
 import type { PayloadCodec } from '../../transport/message-codec.ts'
 import { changePayloadOf, payloadOf } from './entries.ts'

@@ -1,7 +1,7 @@
 // MemberWatchedLog: reports the puts and swaps of log entries to the watches of a member (store/watches.ts). A watch lives
 // on the member of its client and sees what that member applies, so a change of leader does not affect it.
-import { isSubEntryKey } from '../../../../lib/collections/structures/sub-entries.ts'
-import { type EntryBody, operationsOf } from '../../../../lib/member/member.ts'
+import { isSubEntryKey } from '../../../../lib/internal/collections.ts'
+import { type EntryBody, operationsOf } from '../../../../lib/internal/member.ts'
 import { positionsKey, swappedDatabaseOf, systemSpace } from '../../../store/databases.ts'
 import type { WatchedLog, Watches } from '../../../store/watches.ts'
 import type { Entry, LogIndex } from '../../raft/types.ts'

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Clock } from '../../../../lib/base/clock.ts'
+import type { Clock } from '../../../../lib/internal/base.ts'
 import { replaceDataFile } from '../../../files/replace-file.ts'
 import type { Acknowledgement } from './peers.ts'
 

@@ -5,7 +5,7 @@
 // 2. After a start, a member takes no Raft message until a majority of the voters, counting itself, has reported. It
 //    never takes one from a member that has not reported.
 // 3. Only committed entries are reported. They never leave a log, so an intact member is never taken for a copy.
-import type { Member } from '../../../../lib/member/member.ts'
+import type { Member } from '../../../../lib/internal/member.ts'
 import type { NodeId, PeerMessage as RaftMessage } from '../../raft/types.ts'
 import type { Driver } from '../driver.ts'
 import { Excluded } from './exclusion.ts'

@@ -2,8 +2,7 @@
 // has lost data. The files of a former member stay in place until the cluster has admitted the new id.
 import { mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type DirectoryOwner, ownerOf } from '../../../../lib/member/member.ts'
-import { isDatabaseFile } from '../../../../lib/member/survivor.ts'
+import { type DirectoryOwner, isDatabaseFile, ownerOf } from '../../../../lib/internal/member.ts'
 import { syncDirectory } from '../../../files/sync-directory.ts'
 import { type NodeId, none } from '../../raft/types.ts'
 import { NodeMetadata } from '../node-metadata.ts'

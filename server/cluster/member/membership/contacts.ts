@@ -8,7 +8,7 @@
 // 3. A node whose own address has changed dials only its configured peers and the addresses that they confirm. A copy
 //    of a whole cluster thus leaves the original alone.
 import { isDeepStrictEqual } from 'node:util'
-import type { Clock } from '../../../../lib/base/clock.ts'
+import type { Clock } from '../../../../lib/internal/base.ts'
 import { encodePeerMessage } from '../../../peers/messages.ts'
 import type { NodeId } from '../../raft/types.ts'
 import type { ExpectedPeer, Identity, MemberInfo } from '../../transport/identity.ts'

@@ -2,7 +2,7 @@
 // statement (transport/exchange.ts), so the two nodes need not know each other.
 //
 //   request, response := byte 0, with which no statement of a bootstrap begins · JSON
-import { type Fields, fieldsOf } from '../../../../lib/base/fields.ts'
+import { type Fields, fieldsOf } from '../../../../lib/internal/base.ts'
 import type { NodeId } from '../../raft/types.ts'
 import { parseAddress } from '../../transport/address.ts'
 import { badBytes, TransportFault } from '../../transport/fault.ts'

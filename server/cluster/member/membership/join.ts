@@ -2,8 +2,8 @@
 // unless it has a join token, has been a member before, or finds that a peer belongs to a cluster already. Then it asks
 // to join.
 import { randomUUID } from 'node:crypto'
-import { type Clock, sleep } from '../../../../lib/base/clock.ts'
-import { becomeMember, type MemberOptions } from '../../../../lib/member/member.ts'
+import { type Clock, sleep } from '../../../../lib/internal/base.ts'
+import { becomeMember, type MemberOptions } from '../../../../lib/internal/member.ts'
 import { emptyMembership } from '../../raft/membership.ts'
 import { none } from '../../raft/types.ts'
 import type { OnStatement } from '../../transport/exchange.ts'

@@ -3,9 +3,8 @@
 // Linearizable reads wait for the leader's commit index. Local reads do so only if the applied state may be older than
 // their bound. Once half of the bound has passed, the index is requested in advance, so that frequent reads seldom wait.
 
-import type { Source } from '../../../../lib/base/source.ts'
-import type { Spans } from '../../../../lib/base/spans.ts'
-import type { Member } from '../../../../lib/member/member.ts'
+import type { Source, Spans } from '../../../../lib/internal/base.ts'
+import type { Member } from '../../../../lib/internal/member.ts'
 import { servedEnd } from '../../../store/shard-state.ts'
 import type { Reads, RespOutput, Snapshot } from '../../../store/store.ts'
 import { type LogIndex, none } from '../../raft/types.ts'

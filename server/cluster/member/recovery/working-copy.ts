@@ -4,7 +4,7 @@ import { copyFile, link, mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Database, open } from '../../../../lib/index.ts'
-import { isDatabaseFile, isTableFile, Survivor } from '../../../../lib/member/survivor.ts'
+import { isDatabaseFile, isTableFile, Survivor } from '../../../../lib/internal/member.ts'
 
 const prefix = 'varve-copy-'
 

@@ -4,7 +4,7 @@
 //   request  { askedMs, untilMs? }         with `untilMs`, the leader also commits an empty record up to that time
 //   answer   { askedMs, wallMs, logMs? }   the sender's wall clock and, from the leader, its log time
 
-import type { Fields } from '../../../../lib/base/fields.ts'
+import type { Fields } from '../../../../lib/internal/base.ts'
 import { encodePeerMessage } from '../../../peers/messages.ts'
 import { StoreError } from '../../../store/store.ts'
 import type { Halves } from '../../raft/quorum.ts'

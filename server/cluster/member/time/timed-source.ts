@@ -2,7 +2,7 @@
 // expired only once a committed record has reached its time. Until then it is *due*, and a read that depends on it must
 // have such a record committed. So no member reports an entry as expired that another member could still return.
 
-import type { Entry, Page, PageLimits, PageRange, Range, Source, Values } from '../../../../lib/base/source.ts'
+import type { Entry, Page, PageLimits, PageRange, Range, Source, Values } from '../../../../lib/internal/base.ts'
 import { ownershipIn } from '../../../store/shard-state.ts'
 import { type Snapshot, systemDatabase } from '../../../store/store.ts'
 import type { Ownership } from '../../../topology/shards/ownership.ts'

@@ -2,10 +2,10 @@
 // them. It does not depend on how the entries are spread over tables, which differs between members. Without
 // collections it equals that of version 0.2.0.
 import { createHash, type Hash } from 'node:crypto'
-import type { Pair } from '../../../../lib/base/source.ts'
-import { allOwners } from '../../../../lib/collections/structures/sub-entries.ts'
 import type { Snapshot, Space } from '../../../../lib/index.ts'
-import type { Member } from '../../../../lib/member/member.ts'
+import type { Pair } from '../../../../lib/internal/base.ts'
+import { allOwners } from '../../../../lib/internal/collections.ts'
+import type { Member } from '../../../../lib/internal/member.ts'
 
 export interface DigestProgress {
   /** The entries of clients that were read so far. */

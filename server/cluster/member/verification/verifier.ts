@@ -2,7 +2,7 @@
 //
 // The leader tells all members the id of the verification, and then commits a marker: the deletion of a system record
 // that has this id as its key. Each member takes a snapshot of its database right after it has applied the marker.
-import type { Member } from '../../../../lib/member/member.ts'
+import type { Member } from '../../../../lib/internal/member.ts'
 import type { PeerCalls } from '../../../peers/calls.ts'
 import type { MemberDigest, Verification } from '../../../topology/verification.ts'
 import type { NodeId } from '../../raft/types.ts'

@@ -1,8 +1,10 @@
 // LeaderExpiries: the leader writes an operation to the log for each entry that expires (`storage.log_expiries`), so an
 // expiry has the same sequence in the change feeds of all members. The schedule (lib/changes/expiry-schedule.ts) is
 // replicated, and the next leader continues it.
-import { Cursor } from '../../../../lib/changes/cursor.ts'
+
+import type { Member } from '../../../../lib/internal/member.ts'
 import {
+  Cursor,
   changesSchedule,
   type Due,
   dueOf,
@@ -11,8 +13,7 @@ import {
   positionKey,
   postpone,
   takeDue
-} from '../../../../lib/changes/expiry-schedule.ts'
-import type { Member } from '../../../../lib/member/member.ts'
+} from '../../../../lib/internal/store.ts'
 import type { ShardState } from '../../../store/shard-state.ts'
 import { type Decision, StoreError, systemDatabase } from '../../../store/store.ts'
 import { isInTransit, ownsKey } from '../../../topology/shards/move-steps.ts'

@@ -2,13 +2,8 @@
 // (lib/collections/structures/orphans.ts). A decision waits for the write lock, so it never sees a collection that is
 // being built. It leaves out keys that are in transit between shards: their heads may be yet to come, or may not have
 // expired in the other shard.
-import {
-  OrphanPass,
-  type OrphanStep,
-  orphanGcStep,
-  type SubEntryStore
-} from '../../../../lib/collections/structures/orphans.ts'
-import type { Workspace } from '../../../../lib/engine/write/workspace/workspace.ts'
+import { OrphanPass, type OrphanStep, orphanGcStep, type SubEntryStore } from '../../../../lib/internal/collections.ts'
+import type { Workspace } from '../../../../lib/internal/workspace.ts'
 import type { ShardState } from '../../../store/shard-state.ts'
 import { type Decision, type DecisionView, databaseIndexes, systemDatabase } from '../../../store/store.ts'
 import { isInTransit } from '../../../topology/shards/move-steps.ts'

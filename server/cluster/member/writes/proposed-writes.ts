@@ -1,8 +1,7 @@
 // ProposedWrites: the writes of the entries that a leader has proposed and not applied. A read finds them with one lookup,
 // however many entries there are. Most entries are applied before a decision reads, and are never indexed.
-import type { Source } from '../../../../lib/base/source.ts'
-import { Workspace } from '../../../../lib/engine/write/workspace/workspace.ts'
-import { type Write, WriteSet } from '../../../../lib/engine/write/workspace/write-set.ts'
+import type { Source } from '../../../../lib/internal/base.ts'
+import { Workspace, type Write, WriteSet } from '../../../../lib/internal/workspace.ts'
 import { isZeroCopy, recordWriteIn, type Writes, writesAt } from '../../../store/databases.ts'
 import type { LogIndex } from '../../raft/types.ts'
 

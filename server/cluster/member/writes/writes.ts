@@ -10,11 +10,9 @@
 // 3. A decision that writes nothing is answered once the writes that it saw are committed and a quorum has confirmed
 //    that this member still led when it decided. If it saw an entry as expired, an empty record commits that first.
 
-import { CacheMiss, type Source } from '../../../../lib/base/source.ts'
-import type { Spans } from '../../../../lib/base/spans.ts'
-import type { Workspace } from '../../../../lib/engine/write/workspace/workspace.ts'
-import { addWrite, type Write } from '../../../../lib/engine/write/workspace/write-set.ts'
-import { type Batch, batchesOf, bodyOfBatch, emptyBody, type Member } from '../../../../lib/member/member.ts'
+import { CacheMiss, type Source, type Spans } from '../../../../lib/internal/base.ts'
+import { type Batch, batchesOf, bodyOfBatch, emptyBody, type Member } from '../../../../lib/internal/member.ts'
+import { addWrite, type Workspace, type Write } from '../../../../lib/internal/workspace.ts'
 import { type IdOf, systemSpace, type Writes } from '../../../store/databases.ts'
 import { bytesOf } from '../../../store/decisions.ts'
 import { type DecidedBatch, DecisionQueue, type QueuedDatabase } from '../../../store/queue.ts'

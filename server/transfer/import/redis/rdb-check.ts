@@ -1,6 +1,6 @@
 // Checks an RDB file before an import writes anything: its structure, its checksum, and whether varve can hold its keys.
 import { setImmediate } from 'node:timers/promises'
-import { keyBytesMax } from '../../../../lib/base/keys.ts'
+import { keyBytesMax } from '../../../../lib/internal/base.ts'
 import { plural } from '../../../cli/local/copying.ts'
 import { setV8Flag } from '../../../cli/local/v8-flags.ts'
 import { type Exit, exit, exitCodes } from '../../../cli/terminal/exit.ts'

@@ -1,7 +1,6 @@
 // An RDB file as the input of an import. It is read twice: to check all of it, and then for its entries.
 import { basename } from 'node:path'
-import { noBytes } from '../../../../lib/base/empty.ts'
-import { atOnce } from '../../../../lib/base/source.ts'
+import { atOnce, noBytes } from '../../../../lib/internal/base.ts'
 import { bytesOfPart } from '../../../cli/connection/collections.ts'
 import { messageOf } from '../../../cli/terminal/exit.ts'
 import { redisNameOf } from '../../../protocol/type-names.ts'

@@ -1,7 +1,7 @@
 // The input of `varve import --from level|lmdb`: the database of another store, read by its own package.
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import type { OtherStore } from '../../../../lib/database/other-stores.ts'
+import type { OtherStore } from '../../../../lib/internal/tools.ts'
 import { otherStoreOf } from '../../../cli/local/directory.ts'
 import { exit, exitCodes, isExit, messageOf } from '../../../cli/terminal/exit.ts'
 import type { FileEntry } from '../entry.ts'

@@ -2,18 +2,20 @@
 // while a batch is stored. Like SET, it does not read what a key held, and leaves the sub-entries of a collection to
 // the orphan GC.
 import { setImmediate } from 'node:timers/promises'
-import type { Steps } from '../../../../lib/base/source.ts'
-import type { Mark } from '../../../../lib/bytes/batch.ts'
-import type { LocalStore } from '../../../../lib/collections/calls/store.ts'
-import { classes } from '../../../../lib/collections/structures/any.ts'
-import type { Collection } from '../../../../lib/collections/structures/collection.ts'
-import type { AnyElement } from '../../../../lib/collections/structures/elements.ts'
-import { each, fetched } from '../../../../lib/collections/structures/store.ts'
-import type { StreamElement } from '../../../../lib/collections/structures/streams/elements.ts'
-import type { StoredStream } from '../../../../lib/collections/structures/streams/stream.ts'
-import { addElement } from '../../../../lib/collections/structures/streams/transfer.ts'
-import { ExclusiveWriter } from '../../../../lib/database/exclusive-writes.ts'
 import type { Database } from '../../../../lib/index.ts'
+import type { Steps } from '../../../../lib/internal/base.ts'
+import {
+  type AnyElement,
+  addElement,
+  type Collection,
+  classes,
+  each,
+  fetched,
+  type StoredStream,
+  type StreamElement
+} from '../../../../lib/internal/collections.ts'
+import type { Mark } from '../../../../lib/internal/store.ts'
+import { ExclusiveWriter, type LocalStore } from '../../../../lib/internal/tools.ts'
 import type { Part } from '../../../cli/connection/collections.ts'
 import { Databases } from '../../../store/databases.ts'
 import { type FileEntry, type FileLibrary, isLastPart } from '../entry.ts'

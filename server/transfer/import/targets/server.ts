@@ -1,6 +1,6 @@
 // ServerTarget: an import writes to a server over one connection, with many requests unanswered at a time.
 import { setImmediate } from 'node:timers/promises'
-import { type AnyElement, itemsOf } from '../../../../lib/collections/structures/elements.ts'
+import { type AnyElement, itemsOf } from '../../../../lib/internal/collections.ts'
 import { type Part, scoreText } from '../../../cli/connection/collections.ts'
 import { isReplyError, replyError, type Wire } from '../../../cli/connection/wire.ts'
 import { ReplyError } from '../../../protocol/resp-replies.ts'

@@ -1,8 +1,5 @@
 // The commands of the scratch server: those of varve that work on data, and some that only a replay needs.
-import { combineInto } from '../../../../../lib/collections/structures/algebra.ts'
-import { collectionOf } from '../../../../../lib/collections/structures/any.ts'
-import { StoredSet } from '../../../../../lib/collections/structures/set.ts'
-import { StoredSortedSet } from '../../../../../lib/collections/structures/sorted-set.ts'
+import { collectionOf, combineInto, StoredSet, StoredSortedSet } from '../../../../../lib/internal/collections.ts'
 import { store } from '../../../../commands/base/collections.ts'
 import type { Command } from '../../../../commands/base/command.ts'
 import { commands } from '../../../../commands/table.ts'

@@ -2,7 +2,7 @@
 // RENAME, SWAPDB and their like treat it as Redis treats the key, and the number of such keys takes no memory. A command
 // that reads a marked key passes the mark on to the keys that it writes. The marks that remain at the end are what the
 // import cannot bring.
-import { deleteSubEntriesAt } from '../../../../../lib/collections/structures/any.ts'
+import { deleteSubEntriesAt } from '../../../../../lib/internal/collections.ts'
 import { flagsAt, keyFlagsOf } from '../../../../auth/key-flags.ts'
 import type { Command } from '../../../../commands/base/command.ts'
 import { eachKey, type Keyspace, type Steps } from '../../../../commands/base/keyspace.ts'

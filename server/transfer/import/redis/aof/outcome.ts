@@ -1,5 +1,5 @@
 // ReplayOutcome: the content of the scratch database after the replay, as the items of an import.
-import { noBytes } from '../../../../../lib/base/empty.ts'
+import { noBytes } from '../../../../../lib/internal/base.ts'
 import { type PageEntry, type RangeFlags, rangeOf } from '../../../../cli/connection/range.ts'
 import { Databases, type KeySpace } from '../../../../store/databases.ts'
 import { databaseIndexes, keyBytesMax } from '../../../../store/store.ts'

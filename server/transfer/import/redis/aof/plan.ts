@@ -1,5 +1,5 @@
 // Decides what the scratch server does for a command of an append-only file, and which keys that concerns.
-import { fnv1a } from '../../../../../lib/base/hash.ts'
+import { fnv1a } from '../../../../../lib/internal/base.ts'
 import type { Command } from '../../../../commands/base/command.ts'
 import { commands } from '../../../../commands/table.ts'
 import {

@@ -3,10 +3,18 @@
 //   KEEPREF   the entry stays pending in its groups, as after XDEL
 //   DELREF    it also leaves the pending entries of all groups
 //   ACKED     it is removed only if all groups have read and acknowledged it
-import { drain, each, fetched, repeat } from '../../../../../lib/collections/structures/store.ts'
-import { findGroup, groupsOf, type StoredGroup } from '../../../../../lib/collections/structures/streams/group.ts'
-import { compareIds, type StreamId } from '../../../../../lib/collections/structures/streams/ids.ts'
-import type { StoredStream } from '../../../../../lib/collections/structures/streams/stream.ts'
+import {
+  compareIds,
+  drain,
+  each,
+  fetched,
+  findGroup,
+  groupsOf,
+  repeat,
+  type StoredGroup,
+  type StoredStream,
+  type StreamId
+} from '../../../../../lib/internal/collections.ts'
 import { integerAt, refuse } from '../../../../commands/base/arguments.ts'
 import { save, saveInSlices, streams } from '../../../../commands/base/collections.ts'
 import type { Command } from '../../../../commands/base/command.ts'

@@ -1,0 +1,34 @@
+// The helpers that the server shares with the library: errors, time, bytes, keys and sources. None needs the addon.
+
+export { onAbort } from '../base/abort.ts'
+export { type Backoff, backoffMs } from '../base/backoff.ts'
+export { afterAnyTime, type Cancel, type Clock, sleep, timerMsMax, WakeSignal, withinMs } from '../base/clock.ts'
+export { closingIterator } from '../base/closing-iterator.ts'
+export { noBytes, noop } from '../base/empty.ts'
+export { invalid, lockAdvice, messageOf, shareClass, VarveError } from '../base/errors.ts'
+export { type Fields, fieldsOf, isCount, isObject } from '../base/fields.ts'
+export { cacheBucketOf, cacheBuckets, fnv1a } from '../base/hash.ts'
+export { intersection, isEmpty, keyAfter, prefixEnd, rangeAfter, rangeOfPrefix } from '../base/key-ranges.ts'
+export { textOf } from '../base/key-text.ts'
+export { keyBytesMax } from '../base/keys.ts'
+export { checkOptions } from '../base/known-options.ts'
+export { availableMemoryBytes, freedBytesMin } from '../base/memory.ts'
+export { nearest } from '../base/nearest.ts'
+export { barePoint, encodeToken, type ResumePoint, resumePointOf, unnamed } from '../base/resume-token.ts'
+export { SlabBuffer } from '../base/slab-buffer.ts'
+export {
+  atOnce,
+  CacheMiss,
+  type Entry,
+  type Page,
+  type PageLimits,
+  type PageRange,
+  type Pair,
+  putFlags,
+  type Range,
+  type Source,
+  type Steps,
+  type Values
+} from '../base/source.ts'
+export type { Spans } from '../base/spans.ts'
+export { isUrl, urlFault } from '../base/urls.ts'

@@ -1,0 +1,62 @@
+// The classes of collections and streams, which `varve/client` offers with a backend of its own.
+
+export type {
+  Answers,
+  Backend,
+  BoundKey,
+  Coder,
+  CollectionCallOptions,
+  CollectionReadOptions,
+  CollectionRequest,
+  CollectionWaitOptions,
+  CollectionWriteOptions,
+  Cursor,
+  Elements,
+  Item,
+  KeyType,
+  Reads,
+  Writes
+} from '../collections/api/backend.ts'
+export { type CollectionIterator, Handle, type RandomOptions } from '../collections/api/handle.ts'
+export { Hash } from '../collections/api/hash.ts'
+export { List, type ListDeleteOptions, type MoveOptions } from '../collections/api/list.ts'
+export { MemberSet } from '../collections/api/set.ts'
+export {
+  type Between,
+  type ScoredMember,
+  SortedSet,
+  type SortedSetAddOptions,
+  type SortedSetRange,
+  type SortedSetSelection
+} from '../collections/api/sorted-set.ts'
+export type {
+  ClaimIdleOptions,
+  ClaimOptions,
+  Consumer,
+  ConsumerFollowOptions,
+  ConsumerReadOptions,
+  ReadPendingOptions
+} from '../collections/api/streams/consumer.ts'
+export type { FollowOptions } from '../collections/api/streams/following.ts'
+export type { ConsumerGroup, GroupCreateOptions, PendingRange } from '../collections/api/streams/group.ts'
+export type { IdRange, StreamEntry } from '../collections/api/streams/handle.ts'
+export {
+  type ConsumerInfo,
+  type GroupInfo,
+  lowIdText,
+  noGroupText,
+  type PendingEntry,
+  type Row,
+  type StreamArguments,
+  type StreamInfo,
+  type StreamReads,
+  type StreamWrites
+} from '../collections/api/streams/requests.ts'
+export {
+  Stream,
+  type StreamAddOptions,
+  type StreamPosition,
+  type StreamRange,
+  type StreamReadOptions,
+  type StreamTrim
+} from '../collections/api/streams/stream.ts'

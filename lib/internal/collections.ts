@@ -1,0 +1,154 @@
+// The stored collections and their wait queues, on which the server's commands work.
+
+export {
+  type Aggregate,
+  type Combination,
+  combine,
+  combineInto,
+  countOf,
+  inOrder,
+  type SetOperation
+} from '../collections/structures/algebra.ts'
+export {
+  type AnyCollection,
+  classes,
+  collectionOf,
+  copyPagedTo,
+  copyTo,
+  deleteSubEntriesAt,
+  putMoved,
+  saveOver
+} from '../collections/structures/any.ts'
+export { Bitmap, windowBytes } from '../collections/structures/bitmaps/bitmap.ts'
+export {
+  byteOf,
+  countOnes,
+  type Field,
+  firstBit,
+  lengthFor,
+  maskOf,
+  readField,
+  wrapped,
+  writeField
+} from '../collections/structures/bitmaps/bits.ts'
+export { BitOperation, operators } from '../collections/structures/bitmaps/logic.ts'
+export {
+  allBitmapPagesOf,
+  BitmapPageCheck,
+  bitmapBytesMax,
+  bitmapPageBytes,
+  bitmapPageCountOf,
+  plainBytesMax,
+  positionOf
+} from '../collections/structures/bitmaps/pages.ts'
+export type { Collection } from '../collections/structures/collection.ts'
+export {
+  type AnyElement,
+  itemsOf,
+  type PlainElement,
+  portionedCountOf,
+  portionOf
+} from '../collections/structures/elements.ts'
+export { StoredHash } from '../collections/structures/hash.ts'
+export {
+  type CollectionType,
+  damaged,
+  idOf,
+  isPaged,
+  memberBytesMax,
+  sizeMax,
+  sizeOf,
+  typeNames,
+  typeOf
+} from '../collections/structures/head.ts'
+export { uint32At } from '../collections/structures/items.ts'
+export { StoredList } from '../collections/structures/list.ts'
+export { allocateKey, allocatePage, viewOf } from '../collections/structures/memory.ts'
+export {
+  deleteOrphans,
+  OrphanPass,
+  type OrphanStep,
+  type OrphanStore,
+  orphanGcStep,
+  type SubEntryStore
+} from '../collections/structures/orphans.ts'
+export { type Sampled, sample } from '../collections/structures/random.ts'
+export type { Scored } from '../collections/structures/scores.ts'
+export { limitedRanks, type Ranks, type Sequence } from '../collections/structures/sequence.ts'
+export { StoredSet } from '../collections/structures/set.ts'
+export { type AddOptions, type Bound, type MemberBound, StoredSortedSet } from '../collections/structures/sorted-set.ts'
+export {
+  announce,
+  type CollectionStore,
+  defaultThresholds,
+  drain,
+  each,
+  fetched,
+  type Reader,
+  readerOf,
+  repeat,
+  type Scanned,
+  type Thresholds,
+  visitEach
+} from '../collections/structures/store.ts'
+export {
+  addedUpTo,
+  type Claim,
+  claim,
+  claimantOf,
+  claimIdle,
+  deliverAgain,
+  deliverNew,
+  lagOf,
+  visitPending
+} from '../collections/structures/streams/delivery.ts'
+export { elementAt, formOf, type StreamElement, wordsOfElement } from '../collections/structures/streams/elements.ts'
+export type { StreamEntry } from '../collections/structures/streams/entries.ts'
+export {
+  addGroup,
+  findGroup,
+  groupsOf,
+  type Listing,
+  type StoredGroup
+} from '../collections/structures/streams/group.ts'
+export type { Consumer, Pending } from '../collections/structures/streams/group-records.ts'
+export {
+  compareIds,
+  highestId,
+  idAtTime,
+  idInMillisecond,
+  isLowest,
+  lowestId,
+  neighbourOf,
+  parseId,
+  type StreamId,
+  streamIdBytes,
+  streamIdOf,
+  textOfId
+} from '../collections/structures/streams/ids.ts'
+export { StoredStream } from '../collections/structures/streams/stream.ts'
+export { addElement, addToGroup, bytesOfElement, faultAfter } from '../collections/structures/streams/transfer.ts'
+export { addAndTrim, excessOf, removeOldest, type Trim, trimStepOf } from '../collections/structures/streams/trim.ts'
+export {
+  allOwners,
+  allSubEntries,
+  allSubEntriesOf,
+  deleteAllSubEntries,
+  fewSubEntriesMax,
+  idOfSubEntry,
+  isOwnerKey,
+  isSubEntryKey,
+  type Owner,
+  ownerKey,
+  ownerOf,
+  ownerValue
+} from '../collections/structures/sub-entries.ts'
+export {
+  type OpenBatch,
+  type SpaceNumbers,
+  type Wait,
+  type Waiter,
+  Waiters,
+  type WaitOutcome,
+  type Work
+} from '../collections/waits/waiters.ts'

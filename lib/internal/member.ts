@@ -1,0 +1,29 @@
+// The storage of a cluster member.
+
+export {
+  type Batch,
+  batchesOf,
+  becomeMember,
+  bodyOfBatch,
+  type DirectoryOwner,
+  decodeVersion,
+  type EntryBody,
+  emptyBody,
+  encodeVersion,
+  type FlushedState,
+  holdsHeads,
+  type IncomingSnapshot,
+  type IncomingTable,
+  type LogEntry,
+  type Member,
+  type MemberOptions,
+  openMember,
+  operationsOf,
+  ownerOf,
+  subBatchesOf,
+  subBatchOperationsMax,
+  type TableFile,
+  type Version
+} from '../member/member.ts'
+export { SpaceIds } from '../member/space-ids.ts'
+export { isDatabaseFile, isTableFile, Survivor } from '../member/survivor.ts'

@@ -1,0 +1,26 @@
+// What a store of the server needs to write to a database and to follow its log.
+
+export { keepAliveTimers, timers } from '../base/timers.ts'
+export { Batch, type Mark } from '../bytes/batch.ts'
+export { type LoggedOperation, operationsOf } from '../bytes/batch-reader.ts'
+export { Cursor, type Logged } from '../changes/cursor.ts'
+export type { Dispatcher } from '../changes/dispatcher.ts'
+export {
+  changesSchedule,
+  type Due,
+  dueOf,
+  dueSpan,
+  note,
+  positionKey,
+  postpone,
+  takeDue
+} from '../changes/expiry-schedule.ts'
+export type { History } from '../changes/history.ts'
+export { isMovedAfter, movedBrackets } from '../changes/moved.ts'
+export { type ChangePage, ChangePages, type PageRequest } from '../changes/pages.ts'
+export type { WatchedSpace } from '../changes/subscriptions.ts'
+export { SharedHandle } from '../database/shared-handle.ts'
+export { fetchesMax } from '../engine/write/decisions.ts'
+export type { WriteListener } from '../engine/write/observer.ts'
+export { systemSpace } from '../engine/write/spaces/space-records.ts'
+export type { SourceOptions, StoredSource } from '../engine/write/workspace/stored-source.ts'

@@ -1,0 +1,28 @@
+// What the command line, the console and the simulator need to work on directories and buckets.
+
+export { restoreSystemRecord } from '../backup/backups.ts'
+export { openBucket } from '../backup/buckets/bucket.ts'
+export { about } from '../base/addon.ts'
+export { valueEncodingOf } from '../bytes/encodings.ts'
+export { decodeOrdered, encodeOrderedPrefix, type OrderedKey } from '../bytes/ordered.ts'
+export type { LocalStore } from '../collections/calls/store.ts'
+export { WorkspaceStore } from '../collections/calls/workspace-store.ts'
+export { type Copies, withCopiesOf } from '../database/checkpoint-copies.ts'
+export { Database } from '../database/database.ts'
+export { ExclusiveWriter } from '../database/exclusive-writes.ts'
+export { ReadOnlyInspector, type StoredIndex } from '../database/inspector.ts'
+export { openShared } from '../database/open.ts'
+export { checkNoOtherStore, findOtherStore, type OtherStore } from '../database/other-stores.ts'
+export { Disk } from '../disk/fs.ts'
+export { settleJobs } from '../disk/jobs.ts'
+export { type BucketOptions, isRegion, parseEndpoint, parseKey, parseLocation } from '../options/bucket.ts'
+export type { Environment } from '../options/options.ts'
+export { checkCollections } from '../repair/collections/check.ts'
+export {
+  inspectLevels,
+  inspectManifest,
+  inspectSyncs,
+  inspectTable,
+  inspectWal,
+  type SyncWay
+} from '../repair/inspect.ts'
