@@ -147,16 +147,15 @@ export class ClusterMember implements Store {
       readBarrier: () => this.refresh(),
       write: (operation) => this.#writes.writeSystem(operation)
     })
-    const repair = this.#makeRepair()
-    this.#repair = repair
-    driver.mayLead(!repair.isDamaged)
+    this.#repair = this.#makeRepair()
+    driver.mayLead(!this.#repair.isDamaged)
     this.#maintenance = new Maintenance({
       member,
       driver,
       leadership,
       applied: () => this.#applied,
       electionTicks: config.electionTicks,
-      isDamaged: () => repair.isDamaged
+      isDamaged: () => this.#repair.isDamaged
     })
     this.participation = this.#makeParticipation()
     this.#handlePeerMessages()
