@@ -145,13 +145,9 @@ function blankTypescript(file: SourceFile): string {
   return kept.join('')
 }
 
-const blanked = new WeakMap<SourceFile, string>()
-
 function codeOf(file: SourceFile): string {
-  if (!typescript.test(file.path)) return cpp.test(file.path) ? blank(file.text) : file.text
-  const code = blanked.get(file) ?? blankTypescript(file)
-  blanked.set(file, code)
-  return code
+  if (typescript.test(file.path)) return blankTypescript(file)
+  return cpp.test(file.path) ? blank(file.text) : file.text
 }
 
 /** Returns a message for each place in the file that matches a ban. */
@@ -159,6 +155,8 @@ export function banFaults(file: SourceFile, table: readonly Ban[] = bans): strin
   return table
     .filter((ban) => ban.files.test(file.path) && !ban.except?.test(file.path))
     .flatMap((ban) => {
+      // Blanking TypeScript is slow, and it only removes matches.
+      if (typescript.test(file.path) && file.text.search(ban.pattern) < 0) return []
       const text = ban.look === 'code' ? codeOf(file) : file.text
       return [...text.matchAll(ban.pattern)].map(
         (match) => `${file.path}:${lineAt(text, match.index)} ${ban.what}: use ${ban.instead}`
