@@ -4,9 +4,10 @@ import { canRun } from '../../../server/auth/command-rules.ts'
 import { Users } from '../../../server/auth/users.ts'
 import { commands } from '../../../server/commands/table.ts'
 import type { CommandDescription } from '../../../server/protocol/description.ts'
+import { ids } from '../cluster/support/served-members.ts'
+import { startCluster } from '../cluster/support/steered-cluster.ts'
 import { connectTo } from '../support/ask.ts'
 import { clientOf, databaseStore, served } from '../support/served.ts'
-import { servedGroup } from '../support/served-group.ts'
 import { usersWith } from '../support/users.ts'
 import { Records, rules as rulesOf } from './support/records.ts'
 
@@ -82,9 +83,9 @@ describe('commands', () => {
 
   test('a forwarded EVALSHA needs the right to EVALSHA, although the leader receives EVAL', async () => {
     const users = await usersWith('ada', '~* +@write -eval')
-    const group = await servedGroup(1, () => ({ users, forwardsWrites: true }))
-    for (const at of [0, 1, 2]) {
-      const ada = await connectTo(group.serverAt(at).address)
+    const { group } = await startCluster(() => ({ users, forwardsWrites: true }))
+    for (const id of ids) {
+      const ada = await group.connect(id)
       await ada('AUTH ada ada')
       const script = "return redis.call('set', 'a', '1')"
       const sha = (await ada('SCRIPT LOAD', script)).split(' ')[1]

@@ -6,10 +6,11 @@ import { Endpoints, targetOf } from '../../../server/client/endpoints.ts'
 import { ClientError } from '../../../server/client/errors.ts'
 import type { ClientOptions } from '../../../server/client/options.ts'
 import { seedOf } from '../../support/campaign.ts'
+import { ids, type ServedMembers } from '../cluster/support/served-members.ts'
+import { lead, startCluster } from '../cluster/support/steered-cluster.ts'
 import { type Answering, FakeServer } from '../support/fake-server.ts'
 import { randomOf } from '../support/random.ts'
 import { atEnd } from '../support/served.ts'
-import { type ServedGroup, servedGroup } from '../support/served-group.ts'
 import { turnEnvironment, turns } from '../support/turns.ts'
 
 const seed = seedOf('client and leader')
@@ -23,30 +24,25 @@ async function clientOf(addresses: readonly string[], options: ClientOptions = {
 }
 
 /** The addresses of all members, with the followers first. */
-const addressesOf = ({ members, ports }: ServedGroup): string[] => {
-  const leader = members.leaderAt as number
-  return [0, 1, 2].sort((a, b) => Number(a === leader) - Number(b === leader)).map((at) => `127.0.0.1:${ports[at]}`)
-}
+const addressesOf = (group: ServedMembers): string[] => [2, 3, 1].map((id) => group.address(id))
 
 describe('over three members', () => {
   test('finds the leader, and keeps the order of its calls when the leader changes', async () => {
-    const group = await servedGroup(seed)
+    const { group } = await startCluster()
     const client = await clientOf(addressesOf(group))
     const sums = Array.from({ length: 100 }, () => client.increment('n'))
     const last = client.get('n')
     expect(await Promise.all(sums)).toEqual(Array.from({ length: 100 }, (_, i) => i + 1))
     expect(await last).toBe('100')
     expect((await client.status()).role).toBe('LEADER')
-    const [other] = [0, 1, 2].filter((at) => at !== group.members.leaderAt)
-    group.members.transfer(other as number)
-    await turns(50)
+    await lead(group, 2)
     const more = Array.from({ length: 50 }, () => client.increment('n'))
     expect(await Promise.all(more)).toEqual(Array.from({ length: 50 }, (_, i) => i + 101))
     expect((await client.status()).role).toBe('LEADER')
   })
 
   test('without sessions, lost leaders leave only sent writes unknown, and none is executed twice', async () => {
-    const group = await servedGroup(seed)
+    const { group } = await startCluster()
     const random = randomOf(seed)
     const plain = { exactlyOnce: false }
     const clients = [
@@ -69,21 +65,18 @@ describe('over three members', () => {
     const trouble = async (): Promise<void> => {
       while (!isOver) {
         await turns(100 + random.below(200))
-        const at = group.members.leaderAt
-        if (at === undefined) group.members.elect()
-        else if (random.below(3) > 0) group.members.loseLeader()
-        else {
-          await group.kill(at)
-          await group.electAfter(random.below(20))
-          await group.restart(at)
-        }
+        const killed = random.below(3) === 0 ? group.members.leader?.id : undefined
+        if (killed !== undefined) await group.kill(killed)
+        await group.members.loseLeader()
+        await turns(random.below(20))
+        await group.members.elect(random.pick(ids), ...ids)
+        if (killed !== undefined) await group.restart(killed)
       }
     }
     const troubled = trouble()
     await Promise.all(clients.flatMap((client) => [writing(client), writing(client), writing(client)]))
     isOver = true
     await troubled
-    group.members.elect()
     const done = Number(await (clients[0] as Client).get('n'))
     console.log(`${acknowledged} acknowledged, ${unknown} unknown, ${done} done`)
     expect(unknown).toBeGreaterThan(0)

@@ -1,20 +1,17 @@
 // Tests the replies of the server, and the stored data, when its store loses the leader. Every write stores two entries
 // atomically, so that a partial write would be detected.
-import { afterEach, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { Client } from '../../../server/client/client.ts'
 import { ClientStore } from '../../../server/client/store.ts'
-import { Server } from '../../../server/server.ts'
-import { type BasicStore, type Decision, StoreError, writtenNothing } from '../../../server/store/store.ts'
+import { type BasicStore, type Decision, type StoreError, writtenNothing } from '../../../server/store/store.ts'
+import { leaderWaitMs } from '../../../server/store/waiting-list.ts'
 import { campaign, report, seedOf } from '../../support/campaign.ts'
+import { Members } from '../cluster/support/members.ts'
+import { ids } from '../cluster/support/served-members.ts'
 import { type Random, randomOf } from '../support/random.ts'
-import { RawClient } from '../support/raw-client.ts'
-import { ThreeMembers } from '../support/three-members.ts'
-
-const closing: (() => Promise<unknown>)[] = []
-
-afterEach(async () => {
-  for (const close of closing.splice(0).reverse()) await close()
-})
+import { respOf } from '../support/raw-client.ts'
+import { atEnd, clientOf, served } from '../support/served.ts'
+import { turns } from '../support/turns.ts'
 
 const bytes = (text: string): Buffer => Buffer.from(text)
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
@@ -56,8 +53,9 @@ async function told(id: string, counts: boolean, call: Promise<unknown>): Promis
  * write may be stored in part.
  */
 async function check(store: BasicStore, all: readonly Told[]): Promise<void> {
-  for (const { id, outcome } of all) {
-    const [left, right] = await store.getMany([bytes(`left:${id}`), bytes(`right:${id}`)])
+  const halves = await store.getMany(all.flatMap(({ id }) => [bytes(`left:${id}`), bytes(`right:${id}`)]))
+  for (const [i, { id, outcome }] of all.entries()) {
+    const [left, right] = halves.slice(2 * i)
     expect([id, left?.toString()]).toEqual([id, right?.toString()])
     if (outcome === 'done') expect([id, left?.toString()]).toEqual([id, id])
     if (outcome === 'nothing') expect([id, left]).toEqual([id, undefined])
@@ -69,11 +67,55 @@ async function check(store: BasicStore, all: readonly Told[]): Promise<void> {
   expect(Number(count ?? 0)).toBe(there)
 }
 
-/** Checks that all members have the same committed log. */
-function checkMembers({ members }: ThreeMembers): void {
-  const applied = Math.min(...members.map((member) => member.applied))
-  const [first, ...others] = members.map(({ log }) => log.slice(0, applied).map((record) => record.writes))
+/** Checks that all members have the same entries. */
+async function checkMembers(members: Members, all: readonly Told[]): Promise<void> {
+  const keys = ['count', ...all.flatMap(({ id }) => [`left:${id}`, `right:${id}`])].map(bytes)
+  const [first, ...others] = await Promise.all(
+    ids.map(async (id) => (await members.store(id).getMany(keys)).map(String))
+  )
   for (const other of others) expect(other).toEqual(first)
+}
+
+async function startMembers(seed: number): Promise<Members> {
+  const members = await Members.start(ids.length, seed, { hasManualTicks: true })
+  await members.elected()
+  return members
+}
+
+/** Ends the calls that wait for a leader. */
+async function timeOut(members: Members): Promise<void> {
+  await members.quiet()
+  members.jump(leaderWaitMs)
+  members.tick()
+}
+
+/** Makes 40 writes, at the leader if there is one, while leaders are lost and elected. */
+async function writeWhileLeadersChange(random: Random): Promise<Told[]> {
+  await using members = await startMembers(random.below(2 ** 20))
+  const store = () => members.leader?.store ?? members.store(random.pick(ids))
+  const elect = () => members.elect(random.pick(ids), ...ids)
+  const calls: Promise<Told>[] = []
+  for (let i = 0; i < 40; i++) {
+    calls.push(make(store(), `${i}`, random))
+    if (random.below(12) === 0) {
+      await members.loseLeader()
+      if (random.below(4) > 0) await elect()
+    }
+    if (random.below(15) === 0) await elect()
+    if (random.below(3) === 0) await turn()
+    if (random.below(10) === 0 && members.leader !== undefined) {
+      // Every later read must see an acknowledged write.
+      const { id, outcome } = await random.pick(calls)
+      const [left] = await members.store(random.pick(ids)).getMany([bytes(`left:${id}`)])
+      if (outcome === 'done') expect(left?.toString()).toBe(id)
+    }
+  }
+  await (random.below(2) === 0 ? elect() : timeOut(members))
+  const all = await Promise.all(calls)
+  await elect()
+  await check(store(), all)
+  await checkMembers(members, all)
+  return all
 }
 
 const tally = (all: readonly Told[]): Readonly<Record<string, number>> =>
@@ -85,29 +127,7 @@ test('the store keeps acknowledged writes, never executes refused ones, and stor
   const rounds = campaign('lost leaders', { short: 30, long: 3_000 })
   const random = randomOf(seedOf('lost leaders'))
   const everything: Told[] = []
-  for (let round = 0; round < rounds; round++) {
-    const store = new ThreeMembers(random.below(2 ** 32))
-    const calls: Promise<Told>[] = []
-    for (let i = 0; i < 40; i++) {
-      calls.push(make(store, `${i}`, random))
-      if (random.below(12) === 0) store.loseLeader({ keepsNone: random.below(4) === 0 })
-      if (random.below(15) === 0) store.elect()
-      if (random.below(3) === 0) await turn()
-      if (random.below(10) === 0) {
-        // Every later read must see an acknowledged write.
-        const { id, outcome } = await (random.pick(calls) as Promise<Told>)
-        const [left] = await store.getMany([bytes(`left:${id}`)]).catch(() => [undefined])
-        if (outcome === 'done' && left !== undefined) expect(left.toString()).toBe(id)
-      }
-    }
-    if (random.below(2) === 0) store.elect()
-    const all = await Promise.all(calls)
-    store.elect()
-    await store.quiet()
-    await check(store, all)
-    checkMembers(store)
-    everything.push(...all)
-  }
+  for (let round = 0; round < rounds; round++) everything.push(...(await writeWhileLeadersChange(random)))
   const { done, unknown, nothing } = tally(everything)
   expect(done).toBeGreaterThan(rounds)
   expect(unknown).toBeGreaterThan(rounds / 2)
@@ -116,54 +136,29 @@ test('the store keeps acknowledged writes, never executes refused ones, and stor
 })
 
 test('the same seed gives the same run', async () => {
-  const run = async (): Promise<readonly string[]> => {
-    const store = new ThreeMembers(7)
-    const random = randomOf(8)
-    const calls = Array.from({ length: 30 }, (_, i) => {
-      const call = make(store, `${i}`, random)
-      if (i % 10 === 9) store.loseLeader()
-      return call
-    })
-    return (await Promise.all(calls)).map(({ id, outcome }) => `${id} ${outcome}`)
-  }
+  const run = () => writeWhileLeadersChange(randomOf(8))
   expect(await run()).toEqual(await run())
 })
 
 describe('a session', () => {
   async function start() {
-    const store = new ThreeMembers(seedOf('sessions'))
-    await store.quiet()
-    const faults: unknown[] = []
-    const server = await Server.listen({ store, port: 0, onFault: (error) => faults.push(error) })
-    closing.push(async () => {
-      await server.stop()
-      expect(faults).toEqual([])
-    })
-    const connect = async () => {
-      const raw = await RawClient.connect(server.address, { allowHalfOpen: true })
-      closing.push(async () => raw.socket.destroy())
-      return raw
-    }
-    return { store, server, connect }
+    const members = await startMembers(seedOf('sessions'))
+    atEnd(() => members.close())
+    const store = members.store(1)
+    const server = await served({ store })
+    return { members, store, server, connect: () => clientOf(server) }
   }
 
-  /** Resolves once the next write has reached the store. */
-  function asked(store: ThreeMembers): Promise<void> {
-    const original = store.decide.bind(store) as (...args: unknown[]) => Promise<unknown>
-    return new Promise((resolve) => {
-      Object.assign(store, {
-        decide: (...args: unknown[]) => {
-          const call = original(...args)
-          Object.assign(store, { decide: original })
-          resolve()
-          return call
-        }
-      })
-    })
+  /** Waits until the next write is in the leader's log. Then the leader steps down, and is elected again. */
+  async function interruptWrite(members: Members): Promise<void> {
+    const { lastIndex } = members.store(1).raftStatus
+    await members.until(() => members.store(1).raftStatus.lastIndex > lastIndex)
+    await members.loseLeader()
+    await members.elect(1)
   }
 
   test('RESP: a write with an unknown outcome and all later requests get no reply, and the connection closes', async () => {
-    const { store, connect } = await start()
+    const { members, connect } = await start()
     const raw = await connect()
     const answered = '+PONG\r\n$-1\r\n+OK\r\n'
     expect(
@@ -172,50 +167,49 @@ describe('a session', () => {
         answered
       )
     ).toBe(answered)
-    const proposed = asked(store)
     raw.send('*1\r\n$4\r\nPING\r\n*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n*1\r\n$4\r\nPING\r\n')
-    await proposed
-    store.loseLeader()
+    await interruptWrite(members)
     expect(await raw.rest()).toBe('+PONG\r\n')
     expect(await (await connect()).exchange('*1\r\n$4\r\nPING\r\n', '+PONG\r\n')).toBe('+PONG\r\n')
   })
 
   test('line protocol: the reply says that the outcome is unknown, and the connection stays open', async () => {
-    const { store, connect } = await start()
+    const { members, connect } = await start()
     const raw = await connect()
-    const proposed = asked(store)
     raw.send('PUT a 1\nPING\n')
-    await proposed
-    store.loseLeader()
+    await interruptWrite(members)
     const replies = '-TIMEOUT outcome unknown\n+PONG\n'
     expect((await raw.bytes(replies.length)).toString()).toBe(replies)
     expect(await raw.exchange('PUT a 2\nGET a\n', '+OK\n2\n')).toBe('+OK\n2\n')
   })
 
   test('without a leader the reply says so, and nothing is written', async () => {
-    const { store, connect } = await start()
+    const { members, connect } = await start()
     const [line, resp] = [await connect(), await connect()]
-    store.loseLeader({ keepsNone: true })
-    const said = '-NO_LEADER nobody leads\n'
-    expect(await line.exchange('PUT a 1\n', said)).toBe(said)
-    const down = '-CLUSTERDOWN nobody leads\r\n'
-    expect(await resp.exchange('*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n', down)).toBe(down)
-    store.elect()
+    await members.loseLeader()
+    const said = '-NO_LEADER There has been no leader for 2 s. Try again.\n'
+    const down = '-CLUSTERDOWN There has been no leader for 2 s. Try again.\r\n'
+    const replies = [line.exchange('PUT a 1\n', said), resp.exchange(respOf('SET', 'a', '1').toString(), down)]
+    await turns(50)
+    await timeOut(members)
+    expect(await Promise.all(replies)).toEqual([said, down])
+    await members.elect(1)
     expect(await line.exchange('GET a\n', '-NOT_FOUND\n')).toBe('-NOT_FOUND\n')
   })
 
   test('if another member leads, the reply has its address', async () => {
-    const { store, connect } = await start()
+    const { members, connect } = await start()
     const [line, resp] = [await connect(), await connect()]
-    const refuse = () => Promise.reject(new StoreError('NOT_LEADER', 'another member leads', '10.0.0.2:9000'))
-    Object.assign(store, { write: refuse, decide: refuse })
-    expect(await line.exchange('PUT a 1\n', '-NOT_LEADER 10.0.0.2:9000\n')).toBe('-NOT_LEADER 10.0.0.2:9000\n')
-    const readonly = "-READONLY You can't write against a read only replica. The leader is 10.0.0.2:9000.\r\n"
+    await members.quiet()
+    await members.loseLeader()
+    await members.elect(2)
+    expect(await line.exchange('PUT a 1\n', '-NOT_LEADER member-2:6379\n')).toBe('-NOT_LEADER member-2:6379\n')
+    const readonly = "-READONLY You can't write against a read only replica. The leader is member-2:6379.\r\n"
     expect(await resp.exchange('*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n', readonly)).toBe(readonly)
   })
 
   test.each([false, true])('a ClientStore executes no write twice (exactlyOnce: %s)', async (exactlyOnce) => {
-    const { store, server } = await start()
+    const { members, store, server } = await start()
     const random = randomOf(seedOf('clients over lost leaders'))
     const client = await Client.connect({
       ...server.address,
@@ -224,20 +218,17 @@ describe('a session', () => {
       exactlyOnce
     })
     const remote = await ClientStore.over(client)
-    closing.push(() => remote.close())
+    atEnd(() => remote.close())
     const all: Told[] = []
     for (let round = 0; round < 25; round++) {
       const calls = Array.from({ length: 1 + random.below(5) }, (_, i) => {
         const id = `${round}.${i}`
         return make(remote, id, random)
       })
-      if (random.below(2) === 0) {
-        await Promise.race([asked(store), Promise.all(calls)])
-        store.loseLeader()
-      }
+      if (random.below(2) === 0) await interruptWrite(members)
       all.push(...(await Promise.all(calls)))
     }
-    await store.quiet()
+    await members.quiet()
     await check(store, all)
     const outcomes = tally(all)
     expect(outcomes['done']).toBeGreaterThan(0)

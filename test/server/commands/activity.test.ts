@@ -5,9 +5,9 @@ import { expect, test } from 'vitest'
 import type { Caller } from '../../../server/commands/base/caller.ts'
 import { set } from '../../../server/commands/strings/set.ts'
 import type { ServerOptions } from '../../../server/server.ts'
+import { startCluster } from '../cluster/support/steered-cluster.ts'
 import { type Ask, connectTo } from '../support/ask.ts'
 import { databaseStore, FakeClock, served } from '../support/served.ts'
-import { servedGroup } from '../support/served-group.ts'
 import { usersWith } from '../support/users.ts'
 
 async function until(holds: () => boolean): Promise<void> {
@@ -205,13 +205,8 @@ test('only keys that reach their expiry time are reported as expired', async () 
 })
 
 async function cluster() {
-  const group = await servedGroup(1, () => ({ forwardsWrites: true }), new FakeClock())
-  const at = group.stores.findIndex((store) => store.status().role === 'LEADER')
-  return {
-    store: group.stores[at],
-    leader: group.serverAt(at),
-    follower: await connectTo(group.serverAt((at + 1) % 3).address)
-  }
+  const { group, leader, follower } = await startCluster(() => ({ forwardsWrites: true }))
+  return { store: group.members.store(leader), leader: group.server(leader), follower: await group.connect(follower) }
 }
 
 test('a follower with notifications gets the events of writes at the leader', async () => {
@@ -227,6 +222,6 @@ test('a forwarded write goes to the database that its connection selected', asyn
   const { store, follower } = await cluster()
   await follower('SELECT 7')
   await follower('SET a 1')
-  const valueIn = async (database: number) => (await store?.getEntries([Buffer.from('a')], database))?.[0]?.value
+  const valueIn = async (database: number) => (await store.getEntries([Buffer.from('a')], database))?.[0]?.value
   expect([await valueIn(0), await valueIn(7)]).toEqual([undefined, Buffer.from('1')])
 })

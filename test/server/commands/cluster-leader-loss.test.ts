@@ -1,16 +1,16 @@
 // What clients get while a cluster has no leader, and when a leader steps down.
 import { describe, expect, test } from 'vitest'
+import { ids } from '../cluster/support/served-members.ts'
+import { lead, startCluster } from '../cluster/support/steered-cluster.ts'
 import { expectReply } from '../support/ask.ts'
-import { lead, loseLeader, startCluster } from '../support/cluster-clients.ts'
 import { respOf } from '../support/raw-client.ts'
 import { turns } from '../support/turns.ts'
 
 describe('without a leader', () => {
   test('reads and writes wait for the next leader; followers then redirect writes to it', async () => {
     const { group, connect, leader, other, place } = await startCluster()
-    await loseLeader(group)
-    const at = [0, 1, 2]
-    const clients = await Promise.all(at.map(connect))
+    await group.members.loseLeader()
+    const clients = await Promise.all(ids.map(connect))
     for (const client of clients) client.send('PUT a 1\nPING\n')
     const reader = await connect(leader)
     reader.send(respOf('GET', 'a'))
@@ -19,7 +19,7 @@ describe('without a leader', () => {
     expect(reader.socket.bytesRead).toBe(0)
     await lead(group, other)
     for (const [i, client] of clients.entries()) {
-      const said = i === other ? '+OK\n+PONG\n' : `-NOT_LEADER ${place(other)}\n+PONG\n`
+      const said = ids[i] === other ? '+OK\n+PONG\n' : `-NOT_LEADER ${place(other)}\n+PONG\n`
       expect((await client.bytes(said.length)).toString()).toBe(said)
     }
     // The read and the write were not ordered, so both results are valid.
@@ -28,29 +28,29 @@ describe('without a leader', () => {
 
   test('requests fail after two seconds without a leader, and nothing is written', async () => {
     const { clock, group, connect, follower, leader } = await startCluster()
-    await loseLeader(group)
+    await group.members.loseLeader()
     const [line, resp, reader] = [await connect(follower), await connect(leader), await connect(follower)]
     line.send('PUT a 1\n')
     resp.send(respOf('SET', 'a', '1'))
     reader.send(Buffer.concat([respOf('GET', 'a'), respOf('GET', 'b')]))
-    while (group.stores.every((store) => store.held === 0)) await turns(1)
-    while (group.stores.reduce((sum, store) => sum + store.held, 0) < 3) await turns(1)
+    await turns(100)
     clock.pass(1)
     await turns(20)
     expect(line.socket.bytesRead + resp.socket.bytesRead).toBe(0)
     clock.pass(1)
-    const down = '-CLUSTERDOWN no leader is known\r\n'
-    const none = '-NO_LEADER no leader is known\n'
+    const down = '-CLUSTERDOWN There has been no leader for 2 s. Try again.\r\n'
+    const none = '-NO_LEADER There has been no leader for 2 s. Try again.\n'
     expect((await line.bytes(none.length)).toString()).toBe(none)
     expect((await resp.bytes(down.length)).toString()).toBe(down)
-    expect((await reader.bytes(2 * down.length)).toString()).toBe(down + down)
+    const unanswered = '-CLUSTERDOWN The leader has not answered for 2 s.\r\n'.repeat(2)
+    expect((await reader.bytes(unanswered.length)).toString()).toBe(unanswered)
     await lead(group, leader)
     await expectReply(await connect(leader), ['GET', 'a'], '$-1\r\n')
   })
 
   test('Sentinel and Cluster clients are told the last leader, and after a while that the cluster is down', async () => {
     const { clock, group, connect, leader, follower, place } = await startCluster()
-    await loseLeader(group)
+    await group.members.loseLeader()
     const [host, port] = place(leader).split(':') as [string, string]
     const address = `*2\r\n$${host.length}\r\n${host}\r\n$${port.length}\r\n${port}\r\n`
     const slots = `*1\r\n*5\r\n:0\r\n:16383\r\n*4\r\n$9\r\n${host}\r\n:${port}\r\n`
@@ -80,7 +80,7 @@ describe('a leader that steps down', () => {
     const [plain, subscriber] = [await connect(leader), await connect(leader)]
     await expectReply(plain, ['SET', 'a', '1'], '+OK\r\n')
     await expectReply(subscriber, ['SUBSCRIBE', 'news'], '*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n')
-    group.members.loseLeader({ keepsNone: true })
+    await group.members.loseLeader()
     expect(await plain.rest()).toBe('')
     expect(await subscriber.rest()).toBe('')
   })
@@ -90,7 +90,7 @@ describe('a leader that steps down', () => {
     const [cluster, line] = [await connect(leader), await connect(leader)]
     await expectReply(cluster, ['ASKING'], '+OK\r\n')
     expect(await line.exchange('PING\n', '+PONG\n')).toBe('+PONG\n')
-    group.members.loseLeader({ keepsNone: true })
+    await group.members.loseLeader()
     await lead(group, other)
     await expectReply(cluster, ['SET', 'foo', '1'], `-MOVED 12182 ${place(other)}\r\n`)
     expect(await line.exchange('PUT a 1\n', `-NOT_LEADER ${place(other)}\n`)).toBe(`-NOT_LEADER ${place(other)}\n`)
@@ -104,7 +104,7 @@ describe('a leader that steps down', () => {
       ['SUBSCRIBE', '+switch-master'],
       '*3\r\n$9\r\nsubscribe\r\n$14\r\n+switch-master\r\n:1\r\n'
     )
-    group.members.loseLeader({ keepsNone: true })
+    await group.members.loseLeader()
     await lead(group, other)
     const words = ['varve', place(leader), place(other)].join(' ').replaceAll(':', ' ')
     const message = `*3\r\n$7\r\nmessage\r\n$14\r\n+switch-master\r\n$${words.length}\r\n${words}\r\n`
@@ -121,11 +121,8 @@ describe('a leader that steps down', () => {
       for (const client of clients) await expectReply(client, ['PING'], '+PONG\r\n')
       for (const [i, client] of clients.entries()) client.send(requests[i] as Buffer)
       await turns(round)
-      while ((group.members.leaderAt ?? leader) === leader) {
-        group.members.loseLeader({ keepsNone: true })
-        await turns(5)
-        group.members.elect()
-      }
+      await group.members.loseLeader()
+      await group.members.elect(2, 3)
       for (const client of clients) expect(await client.rest()).toMatch(/^(|:\d+\r\n|\+OK\r\n|\$1\r\n1\r\n|\$-1\r\n)$/)
     }
   })
@@ -134,24 +131,11 @@ describe('a leader that steps down', () => {
     const { group, connect, leader } = await startCluster()
     const [cluster, line] = [await connect(leader), await connect(leader)]
     await expectReply(cluster, ['READONLY'], '+OK\r\n')
-    const proposed = new Promise<void>((resolve) => {
-      const { members } = group
-      let count = 0
-      for (const method of ['write', 'decide'] as const) {
-        const original = members[method].bind(members) as (...args: unknown[]) => Promise<unknown>
-        Object.assign(members, {
-          [method]: (...args: unknown[]) => {
-            const call = original(...args)
-            if (++count === 2) resolve()
-            return call
-          }
-        })
-      }
-    })
+    group.members.isolate(leader)
     cluster.send(Buffer.concat([respOf('PING'), respOf('INCR', 'n'), respOf('PING')]))
     line.send('PUT a 1\nPING\n')
-    await proposed
-    group.members.loseLeader({ keepsNone: true })
+    await turns(100)
+    await group.members.loseLeader()
     expect(await cluster.rest()).toBe('+PONG\r\n')
     const said = '-TIMEOUT outcome unknown\n+PONG\n'
     expect((await line.bytes(said.length)).toString()).toBe(said)

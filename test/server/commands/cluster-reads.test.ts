@@ -1,15 +1,11 @@
 // Reads on the members of a cluster, and the consistency that they have.
 import { describe, expect, test } from 'vitest'
 import type { ReadConsistency } from '../../../server/store/store.ts'
-import { seedOf } from '../../support/campaign.ts'
+import { startCluster } from '../cluster/support/steered-cluster.ts'
 import { expectReply } from '../support/ask.ts'
-import { startCluster } from '../support/cluster-clients.ts'
 import { MemoryStore } from '../support/memory-store.ts'
 import { type RawClient, respOf } from '../support/raw-client.ts'
 import { clientOf, served } from '../support/served.ts'
-import { servedGroup } from '../support/served-group.ts'
-
-const seed = seedOf('cluster')
 
 function readsWith(key: string, value: string) {
   const store = new MemoryStore()
@@ -49,22 +45,16 @@ test('reads have the configured consistency', async () => {
 describe('READONLY', () => {
   /** Starts a cluster whose stores return a recognizable value for local reads. */
   async function withReads(reads: ReadConsistency | undefined) {
-    const group = await servedGroup(seed, () => ({ ...(reads === undefined ? {} : { reads }) }))
     const asked: ReadConsistency[] = []
-    for (const store of group.stores) {
+    const { connect, leader } = await startCluster((_, store) => {
       const readsAt = (consistency: ReadConsistency) => {
         asked.push(consistency)
         return consistency.reads === 'local' ? readsWith('k', 'local') : store.reads
       }
       Object.assign(store, { readsAt })
-    }
-    // Servers choose the store for their reads when they start.
-    for (const at of [0, 1, 2]) {
-      await group.kill(at)
-      await group.restart(at)
-    }
-    await group.electAfter(10)
-    const client = await clientOf(group.serverAt(group.members.leaderAt as number))
+      return reads === undefined ? {} : { reads }
+    })
+    const client = await connect(leader)
     await client.exchange(respOf('SET', 'k', 'newest').toString(), '+OK\r\n')
     return { client, asked }
   }

@@ -2,9 +2,13 @@
 import { describe, expect, test } from 'vitest'
 import { nodeIdOf } from '../../../server/topology/node-id.ts'
 import { slotOf } from '../../../server/topology/slots.ts'
+import { lead, startCluster } from '../cluster/support/steered-cluster.ts'
 import { expectReply } from '../support/ask.ts'
-import { lead, readonlyOf, startCluster } from '../support/cluster-clients.ts'
 import { respOf } from '../support/raw-client.ts'
+
+/** The reply of a member that does not lead to a write of a plain Redis client. */
+const readonlyOf = (place: string) =>
+  `-READONLY You can't write against a read only replica. The leader is ${place}.\r\n`
 
 describe('a write on a follower', () => {
   test('line protocol: NOT_LEADER names the leader', async () => {
@@ -45,8 +49,8 @@ describe('a write on a follower', () => {
     }
   )
 
-  function firstReplyTo(request: string, at: number): string {
-    if (request === 'CLUSTER MYID') return `$40\r\n${nodeIdOf(`member-${at + 1}`)}\r\n`
+  function firstReplyTo(request: string, id: number): string {
+    if (request === 'CLUSTER MYID') return `$40\r\n${nodeIdOf(`${id}`)}\r\n`
     return request.startsWith('CLUSTER') ? `:${slotOf(Buffer.from('a'))}\r\n` : '+OK\r\n'
   }
 

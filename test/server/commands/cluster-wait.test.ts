@@ -1,7 +1,7 @@
 // WAIT, which counts the members that have the writes of the leader.
 import { expect, test } from 'vitest'
+import { startCluster } from '../cluster/support/steered-cluster.ts'
 import { expectReply } from '../support/ask.ts'
-import { startCluster } from '../support/cluster-clients.ts'
 import { respOf } from '../support/raw-client.ts'
 import { turns } from '../support/turns.ts'
 
@@ -18,7 +18,7 @@ test("WAIT returns the number of other members that have the leader's log, as so
 test('WAIT returns the number so far when its timeout has passed, and not before', async () => {
   const { clock, group, connect, leader, other } = await startCluster()
   const client = await connect(leader)
-  group.members.stop(other)
+  group.members.isolate(other)
   await expectReply(client, ['SET', 'a', '2'], '+OK\r\n')
   client.send(respOf('WAIT', '2', '2000'))
   await turns(50)
@@ -32,7 +32,7 @@ test('WAIT returns the number so far when its timeout has passed, and not before
 test('WAIT in a transaction returns at once', async () => {
   const { group, connect, leader, other } = await startCluster()
   const client = await connect(leader)
-  group.members.stop(other)
+  group.members.isolate(other)
   await expectReply(client, ['MULTI'], '+OK\r\n')
   await expectReply(client, ['SET', 'a', '3'], '+QUEUED\r\n')
   await expectReply(client, ['WAIT', '2', '0'], '+QUEUED\r\n')
@@ -50,10 +50,10 @@ test('a follower refuses WAIT', async () => {
 test('a client that disconnects during a WAIT without a timeout does not keep the server from stopping', async () => {
   const { group, connect, leader, other } = await startCluster()
   const client = await connect(leader)
-  group.members.stop(other)
+  group.members.isolate(other)
   client.send(respOf('WAIT', '2', '0'))
   await turns(20)
   client[Symbol.dispose]()
   // Stopping waits for the requests in progress.
-  await expect(group.serverAt(leader).stop(0)).resolves.toBeUndefined()
+  await expect(group.server(leader).stop(0)).resolves.toBeUndefined()
 })

@@ -1,22 +1,18 @@
 // The role of a member, and which connections may use the commands of the cluster.
 import { expect, test } from 'vitest'
-import { seedOf } from '../../support/campaign.ts'
+import { startCluster } from '../cluster/support/steered-cluster.ts'
 import { expectReply } from '../support/ask.ts'
-import { startCluster } from '../support/cluster-clients.ts'
 import { respOf } from '../support/raw-client.ts'
 import { clientOf, databaseStore, served } from '../support/served.ts'
-import { servedGroup } from '../support/served-group.ts'
 import { usersWith } from '../support/users.ts'
-
-const seed = seedOf('cluster')
 
 test('HELLO tells the role of the member', async () => {
   const { connect, leader, follower } = await startCluster()
-  for (const [at, role] of [
+  for (const [id, role] of [
     [leader, 'master'],
     [follower, 'replica']
   ] as const) {
-    const client = await connect(at)
+    const client = await connect(id)
     client.send(Buffer.concat([respOf('HELLO'), respOf('QUIT')]))
     const words = (await client.rest()).split('\r\n')
     expect(words[words.indexOf('mode') + 2]).toBe('cluster')
@@ -26,8 +22,8 @@ test('HELLO tells the role of the member', async () => {
 
 test('the commands for cluster clients need a login, but no role; those that change the cluster need a role', async () => {
   const users = () => usersWith('ada', '+@read ~a*')
-  const group = await servedGroup(seed, async () => ({ users: await users() }))
-  const client = await clientOf(group.serverAt(0))
+  const { group } = await startCluster(async () => ({ users: await users() }))
+  const client = await clientOf(group.server(1))
   const noAuth = '-NOAUTH Authentication required.\r\n'
   for (const words of ['SENTINEL MASTERS', 'CLUSTER SLOTS', 'READONLY', 'SUBSCRIBE +switch-master']) {
     await expectReply(client, words.split(' '), noAuth)

@@ -3,38 +3,37 @@ import { expect, test } from 'vitest'
 import { parseForwardRequest, parseForwardResponse } from '../../../server/forwarding/messages.ts'
 import { decodePeerMessage, encodePeerMessage } from '../../../server/peers/messages.ts'
 import { seedOf } from '../../support/campaign.ts'
+import { ids, type ServedMembers } from '../cluster/support/served-members.ts'
+import { startCluster } from '../cluster/support/steered-cluster.ts'
 import { peerAt } from '../support/ask.ts'
 import { randomOf } from '../support/random.ts'
 import type { RawClient } from '../support/raw-client.ts'
-import { type ServedGroup, servedGroup } from '../support/served-group.ts'
 
 const seed = seedOf('relay')
 
-async function peerOf(group: ServedGroup, at: number): Promise<RawClient> {
-  return peerAt({ port: group.serverAt(at).address.port })
-}
+const peerOf = (group: ServedMembers, id: number): Promise<RawClient> => peerAt(group.server(id).address)
 const messageOf = (channel: string, text: string) =>
   `*3\r\n$7\r\nmessage\r\n$${channel.length}\r\n${channel}\r\n$${text.length}\r\n${text}\r\n`
 const patternOf = (pattern: string, channel: string, text: string) =>
   `*4\r\n$8\r\npmessage\r\n$${pattern.length}\r\n${pattern}\r\n$${channel.length}\r\n${channel}\r\n$${text.length}\r\n${text}\r\n`
 
 test('a message reaches every subscriber of all members once; the reply counts the subscribers of one server', async () => {
-  const group = await servedGroup(seed)
-  const subscribers = await Promise.all([0, 1, 2].map((at) => peerOf(group, at)))
+  const { group } = await startCluster()
+  const subscribers = await Promise.all(ids.map((id) => peerOf(group, id)))
   for (const peer of subscribers) {
     await peer.reply('SUBSCRIBE', 'news')
     await peer.reply('PSUBSCRIBE', 'n*')
   }
-  for (const from of [0, 1, 2]) {
+  for (const from of ids) {
     const text = `from ${from} \x00\xff\r\n`
     expect(await (await peerOf(group, from)).reply('PUBLISH', 'news', Buffer.from(text, 'latin1'))).toBe(':2\r\n')
   }
-  const others = await peerOf(group, 0)
+  const others = await peerOf(group, 1)
   expect(await others.reply('PUBLISH', 'nobody', 'x')).toBe(':1\r\n')
   for (const peer of subscribers) {
     // Messages from different members may arrive in any order. A duplicate would arrive in place of the last message.
     const came = await peer.ask([], 7)
-    const sent = [0, 1, 2].flatMap((from) => {
+    const sent = ids.flatMap((from) => {
       const text = `from ${from} \x00\xff\r\n`
       return [messageOf('news', text), patternOf('n*', 'news', text)]
     })
@@ -44,10 +43,10 @@ test('a message reaches every subscriber of all members once; the reply counts t
 })
 
 test('an unreachable member is skipped without delay', async () => {
-  const group = await servedGroup(seed)
-  const [publisher, near, far] = await Promise.all([0, 1, 2].map((at) => peerOf(group, at)))
+  const { group } = await startCluster()
+  const [publisher, near, far] = await Promise.all(ids.map((id) => peerOf(group, id)))
   for (const peer of [near, far]) await (peer as RawClient).reply('SUBSCRIBE', 'news')
-  group.cutMessages.add('member-1 member-3')
+  group.cutMessages.add('1 3')
   expect(await (publisher as RawClient).reply('PUBLISH', 'news', 'lost')).toBe(':0\r\n')
   expect(await (near as RawClient).ask([], 1)).toEqual([messageOf('news', 'lost')])
   group.cutMessages.clear()
@@ -83,7 +82,7 @@ test('a peer message has long bytes once if its body has them several times', ()
 })
 
 test('invalid peer messages are dropped', async () => {
-  const group = await servedGroup(seed)
+  const { group } = await startCluster()
   const random = randomOf(seed)
   const request = { name: 'SET', args: [Buffer.from('k'), Buffer.from('v')] }
   const asked = { id: 1, run: 'r', user: 'default', language: 'resp', version: 2, requests: [request], watched: [] }
@@ -100,7 +99,7 @@ test('invalid peer messages are dropped', async () => {
     answered.body
   )
   const say = async (note: Buffer) => {
-    expect(group.stores[0]?.peerMessages.send('member-2', note, 2 ** 20)).toBe(true)
+    expect(group.view(1).peerMessages.send('2', note, 2 ** 20)).toBe(true)
     await group.members.quiet()
   }
   await say(Buffer.alloc(0))
@@ -120,6 +119,6 @@ test('invalid peer messages are dropped', async () => {
     }
     for (const other of [null, 1, 'x', [], [[]]]) await say(encodePeerMessage(kind, other))
   }
-  const peer = await peerOf(group, 1)
+  const peer = await peerOf(group, 2)
   expect(await peer.reply('PING')).toBe('+PONG\r\n')
 })

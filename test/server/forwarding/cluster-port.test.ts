@@ -2,26 +2,20 @@
 import { describe, expect, test } from 'vitest'
 import { parseConfig } from '../../../server/config/load.ts'
 import { clusterPortsOf } from '../../../server/start/cluster-port.ts'
-import { seedOf } from '../../support/campaign.ts'
+import { ids } from '../cluster/support/served-members.ts'
+import { lead, startCluster } from '../cluster/support/steered-cluster.ts'
 import { expectReply, peerAt } from '../support/ask.ts'
-import { lead } from '../support/cluster-clients.ts'
 import { type RawClient, respOf } from '../support/raw-client.ts'
-import { clientOf, FakeClock } from '../support/served.ts'
-import { servedGroup } from '../support/served-group.ts'
+import { clientOf, served } from '../support/served.ts'
 import { turns } from '../support/turns.ts'
 
-const seed = seedOf('cluster port')
-
 async function start(clusterPorts = [0]) {
-  const clock = new FakeClock()
-  const group = await servedGroup(seed, () => ({ clock, forwardsWrites: 'auto', clusterPorts }), clock)
+  const { clock, group, leader, follower, other } = await startCluster(() => ({ forwardsWrites: 'auto', clusterPorts }))
   await turns(100)
-  const leader = group.members.leaderAt as number
-  const [follower, other] = [0, 1, 2].filter((at) => at !== leader) as [number, number]
-  const portOf = (at: number) => group.serverAt(at).cluster?.ports.own as number
-  const plain = (at: number) => clientOf(group.serverAt(at))
-  const clustered = async (at: number) => {
-    return peerAt({ port: portOf(at) }, { allowHalfOpen: true })
+  const portOf = (id: number) => group.server(id).cluster?.ports.own as number
+  const plain = (id: number) => clientOf(group.server(id))
+  const clustered = async (id: number) => {
+    return peerAt({ port: portOf(id) }, { allowHalfOpen: true })
   }
   const moved = `-MOVED 12182 127.0.0.1:${portOf(leader)}\r\n`
   return { clock, group, leader, follower, other, portOf, plain, clustered, moved }
@@ -42,7 +36,7 @@ describe('a follower', () => {
 
   test('names the leader to the line protocol and to clients that ask for redirects', async () => {
     const { plain, follower, group, leader } = await start()
-    const place = `127.0.0.1:${group.ports[leader]}`
+    const place = `127.0.0.1:${group.port(leader)}`
     const refusal = `-NOT_LEADER ${place}\n`
     expect(await (await plain(follower)).exchange('PUT a 1\n', refusal)).toBe(refusal)
     expect(await repliesTo(await plain(follower), 'CLIENT CAPA redirect', 'SET a 1')).toContain(`-REDIRECT ${place}\r`)
@@ -72,7 +66,7 @@ describe('a follower', () => {
       await group.restart(other)
       await turns(100)
       const reply = await repliesTo(await plain(follower), `CLUSTER ${word}`)
-      for (const at of [0, 1, 2]) expect(reply).toContain(`:${portOf(at)}`)
+      for (const id of ids) expect(reply).toContain(`:${portOf(id)}`)
     }
   )
 })
@@ -89,14 +83,14 @@ test('SENTINEL MASTER waits while the former leader forwards a write', async () 
   const { plain, group, leader, follower, other, clock } = await start()
   await lead(group, other)
   const [writer, asking] = [await plain(leader), await plain(follower)]
-  group.cutMessages.add(`member-${other + 1} member-${leader + 1}`)
+  group.cutMessages.add(`${other} ${leader}`)
   writer.send(respOf('INCR', 'n'))
   await turns(100)
   const reply = repliesTo(asking, 'SENTINEL MASTER varve')
   await turns(100)
   expect(asking.socket.bytesRead).toBe(0)
   clock.pass(1)
-  expect(await reply).toContain(String(group.ports[other]))
+  expect(await reply).toContain(String(group.port(other)))
 })
 
 describe('a member that drains', () => {
@@ -104,7 +98,7 @@ describe('a member that drains', () => {
     const { plain, group, follower } = await start()
     const client = await plain(follower)
     await expectReply(client, ['MULTI'], '+OK\r\n')
-    void group.serverAt(follower).drain()
+    void group.server(follower).drain()
     await expectReply(client, ['INCR', 'n'], '+QUEUED\r\n')
     client.send(respOf('EXEC'))
     expect(await client.rest()).toBe('*1\r\n:1\r\n')
@@ -114,7 +108,7 @@ describe('a member that drains', () => {
     const { clustered, group, follower, moved, clock } = await start()
     const client = await clustered(follower)
     await expectReply(client, ['PING'], '+PONG\r\n')
-    const drained = group.serverAt(follower).drain()
+    const drained = group.server(follower).drain()
     for (const each of [client, client, await clustered(follower)]) await expectReply(each, ['INCR', 'foo'], moved)
     clock.pass(1)
     await drained
@@ -137,8 +131,10 @@ describe('the choice of the cluster port', () => {
   })
 
   test('a port that is taken is an error only if it is the last choice', async () => {
-    const taken = (await start()).portOf(0)
-    expect((await start([taken, 0])).portOf(0)).toBeGreaterThan(0)
+    const taken = (await served()).address.port
+    const { group, leader, portOf } = await start([taken, 0])
+    expect(portOf(leader)).toBeGreaterThan(0)
+    await group.close()
     await expect(start([taken])).rejects.toMatchObject({ code: 'EADDRINUSE', clusterPort: taken })
   })
 })

@@ -1,26 +1,20 @@
 // Tests writes that a follower forwards to the leader: the replies, the user's access, and that no write runs twice.
 import { describe, expect, test, vi } from 'vitest'
 import type { Users } from '../../../server/auth/users.ts'
-import type { ServerOptions } from '../../../server/server.ts'
 import { seedOf } from '../../support/campaign.ts'
-import { connectTo, expectReply } from '../support/ask.ts'
+import { ids, type OptionsOf, type ServedMembers } from '../cluster/support/served-members.ts'
+import { lead, startCluster } from '../cluster/support/steered-cluster.ts'
+import { expectReply } from '../support/ask.ts'
 import { randomOf } from '../support/random.ts'
 import { respOf } from '../support/raw-client.ts'
-import { clientOf, FakeClock } from '../support/served.ts'
-import { type ServedGroup, servedGroup } from '../support/served-group.ts'
+import type { FakeClock } from '../support/served.ts'
 import { turns } from '../support/turns.ts'
 import { usersWith } from '../support/users.ts'
 
 const seed = seedOf('forwarding')
 
-async function start(optionsOf: () => Promise<Partial<ServerOptions>> | Partial<ServerOptions> = () => ({})) {
-  const clock = new FakeClock()
-  const group = await servedGroup(seed, async () => ({ clock, forwardsWrites: true, ...(await optionsOf()) }), clock)
-  const leader = group.members.leaderAt as number
-  const [follower, other] = [0, 1, 2].filter((at) => at !== leader) as [number, number]
-  const connect = (at: number) => clientOf(group.serverAt(at))
-  return { clock, group, leader, follower, other, connect }
-}
+const start = (optionsOf?: OptionsOf) =>
+  startCluster(async (id, store) => ({ forwardsWrites: true, ...(await optionsOf?.(id, store)) }))
 
 /** Advances the clock second by second, with some turns of the event loop for each. */
 async function pass(clock: FakeClock, seconds: number): Promise<void> {
@@ -30,8 +24,7 @@ async function pass(clock: FakeClock, seconds: number): Promise<void> {
   }
 }
 
-const idOf = (at: number) => `member-${at + 1}`
-const cut = (group: ServedGroup, from: number, to: number) => void group.cutMessages.add(`${idOf(from)} ${idOf(to)}`)
+const cut = (group: ServedMembers, from: number, to: number) => void group.cutMessages.add(`${from} ${to}`)
 
 describe('a write on a follower', () => {
   test('runs in the order of its connection and is visible on all members', async () => {
@@ -60,9 +53,9 @@ describe('a write on a follower', () => {
     const line = await connect(other)
     const said = '+OK\n+OK\n-NOT_FOUND\n1.5\n'
     expect(await line.exchange('PUT p 1\nDELETE p\nGET p\nGET f\n', said)).toBe(said)
-    for (const at of [leader, follower, other]) {
-      const [found] = await (group.stores[at]?.getMany([Buffer.from('long')]) ?? [])
-      expect(found?.equals(value)).toBe(true)
+    for (const id of [leader, follower, other]) {
+      const [found] = await group.members.store(id).getMany([Buffer.from('long')])
+      expect(found && value.equals(found)).toBe(true)
     }
     await expectReply(client, 'SET b 1 XX EX', '-ERR syntax error\r\n')
   })
@@ -94,12 +87,9 @@ describe('a write on a follower', () => {
   ])('is refused if it is MIGRATE, after %s', async (first, refusal) => {
     const { clock, group, leader, follower } = await start()
     await pass(clock, 3)
-    const [client, atLeader] = [
-      await connectTo(group.serverAt(follower).address),
-      await connectTo(group.serverAt(leader).address)
-    ]
+    const [client, atLeader] = [await group.connect(follower), await group.connect(leader)]
     await client(first)
-    const migrate = `MIGRATE 127.0.0.1 ${group.serverAt(leader).address.port} a 1 1000`
+    const migrate = `MIGRATE 127.0.0.1 ${group.server(leader).address.port} a 1 1000`
     expect(await client(migrate)).toMatch(refusal)
     expect(await client('SET b 1')).toBe('+OK')
     expect(await atLeader(migrate)).toBe('+NOKEY')
@@ -154,7 +144,7 @@ describe('a write on a follower', () => {
     await expectReply(client, 'SET a 1', '-NOAUTH Authentication required.\r\n')
     await expectReply(client, 'AUTH ann ann', '+OK\r\n')
     await expectReply(client, 'SET a 1', '+OK\r\n')
-    const there = all[leader] as Users
+    const there = all[leader - 1] as Users
     const noKey = '-NOPERM this user has no permissions to access one of the keys used as arguments\r\n'
     await there.change(
       'ann',
@@ -196,7 +186,7 @@ describe('if the leader does not answer', () => {
     cut(group, leader, follower)
     client.send(respOf('INCR', 'n'))
     await turns(100)
-    group.members.transfer(other)
+    await lead(group, other)
     await turns(100)
     await pass(clock, 1)
     expect(await client.rest()).toBe('')
@@ -220,11 +210,11 @@ describe('if the leader does not answer', () => {
   test('because there is no leader, the write waits for the next one', async () => {
     const { group, leader, follower, other, connect } = await start()
     const clients = [await connect(follower), await connect(leader)]
-    group.members.loseLeader({ keepsNone: true })
+    await group.members.loseLeader()
     await turns(50)
     for (const client of clients) client.send(respOf('INCR', 'n'))
     await turns(50)
-    group.members.elect(other)
+    await group.members.elect(other)
     const replies = await Promise.all(clients.map(async (client) => (await client.bytes(4)).toString()))
     expect(replies.sort()).toEqual([':1\r\n', ':2\r\n'])
   })
@@ -236,7 +226,7 @@ describe('without a leader', () => {
     const client = await connect(follower)
     await expectReply(client, 'WATCH a', '+OK\r\n')
     await expectReply(client, 'MULTI', '+OK\r\n')
-    group.members.loseLeader({ keepsNone: true })
+    await group.members.loseLeader()
     await turns(50)
     client.send(respOf('EXEC'))
     await turns(50)
@@ -247,14 +237,14 @@ describe('without a leader', () => {
   test('a write that fails after this member becomes the leader has an unknown outcome and is not retried', async () => {
     const { group, other, connect } = await start()
     const client = await connect(other)
-    group.members.loseLeader({ keepsNone: true })
+    await group.members.loseLeader()
     await turns(50)
     client.send(respOf('INCR', 'n'))
     await turns(50)
-    const identityOf = vi.spyOn(group.serverAt(other).view.users, 'identityOf').mockImplementation(() => {
+    const identityOf = vi.spyOn(group.server(other).view.users, 'identityOf').mockImplementation(() => {
       throw new Error('lost on the way')
     })
-    group.members.elect(other)
+    await group.members.elect(other)
     expect(await client.rest()).toBe('')
     expect(identityOf).toHaveBeenCalledTimes(1)
   })
@@ -267,7 +257,7 @@ describe('a server that stops', () => {
     cut(group, leader, follower)
     client.send(respOf('INCR', 'n'))
     await turns(100)
-    await group.serverAt(follower).stop(1)
+    await group.server(follower).stop(1)
     expect(await client.rest()).toBe('')
     await expectReply(await connect(leader), 'GET n', '$1\r\n1\r\n')
   })
@@ -278,7 +268,7 @@ describe('a server that stops', () => {
     cut(group, follower, leader)
     client.send(respOf('INCR', 'n'))
     await turns(100)
-    await group.serverAt(follower).stop(1)
+    await group.server(follower).stop(1)
     expect(await client.rest()).toBe('')
     group.cutMessages.clear()
     await pass(clock, 1)
@@ -293,15 +283,15 @@ test('acknowledged writes run exactly once while leaders change and answers are 
   let unknown = 0
   let refused = 0
   let left = 300
-  const writer = async (at: number): Promise<void> => {
-    let client = await connect(at)
+  const writer = async (id: number): Promise<void> => {
+    let client = await connect(id)
     while (left-- > 0) {
       client.send(respOf('INCR', 'n'))
       const first = (await client.bytes(1)).toString()
       if (first === ':') acknowledged++
       else if (first === '') unknown++
       else refused++
-      if (first === '') client = await connect(at)
+      if (first === '') client = await connect(id)
       else while (!(await client.bytes(1)).equals(Buffer.from('\n')));
     }
   }
@@ -310,20 +300,21 @@ test('acknowledged writes run exactly once while leaders change and answers are 
     while (!isOver) {
       await turns(5 + random.below(20))
       const draw = random.below(10)
-      if (draw === 0) group.members.loseLeader()
-      else if (draw <= 3) cut(group, random.below(3), random.below(3))
+      if (draw === 0) {
+        await group.members.loseLeader()
+        await group.members.elect(random.pick(ids), ...ids)
+      } else if (draw <= 3) cut(group, random.pick(ids), random.pick(ids))
       else if (draw <= 6) group.cutMessages.clear()
       clock.pass(1)
     }
   }
   const troubled = trouble()
-  await Promise.all([0, 1, 2, 0, 1, 2].map(writer))
+  await Promise.all([...ids, ...ids].map(writer))
   isOver = true
   await troubled
   group.cutMessages.clear()
-  group.members.elect()
   await turns(100)
-  const [value] = await (group.stores[0]?.getMany([Buffer.from('n')]) ?? [])
+  const [value] = await group.members.store(1).getMany([Buffer.from('n')])
   const done = Number(value?.toString() ?? 0)
   console.log(`${acknowledged} acknowledged, ${unknown} unknown, ${refused} refused, ${done} done`)
   expect(acknowledged).toBeGreaterThan(100)
@@ -334,7 +325,7 @@ test('acknowledged writes run exactly once while leaders change and answers are 
 
 test('a forwarded transaction returns the replies of range reads', async () => {
   const { group, follower } = await start()
-  const ask = await connectTo(group.serverAt(follower).address)
+  const ask = await group.connect(follower)
   for (const line of ['MULTI', 'MSET a 1 b 2', 'KEYS *', 'KEYS c*', 'RANGE a b', 'DBSIZE']) await ask(line)
   expect(await ask('EXEC')).toBe('*5 +OK *2 $1 a $1 b *0 *2 $1 a $1 1 :2')
 })

@@ -1,14 +1,10 @@
 // When the subscribers of a member hear of a change of leader.
 import { expect, test } from 'vitest'
-import { seedOf } from '../../support/campaign.ts'
+import { lead, startCluster } from '../cluster/support/steered-cluster.ts'
 import { expectReply } from '../support/ask.ts'
-import { lead } from '../support/cluster-clients.ts'
 import { type RawClient, respOf } from '../support/raw-client.ts'
-import { clientOf, FakeClock } from '../support/served.ts'
-import { servedGroup } from '../support/served-group.ts'
+import { clientOf } from '../support/served.ts'
 import { turns } from '../support/turns.ts'
-
-const seed = seedOf('sentinel notices')
 
 /** Whether an event has arrived since the last call. */
 async function hasEvent(client: RawClient): Promise<boolean> {
@@ -19,21 +15,17 @@ async function hasEvent(client: RawClient): Promise<boolean> {
 }
 
 async function changeLeader({ isHandingOver = true, forwardsWrites = true } = {}) {
-  const clock = new FakeClock()
-  const group = await servedGroup(seed, () => ({ clock, forwardsWrites }), clock)
-  const former = group.members.leaderAt as number
-  const [follower, next] = [0, 1, 2].filter((at) => at !== former) as [number, number]
+  const { clock, group, leader: former, follower, other: next } = await startCluster(() => ({ forwardsWrites }))
   const subscribe = async (...patterns: string[]) => {
-    const client = await clientOf(group.serverAt(follower))
+    const client = await clientOf(group.server(follower))
     client.send(respOf('PSUBSCRIBE', ...patterns))
     await hasEvent(client)
     return client
   }
   const [nodeRedis, other] = [await subscribe('switch-master', '+slave'), await subscribe('+slave')]
-  Object.assign(group.stores[former] ?? {}, { isHandingOver })
-  await group.members.quiet()
+  if (isHandingOver) await group.view(former).transferLeadership(String(next))
   await lead(group, next)
-  const writer = await clientOf(group.serverAt(next))
+  const writer = await clientOf(group.server(next))
   const busySecond = async () => {
     await expectReply(writer, ['SET', 'a', '1'], '+OK\r\n')
     await turns(100)

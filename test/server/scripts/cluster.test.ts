@@ -1,23 +1,14 @@
 // Scripts and shard channels in a cluster.
 import { describe, expect, test, vi } from 'vitest'
-import { seedOf } from '../../support/campaign.ts'
-import { connectTo } from '../support/ask.ts'
+import { startCluster } from '../cluster/support/steered-cluster.ts'
 import { requestOf } from '../support/raw-client.ts'
-import { databaseStore, FakeClock } from '../support/served.ts'
-import { servedGroup } from '../support/served-group.ts'
+import { databaseStore } from '../support/served.ts'
 import { longPrefix, neverBusy, patient, start, threads } from './support.ts'
 
-const seed = seedOf('scripts in a cluster')
-
 async function startGroup(forwardsWrites: boolean) {
-  const clock = new FakeClock()
-  const group = await servedGroup(seed, () => ({ clock, forwardsWrites, ...patient }), clock)
-  const connect = (offset: number) => {
-    const server = group.serverAt(((group.members.leaderAt as number) + offset) % 3)
-    neverBusy(server)
-    return connectTo(server.address)
-  }
-  return { leader: await connect(0), follower: await connect(1) }
+  const { group, leader, follower } = await startCluster(() => ({ forwardsWrites, ...patient }))
+  for (const id of [leader, follower]) neverBusy(group.server(id))
+  return { leader: await group.connect(leader), follower: await group.connect(follower) }
 }
 
 describe.each(threads)('on the %s thread', (_, prefix) => {

@@ -1,4 +1,5 @@
-// Runs the tests of the store's guarantees with all kinds of stores.
+// Runs the tests of the store's guarantees with a database and with clients. cluster/member/member.test.ts runs them
+// with members.
 
 import { join } from 'node:path'
 import { Client } from '../../../server/client/client.ts'
@@ -8,9 +9,8 @@ import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import type { Store } from '../../../server/store/store.ts'
 import { seedOf } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
-import { MemberStore } from '../support/member-store.ts'
+import { Members } from '../cluster/support/members.ts'
 import { storeContract } from '../support/store-contract.ts'
-import { ThreeMembers } from '../support/three-members.ts'
 
 async function database() {
   const directory = scratch()
@@ -21,20 +21,9 @@ async function database() {
   return { store, close }
 }
 
-const members = async () => {
-  const store = new ThreeMembers(seedOf('three members'))
-  return { store, close: () => store.close() }
-}
-
-/** The leader of three members, as its own server sees it. */
-const leader = async () => {
-  const members = new ThreeMembers(seedOf('three members'))
-  const endpoint = { host: '127.0.0.1', port: 0, tls: false }
-  const store = new MemberStore(
-    { members, endpoints: [endpoint, endpoint, endpoint], dispatchers: new Map(), cutMessages: new Set() },
-    members.leaderAt as number
-  )
-  return { store, close: () => store.close() }
+async function leaderOfThree() {
+  const members = await Members.start(3, seedOf('three members'), { hasManualTicks: true })
+  return { store: await members.elected(), close: () => members.close(), nowMs: () => members.wallMs }
 }
 
 /** A client of a server in this process, whose store is another one. */
@@ -54,11 +43,9 @@ const clientOf = (open: () => Promise<{ store: Store; close: () => Promise<void>
     await server.stop()
     await behind.close()
   }
-  return { store, close }
+  return { ...behind, store, close }
 }
 
 storeContract('a database', { open: database, pins: true })
-storeContract('three members', { open: members, pins: true })
-storeContract('a member that leads', { open: leader, pins: true })
 storeContract('a client of a database', { open: clientOf(database), pins: false })
-storeContract('a client of three members', { open: clientOf(members), pins: false })
+storeContract('a client of three members', { open: clientOf(leaderOfThree), pins: false })

@@ -19,11 +19,16 @@ export async function databaseStore(path = scratch()): Promise<DatabaseStore> {
   return store
 }
 
-/** Starts a server on a port that the system chooses. An internal error of the server fails the test. */
+/** Starts a server, by default on a port that the system chooses. An internal error of the server fails the test. */
 export async function served(options: Partial<ServerOptions> = {}): Promise<Server> {
   const faults: unknown[] = []
   const store = options.store ?? new MemoryStore()
-  const server = await Server.listen({ ...options, store, port: 0, onFault: (error) => faults.push(error) })
+  const server = await Server.listen({
+    ...options,
+    store,
+    port: options.port ?? 0,
+    onFault: (error) => faults.push(error)
+  })
   atEnd(async () => {
     await server.stop()
     expect(faults).toEqual([])

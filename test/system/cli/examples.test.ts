@@ -17,8 +17,8 @@ import { wordsOf } from '../../../server/protocol/shell-words.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { type LocalServer, startServer } from '../../server/cli/support/local-server.ts'
 import { type MockRedis, mockRedis } from '../../server/cli/support/mock-redis.ts'
+import { startCluster } from '../../server/cluster/support/steered-cluster.ts'
 import { ServedShards } from '../../server/shards/support/served-shards.ts'
-import { type ServedGroup, serveGroup } from '../../server/support/served-group.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { blocksOf, pages } from '../../support/pages.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
@@ -33,7 +33,6 @@ const bucket = pathToFileURL(join(work, 'bucket')).href
 const home = join(work, 'home')
 let server: LocalServer
 /** The cluster for the examples of `varve cluster`. */
-let group: ServedGroup
 let redis: MockRedis
 let env: Readonly<Record<string, string>>
 let before = ''
@@ -41,11 +40,6 @@ let before = ''
 beforeAll(async () => {
   server = await startServer({ password })
   redis = await mockRedis({ keys: [{ key: 'from', value: 'Redis' }] })
-  group = await serveGroup(1, async () => {
-    const users = new Users()
-    await users.seed('root', Buffer.from(password))
-    return { users }
-  })
   env = {
     HOME: home,
     XDG_CONFIG_HOME: join(home, 'config'),
@@ -60,7 +54,6 @@ beforeAll(async () => {
 afterAll(async () => {
   process.chdir(before)
   await server[Symbol.asyncDispose]()
-  await group.close()
   redis[Symbol.dispose]()
   directory[Symbol.dispose]()
 })
@@ -163,9 +156,14 @@ async function runExample(example: string): Promise<Ended> {
 
 /** Runs the example on the first of three members, which is the leader. */
 async function runAtFirst(example: string): Promise<Ended> {
-  if (group.members.leaderAt !== 0) group.members.transfer(0)
-  await group.members.quiet()
-  return await runHere(`${example.replace(/ --port \d+/, '')} --port ${group.ports[0]}`, '')
+  const { group, leader } = await startCluster(async () => {
+    const users = new Users()
+    await users.seed('root', Buffer.from(password))
+    return { users }
+  })
+  return await runHere(`${example.replace(/ --port \d+/, '')} --port ${group.port(leader)}`, '').finally(() =>
+    group.close()
+  )
 }
 
 async function runStage(stage: string, piped: string): Promise<Ended> {

@@ -1,11 +1,13 @@
 // Runs unmodified clients of Redis Cluster and Redis Sentinel with three servers whose leader is lost repeatedly. The
 // clients must find the new leader without an error for the program.
 import { readFileSync } from 'node:fs'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
+import { systemClock } from '../../../server/net/clock.ts'
+import { ids, type OptionsOf, type ServedMembers } from '../../server/cluster/support/served-members.ts'
+import { startCluster } from '../../server/cluster/support/steered-cluster.ts'
 import { makeCertificates } from '../../server/support/certificates.ts'
 import { type Access, clients, Worker } from '../../server/support/programs.ts'
 import { randomOf } from '../../server/support/random.ts'
-import { type OptionsOf, type ServedGroup, servedGroup } from '../../server/support/served-group.ts'
 import { usersWith } from '../../server/support/users.ts'
 import { campaign, report, seedOf } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
@@ -19,24 +21,27 @@ const aTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve
 const comeBackTurnsMax = 20_000
 
 /** The leader is killed or only loses leadership. After a while without a leader, another member leads. */
-async function failOver(group: ServedGroup, isKilled: boolean, turns: number): Promise<void> {
-  const led = group.members.leaderAt as number
+async function failOver(group: ServedMembers, isKilled: boolean, turns: number): Promise<void> {
+  const led = group.members.leader?.id as number
+  const store = group.members.store(led)
   if (isKilled) await group.kill(led)
-  else {
-    group.members.loseLeader({ keepsNone: true })
-    // Some clients have reconnected to the old leader, which is still the last known one.
-    for (let i = 0; i < comeBackTurnsMax && group.stores[led]?.held === 0; i++) await aTurn()
+  await group.members.loseLeader()
+  if (!isKilled) {
+    // Some clients reconnect to the old leader, which is still the last known one, and their writes wait there.
+    using waits = vi.spyOn(store.leadership, 'whenReady')
+    for (let i = 0; i < comeBackTurnsMax && waits.mock.calls.length === 0; i++) await aTurn()
   }
-  while (group.members.leaderAt === undefined || group.members.leaderAt === led) {
-    if (group.members.leaderAt === led) group.members.loseLeader({ keepsNone: true })
-    await group.electAfter(turns)
-  }
+  for (let i = 0; i < turns; i++) await aTurn()
+  await group.members.elect(...ids.filter((id) => id !== led))
   if (isKilled) await group.restart(led)
 }
 
 async function runFailovers(name: string, seed: number, optionsOf: OptionsOf, access: Access): Promise<void> {
   const random = randomOf(seed)
-  const group = await servedGroup(random.below(2 ** 32), optionsOf)
+  const { group } = await startCluster(async (id, store) => ({
+    clock: systemClock,
+    ...(await optionsOf(id, store))
+  }))
   const workers: Worker[] = []
   for (const [name, connect] of clients) {
     const program = await connect(group.ports, access)

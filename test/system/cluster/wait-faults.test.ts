@@ -211,7 +211,7 @@ describe('a change of leader', () => {
       await cluster.server(1).cluster?.view.transferLeadership('2')
       await ask(2, 'RPUSH jobs a b')
       expect(await Promise.all(all.map(({ done }) => done))).toEqual([popped('jobs', 'a'), popped('jobs', 'b')])
-      expect(await all[0]?.client('BLPOP jobs 0')).toBe('-REDIRECT member-2:6379')
+      expect(await all[0]?.client('BLPOP jobs 0')).toBe(`-REDIRECT ${cluster.address(2)}`)
     }
   )
 

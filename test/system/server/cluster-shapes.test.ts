@@ -4,6 +4,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Wire } from '../../../server/cli/connection/wire.ts'
 import { ReplyError, ReplyParser, type ReplyValue } from '../../../server/protocol/resp-replies.ts'
 import { slotOf } from '../../../server/topology/slots.ts'
+import type { ServedMembers } from '../../server/cluster/support/served-members.ts'
+import { startCluster } from '../../server/cluster/support/steered-cluster.ts'
 import { randomOf } from '../../server/support/random.ts'
 import { RawClient, requestOf } from '../../server/support/raw-client.ts'
 import {
@@ -14,7 +16,6 @@ import {
   startSentinel
 } from '../../server/support/redis-server.ts'
 import { atEnd } from '../../server/support/served.ts'
-import { type ServedGroup, servedGroup } from '../../server/support/served-group.ts'
 import { seedOf } from '../../support/campaign.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 
@@ -81,9 +82,9 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
     })
     afterAll(() => redis.stop())
 
-    async function both(): Promise<{ theirs: Wire; ours: Wire; group: ServedGroup }> {
-      const group = await servedGroup(seed)
-      const leader = group.ports[group.members.leaderAt as number] as number
+    async function both(): Promise<{ theirs: Wire; ours: Wire; group: ServedMembers }> {
+      const { group } = await startCluster()
+      const leader = group.port(group.members.leader?.id as number)
       return { theirs: await wireOf(redis.port), ours: await wireOf(leader), group }
     }
 
@@ -189,10 +190,10 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       for (const server of [sentinel, replica, master]) await server?.stop()
     })
 
-    async function both(theirs: RedisServer, at: (group: ServedGroup) => number) {
-      const group = await servedGroup(seed)
+    async function both(theirs: RedisServer, at: (group: ServedMembers) => number) {
+      const { group } = await startCluster()
       const peer = await RawClient.connect({ path: theirs.path })
-      const ours = await RawClient.connect({ port: group.ports[at(group)] as number })
+      const ours = await RawClient.connect({ port: group.port(at(group)) })
       atEnd(() => {
         peer[Symbol.dispose]()
         ours[Symbol.dispose]()
@@ -206,8 +207,8 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       }
       return { group, ask }
     }
-    const leaderOf = (group: ServedGroup) => group.members.leaderAt as number
-    const followerOf = (group: ServedGroup) => (leaderOf(group) + 1) % 3
+    const leaderOf = (group: ServedMembers) => group.members.leader?.id as number
+    const followerOf = (group: ServedMembers) => (leaderOf(group) % 3) + 1
 
     test.each([2, 3])('SENTINEL, RESP%i', async (version) => {
       const { ask, group } = await both(sentinel, followerOf)
@@ -217,7 +218,7 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
         ['text', 'text'],
         ['text', 'text']
       ])
-      expect((address[1] as ReplyValue[]).map(textOf)).toEqual(['127.0.0.1', String(group.ports[leaderOf(group)])])
+      expect((address[1] as ReplyValue[]).map(textOf)).toEqual(['127.0.0.1', String(group.port(leaderOf(group)))])
       for (const words of [
         ['GET-MASTER-ADDR-BY-NAME', 'nobody'],
         ['MASTER', 'nobody'],
@@ -272,7 +273,7 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       const { ask, group } = await both(replica, followerOf)
       const [theirRole, ourRole] = (await ask('ROLE')) as [ReplyValue[], ReplyValue[]]
       expect(shapeOf(ourRole)).toEqual(shapeOf(theirRole))
-      const port = group.ports[leaderOf(group)]
+      const port = group.port(leaderOf(group))
       expect(ourRole.map(textOf).slice(0, 4)).toEqual(['slave', '127.0.0.1', String(port), 'connected'])
       const [theirs, ours] = (await ask('INFO', 'replication')).map((text) => fieldsOf(textOf(text))) as [
         Fields,

@@ -2,8 +2,10 @@
 // test can cut. Nothing runs in another thread and all clocks are virtual, so a seed determines a run on any machine.
 //
 // Time is counted in turns of the event loop: a tick passes as soon as no job and no message is left, or after many
-// busy turns. So time also passes, with all heartbeats delivered, while a test waits for a socket or a thread. Only one
-// cluster can run at a time, because it replaces the timers of the engine.
+// busy turns. So time also passes, with all heartbeats delivered, while a test waits for a socket or a thread. With
+// `hasManualTicks` it passes only when the test says so.
+//
+// Only one cluster can run at a time, because it replaces the timers of the engine.
 import native from '#native'
 import { Disk } from '../../../../lib/disk/fs.ts'
 import {
@@ -18,7 +20,7 @@ import {
 import type { StoredMembership } from '../../../../server/cluster/member/log/log.ts'
 import { ClusterMember } from '../../../../server/cluster/member/member.ts'
 import { emptyMembership } from '../../../../server/cluster/raft/membership.ts'
-import type { InstallSnapshot, NodeId, PeerMessage } from '../../../../server/cluster/raft/types.ts'
+import { type InstallSnapshot, type NodeId, none, type PeerMessage } from '../../../../server/cluster/raft/types.ts'
 import { turn } from '../../../../server/net/turn.ts'
 import { EngineTime } from '../../../../server/simulation/production/engine-time.ts'
 import { Machine } from '../../../lib/support/machine.ts'
@@ -26,6 +28,7 @@ import { Machine } from '../../../lib/support/machine.ts'
 /** Each member has a path of its own, because errors name the files. */
 const directoryOf = ({ id }: Pick<Node, 'id'>): string => `/data${id}`
 const tickMs = 25
+export const heartbeatTicks = 2
 const epochMs = 1_700_000_000_000
 /** More turns than a member or a server needs to react to an input with a job or a message. */
 const idleTurnsPerTick = 4
@@ -44,6 +47,10 @@ interface Node {
 export interface MembersOptions {
   /** Divides the members into several clusters of this size. */
   readonly groupSize?: number
+  /** No tick passes unless the test calls `tick`. Jobs and messages still run. */
+  readonly hasManualTicks?: boolean
+  /** The address of a member for clients. */
+  readonly addressOf?: (id: NodeId) => string
   readonly reads?: 'safe' | 'lease'
   /** Replaces the monotonic clock of the members, which by default follows the ticks. */
   readonly nowMs?: () => number
@@ -75,6 +82,9 @@ export class Members {
   readonly #running: Promise<void>
   #isClosed = false
   #hasDelivered = false
+  #busyTurns = 0
+  /** Unless it is undefined, the pre-votes of all other members are lost. */
+  #onlyCandidate: NodeId | undefined
   #shipped = 0
   #isStill = true
   ticks = 0
@@ -109,6 +119,8 @@ export class Members {
     }
     for (let id = 1; id <= count; id += groupSize) members.store(id).campaignFirst()
     members.#isStill = false
+    // The members compare their clocks at the first tick. Calls that need the time wait for that.
+    if (options.hasManualTicks === true) members.tick()
     return members
   }
 
@@ -148,6 +160,8 @@ export class Members {
       const worked = await Promise.all(this.nodes.map(({ machine }) => machine.advance()))
       idle = worked.includes(true) || this.#hasDelivered ? 0 : idle + 1
       this.#hasDelivered = false
+      if (idle === 0) this.#busyTurns++
+      if (this.#options.hasManualTicks === true) continue
       if (idle < idleTurnsPerTick && ++turns < busyTurnsPerTick) continue
       this.tick()
       idle = 0
@@ -170,7 +184,7 @@ export class Members {
   async until(isSo: () => boolean): Promise<void> {
     const end = this.ticks + 400
     while (!isSo()) {
-      if (this.ticks > end) throw new Error('it never came to be so')
+      if (this.ticks > end || this.#isClosed) throw new Error('it never came to be so')
       await new Promise((resolve) => setImmediate(resolve))
     }
   }
@@ -183,6 +197,36 @@ export class Members {
   async elected(): Promise<ClusterMember> {
     await this.until(() => this.leader !== undefined)
     return this.leader?.store as ClusterMember
+  }
+
+  /** Resolves when no job and no message is left, or earlier if `isEnough` holds. */
+  async quiet(isEnough = (): boolean => false): Promise<void> {
+    for (let before = -1; before !== this.#busyTurns && !isEnough(); ) {
+      before = this.#busyTurns
+      for (let i = 0; i < idleTurnsPerTick; i++) await new Promise((resolve) => setImmediate(resolve))
+    }
+  }
+
+  /** All members enter a new term without a leader, as after a failed election. None wins an election until `elect`. */
+  async loseLeader(): Promise<void> {
+    this.#onlyCandidate = none
+    const term = 1 + Math.max(...this.nodes.map(({ store }) => store?.raftStatus.term ?? 0))
+    for (const { id, store } of this.nodes)
+      store?.receive([{ kind: 'voteResponse', from: (id % this.nodes.length) + 1, to: id, term, reject: true }])
+    await this.until(() => this.nodes.every(({ store }) => (store?.raftStatus.term ?? term) >= term))
+  }
+
+  /** If there is no leader, these members campaign one after the other. Throws if none has a log that can win. */
+  async elect(...ids: readonly NodeId[]): Promise<void> {
+    const hasLeader = (): boolean => this.leader !== undefined
+    for (const id of ids) {
+      if (hasLeader()) break
+      this.#onlyCandidate = id
+      this.node(id).store?.campaignFirst()
+      await this.quiet(hasLeader)
+    }
+    if (!hasLeader()) throw new Error(`None of the members ${ids} was elected.`)
+    this.#onlyCandidate = undefined
   }
 
   async up(node: Node): Promise<void> {
@@ -198,7 +242,7 @@ export class Members {
       member,
       config: {
         electionTicks: 20,
-        heartbeatTicks: 2,
+        heartbeatTicks,
         electionSeed: this.#seed * 100 + id * 10 + node.lives,
         readIdStart: node.lives * 2 ** 32,
         messageBytesMax: 1 << 20,
@@ -219,7 +263,7 @@ export class Members {
       },
       isOutdated: (peer) => this.outdated.has(peer),
       onClock: (of, offsetMs) => void this.clockReports.push({ by: id, of, offsetMs }),
-      addressOf: (member) => `member-${member}:6379`,
+      addressOf: this.#options.addressOf ?? ((member) => `member-${member}:6379`),
       nowMs: this.#options.nowMs ?? (() => this.#time.nowMs),
       freeBytes: () => this.#options.freeBytes?.(id) ?? Number.POSITIVE_INFINITY,
       atEnd: (call) => turn.atEnd(call),
@@ -321,6 +365,10 @@ export class Members {
     for (const { machine } of this.nodes) machine.release()
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
   /** Flushes all applied entries to tables and removes them from the log. */
   async cutLog({ member }: Node, index: number): Promise<void> {
     if (member === undefined) throw new Error('it is down')
@@ -350,6 +398,7 @@ export class Members {
   #send(messages: readonly PeerMessage[]): void {
     const byPeer = new Map<NodeId, PeerMessage[]>()
     for (const message of messages) {
+      if (message.kind === 'preVote' && message.from !== (this.#onlyCandidate ?? message.from)) continue
       const to = byPeer.get(message.to)
       if (to === undefined) byPeer.set(message.to, [message])
       else to.push(message)

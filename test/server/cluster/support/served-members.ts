@@ -1,5 +1,7 @@
 // ServedMembers: a server with real sockets on each of three members in memory (members.ts). The clocks of the servers
-// follow the ticks of the members.
+// follow the ticks of the members, unless the test has a clock of its own (steered-cluster.ts).
+
+import type { ClusterMember } from '../../../../server/cluster/member/member.ts'
 import { memberListOf } from '../../../../server/cluster/member/membership/member-list.ts'
 import { MemberView } from '../../../../server/cluster/member/view.ts'
 import type { NodeId } from '../../../../server/cluster/raft/types.ts'
@@ -8,10 +10,10 @@ import { peerMessageKindOf } from '../../../../server/peers/messages.ts'
 import type { Server, ServerOptions } from '../../../../server/server.ts'
 import { connectTo } from '../../support/ask.ts'
 import { atEnd, served } from '../../support/served.ts'
-import { Members, type MembersOptions } from './members.ts'
+import { heartbeatTicks, Members, type MembersOptions } from './members.ts'
 
 const tickMs = 25
-const ids = [1, 2, 3]
+export const ids = [1, 2, 3]
 
 export class TickClock implements ServerClock {
   #nowMs = 1_700_000_000_000
@@ -44,48 +46,81 @@ export class TickClock implements ServerClock {
 /** Returns true to keep a peer message, which `deliver` then delivers late. */
 export type Interceptor = (message: { from: NodeId; to: NodeId; kind: string; deliver: () => void }) => boolean
 
+/** It is called for each start of a server, so that servers do not share objects by accident. */
+export type OptionsOf = (id: NodeId, store: ClusterMember) => Promise<Partial<ServerOptions>> | Partial<ServerOptions>
+
+export interface ServedMembersOptions extends MembersOptions {
+  /** The version of the cluster. */
+  readonly version?: number
+  /** By default the system chooses them. */
+  readonly ports?: readonly number[]
+}
+
+/** One start of a member's server. */
+interface Incarnation {
+  readonly view: MemberView
+  readonly clock: TickClock
+  server?: Server
+}
+
 export class ServedMembers {
   readonly members: Members
+  readonly ports: number[]
+  /** The directions in which the servers cannot send peer messages, as "from to". Raft's messages still pass. */
+  readonly cutMessages = new Set<string>()
   intercepts: Interceptor = () => false
-  readonly #servers: ReadonlyMap<NodeId, Server>
+  readonly #version: number
+  readonly #optionsOf: OptionsOf
+  readonly #incarnations = new Map<NodeId, Incarnation>()
+  #closed: Promise<void> | undefined
 
-  private constructor(members: Members, servers: ReadonlyMap<NodeId, Server>) {
+  private constructor(
+    members: Members,
+    { version = 1, ports = [0, 0, 0] }: ServedMembersOptions,
+    optionsOf: OptionsOf
+  ) {
     this.members = members
-    this.#servers = servers
+    this.ports = [...ports]
+    this.#version = version
+    this.#optionsOf = optionsOf
   }
 
-  /** Member 1 leads, and the servers have run for two seconds. All is closed at the end of the test. */
+  /** Member 1 leads, and two seconds have passed unless the ticks are manual. All is closed at the end of the test. */
   static async start(
     seed: number,
-    { version = 1, ...options }: MembersOptions & { readonly version?: number } = {},
-    serverOptions: Partial<ServerOptions> = {}
+    options: ServedMembersOptions = {},
+    server: Partial<ServerOptions> | OptionsOf = {}
   ): Promise<ServedMembers> {
-    const views = new Map<NodeId, MemberView>()
-    const clocks = new Map<NodeId, TickClock>()
+    let started: ServedMembers | undefined
+    const incarnationOf = (id: NodeId) => (started === undefined ? undefined : started.#incarnations.get(id))
     const members = await Members.start(ids.length, seed, {
       ...options,
-      onRole: (id) => views.get(id)?.changed(),
-      onTick: (id) => clocks.get(id)?.tick()
+      addressOf: (id) => started?.address(id) ?? '',
+      onRole: (id) => incarnationOf(id)?.view.changed(),
+      onTick: (id) => incarnationOf(id)?.clock.tick()
     })
-    atEnd(() => members.close())
+    started = new ServedMembers(members, options, typeof server === 'function' ? server : () => server)
+    atEnd(() => started.close())
     await members.elected()
-    const servers = new Map<NodeId, Server>()
-    const started = new ServedMembers(members, servers)
-    for (const id of ids) {
-      const store = members.store(id)
-      const clock = new TickClock()
-      const view = viewOf(started, id, clock, views, version)
-      clocks.set(id, clock)
-      views.set(id, view)
-      store.cluster = view
-      servers.set(id, await served({ store, clock, forwardsWrites: 'auto', ...serverOptions }))
-    }
-    await started.pass(2)
+    for (const id of ids) await started.#serve(id)
+    await (options.hasManualTicks === true ? members.quiet() : started.pass(2))
     return started
   }
 
   server(id: NodeId): Server {
-    return this.#servers.get(id) as Server
+    return this.#incarnations.get(id)?.server as Server
+  }
+
+  view(id: NodeId): MemberView {
+    return this.#incarnations.get(id)?.view as MemberView
+  }
+
+  port(id: NodeId): number {
+    return this.ports[id - 1] as number
+  }
+
+  address(id: NodeId): string {
+    return `127.0.0.1:${this.port(id)}`
   }
 
   connect(id: NodeId): ReturnType<typeof connectTo> {
@@ -95,40 +130,64 @@ export class ServedMembers {
   pass(seconds: number): Promise<void> {
     return this.members.pass((seconds * 1_000) / tickMs)
   }
-}
 
-function viewOf(
-  cluster: ServedMembers,
-  id: NodeId,
-  clock: TickClock,
-  views: ReadonlyMap<NodeId, MemberView>,
-  version: number
-): MemberView {
-  const { members } = cluster
-  const store = members.store(id)
-  const memberList = ids.map((one) => ({
-    id: one,
-    name: `${one}`,
-    addresses: { peer: [], client: [`member-${one}:6379`] }
-  }))
-  return new MemberView({
-    clusterId: 'lakes',
-    ownId: id,
-    members: () => memberList,
-    memberList: () => ({ ...memberListOf(undefined), version }),
-    status: () => store.raftStatus,
-    applied: () => store.status().commitIndex,
-    isConnected: (to) => !members.isCut(id, to),
-    lastLeader: () => store.leadership.lastLeader,
-    clock,
-    tls: false,
-    transfer: (to) => store.handover.begin(to),
-    sendPeerMessage: (to, message) => {
-      if (members.isCut(id, to)) return false
-      const bytes = Buffer.from(message)
-      const deliver = () => views.get(to)?.peerMessageReceived(id, bytes)
-      if (!cluster.intercepts({ from: id, to, kind: String(peerMessageKindOf(bytes)), deliver })) setImmediate(deliver)
-      return true
+  /** Ends a member and its server. The connections of its clients break. */
+  async kill(id: NodeId): Promise<void> {
+    const { server } = this.#incarnations.get(id) ?? {}
+    this.#incarnations.delete(id)
+    await Promise.all([server?.stop(0), this.members.down(this.members.node(id))])
+  }
+
+  /** Starts a killed member on its data and its port, and lets the leader send it a heartbeat. */
+  async restart(id: NodeId): Promise<void> {
+    await this.members.up(this.members.node(id))
+    await this.#serve(id)
+    for (let i = 0; i < heartbeatTicks; i++) this.members.tick()
+  }
+
+  close(): Promise<void> {
+    this.#closed ??= Promise.all(ids.map((id) => this.kill(id))).then(() => this.members.close())
+    return this.#closed
+  }
+
+  async #serve(id: NodeId): Promise<void> {
+    const store = this.members.store(id)
+    const clock = new TickClock()
+    const options = { store, clock, port: this.port(id), ...(await this.#optionsOf(id, store)) }
+    const incarnation: Incarnation = {
+      clock,
+      view: this.#makeView(id, options.clock ?? clock, options.tls !== undefined)
     }
-  })
+    this.#incarnations.set(id, incarnation)
+    store.cluster = incarnation.view
+    incarnation.server = await served({ forwardsWrites: 'auto', ...options })
+    this.ports[id - 1] = incarnation.server.address.port
+  }
+
+  #makeView(id: NodeId, clock: ServerClock, tls: boolean): MemberView {
+    const { members } = this
+    const store = members.store(id)
+    const isConnected = (to: NodeId): boolean => !members.isCut(id, to) && members.node(to).store !== undefined
+    return new MemberView({
+      clusterId: 'c0ffee00'.repeat(4),
+      ownId: id,
+      members: () =>
+        ids.map((one) => ({ id: one, name: `node${one}`, addresses: { peer: [], client: [this.address(one)] } })),
+      memberList: () => ({ ...memberListOf(undefined), version: this.#version }),
+      status: () => store.raftStatus,
+      applied: () => store.status().commitIndex,
+      isConnected,
+      lastLeader: () => store.leadership.lastLeader,
+      clock,
+      tls,
+      transfer: (to) => store.handover.begin(to),
+      sendPeerMessage: (to, message) => {
+        if (!isConnected(to) || this.cutMessages.has(`${id} ${to}`)) return false
+        const bytes = Buffer.from(message)
+        const deliver = () => this.#incarnations.get(to)?.view.peerMessageReceived(id, bytes)
+        if (!this.intercepts({ from: id, to, kind: String(peerMessageKindOf(bytes)), deliver })) setImmediate(deliver)
+        return true
+      }
+    })
+  }
 }
