@@ -1,11 +1,11 @@
-// Entries in a map: the reference for the engine, and the data of the stores in memory.
+// Entries in a map: the reference for the engine, and the data of MemoryStore.
 
 import { contains, rangeAfter } from '../../../lib/base/key-ranges.ts'
 import type { Entry, Pair } from '../../../lib/base/source.ts'
 import type { Write } from '../../../lib/engine/write/workspace/write-set.ts'
 import { databaseIndexes, type Key, type Snapshot } from '../../../server/store/store.ts'
 
-export interface Batch {
+interface Batch {
   readonly writes: readonly Write[]
   readonly order?: readonly number[] | undefined
 }

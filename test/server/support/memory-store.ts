@@ -1,11 +1,30 @@
 // A store in a map for tests of connections. It counts its calls, can delay them and can be told to fail.
-import { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
-import { type DecisionOutcome, runDecision } from '../../../server/store/decisions.ts'
-import type { Decision, Snapshot, StoreStatus } from '../../../server/store/store.ts'
-import { Entries } from './entries.ts'
-import { MockStore } from './mock-store.ts'
+// It has no log of changes and no engine.
 
-export class MemoryStore extends MockStore {
+import { randomBytes } from 'node:crypto'
+import type { Spans } from '../../../lib/base/spans.ts'
+import { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
+import type { ChangeLog } from '../../../server/store/change-log.ts'
+import { Changes } from '../../../server/store/changes.ts'
+import { writesAt } from '../../../server/store/databases.ts'
+import { type DecisionOutcome, runDecision, writeDecision } from '../../../server/store/decisions.ts'
+import { PinnedDatabase, readEntries, readValues } from '../../../server/store/reading.ts'
+import type {
+  Decision,
+  Key,
+  Reads,
+  Snapshot,
+  Store,
+  StoreOperation,
+  StoreStatus,
+  SystemRecords,
+  WriteObserver
+} from '../../../server/store/store.ts'
+import { Watches } from '../../../server/store/watches.ts'
+import type { ClusterView } from '../../../server/topology/view.ts'
+import { Entries } from './entries.ts'
+
+export class MemoryStore implements Store {
   /** For each read of a state, the number of its keys. */
   readonly lookups: number[] = []
   /** For each decision that writes, the number of its writes. */
@@ -15,6 +34,36 @@ export class MemoryStore extends MockStore {
   #index = 0
   #writeFailure: Error | undefined
   #gate: Promise<void> | undefined
+
+  readonly changes = new Changes()
+  readonly watches = new Watches()
+  readonly writeObservers = new Set<WriteObserver>()
+  readonly databases = {
+    directory: '',
+    allowsCollections: true,
+    prepareCollections: async () => {},
+    nameOf: String,
+    randomBytes,
+    summaries: async () => [],
+    flush: async () => {}
+  }
+  readonly #records = new Map<string, unknown>()
+
+  readonly records: SystemRecords = {
+    list: async (prefix) => [...this.#records].filter(([key]) => key.startsWith(prefix)).sort(),
+    put: async (key, value) => void this.#records.set(key, value),
+    del: async (key) => void this.#records.delete(key)
+  }
+
+  readonly reads: Reads = {
+    isCurrent: false,
+    barrier: () => this.#gate,
+    getRespEncoded: () => undefined,
+    latest: () => this.#source(false),
+    snapshot: () => this.#source(true),
+    pin: async () => this.#source(true),
+    recover: async () => false
+  }
 
   set(key: string, value: string | Buffer): void {
     this.#entries.apply({
@@ -42,11 +91,7 @@ export class MemoryStore extends MockStore {
     this.#writeFailure = error
   }
 
-  protected barrier(): Promise<void> | undefined {
-    return this.#gate
-  }
-
-  protected source(isSnapshot: boolean): Snapshot {
+  #source(isSnapshot: boolean): Snapshot {
     const source = (isSnapshot ? this.#entries.copy() : this.#entries).source(Date.now())
     let lookup: number | undefined
     const get: Snapshot['get'] = (space, key, wantsValue) => {
@@ -79,4 +124,40 @@ export class MemoryStore extends MockStore {
   }
 
   async close(): Promise<void> {}
+
+  get cluster(): ClusterView | undefined {
+    return undefined
+  }
+
+  get changeLog(): ChangeLog {
+    throw new Error('this store has no log of changes')
+  }
+
+  readsAt(): Reads {
+    return this.reads
+  }
+
+  getMany(keys: readonly Key[]) {
+    return readValues(this.reads, keys)
+  }
+
+  getEntries(keys: readonly Key[], database = 0) {
+    return readEntries(this.reads, keys, database)
+  }
+
+  pin(database = 0) {
+    return new PinnedDatabase(this.reads, database)
+  }
+
+  write(operations: readonly StoreOperation[]): Promise<void> {
+    return this.decide(writeDecision(operations))
+  }
+
+  putZeroCopy(puts: Spans): Promise<void> {
+    return this.write(writesAt(puts) as StoreOperation[])
+  }
+
+  discard(): void {}
+
+  engineStats(): undefined {}
 }
