@@ -10,7 +10,7 @@ import { inRoot, run } from './support/project.mjs'
 helpIfAsked(import.meta.url)
 
 // The declarations of the adapters need the types of other packages than the build tools, which `npm start` installs.
-const hasPackages = ['typescript', 'abstract-level'].every((name) => existsSync(inRoot('node_modules', name)))
+const hasPackages = ['typescript-native', 'abstract-level'].every((name) => existsSync(inRoot('node_modules', name)))
 
 if (!hasPackages && /\bdev\b/.test(process.env.npm_config_omit ?? '')) {
   console.log('varve: development packages are omitted, so nothing is built. "npm run build" installs them and builds.')

@@ -95,10 +95,18 @@ export async function writeModules(report) {
 
 export async function writeDeclarations() {
   const emitted = (source) => join(allDeclarations, source.replace(/\.ts$/, '.d.ts'))
-  // tsc records which files it has already written. If some of them are missing, that record is wrong.
-  if (!sourceFiles().map(emitted).every(existsSync)) rmSync(join(scratch, 'dist.tsbuildinfo'), { force: true })
-  const options = ['--emitDeclarationOnly', '--noCheck', '--pretty', 'false', '--outDir', allDeclarations]
-  if (!(await runQuietly(process.execPath, [toolPath('tsc'), '-p', 'tsconfig.json', ...options]))) {
+  rmSync(allDeclarations, { recursive: true, force: true })
+  const options = [
+    '--emitDeclarationOnly',
+    '--noCheck',
+    '--incremental',
+    'false',
+    '--pretty',
+    'false',
+    '--outDir',
+    allDeclarations
+  ]
+  if (!(await runQuietly(process.execPath, [toolPath('tsc-native'), '-p', 'tsconfig.json', ...options]))) {
     throw new SetupError('TypeScript could not write the declarations; see above.')
   }
   const written = new Set()

@@ -5,7 +5,7 @@ import { inRoot, scratch } from '../support/project.mjs'
 import { runNpm, SetupError } from './run.mjs'
 
 /** The development packages without which nothing can be built. */
-const buildTools = ['node-gyp', 'rolldown', 'tar', 'typescript', 'uplot', 'wasmoon-lua5.1']
+const buildTools = ['node-gyp', 'rolldown', 'tar', 'uplot', 'wasmoon-lua5.1']
 
 /** The part of package.json that decides what is installed. */
 export function manifestOf({ isComplete }) {

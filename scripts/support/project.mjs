@@ -70,7 +70,6 @@ const toolFiles = {
   'cmake-js': 'cmake-js/bin/cmake-js',
   'node-gyp': 'node-gyp/bin/node-gyp.js',
   prebuildify: 'prebuildify/bin.js',
-  tsc: 'typescript/bin/tsc',
   'tsc-native': 'typescript-native/bin/tsc',
   vitest: 'vitest/vitest.mjs'
 }
