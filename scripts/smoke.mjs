@@ -6,6 +6,7 @@
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import ts from 'typescript'
 import { helpIfAsked } from './support/help.mjs'
 import {
   CheckError,
@@ -162,6 +163,26 @@ const compilers = [
   { type: 'commonjs', module: 'commonjs', moduleResolution: 'node10' }
 ]
 
+/** The declarations of JavaScript and Node.js. They are large, so they are parsed only once, and not checked themselves. */
+const isOfPlatform = (path) => /\/node_modules\/(typescript|@types\/node|undici-types)\//.test(path)
+const platformFiles = new Map()
+
+function compilerHost(options) {
+  const host = ts.createCompilerHost(options)
+  const getSourceFile = (path, how) => {
+    if (!isOfPlatform(path)) return host.getSourceFile(path, how)
+    const key = `${how.impliedNodeFormat} ${path}`
+    if (!platformFiles.has(key)) platformFiles.set(key, host.getSourceFile(path, how))
+    return platformFiles.get(key)
+  }
+  return {
+    ...host,
+    getSourceFile,
+    getCurrentDirectory: () => user,
+    jsDocParsingMode: ts.JSDocParsingMode.ParseForTypeErrors
+  }
+}
+
 function compile({ type, ...how }, source = typed) {
   const compilerOptions = {
     target: 'es2023',
@@ -169,17 +190,26 @@ function compile({ type, ...how }, source = typed) {
     strict: true,
     exactOptionalPropertyTypes: true,
     noUncheckedIndexedAccess: true,
-    skipLibCheck: false,
     noEmit: true,
     types: ['node'],
     typeRoots: [inRoot('node_modules', '@types')],
     ...how
   }
   writeFileSync(join(user, 'use.ts'), source)
-  writeFileSync(join(user, 'tsconfig.json'), JSON.stringify({ compilerOptions, files: ['use.ts'] }))
   const manifest = JSON.parse(readFileSync(join(user, 'package.json'), 'utf8'))
   writeFileSync(join(user, 'package.json'), JSON.stringify({ ...manifest, type }))
-  runIn(user, process.execPath, [inRoot('node_modules', 'typescript', 'bin', 'tsc'), '-p', user])
+  const { options, errors } = ts.convertCompilerOptionsFromJson(compilerOptions, user)
+  const host = compilerHost(options)
+  const program = ts.createProgram([join(user, 'use.ts')], options, host)
+  errors.push(
+    ...program.getOptionsDiagnostics(),
+    ...program.getSyntacticDiagnostics(),
+    ...program.getGlobalDiagnostics()
+  )
+  for (const file of program.getSourceFiles()) {
+    if (!isOfPlatform(file.fileName)) errors.push(...program.getSemanticDiagnostics(file))
+  }
+  if (errors.length > 0) throw new CheckError(ts.formatDiagnostics(errors, host))
 }
 
 function judge(tarball) {
