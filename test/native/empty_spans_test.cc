@@ -6,6 +6,7 @@
 
 #include "core/read/scan.h"
 #include "read_support.h"
+#include "seed.h"
 #include "wal_support.h"
 
 namespace varve::empty_spans_test {
@@ -189,14 +190,8 @@ class Trial {
 };
 
 using EmptySpansModel = ::testing::TestWithParam<uint64_t>;
-// A seed takes ten times as long under AddressSanitizer.
-#if defined(__SANITIZE_ADDRESS__)
-constexpr uint64_t kSeeds = 3;
-#else
-constexpr uint64_t kSeeds = 12;
-#endif
 
-INSTANTIATE_TEST_SUITE_P(Seeds, EmptySpansModel, ::testing::Range<uint64_t>(1, kSeeds + 1));
+INSTANTIATE_TEST_SUITE_P(Seeds, EmptySpansModel, ::testing::Range<uint64_t>(1, SeedCount(12) + 1));
 
 TEST_P(EmptySpansModel, ScansAgreeWithAModel) { Trial(GetParam()).Run(); }
 

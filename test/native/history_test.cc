@@ -4,6 +4,7 @@
 #include "core/compaction/jobs.h"
 #include "core/table/level_cursor.h"
 #include "history_model.h"
+#include "seed.h"
 
 namespace varve::history_test {
 namespace {
@@ -297,7 +298,7 @@ class History {
 
 TEST(History, ReadsAgreeWithAModelWhateverIsFlushedCompactedAndMoved) {
   int flushes = 0, compactions = 0, moves = 0;
-  for (uint64_t seed = 1; seed <= 30; ++seed) {
+  for (uint64_t seed = 1; seed <= SeedCount(30); ++seed) {
     SCOPED_TRACE(seed);
     History history(seed);
     ASSERT_NO_FATAL_FAILURE(history.Run(2000));

@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <random>
 
+#include "seed.h"
 #include "wal_support.h"
 
 namespace varve::wal_crash_test {
@@ -339,13 +340,11 @@ class CrashRuns {
   std::vector<std::string> recyclable_;
 };
 
-// VARVE_SEED=n runs only this seed, VARVE_SEEDS=n runs the first n seeds.
+// VARVE_SEED is the first seed, and VARVE_SEEDS their number.
 void RunSeeds(bool raft) {
-  const char* one = std::getenv("VARVE_SEED");
-  const char* many = std::getenv("VARVE_SEEDS");
-  const uint64_t first = one != nullptr ? std::stoull(one) : 1;
-  const uint64_t last = one != nullptr ? first : many != nullptr ? std::stoull(many) : 300;
-  for (uint64_t seed = first; seed <= last && !::testing::Test::HasFailure(); ++seed) {
+  const char* count = std::getenv("VARVE_SEEDS");
+  const uint64_t end = TestSeed() + (count != nullptr ? std::stoull(count) : SeedCount(300));
+  for (uint64_t seed = TestSeed(); seed < end && !::testing::Test::HasFailure(); ++seed) {
     SCOPED_TRACE("VARVE_SEED=" + std::to_string(seed));
     CrashRuns(seed, raft).Run(12);
   }
