@@ -10,6 +10,7 @@
 #   VARVE_ADDON      builds varve.node too (always on under cmake-js)
 #   VARVE_TESTS      builds varve_tests when GoogleTest and test/native/*_test.cc are there
 #   VARVE_UNITS      compiles many sources as one unit, as binding.gyp does, which is several times faster
+#   VARVE_CHECK      adds the target varve_check_units; no other target can be built then
 #   VARVE_WERROR     warnings are errors
 cmake_minimum_required(VERSION 3.18)
 project(varve LANGUAGES CXX)
@@ -19,8 +20,9 @@ option(VARVE_COVERAGE "Count executed lines for gcov" OFF)
 option(VARVE_ADDON "Build the addon" OFF)
 option(VARVE_TESTS "Build the tests of the core" ON)
 option(VARVE_UNITS "Compile many sources as one unit" OFF)
+option(VARVE_CHECK "Only check that the sources compile" OFF)
 option(VARVE_WERROR "Treat warnings as errors" OFF)
-if(DEFINED CMAKE_JS_VERSION)
+if(DEFINED CMAKE_JS_VERSION OR VARVE_CHECK)
   set(VARVE_ADDON ON)
   set(VARVE_TESTS OFF)
 endif()
@@ -75,9 +77,14 @@ else()
   endif()
 endif()
 
+# Only the core has to be fast. With a sanitizer, optimizing the tests and the binding takes longer than running them.
+# This is a target, because its options must come after those of varve_flags.
+add_library(varve_unoptimized INTERFACE)
+target_compile_options(varve_unoptimized INTERFACE -O0)
+
 if(VARVE_UNITS)
   set(core_units --units=${CMAKE_BINARY_DIR}/units/core)
-  set(binding_units --units=${CMAKE_BINARY_DIR}/units/binding)
+  set(binding_units --units=${CMAKE_BINARY_DIR}/units/binding --one)
 endif()
 
 # The core is built without exceptions, as the addon is. It keeps type information here: the undefined-behaviour
@@ -88,31 +95,36 @@ target_link_libraries(varve_core PUBLIC varve_flags)
 if(NOT MSVC)
   target_compile_options(varve_core PRIVATE -fno-exceptions)
 endif()
+if(VARVE_SANITIZE)
+  # Zstandard otherwise inlines many copies of its loops, each of which takes long to instrument.
+  set_source_files_properties(native/core/block/zstd.cc PROPERTIES COMPILE_DEFINITIONS ZSTD_NO_INLINE)
+endif()
 
 if(VARVE_TESTS)
   find_package(GTest QUIET)
   file(GLOB test_sources RELATIVE ${CMAKE_SOURCE_DIR} CONFIGURE_DEPENDS test/native/*_test.cc)
+  if(VARVE_SANITIZE STREQUAL "thread")
+    # These start no thread. Other such tests stay, because ThreadSanitizer also checks the order of their locks.
+    foreach(name block coding compression crc32c filter hash history range_tombstones status table_damage wal_crash
+                 wal_damage wal_format)
+      list(REMOVE_ITEM test_sources test/native/${name}_test.cc)
+    endforeach()
+  endif()
   if(GTest_FOUND AND test_sources)
     add_executable(varve_tests ${test_sources})
     target_include_directories(varve_tests PRIVATE test/native)
     # Not __FILE__, which is relative to the build directory under some compiler caches.
     target_compile_definitions(varve_tests PRIVATE "VARVE_FIXTURES=\"${CMAKE_CURRENT_SOURCE_DIR}/test/fixtures\"")
-    # Each test file has a namespace of its own, so any of them can share a unit.
-    set_target_properties(varve_tests PROPERTIES UNITY_BUILD ${VARVE_UNITS} UNITY_BUILD_BATCH_SIZE 11)
-    target_link_libraries(varve_tests PRIVATE varve_core GTest::gtest GTest::gtest_main)
-    # It is the core that has to be quick. Under AddressSanitizer, optimizing GoogleTest's macros takes five times as long as
-    # compiling them; under ThreadSanitizer it is running the tests that takes longest.
-    set(optimization -Og)
-    if(VARVE_SANITIZE MATCHES "address" OR VARVE_COVERAGE)
-      set(optimization -O0)
-    elseif(VARVE_SANITIZE)
-      set(optimization -O1)
-    endif()
-    if(NOT MSVC)
-      # The options of a linked target come after those of varve_flags.
-      add_library(varve_test_flags INTERFACE)
-      target_compile_options(varve_test_flags INTERFACE ${optimization})
-      target_link_libraries(varve_tests PRIVATE varve_test_flags)
+    # Each test file has a namespace of its own, so any of them can share a unit. Every unit compiles
+    # GoogleTest's templates again, so there are only two.
+    list(LENGTH test_sources count)
+    math(EXPR half "(${count} + 1) / 2")
+    set_target_properties(varve_tests PROPERTIES UNITY_BUILD ${VARVE_UNITS} UNITY_BUILD_BATCH_SIZE ${half})
+    target_link_libraries(varve_tests PRIVATE varve_flags varve_core GTest::gtest GTest::gtest_main)
+    if(VARVE_SANITIZE)
+      target_link_libraries(varve_tests PRIVATE varve_unoptimized)
+    elseif(NOT MSVC)
+      target_compile_options(varve_tests PRIVATE -Og)
     endif()
   else()
     message(STATUS "varve_tests is left out: GoogleTest or test/native/*_test.cc is not there")
@@ -141,15 +153,40 @@ if(VARVE_ADDON)
   list(TRANSFORM above_core REPLACE "^native/" "")
   varve_sources(binding_sources ${binding_units} ${above_core})
   add_library(varve SHARED ${binding_sources} ${CMAKE_JS_SRC})
-  target_link_libraries(varve PRIVATE varve_core varve_addon_flags ${CMAKE_JS_LIB})
+  target_link_libraries(varve PRIVATE varve_flags varve_core varve_addon_flags ${CMAKE_JS_LIB})
+  if(VARVE_SANITIZE)
+    target_link_libraries(varve PRIVATE varve_unoptimized)
+  endif()
   set_target_properties(varve PROPERTIES PREFIX "" SUFFIX ".node")
   if(APPLE)
     target_link_options(varve PRIVATE -undefined dynamic_lookup)
   endif()
+endif()
 
-  # Each source must compile alone, or it would lack an include in another unit. All sources must compile as one unit,
-  # or two of them would define the same name in some unit.
+# Each source must compile alone, or it would lack an include in another unit. All sources must compile as one unit,
+# or two of them would define the same name in some unit.
+if(VARVE_CHECK)
   varve_sources(one_unit --units=${CMAKE_BINARY_DIR}/units/all --one)
-  add_library(varve_check_units OBJECT EXCLUDE_FROM_ALL ${one_unit} ${each_source})
+  set_source_files_properties(${one_unit} ${each_source} PROPERTIES COMPILE_OPTIONS -fsyntax-only)
+  # That option writes no object file, without which make would check unchanged sources again.
+  list(APPEND CMAKE_CXX_COMPILE_OBJECT "<CMAKE_COMMAND> -E touch <OBJECT>")
+  add_library(varve_check_units OBJECT)
   target_link_libraries(varve_check_units PRIVATE varve_flags varve_addon_flags)
+
+  # A source gets only precompiled headers that it includes before any code, so they cannot hide a missing include.
+  set(remaining ${each_source})
+  foreach(group functional-memory-mutex-string-vector memory-mutex-string-vector memory-string-vector memory-string)
+    string(REPLACE "-" ";" headers ${group})
+    execute_process(COMMAND ${NODE_COMMAND} scripts/support/leading-includes.mjs "${headers}" ${remaining}
+                    WORKING_DIRECTORY ${CMAKE_SOURCE_DIR} OUTPUT_VARIABLE members COMMAND_ERROR_IS_FATAL ANY)
+    if(members)
+      list(REMOVE_ITEM remaining ${members})
+      list(TRANSFORM headers REPLACE ".+" "<\\0>")
+      add_library(${group} OBJECT ${members})
+      target_link_libraries(${group} PRIVATE varve_flags varve_addon_flags)
+      target_precompile_headers(${group} PRIVATE ${headers})
+      add_dependencies(varve_check_units ${group})
+    endif()
+  endforeach()
+  target_sources(varve_check_units PRIVATE ${one_unit} ${remaining})
 endif()

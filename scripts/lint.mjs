@@ -30,8 +30,7 @@ const checks = {
     title: 'types of lib/ and server/, then of everything (tsc)',
     skipInFix: true,
     run: () =>
-      runTool('tsc-native', ['-p', 'tsconfig.json', '--noEmit', '--tsBuildInfoFile', '.setup/lint.tsbuildinfo']) ||
-      runTool('tsc-native', ['-p', 'tsconfig.test.json'])
+      runTool('tsc-native', ['-p', 'tsconfig.json', '--noEmit']) || runTool('tsc-native', ['-p', 'tsconfig.test.json'])
   },
   tidy: {
     title: 'layers, banned calls, documents and packaging (test/tidy.test.ts)',
@@ -58,11 +57,7 @@ const checks = {
     tool: 'cmake',
     skipInFix: true,
     run: () =>
-      buildWithCMake(
-        inRoot('build-dev', 'units'),
-        { CMAKE_BUILD_TYPE: 'Debug', CMAKE_CXX_FLAGS_DEBUG: '-O0', VARVE_ADDON: 'ON', VARVE_TESTS: 'OFF' },
-        'varve_check_units'
-      )
+      buildWithCMake(inRoot('build-dev', 'units'), { CMAKE_BUILD_TYPE: 'None', VARVE_CHECK: 'ON' }, 'varve_check_units')
   }
 }
 

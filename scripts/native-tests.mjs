@@ -1,11 +1,12 @@
 // Builds and runs the tests of the native core (CMake and GoogleTest) in build-dev/<variant>/.
 //
-//   node scripts/native-tests.mjs                                 with optimization, without sanitizers
+//   npm run test:native                                           with optimization, without sanitizers
 //   node scripts/native-tests.mjs --sanitize=address,undefined    or --sanitize=thread
 //   node scripts/native-tests.mjs --debug                         without optimization, with all debug symbols
 //   node scripts/native-tests.mjs --valgrind                      under valgrind, which finds memory errors and leaks
 //   node scripts/native-tests.mjs --coverage                      counts executed lines for scripts/coverage.mjs
 //   … --addon          also builds build-dev/<variant>/varve.node (load it with VARVE_NATIVE_BINDING)
+//   … --short          the slowest random tests try a quarter of their seeds
 //   … --no-run         only builds
 //   … --filter=Wal*    runs only matching tests, as --gtest_filter does
 //
@@ -29,6 +30,7 @@ const { values: options } = parseArgs({
     debug: { type: 'boolean', default: false },
     valgrind: { type: 'boolean', default: false },
     addon: { type: 'boolean', default: false },
+    short: { type: 'boolean', default: false },
     run: { type: 'boolean', default: true },
     filter: { type: 'string', default: '*' }
   },
@@ -91,12 +93,8 @@ const valgrind = [
 /** GoogleTest runs one test at a time, so a run of all tests is divided among processes. */
 const shards = options.filter === '*' ? availableParallelism() : 1
 
-/** These suites start no thread, so ThreadSanitizer can find nothing in them, and they would take most of its time. */
-const singleThreaded = ['Hash', 'History', 'WalCrash', 'WalDamageTest', '*/TableDamageTest', '*/EmptySpansModel']
-const filter =
-  options.sanitize === 'thread' && options.filter === '*'
-    ? `-${singleThreaded.map((suite) => `${suite}.*`).join(':')}`
-    : options.filter
+/** This slow suite starts no thread. CMakeLists.txt leaves whole files of that kind out for ThreadSanitizer. */
+const filter = options.sanitize === 'thread' && options.filter === '*' ? '-*/EmptySpansModel.*' : options.filter
 
 async function runShard(shard) {
   const result = join(directory, `result-${shard}.json`)
@@ -108,6 +106,7 @@ async function runShard(shard) {
     stdio: 'inherit',
     env: {
       ...process.env,
+      ...(options.short && { VARVE_SHORT: '1' }),
       GTEST_TOTAL_SHARDS: String(shards),
       GTEST_SHARD_INDEX: String(shard),
       ASAN_OPTIONS: 'detect_stack_use_after_return=1:strict_string_checks=1',
