@@ -19,6 +19,8 @@ import { exitNotThere, filesUnder, inRoot, run, scratch, toolPath } from './supp
 /** Scripts with their arguments. Those for other platforms need `npm run prebuilds` first. */
 const programs = [
   'scripts/native-tests.mjs',
+  'scripts/native-tests.mjs --sanitize=address,undefined',
+  'scripts/native-tests.mjs --sanitize=thread',
   'scripts/coverage.mjs',
   'scripts/runtimes.mjs',
   'scripts/smoke.mjs --from-source',

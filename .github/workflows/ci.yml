@@ -25,6 +25,7 @@ jobs:
       - uses: actions/checkout@v5
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: bash .ci/run
+      - run: npm run test:native
 
   newer-node:
     runs-on: ubuntu-24.04

@@ -32,7 +32,10 @@ jobs:
   package:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
-    container: node:20-bookworm
+    # Privileged for the sanitizers.
+    container:
+      image: node:20-bookworm
+      options: --privileged
     steps:
       - uses: actions/checkout@v5
       # installs.mjs clones the repository.
