@@ -189,9 +189,10 @@ export class Members {
     }
   }
 
-  /** Lets this number of ticks pass. */
+  /** Lets this number of ticks pass, or fewer if the cluster is closed. */
   async pass(ticks: number): Promise<void> {
-    for (const end = this.ticks + ticks; this.ticks < end; ) await new Promise((resolve) => setImmediate(resolve))
+    const end = this.ticks + ticks
+    while (this.ticks < end && !this.#isClosed) await new Promise((resolve) => setImmediate(resolve))
   }
 
   async elected(): Promise<ClusterMember> {
