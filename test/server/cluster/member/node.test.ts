@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { afterEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, test } from 'vitest'
 import { open } from '../../../../lib/index.ts'
 import { steadyPorts } from '../../../../scripts/support/ports.mjs'
 import { type ClusterNode, type NodeOptions, startNode } from '../../../../server/cluster/member/node.ts'
@@ -11,7 +11,7 @@ import { encodePeerMessage } from '../../../../server/peers/messages.ts'
 import { type Store, StoreError, type StoreOperation } from '../../../../server/store/store.ts'
 import { scratch } from '../../../support/directory.ts'
 
-const directory = scratch()
+let directory: string
 let running: ClusterNode[] = []
 
 /** The nodes are halted first, or the last leader would wait for a successor. */
@@ -19,6 +19,10 @@ async function stopAll(): Promise<void> {
   for (const { store } of running) store.halt()
   await Promise.all(running.splice(0).map((node) => node.close()))
 }
+
+beforeEach(() => {
+  directory = scratch()
+})
 
 afterEach(async () => {
   await stopAll()
