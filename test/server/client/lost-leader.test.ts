@@ -55,7 +55,7 @@ async function told(id: string, counts: boolean, call: Promise<unknown>): Promis
 async function check(store: BasicStore, all: readonly Told[]): Promise<void> {
   const halves = await store.getMany(all.flatMap(({ id }) => [bytes(`left:${id}`), bytes(`right:${id}`)]))
   for (const [i, { id, outcome }] of all.entries()) {
-    const [left, right] = halves.slice(2 * i)
+    const [left, right] = halves.slice(2 * i, 2 * i + 2)
     expect([id, left?.toString()]).toEqual([id, right?.toString()])
     if (outcome === 'done') expect([id, left?.toString()]).toEqual([id, id])
     if (outcome === 'nothing') expect([id, left]).toEqual([id, undefined])
@@ -90,13 +90,12 @@ async function timeOut(members: Members): Promise<void> {
 }
 
 /** Makes 40 writes, at the leader if there is one, while leaders are lost and elected. */
-async function writeWhileLeadersChange(random: Random): Promise<Told[]> {
-  await using members = await startMembers(random.below(2 ** 20))
+async function writeRound(members: Members, round: number, random: Random): Promise<Told[]> {
   const store = () => members.leader?.store ?? members.store(random.pick(ids))
   const elect = () => members.elect(random.pick(ids), ...ids)
   const calls: Promise<Told>[] = []
   for (let i = 0; i < 40; i++) {
-    calls.push(make(store(), `${i}`, random))
+    calls.push(make(store(), `${round}.${i}`, random))
     if (random.below(12) === 0) {
       await members.loseLeader()
       if (random.below(4) > 0) await elect()
@@ -113,7 +112,16 @@ async function writeWhileLeadersChange(random: Random): Promise<Told[]> {
   await (random.below(2) === 0 ? elect() : timeOut(members))
   const all = await Promise.all(calls)
   await elect()
-  await check(store(), all)
+  return all
+}
+
+const roundsPerCluster = 10
+
+async function writeWhileLeadersChange(rounds: number, random: Random): Promise<Told[]> {
+  await using members = await startMembers(random.below(2 ** 20))
+  const all: Told[] = []
+  for (let round = 0; round < rounds; round++) all.push(...(await writeRound(members, round, random)))
+  await check(await members.elected(), all)
   await checkMembers(members, all)
   return all
 }
@@ -127,7 +135,8 @@ test('the store keeps acknowledged writes, never executes refused ones, and stor
   const rounds = campaign('lost leaders', { short: 30, long: 3_000 })
   const random = randomOf(seedOf('lost leaders'))
   const everything: Told[] = []
-  for (let round = 0; round < rounds; round++) everything.push(...(await writeWhileLeadersChange(random)))
+  for (let round = 0; round < rounds; round += roundsPerCluster)
+    everything.push(...(await writeWhileLeadersChange(roundsPerCluster, random)))
   const { done, unknown, nothing } = tally(everything)
   expect(done).toBeGreaterThan(rounds)
   expect(unknown).toBeGreaterThan(rounds / 2)
@@ -136,7 +145,7 @@ test('the store keeps acknowledged writes, never executes refused ones, and stor
 })
 
 test('the same seed gives the same run', async () => {
-  const run = () => writeWhileLeadersChange(randomOf(8))
+  const run = () => writeWhileLeadersChange(1, randomOf(8))
   expect(await run()).toEqual(await run())
 })
 
