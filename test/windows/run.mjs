@@ -10,6 +10,11 @@ import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
 register('./hooks.mjs', import.meta.url)
+// `expect` and `vi` read their settings from the state of Vitest's worker.
+globalThis.__vitest_worker__ = {
+  config: { expect: { poll: { timeout: 120_000 } }, fakeTimers: { shouldClearNativeTimers: true } },
+  metaEnv: process.env
+}
 const { startTests } = await import('@vitest/runner')
 
 const testFiles = [
@@ -50,10 +55,11 @@ function tellErrors({ result }) {
   for (const error of result?.errors ?? []) tell(`${error.message}\n${error.stack}`.replace(/^/gm, '  '))
 }
 
+let imports = 0
 const runner = {
   config: {
     root: process.cwd(),
-    setupFiles: [],
+    setupFiles: [resolve('test/support/setup.ts')],
     allowOnly: true,
     sequence: { seed: 1, hooks: 'stack', setupFiles: 'list' },
     maxConcurrency: 5,
@@ -69,7 +75,8 @@ const runner = {
     }
     if (task.mode === 'skip') tell(`skipped ${nameOf(task)}`)
   },
-  importFile: (path) => import(pathToFileURL(path).href),
+  // With a new query, Node.js runs the setup file again for each test file.
+  importFile: (path) => import(`${pathToFileURL(path)}?${imports++}`),
   onAfterRunTask(task) {
     const { state, duration = 0 } = task.result ?? {}
     tell(`${state === 'pass' ? 'passed' : 'failed'} ${nameOf(task)} (${Math.round(duration)} ms)`)
@@ -81,10 +88,9 @@ writeFileSync(results, '')
 // Some tests wait for events that do not keep the process alive.
 setInterval(() => {}, 60_000)
 process.on('uncaughtException', (error) => tell(`failed uncaught: ${error.stack}`))
-const tasks = await startTests(
-  files.map((file) => ({ filepath: resolve(file) })),
-  runner
-)
+const tasks = []
+// One call would load all files first, and the cleanup of the first file would remove the directories of the others.
+for (const file of files) tasks.push(...(await startTests([{ filepath: resolve(file) }], runner)))
 for (const file of tasks.filter(({ result }) => result?.errors?.length > 0)) {
   tell(`failed ${file.name}`)
   tellErrors(file)
