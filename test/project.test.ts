@@ -40,7 +40,8 @@ describe('the loader', () => {
     const installed = join(work, 'varve', 'native')
     mkdirSync(installed, { recursive: true })
     copyFileSync(join(root, 'native', 'index.cjs'), join(installed, 'index.cjs'))
-    const { stdout } = node(['-e', load.replace('./native', installed)], { VARVE_NATIVE_BINDING: '' })
+    const program = load.replace(`'./native/index.cjs'`, JSON.stringify(join(installed, 'index.cjs')))
+    const { stdout } = node(['-e', program], { VARVE_NATIVE_BINDING: '' })
     expect(stdout).toContain(`on ${process.platform}-${process.arch}`)
     expect(stdout).toContain(`Node.js ${process.versions.node}`)
     expect(stdout).toContain(`npx node-gyp rebuild --directory="${installed}"`)
@@ -50,14 +51,14 @@ describe('the loader', () => {
 describe('a skip', () => {
   const suite = `
     import { test } from 'vitest'
-    import { skipUnless } from ${JSON.stringify(join(root, 'test/support/skip.ts'))}
+    import { skipUnless } from ${JSON.stringify(join(root, 'test/support/skip.ts').replaceAll('\\', '/'))}
     test.runIf(skipUnless('a moon', false, 'needs a moon'))('howls', () => {})
     test('stays', () => {})`
 
   test('is reported by name and counted', () => {
     const report = join(work, 'skips.jsonl')
     const summary = join(work, 'summary.json')
-    symlinkSync(join(root, 'node_modules'), join(work, 'node_modules'))
+    symlinkSync(join(root, 'node_modules'), join(work, 'node_modules'), 'junction')
     writeFileSync(join(work, 'a.test.mjs'), suite)
     const reporter = join(root, 'test/support/reporter.ts')
     const args = ['run', '--root', work, '--reporter', reporter]

@@ -35,3 +35,12 @@ export const isRoot: boolean = process.getuid?.() === 0
 /** Arguments of `skipUnless` that several files share. */
 export const needsReactor = ['reactor', isLinux, 'needs epoll, which only Linux has'] as const
 export const needsShell = ['shell scripts', !isWindows, 'needs a POSIX shell'] as const
+export const needsModes = ['POSIX modes', !isWindows, 'Windows has none'] as const
+export const needsUnixSockets = ['Unix sockets', !isWindows, 'Windows has named pipes instead'] as const
+export const needsMovableDirectories = [
+  'renamed databases',
+  !isWindows,
+  'Windows refuses to rename or remove open directories'
+] as const
+export const needsProc = ['/proc', isLinux, 'only Linux has it'] as const
+export const needsWindows = ['windows', isWindows, 'needs Windows'] as const

@@ -113,7 +113,7 @@ export class Package {
   #fileFault(path: string): string | undefined {
     if (!existsSync(join(this.#root, path))) return 'does not exist'
     // Of a name that the program completes, only the folder is known.
-    const inside = path.endsWith('/') ? readdirSync(join(this.#root, path)).map((name) => join(path, name)) : [path]
+    const inside = /[\\/]$/.test(path) ? readdirSync(join(this.#root, path)).map((name) => join(path, name)) : [path]
     return inside.some((one) => this.isPacked(one)) ? undefined : 'is not among the files of package.json'
   }
 

@@ -8,11 +8,11 @@ import { outcome } from '../../lib/disk/jobs.ts'
 import { open, restore } from '../../lib/index.ts'
 import { failureOf } from '../lib/support/databases.ts'
 import { scratch } from '../support/directory.ts'
-import { skipUnless } from '../support/skip.ts'
+import { needsWindows, skipUnless } from '../support/skip.ts'
 
 const disk = new Disk(native.posixFileSystem(), native.threadExecutor(1, 1))
 
-describe.runIf(skipUnless('windows', process.platform === 'win32', 'needs Windows'))('on Windows', () => {
+describe.runIf(skipUnless(...needsWindows))('on Windows', () => {
   test('the directory and LOCK of an open database cannot be renamed or removed', async () => {
     const base = scratch()
     const path = join(base, 'data')

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { describe, expect, test } from 'vitest'
 import { Client } from '../../server/client/index.ts'
 import { temporaryDirectory } from '../support/directory.ts'
-import { skipUnless } from '../support/skip.ts'
+import { needsWindows, skipUnless } from '../support/skip.ts'
 import { program, startServerProcess, tracked, varve } from '../support/varve.ts'
 
 const directory = temporaryDirectory()
@@ -25,7 +25,7 @@ async function stopped(signal: string, dataDir: string): Promise<{ code: unknown
   return { code, output }
 }
 
-describe.runIf(skipUnless('windows', process.platform === 'win32', 'needs Windows'))('on Windows', () => {
+describe.runIf(skipUnless(...needsWindows))('on Windows', () => {
   test.each(['SIGINT', 'SIGBREAK', 'SIGHUP'])('%s ends the server with 0', async (signal) => {
     const { code, output } = await stopped(signal, `${directory.path}\\${signal}`)
     expect(output).toContain('varve has stopped')

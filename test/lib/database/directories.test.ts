@@ -4,7 +4,6 @@ import {
   existsSync,
   mkdirSync,
   readdirSync,
-  realpathSync,
   renameSync,
   rmSync,
   statSync,
@@ -16,7 +15,7 @@ import { join } from 'node:path'
 import { afterEach, describe, expect, test } from 'vitest'
 import { backups, type Database, type OpenOptions, open, repair, restore, verify } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
-import { skipUnless } from '../../support/skip.ts'
+import { needsMovableDirectories, skipUnless } from '../../support/skip.ts'
 import { failureOf } from '../support/databases.ts'
 
 const small = { memtableBytes: 64 << 10, tableBytes: 64 << 10, blockCacheBytes: 1 << 20 } as const
@@ -32,12 +31,6 @@ function removeAll(path: string): void {
     }
   }
 }
-
-const renaming = [
-  'renamed databases',
-  process.platform !== 'win32',
-  'Windows refuses to rename open directories'
-] as const
 
 const home = process.cwd()
 afterEach(() => process.chdir(home))
@@ -76,7 +69,7 @@ describe('a relative path', () => {
     const opening = open('data', small)
     process.chdir(two)
     const db = await opening
-    expect(db.path).toBe(join(realpathSync(one), 'data'))
+    expect(db.path).toBe(join(one, 'data'))
     await fill(db, 'later')
     await db.flush()
     await db.compact()
@@ -112,7 +105,7 @@ describe('a relative path', () => {
   })
 })
 
-describe.runIf(skipUnless(...renaming))('a directory whose name changes while it is open', () => {
+describe.runIf(skipUnless(...needsMovableDirectories))('a directory whose name changes while it is open', () => {
   test('the directory is renamed and replaced by another database', async () => {
     const base = scratch()
     const [path, renamed] = [join(base, 'data'), join(base, 'data2')]
@@ -187,7 +180,7 @@ describe.runIf(skipUnless(...renaming))('a directory whose name changes while it
   })
 })
 
-describe.runIf(skipUnless(...renaming))('a directory that is removed while it is open', () => {
+describe.runIf(skipUnless(...needsMovableDirectories))('a directory that is removed while it is open', () => {
   test('does not touch the directory that takes its place', async () => {
     const path = join(scratch(), 'data')
     const forgotten = await open(path)
@@ -277,7 +270,7 @@ describe('a file that is removed while the database is open', () => {
     }
   })
 
-  test.runIf(skipUnless(...renaming))('LOCK: the directory is locked again', async () => {
+  test.runIf(skipUnless(...needsMovableDirectories))('LOCK: the directory is locked again', async () => {
     const path = scratch()
     await using db = await open(path, small)
     unlinkSync(join(path, 'LOCK'))

@@ -1,6 +1,6 @@
 // Provokes every error code with calls of the public API. The type of the table makes sure that no code is missing.
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, readdirSync, readFileSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import native from '#native'
@@ -46,7 +46,7 @@ interface Unavailable {
 
 /** Installs the package without an addon, and returns the error of importing it. */
 function withoutAddon(broken?: string, load = `import('varve')`): Unavailable {
-  const directory = join(realpathSync(scratch()), 'varve')
+  const directory = join(scratch(), 'varve')
   copyLibrary(directory)
   symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'), 'junction')
   if (broken !== undefined) {

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
-import { skipUnless } from '../../support/skip.ts'
+import { needsWindows, skipUnless } from '../../support/skip.ts'
 import { failureOf } from '../support/databases.ts'
 
 const root = scratch()
@@ -44,7 +44,7 @@ test('the error for a locked database names its path and process', async () => {
   expect(error.message).toContain(String(process.pid))
 })
 
-describe.runIf(skipUnless('windows', process.platform === 'win32', 'needs Windows'))('on Windows', () => {
+describe.runIf(skipUnless(...needsWindows))('on Windows', () => {
   test('both separators, also mixed', async () => {
     await checkPath(join(root, 'one', 'two').replaceAll('\\', '/'))
     await using db = await open(`${join(root, 'one')}/two`)

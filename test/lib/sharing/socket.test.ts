@@ -11,7 +11,7 @@ import { connect, listen, protocolVersion } from '../../../lib/sharing/processes
 import { createSocketFile, withAddress } from '../../../lib/sharing/processes/socket-file.ts'
 import { atEnd } from '../../support/cleanup.ts'
 import { scratch } from '../../support/directory.ts'
-import { isWindows, skipUnless } from '../../support/skip.ts'
+import { needsUnixSockets, skipUnless } from '../../support/skip.ts'
 import { closedDatabase, failureOf } from '../support/databases.ts'
 
 const longMs = 600_000
@@ -170,7 +170,7 @@ test('an owner that is silent, has another protocol, or does not rename the proo
   expect(await connect(await mockOwner(greeting, 'welcome'), longMs)).toBe('absent')
 })
 
-describe.runIf(skipUnless('Unix sockets', !isWindows, 'needs Unix sockets'))('a Unix socket', () => {
+describe.runIf(skipUnless(...needsUnixSockets))('a Unix socket', () => {
   test('delivers the last messages of an owner to a process that is still writing', async () => {
     const [owner, other] = await (await listening()).pair()
     owner.send('last', none)

@@ -3,6 +3,7 @@ import { readdirSync, renameSync, rmSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
 import { scratch } from '../../support/directory.ts'
+import { needsMovableDirectories, skipUnless } from '../../support/skip.ts'
 import { hurry } from '../support/hurry.ts'
 import { codeOf, inThread, isOwner, join, type Options, pair } from '../support/sharers.ts'
 
@@ -123,13 +124,16 @@ test('after POSITION was removed, reads follow the next owner before they are co
   expect(await thread.resume()).toEqual(['1'])
 })
 
-test('no process takes over another directory at the same path', async () => {
-  const { owner, db } = await pair()
-  const reported = new Promise((resolve) => db.on('background-error', resolve))
-  const moved = `${scratch()}/moved`
-  renameSync(db.path, moved)
-  await owner.close()
-  expect(await reported).toMatchObject({ what: 'taking over', error: { code: 'VARVE_NOT_FOUND' } })
-  renameSync(moved, db.path)
-  expect(await db.increment('n')).toBe(1)
-})
+test.runIf(skipUnless(...needsMovableDirectories))(
+  'no process takes over another directory at the same path',
+  async () => {
+    const { owner, db } = await pair()
+    const reported = new Promise((resolve) => db.on('background-error', resolve))
+    const moved = `${scratch()}/moved`
+    renameSync(db.path, moved)
+    await owner.close()
+    expect(await reported).toMatchObject({ what: 'taking over', error: { code: 'VARVE_NOT_FOUND' } })
+    renameSync(moved, db.path)
+    expect(await db.increment('n')).toBe(1)
+  }
+)

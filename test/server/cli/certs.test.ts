@@ -2,14 +2,15 @@
 import { execFileSync } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
-import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { createServer } from 'node:tls'
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { CertificateFiles } from '../../../server/net/certificates.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
-import { hasCommand, isWindows, skipUnless } from '../../support/skip.ts'
+import { expectMode } from '../../support/modes.ts'
+import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { expiredPair } from '../support/certificates.ts'
 import { run } from './support/in-process.ts'
 
@@ -44,9 +45,7 @@ test('one CA signs the certificates of servers, members and clients', async () =
   expect([member.subject, member.validTo]).toEqual(['CN=4', ca.validTo])
   expect([client.subject, client.keyUsage]).toEqual(['CN=client 4', ['1.3.6.1.5.5.7.3.2']])
   expect((await certs()).stdout).toMatch(/ca\.pem: varve CA .*\n.*cert\.pem: for localhost.*\n.*client 4.*\n.*for db4/)
-  for (const name of isWindows ? [] : readdirSync(directory)) {
-    expect([name, statSync(at(name)).mode & 0o777]).toEqual([name, name.endsWith('key.pem') ? 0o600 : 0o644])
-  }
+  for (const name of readdirSync(directory)) expectMode(at(name), name.endsWith('key.pem') ? 0o600 : 0o644)
 })
 
 test('a renewal changes only the certificate, and keeps its hosts unless others are given', async () => {

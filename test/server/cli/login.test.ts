@@ -1,8 +1,8 @@
 // Tests logins, TLS and `varve user` on a server with a password.
-import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { makeCertificates } from '../support/certificates.ts'
 import { run as varve } from './support/in-process.ts'
 import { type LocalServer, startServer } from './support/local-server.ts'
 
@@ -88,12 +88,7 @@ describe('users', () => {
 })
 
 test('TLS: a self-signed certificate is trusted only with --ca', async () => {
-  const cert = join(server.directory, 'cert.pem')
-  const key = join(server.directory, 'key.pem')
-  const subject = ['-subj', '/CN=localhost', '-addext', 'subjectAltName=DNS:localhost,IP:127.0.0.1']
-  const options = ['-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes', '-days', '2']
-  const made = spawnSync('openssl', ['req', ...options, ...subject, '-keyout', key, '-out', cert])
-  expect(made.status).toBe(0)
+  const { cert, key } = makeCertificates(server.directory).stranger
   await using secure = await startServer({ tls: { cert, key, ca: undefined, clientAuth: false } })
   const ask = (...flags: string[]) => varve(['ping', '--port', String(secure.port), ...flags], { env })
   expect((await ask('--tls', '--ca', cert)).stdout).toMatch(/^PONG/)

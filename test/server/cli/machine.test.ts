@@ -6,6 +6,7 @@ import { open } from '../../../lib/index.ts'
 import type { Finding } from '../../../server/cli/doctor/finding.ts'
 import { fileSystemType } from '../../../server/cli/doctor/machine.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
+import { needsProc, skipUnless } from '../../support/skip.ts'
 import { run as varve } from './support/in-process.ts'
 
 const directory = temporaryDirectory()
@@ -32,7 +33,8 @@ describe('doctor', () => {
     expect([code, ok]).toEqual([0, true])
     const names = ['node', 'addon', 'descriptors', 'clock', 'space', 'file system', 'sync', 'database']
     expect(findings.map(({ name }) => name)).toEqual([...names, 'manifest', 'tables', 'log'])
-    expect(of('addon')?.text).toMatch(/\.node, contract \d+, crc32c by /)
+    expect(of('addon')?.text).toMatch(/, contract \d+, crc32c by /)
+    if (skipUnless(...needsProc)) expect(of('addon')?.text).toContain('.node, contract')
     expect(of('sync')?.text).toMatch(/in [\d.]+ ms \(median of 20\)/)
     expect(of('database')?.text).toMatch(/^no process has it open; .* of tables, sequence 600$/)
     expect(of('tables')?.text).toMatch(/^[1-9] tables?, well/)

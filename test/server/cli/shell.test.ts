@@ -1,5 +1,5 @@
 // Tests `varve shell` without a terminal, and `varve bench`.
-import { readFileSync, statSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { Latencies } from '../../../server/cli/bench/latency.ts'
@@ -9,6 +9,8 @@ import { Shell } from '../../../server/cli/shell/session.ts'
 import { Double, type ReplyValue, SetItems } from '../../../server/protocol/resp-replies.ts'
 import { replyLines, terminalLines } from '../../../server/protocol/shell-replies.ts'
 import { wordsOf } from '../../../server/protocol/shell-words.ts'
+import { expectMode } from '../../support/modes.ts'
+import { needsModes, skipUnless } from '../../support/skip.ts'
 import { run as varve } from './support/in-process.ts'
 import { type LocalServer, startServer } from './support/local-server.ts'
 
@@ -151,24 +153,24 @@ describe('the history', () => {
     const path = join(server.directory, 'state', 'varve', 'history')
     const lines = ['GET c', 'AUTH root secret', ' hello 3 auth root secret', 'SET b 1', 'ACL SETUSER ada >secret']
     keepHistory(path, [...lines, ...Array.from({ length: 2_000 }, (_, i) => `GET ${i}`)])
-    expect(statSync(path).mode & 0o777).toBe(0o600)
+    expectMode(path, 0o600)
     const kept = readHistory(path)
     expect(kept).toHaveLength(1_000)
     expect(kept.slice(0, 3)).toEqual(['GET c', 'SET b 1', 'GET 0'])
     expect(readFileSync(path, 'utf8')).not.toContain('secret')
   })
 
-  test('the permissions of an existing file are corrected', () => {
+  test.runIf(skipUnless(...needsModes))('the permissions of an existing file are corrected', () => {
     const path = join(server.directory, 'open-history')
     writeFileSync(path, '', { mode: 0o644 })
     keepHistory(path, ['GET a'])
-    expect(statSync(path).mode & 0o777).toBe(0o600)
+    expectMode(path, 0o600)
   })
 
   test('can be moved or turned off', () => {
     expect(historyPath({ VARVE_HISTORY_FILE: '' })).toBeUndefined()
     expect(historyPath({ VARVE_HISTORY_FILE: '/x' })).toBe('/x')
-    expect(historyPath({ XDG_STATE_HOME: '/state' })).toBe('/state/varve/history')
+    expect(historyPath({ XDG_STATE_HOME: '/state' })).toBe(join('/state', 'varve', 'history'))
     expect(readHistory('/nowhere/at/all')).toEqual([])
   })
 })

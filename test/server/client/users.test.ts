@@ -1,6 +1,7 @@
 // Tests the client with users and permissions, with TLS, and without the addon of the engine.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { Client, type ClientError, type ClientOptions, ClientStore } from '../../../server/client/index.ts'
 import { scratch } from '../../support/directory.ts'
@@ -138,7 +139,7 @@ describe.runIf(
 test('the client loads no addon', async () => {
   const program = `
     process.dlopen = () => { throw new Error('an addon') }
-    const { Client } = await import(${JSON.stringify(join(root, 'dist/server/client/index.js'))})
+    const { Client } = await import(${JSON.stringify(pathToFileURL(join(root, 'dist/server/client/index.js')))})
     console.log(typeof Client.connect)`
   const { stdout, stderr } = await runNode(['--input-type=module', '-e', program])
   expect([stdout, stderr]).toEqual(['function\n', ''])

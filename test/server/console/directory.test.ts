@@ -7,6 +7,7 @@ import { open } from '../../../lib/index.ts'
 import { Wire } from '../../../server/cli/connection/wire.ts'
 import { decodedValue } from '../../../server/console/directory/encodings.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
+import { needsMovableDirectories, skipUnless } from '../../support/skip.ts'
 import { run } from '../cli/support/in-process.ts'
 import { startServer } from '../cli/support/local-server.ts'
 import { consoleOf } from './support/directory.ts'
@@ -153,19 +154,22 @@ test('the databases of a server have their numbers, also after SWAPDB', async ()
   ])
 })
 
-test('it says when the directory is gone, and shows the one that takes its place', async () => {
-  const db = await newProgram()
-  await db.put('old', 1)
-  await db.close()
-  const { call, step } = await consoleOf(db.path)
-  await step()
-  rmSync(db.path, { recursive: true })
-  expect((await step()).problem).toContain('There is no database')
-  await using next = await open(db.path)
-  await next.put('new', '1')
-  expect(await step()).not.toHaveProperty('problem')
-  expect(textsOf(await call('list'))).toEqual(['new'])
-})
+test.runIf(skipUnless(...needsMovableDirectories))(
+  'it says when the directory is gone, and shows the one that takes its place',
+  async () => {
+    const db = await newProgram()
+    await db.put('old', 1)
+    await db.close()
+    const { call, step } = await consoleOf(db.path)
+    await step()
+    rmSync(db.path, { recursive: true })
+    expect((await step()).problem).toContain('There is no database')
+    await using next = await open(db.path)
+    await next.put('new', '1')
+    expect(await step()).not.toHaveProperty('problem')
+    expect(textsOf(await call('list'))).toEqual(['new'])
+  }
+)
 
 test.each([
   ['a missing path', () => {}, 1, 'Name the path that the program passes to open()'],

@@ -1,5 +1,5 @@
 // Tests the Unix socket of a server, and the spellings of loopback addresses.
-import { existsSync, linkSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, linkSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { Client } from '../../../server/client/index.ts'
@@ -9,7 +9,8 @@ import { NodeListener } from '../../../server/net/node-listener.ts'
 import { listenOnSocket } from '../../../server/net/socket-file.ts'
 import { Server, type ServerOptions } from '../../../server/server.ts'
 import { scratch } from '../../support/directory.ts'
-import { isWindows, skipUnless } from '../../support/skip.ts'
+import { expectMode } from '../../support/modes.ts'
+import { needsUnixSockets, skipUnless } from '../../support/skip.ts'
 import { connectTo } from '../support/ask.ts'
 import { makeCertificates } from '../support/certificates.ts'
 import { MemoryStore } from '../support/memory-store.ts'
@@ -23,7 +24,7 @@ async function onSocket(path: string, options: Partial<ServerOptions> = {}): Pro
   return server
 }
 
-describe.runIf(skipUnless('Unix sockets', !isWindows, 'Windows has named pipes instead'))('a Unix socket', () => {
+describe.runIf(skipUnless(...needsUnixSockets))('a Unix socket', () => {
   test('serves beside the port, is private, and is removed at the end', async () => {
     const path = newPath()
     const server = await served({ socket: { path } })
@@ -33,7 +34,7 @@ describe.runIf(skipUnless('Unix sockets', !isWindows, 'Windows has named pipes i
     expect(await local('CLIENT INFO')).toMatch(new RegExp(`addr=${path}:0 laddr=${path}:0 .* flags=U `))
     expect(await remote('CLIENT INFO')).toContain('flags=N')
     expect(await local('CONFIG GET unixsocket*')).toMatch(new RegExp(`${path} .* 600$`))
-    expect(statSync(path).mode & 0o777).toBe(0o600)
+    expectMode(path, 0o600)
     await remote('MONITOR')
     await local('GET a')
     expect(await remote.next()).toContain(`[0 unix:${path}] "GET"`)
@@ -46,7 +47,7 @@ describe.runIf(skipUnless('Unix sockets', !isWindows, 'Windows has named pipes i
     const server = await onSocket(path, { host: '0.0.0.0', socket: { path, mode: 0o660 } })
     expect(() => server.address).toThrow('does not listen on a port')
     expect(await (await connectTo({ path }))('INFO server')).toContain('tcp_port:0')
-    expect(statSync(path).mode & 0o777).toBe(0o660)
+    expectMode(path, 0o660)
   })
 
   test('has no TLS, and shares the limit of connections', async () => {
@@ -93,7 +94,7 @@ describe.runIf(skipUnless('Unix sockets', !isWindows, 'Windows has named pipes i
     const path = newPath()
     const events = { onConnection: () => {}, onFault: () => {} }
     const listener = await listenOnSocket({ path, mode: 0o660 }, () => NodeListener.listen({ path, ...events }))
-    expect(statSync(path).mode & 0o777).toBe(0o660)
+    expectMode(path, 0o660)
     await listener.close()
     expect(existsSync(path)).toBe(false)
   })

@@ -11,6 +11,7 @@ import { open } from '../../../lib/index.ts'
 import { MemorySocket } from '../../../server/net/memory-socket.ts'
 import { type ServeOptions, serve } from '../../../server/start/index.ts'
 import { scratch } from '../../support/directory.ts'
+import { needsUnixSockets, skipUnless } from '../../support/skip.ts'
 import { messagesOf, opened, redisOf, served } from './support.ts'
 
 test('a temporary server answers in memory, listens nowhere, and removes its directory', async () => {
@@ -68,7 +69,7 @@ test('a side of a connection in memory that does not read holds back the other',
 
 test('the url names the port or the socket, and the data stays in the path', async () => {
   const path = scratch()
-  const places = [{ port: 0 }, ...(process.platform === 'win32' ? [] : [{ socket: join(scratch(), 's') }])]
+  const places = [{ port: 0 }, ...(skipUnless(...needsUnixSockets) ? [{ socket: join(scratch(), 's') }] : [])]
   for (const [i, place] of places.entries()) {
     await using server = await serve({ path, ...place })
     const redis = new Redis(server.url)

@@ -1,6 +1,7 @@
 // Tests `serve({ db })`: clients and the program write to one database at the same time.
 import { once } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
+import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { expect, test, vi } from 'vitest'
 import { open } from '../../../lib/index.ts'
@@ -77,7 +78,7 @@ test('notifications report each write once, those of other threads too, and expi
   await db.space('redis-db2').put('c', '1')
   await redis.swapdb(2, 3)
   await db.space('redis-db2').put('d', '1')
-  const program = `import(${JSON.stringify(`file://${root}dist/lib/index.js`)}).then(async ({ open }) => {
+  const program = `import(${JSON.stringify(pathToFileURL(`${root}dist/lib/index.js`))}).then(async ({ open }) => {
     const db = await open(${JSON.stringify(db.path)}, { attach: true })
     await db.put('e', '1', { ttl: 1 })
     await db.close()

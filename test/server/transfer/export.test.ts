@@ -1,6 +1,6 @@
 // Tests that an export shows one moment, and that an import of it restores the same content: on servers, in data
 // directories and in their spaces.
-import { readFileSync, statSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { open } from '../../../lib/index.ts'
@@ -12,6 +12,7 @@ import { datasetOfServer } from '../../../server/transfer/export/dataset.ts'
 import { pagesOfServer } from '../../../server/transfer/export/sources.ts'
 import { seedOf } from '../../support/campaign.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
+import { expectMode } from '../../support/modes.ts'
 import { run } from '../cli/support/in-process.ts'
 import { startServer } from '../cli/support/local-server.ts'
 import { randomOf } from '../support/random.ts'
@@ -50,7 +51,7 @@ test.each(['jsonl', 'csv'])(
     expect(versions[0]).toBe(versions[1])
     // The writer was not held up by the export.
     expect(atEnd).toBeGreaterThan(Number(versions[0]))
-    expect(statSync(file).mode & 0o077).toBe(0)
+    expectMode(file, 0o600)
   }
 )
 

@@ -32,13 +32,14 @@ function watchBackground(): () => Promise<void> {
 }
 
 /** The inodes of the segments. The files stay open, so that the file system gives their numbers to no other files. */
-function inodesIn(path: string): number[] {
+function inodesIn(path: string): bigint[] {
   return readdirSync(path)
     .filter((name) => name.endsWith('.wal'))
     .map((name) => {
       const file = openSync(join(path, name), 'r')
       onTestFinished(() => closeSync(file))
-      return fstatSync(file).ino
+      // The numbers of NTFS need all 64 bits.
+      return fstatSync(file, { bigint: true }).ino
     })
 }
 
@@ -46,7 +47,7 @@ test('dropped segments are reused, and the log takes at most the size of two mem
   const path = scratch()
   const quiet = watchBackground()
   const db = await open(path, small)
-  const files = new Set<number>()
+  const files = new Set<bigint>()
   let most = 0
   for (let i = 0; i < 12_000; i++) {
     await db.put(`key${i}`, 'v'.repeat(100))

@@ -1,8 +1,10 @@
 // Tests `varve import <url>` against mocks. test/system/redis/live.test.ts has the real servers, TLS and signals.
-import { mkdirSync, readdirSync, statSync } from 'node:fs'
+import { mkdirSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Wire } from '../../../../server/cli/connection/wire.ts'
+import { modeOf } from '../../../support/modes.ts'
+import { needsModes, skipUnless } from '../../../support/skip.ts'
 import { run as varve } from '../../cli/support/in-process.ts'
 import { type LocalServer, startServer } from '../../cli/support/local-server.ts'
 import * as mock from '../../cli/support/mock-redis.ts'
@@ -102,11 +104,11 @@ describe('as a replica', () => {
     expect(code).not.toBe(0)
   })
 
-  test('only the user can read the download', async () => {
+  test.runIf(skipUnless(...needsModes))('only the user can read the download', async () => {
     const modes: number[] = []
     const PSYNC = () => {
       const paths = readdirSync(temporary, { recursive: true }).map((name) => join(temporary, String(name)))
-      modes.push(...paths.map((path) => statSync(path).mode & 0o777))
+      modes.push(...paths.map(modeOf))
       return undefined
     }
     expect((await importMock({ on: { PSYNC } })).code).toBe(0)
