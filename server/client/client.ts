@@ -24,6 +24,7 @@ import {
 } from './answers.ts'
 import type { CallOptions } from './call.ts'
 import { ChangeFeed, type ChangesOptions, type CollectionChange } from './changes.ts'
+import { type ClearOptions, clear } from './clear.ts'
 import { ClientBackend, coderOf } from './collections.ts'
 import { type DecideOptions, type Deciding, decide } from './decide.ts'
 import {
@@ -42,7 +43,7 @@ import { ClientError, forStrings, invalid } from './errors.ts'
 import { type Condition, conditionOf, type ExpiryOptions, expiryOf, type Operation, wordsOf } from './operations.ts'
 import { type ClientOptions, type Settings, settingsOf } from './options.ts'
 import { entriesIn, type PageEntry } from './pages.ts'
-import { boundsOf, type RangeOptions, rangeOf } from './ranges.ts'
+import { type RangeOptions, rangeOf, refuseLibraryOptions } from './ranges.ts'
 import { Router } from './router.ts'
 
 /** An entry with its metadata. */
@@ -229,14 +230,21 @@ export class Client<Key = string, Value = string> {
   }
 
   /** Deletes all keys of a range in one small write, however many there are. At least one bound is required. */
-  deleteRange(range: RangeOptions<Key>, options?: WriteOptions): Promise<void> {
-    return this.batch([{ type: 'deleteRange', range }], options)
+  async deleteRange(range: RangeOptions<Key>, options: WriteOptions = {}): Promise<void> {
+    refuseLibraryOptions(options, { keyEncoding: this.#settings.keyEncoding })
+    await this.batch([{ type: 'deleteRange', range }], options)
   }
 
-  /** Deletes all keys of a range; without bounds, all keys of the server. */
-  async clear(range: RangeOptions<Key> = {}, options?: CallOptions): Promise<void> {
-    const cleared = rangeOf(range, this.#settings.keyEncoding)
-    if (cleared !== undefined) await this.send(['DELRANGE', ...boundsOf(cleared)], false, options)
+  /**
+   * Deletes all keys of a range; without bounds, all keys of the server. With `limit` it deletes only the first keys, or
+   * the last ones if `reverse` is set. That takes several requests, each with its own time limit, so await it before a
+   * call that depends on it.
+   */
+  async clear(range: ClearOptions<Key> = {}, options?: WriteOptions): Promise<void> {
+    const { keyEncoding } = this.#settings
+    const all = { ...range, ...options }
+    refuseLibraryOptions(all, { keyEncoding })
+    await clear(this.send, () => this.#router.shards !== undefined, rangeOf(range, keyEncoding), all)
   }
 
   /** Atomically checks the condition and stores the value if it holds. Returns whether the value was stored. */
@@ -548,7 +556,9 @@ export class Client<Key = string, Value = string> {
     if (collections && values)
       throw invalid('A collection has no value, so only keys() and count() take the option collections.')
     const call = { ...(timeoutMs === undefined ? {} : { timeoutMs }), ...(signal === undefined ? {} : { signal }) }
-    const range = rangeOf(options, this.#settings.keyEncoding)
+    const { keyEncoding, valueEncoding } = this.#settings
+    refuseLibraryOptions(options, values ? { keyEncoding, valueEncoding } : { keyEncoding })
+    const range = rangeOf(options, keyEncoding)
     return entriesIn(this.send, range, limit < 0 ? Number.MAX_SAFE_INTEGER : limit, {
       ...call,
       reverse,

@@ -113,3 +113,12 @@ export function errorOfReply({ code, message }: ReplyError): ClientError {
   const text = message === '' ? code : message
   return new ClientError(codesOfReplies[code] ?? 'REFUSED', text, { reply: code })
 }
+
+/**
+ * Prefers an error that leaves the outcome open.
+ * @internal
+ */
+export function worstOf(outcomes: readonly PromiseSettledResult<unknown>[]): ClientError | undefined {
+  const errors = outcomes.flatMap((outcome) => (outcome.status === 'rejected' ? (outcome.reason as ClientError) : []))
+  return errors.find(({ code }) => code === 'OUTCOME_UNKNOWN') ?? errors[0]
+}

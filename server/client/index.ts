@@ -55,6 +55,7 @@ export type { RequestArgument } from '../protocol/resp-requests.ts'
 export type { ServerStatus } from './answers.ts'
 export type { CallOptions } from './call.ts'
 export type { Change, ChangeFeed, ChangesOptions, CollectionChange } from './changes.ts'
+export type { ClearOptions } from './clear.ts'
 export {
   Client,
   type Decided,

@@ -60,7 +60,9 @@ export async function* entriesIn(
 ): AsyncGenerator<PageEntry, void, undefined> {
   let left = limit
   const ask = (rest: Range | undefined): Promise<Page> | undefined =>
-    rest === undefined || left <= 0 ? undefined : pageOf(send, rest, { ...pages, count: Math.min(left, countMax) })
+    rest === undefined || left <= 0
+      ? undefined
+      : pageOf(send, rest, { ...pages, count: Math.min(left, pageEntriesMax) })
   for (let asked = ask(range); asked !== undefined; ) {
     const { entries, rest } = await asked
     left -= entries.length
@@ -71,4 +73,4 @@ export async function* entriesIn(
   }
 }
 
-const countMax = 1_000
+export const pageEntriesMax = 1_000

@@ -5,7 +5,7 @@ import { forEachShard, forOneShard } from '../../protocol/shard-scopes.ts'
 import { allSlots, intersectionOf, parseSlots, type Slots, slotsText, without } from '../../topology/shards/slot-set.ts'
 import { listOf } from '../answers.ts'
 import type { Target } from '../endpoints.ts'
-import { ClientError, closedBefore, invalid, isRedirect, outcomeUnknown } from '../errors.ts'
+import { ClientError, closedBefore, invalid, isRedirect, outcomeUnknown, worstOf } from '../errors.ts'
 import type { RoutedRequest, ServerGroup } from '../group.ts'
 import type { Settings } from '../options.ts'
 import type { WaitingArguments, WaitOptions } from '../waits.ts'
@@ -300,12 +300,6 @@ export class Shards {
     limits.obstacle ??= this.directory.lastError
     return limits.within(this.directory.changed(tries))
   }
-}
-
-/** Prefers an error that leaves the outcome open. */
-function worstOf(outcomes: readonly PromiseSettledResult<unknown>[]): ClientError | undefined {
-  const errors = outcomes.flatMap((outcome) => (outcome.status === 'rejected' ? (outcome.reason as ClientError) : []))
-  return errors.find(({ code }) => code === 'OUTCOME_UNKNOWN') ?? errors[0]
 }
 
 /** The ranges of a request that does nothing but delete them. */
