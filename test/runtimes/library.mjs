@@ -106,7 +106,7 @@ const parts = {
     assert.equal((await backups(join(base, 'backups'))).length, 1)
     await restore(join(base, 'backups'), join(base, 'restored'))
     for (const name of ['checkpoint', 'restored']) {
-      assert.equal((await verify(join(base, name))).isWhole ?? true, true)
+      assert.equal((await verify(join(base, name))).ok, true)
       const copy = await open(join(base, name))
       assert.equal(await copy.count(), 1_001)
       await copy.close()
