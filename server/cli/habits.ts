@@ -74,6 +74,7 @@ function flagAdvice(command: string, flag: string, isMisspelt: boolean): string 
 function unknownCommandAdvice(command: string, name: string): string | undefined {
   if (command === 'config' && name.toLowerCase() === 'get')
     return `"varve config print" shows a configuration. ${shell}`
+  if (command === 'config' && /^(set|resetstat|rewrite)$/i.test(name)) return shell
   if (command !== '') return undefined
   return /\.(conf|ya?ml)$/.test(name) ? `"varve serve ${name}" starts a server.` : commandAdvice.get(name)
 }

@@ -24,7 +24,7 @@ export function redisBytes(text: string): number | undefined {
 
 const size = (text: string): string => (redisBytes(text) === undefined ? text : `${redisBytes(text)}B`)
 const seconds = (text: string): string | undefined => (/^\d+$/.test(text) ? `${text}000` : undefined)
-const words = (names: Readonly<Record<string, string>>) => (text: string) => names[text.toLowerCase()]
+const words = (names: Readonly<Record<string, string>>) => (text: string) => names[text.toLowerCase()] ?? text
 
 const sameAs = (key: KeyName, remark = '', convert?: RedisParameter['convert']): RedisParameter => ({
   key,

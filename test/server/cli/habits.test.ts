@@ -2,6 +2,8 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { withRedisFlags } from '../../../server/cli/serve/redis-flags.ts'
+import { serveCommand } from '../../../server/cli/serve/serve.ts'
 import { run } from './support/in-process.ts'
 import { type LocalServer, startServer } from './support/local-server.ts'
 
@@ -33,6 +35,15 @@ test('other names of commands, and the flags of redis-cli', async () => {
   expect((await varve('start -h')).stdout).toContain('Usage: varve serve')
   expect(await varve('version')).toEqual(await varve('--version'))
 })
+
+test.each(['--loglevel notice --appendfsync always', '--loglevel info --appendfsync sync'])(
+  'the flags of redis-server take the words of Redis and of varve: %s',
+  (line) => {
+    const command = serveCommand()
+    command.parseOptions(line.split(' '))
+    expect(withRedisFlags(command, {})).toEqual({ 'logging.level': 'info', 'storage.durability': 'sync' })
+  }
+)
 
 test.each([
   ['serve --requirepass hunter2', 'VARVE_AUTH_PASSWORD'],
@@ -73,6 +84,9 @@ test.each([
   ['hset h f v', 'varve shell'],
   ['set k v EX 10', '--ttl'],
   ['stop', 'SHUTDOWN'],
+  ['CONFIG SET timeout 5', 'varve shell'],
+  ['config resetstat', 'varve shell'],
+  ['serve --loglevel loud', 'logging.level'],
   ['config get maxmemory', 'varve config print'],
   ['config set requirepass hunter2', 'auth.password_file']
 ])('varve %s names the equivalent, and no password', async (line, equivalent) => {
