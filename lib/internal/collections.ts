@@ -1,5 +1,6 @@
 // The stored collections and their wait queues, on which the server's commands work.
 
+export { WorkspaceStore } from '../collections/calls/workspace-store.ts'
 export {
   type Aggregate,
   type Combination,

@@ -1,8 +1,7 @@
 // CommandCollections: the store of the collections in one database, for the commands of one client. Grants and observers
 // concern only heads. Sub-entries can be reached only through a head, and each change of them writes it.
 import { CacheMiss, type Entry, type Steps } from '../../lib/internal/base.ts'
-import type { CollectionStore, Thresholds } from '../../lib/internal/collections.ts'
-import { WorkspaceStore } from '../../lib/internal/tools.ts'
+import { type CollectionStore, type Thresholds, WorkspaceStore } from '../../lib/internal/collections.ts'
 import type { Workspace } from '../../lib/internal/workspace.ts'
 import { CommandRefusal, type Keyspace } from '../commands/base/keyspace.ts'
 import { errorReply, type Reply } from '../protocol/reply.ts'

@@ -83,7 +83,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   // The entry files, which have what the server needs beyond the public API.
   'lib/internal/base.ts': lib('base'),
   'lib/internal/workspace.ts': lib('engine/write'),
-  'lib/internal/collections.ts': lib('collections/structures collections/waits'),
+  'lib/internal/collections.ts': lib('collections/structures collections/waits collections/calls'),
   'lib/internal/client.ts': lib('collections/api'),
   'lib/internal/store.ts': lib('base bytes engine/write changes database'),
   'lib/internal/member.ts': lib('member'),
@@ -151,7 +151,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   'server/execute': [
     ...forCommands,
-    ...internal('workspace store tools'),
+    ...internal('workspace store'),
     ...server('lua commands'),
     ...commands('sessions pubsub connection')
   ],
