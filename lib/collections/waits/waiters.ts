@@ -18,8 +18,9 @@
 // 1. A queue is served from its front, until a waiter finds nothing.
 // 2. `end` does not interrupt a waiter that is served or separate, because an element that it has popped would be lost.
 // 3. A separate waiter that takes elements stays in its queues, so the waiters behind it cannot overtake it.
-import type { Range, Source } from '../../base/source.ts'
+
 import { contains } from '../../base/key-ranges.ts'
+import type { Range, Source } from '../../base/source.ts'
 import { Workspace } from '../../engine/write/workspace/workspace.ts'
 import { type QueueNode, type WaitQueue, WaitQueues } from './wait-queues.ts'
 
