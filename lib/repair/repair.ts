@@ -1,5 +1,5 @@
-// repair: saves what can be read of a damaged database. It repairs the files (files/repair.ts), and then the collections
-// in them (collections/repair.ts). Each call checks the collections, so it completes an interrupted repair.
+// repair: saves what can be read of a damaged database. It repairs the files (files/repair.ts), and then the
+// collections in them (collections/repair.ts). Each call checks the collections, so it completes an interrupted repair.
 
 import { Cancellation, type CopyOptions, checkOptions, checkPath } from '../backup/copies/cancellation.ts'
 import { invalid } from '../base/errors.ts'

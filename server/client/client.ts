@@ -236,9 +236,9 @@ export class Client<Key = string, Value = string> {
   }
 
   /**
-   * Deletes all keys of a range; without bounds, all keys of the server. With `limit` it deletes only the first keys, or
-   * the last ones if `reverse` is set. That takes several requests, each with its own time limit, so await it before a
-   * call that depends on it.
+   * Deletes all keys of a range; without bounds, all keys of the server. With `limit` it deletes only the first keys,
+   * or the last ones if `reverse` is set. That takes several requests, each with its own time limit, so await it before
+   * a call that depends on it.
    */
   async clear(range: ClearOptions<Key> = {}, options?: WriteOptions): Promise<void> {
     const { keyEncoding } = this.#settings

@@ -22,8 +22,8 @@ const keysMax = 1_024
 
 export interface Asker {
   /**
-   * Takes the replies to the first `count` GETs of a burst, each of which took `micros`. `bytes` changes after the call.
-   * Must not throw.
+   * Takes the replies to the first `count` GETs of a burst, each of which took `micros`. `bytes` changes after the
+   * call. Must not throw.
    */
   lookedUp(burst: Burst, count: number, bytes: Buffer, micros: number): void
 }

@@ -68,8 +68,8 @@ export const hasLongArray = (reply: Reply): boolean =>
   itemsOf(reply).length > plainItemsMax || itemsOf(reply).some(hasLongArray)
 
 /**
- * Encodes the long arrays in the replies as RESP, a chunk in each turn. As JSON, each item would take 50 more bytes, and
- * both members would convert all items at once. The reply of a transaction stays an array, because the follower
+ * Encodes the long arrays in the replies as RESP, a chunk in each turn. As JSON, each item would take 50 more bytes,
+ * and both members would convert all items at once. The reply of a transaction stays an array, because the follower
  * completes it.
  */
 export async function encodeLongArrays(

@@ -1,5 +1,5 @@
-// Interpreter: compiles and runs scripts, on either thread. Its sandbox is rewound before each invocation. Only the loading of
-// a script or library is committed, so that it stays loaded.
+// Interpreter: compiles and runs scripts, on either thread. Its sandbox is rewound before each invocation. Only the
+// loading of a script or library is committed, so that it stays loaded.
 import type { Reply } from '../protocol/reply.ts'
 import type { Script } from './cache.ts'
 import { Exhausted, type Host, type Invocation } from './host.ts'

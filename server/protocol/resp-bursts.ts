@@ -1,5 +1,5 @@
-// Bursts: finds consecutive requests `GET key` or `SET key value` in a chunk and records only the spans of their keys and
-// values. Most requests of a busy server have this form, and creating objects for each of them would cost more than
+// Bursts: finds consecutive requests `GET key` or `SET key value` in a chunk and records only the spans of their keys
+// and values. Most requests of a busy server have this form, and creating objects for each of them would cost more than
 // answering it.
 //
 //   "*2\r\n$3\r\nGET\r\n$5\r\nhello\r\n*2\r\n$3\r\nGET\r\n…"  →  GET, 2 items, spans [17, 5, 41, …]

@@ -1,5 +1,5 @@
-// The life of a server: starts its components one after the other, and stops them when its host says so. The HTTP port opens
-// first and closes last, so probes are answered during a long recovery, an election and the shutdown.
+// The life of a server: starts its components one after the other, and stops them when its host says so. The HTTP port
+// opens first and closes last, so probes are answered during a long recovery, an election and the shutdown.
 
 import { resolve } from 'node:path'
 import { isUrl } from '../../lib/internal/base.ts'
@@ -60,7 +60,10 @@ interface ServerComponents {
   stopRequests?: () => Promise<void>
 }
 
-/** Resolves when all components have stopped. It rejects after that if the server could not start, or its store has failed. */
+/**
+ * Resolves when all components have stopped. It rejects after that if the server could not start, or its store has
+ * failed.
+ */
 export async function runServer(host: Host): Promise<void> {
   const { effective, log, names, signal, onShutdown, configFile } = host
   const { config } = effective

@@ -71,7 +71,9 @@ export class Databases {
   #positions = databaseIndexes
   #isStale = true
 
-  /** While `isChanging` returns true, a swap may become visible at any moment, so the positions are read at each use. */
+  /**
+   * While `isChanging` returns true, a swap may become visible at any moment, so the positions are read at each use.
+   */
   constructor(engine: Database<Buffer, Buffer>, isChanging: () => boolean) {
     this.#engine = engine
     this.#isChanging = isChanging

@@ -173,9 +173,9 @@ export interface Reads {
    */
   barrier(): Promise<unknown> | undefined
   /**
-   * Encodes the values of keys in database 0 as RESP bulk strings into `respOutput`. Returns the index of the first item
-   * without a reply, because the target is full, the value is not in memory or its slot is not served. Undefined if no
-   * item can be answered.
+   * Encodes the values of keys in database 0 as RESP bulk strings into `respOutput`. Returns the index of the first
+   * item without a reply, because the target is full, the value is not in memory or its slot is not served. Undefined
+   * if no item can be answered.
    */
   getRespEncoded(keys: Spans, respOutput: RespOutput): number | undefined
   /** Valid until the event loop continues. With `isShortOnly`, a long value is a CacheMiss. */

@@ -16,7 +16,9 @@ export class WholeStrings {
   /** By their heads. */
   readonly #kept = new Map<string, { readonly value: Buffer; isTaken: boolean }>()
 
-  /** Returns any other entry as it is. REQUIRES: the source does not change between a CacheMiss and the repeated read. */
+  /**
+   * Returns any other entry as it is. REQUIRES: the source does not change between a CacheMiss and the repeated read.
+   */
   of(source: Source, key: Uint8Array, entry: Entry): Entry {
     if (!isPaged(entry)) return entry
     const { value: head, sequence, expiresAt } = entry

@@ -1,4 +1,5 @@
-// LogObject: one object of an archive's log. An archive is a repository of base backups (copies/repository/) with a log:
+// LogObject: one object of an archive's log. An archive is a repository of base backups (copies/repository/) with a
+// log:
 //
 //   log/000000000042            a log object; the numbers are consecutive from 1
 //   backups/000040.catalogue    the base backup that log object 40 has announced
@@ -10,8 +11,8 @@
 // 1. A log object is only created if its name is free, and never changes. So only one writer can continue a log object.
 // 2. Each header has the checksum of the header before it, and that of its own records.
 // 3. Each header has all that a writer needs to continue, because earlier log objects may be pruned.
-// 4. A base backup has at least the writes up to the log object that announced it. Its catalogue is written only when the
-//    log has reached its position, so no other history can continue the log below a base.
+// 4. A base backup has at least the writes up to the log object that announced it. Its catalogue is written only when
+//    the log has reached its position, so no other history can continue the log below a base.
 
 import native from '#native'
 import { assert } from '../../base/assert.ts'

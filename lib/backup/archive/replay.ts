@@ -24,7 +24,9 @@ export function checkFollows(chain: Chain, link: Link, before: Link | undefined)
   throw chain.damage(link.number, 'does not continue the log object before it')
 }
 
-/** Applies the records of a log object after a position and up to a moment. Without a memtable they are only checked. */
+/**
+ * Applies the records of a log object after a position and up to a moment. Without a memtable they are only checked.
+ */
 export async function unpack(
   chain: Chain,
   executor: native.Executor,

@@ -1,5 +1,5 @@
-// Finds the spans of an archive that can be restored, and the base and log objects that lead to a moment in them. It reads
-// the catalogues and one log object of each stretch, so it does not notice damage of the other objects.
+// Finds the spans of an archive that can be restored, and the base and log objects that lead to a moment in them. It
+// reads the catalogues and one log object of each stretch, so it does not notice damage of the other objects.
 
 import { VarveError } from '../../base/errors.ts'
 import { emptyVersion } from '../../engine/tree/version.ts'

@@ -1,4 +1,5 @@
-// The cursor behind an iteration over a collection. Each `next` reads a page of elements from the same unchanging state.
+// The cursor behind an iteration over a collection. Each `next` reads a page of elements from the same unchanging
+// state.
 import { noop } from '../../base/empty.ts'
 import type { Turn } from '../../engine/read/turn.ts'
 import type { CollectionRequest, Cursor, Elements } from '../api/backend.ts'

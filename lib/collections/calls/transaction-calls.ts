@@ -28,7 +28,9 @@ export class TransactionCalls {
   readonly #context: CollectionsContext
   readonly #attempt: Attempt
   readonly #source: StoredSource
-  /** The written sub-entries, as a stack of workspaces. Each reads through those below it, and only the last changes. */
+  /**
+   * The written sub-entries, as a stack of workspaces. Each reads through those below it, and only the last changes.
+   */
   readonly #layers: Workspace[]
   /** The open iterations that read the last layer. */
   #readers = new Set<unknown>()

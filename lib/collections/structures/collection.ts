@@ -1,7 +1,7 @@
 // Collection: one collection during one command. It is opened on the entry of its key, read and changed, and then saved.
 //
-// 1. A method that is no generator is one step: if it throws a CacheMiss, it has changed nothing and can be called again.
-//    The exceptions, `change` and `moveTo`, say so.
+// 1. A method that is no generator is one step: if it throws a CacheMiss, it has changed nothing and can be called
+//    again. The exceptions, `change` and `moveTo`, say so.
 // 2. After a change, the store is consistent only once `save` was called. A host that gives up has to undo the writes.
 // 3. A missing key is an empty collection, and an empty collection is not stored, except a stream.
 // 4. Bytes are not copied: those given must not change until they are stored, and those returned must never change.

@@ -69,7 +69,9 @@ function fewSubEntries(store: SubEntryStore, id: Buffer): Buffer[] | undefined {
 
 /** What an OrphanPass needs of a stand-alone database or of the leader of a cluster. */
 export interface OrphanPassHost {
-  /** Runs `orphanGcStep` from a position as a decision, and stores its deletes. Undefined: it may not run at present. */
+  /**
+   * Runs `orphanGcStep` from a position as a decision, and stores its deletes. Undefined: it may not run at present.
+   */
   decide(from: Uint8Array | undefined): Promise<OrphanStep | undefined>
   /** A number that changes with each write. */
   logPosition(): number

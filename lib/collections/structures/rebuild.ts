@@ -12,9 +12,9 @@ import { deleteAllSubEntries } from './sub-entries.ts'
 import { Walk } from './walk.ts'
 
 /**
- * Replaces the collection, or deletes it if no member is left and it is no stream. Returns the number of members. A paged
- * string keeps its length, which is returned, and has zeros in place of lost pages. The old sub-entries stay until the
- * last batch, so an interrupted call can be repeated. `keepsSubEntries`: they belong to another head.
+ * Replaces the collection, or deletes it if no member is left and it is no stream. Returns the number of members. A
+ * paged string keeps its length, which is returned, and has zeros in place of lost pages. The old sub-entries stay
+ * until the last batch, so an interrupted call can be repeated. `keepsSubEntries`: they belong to another head.
  */
 export function* rebuild(source: AnyCollection | Bitmap, keepsSubEntries = false): Steps<number> {
   if (source instanceof Bitmap) {

@@ -1,4 +1,5 @@
-// StoredSet: distinct members. While it is compact, they are 64-bit integers, and a packed one keeps them in their order.
+// StoredSet: distinct members. While it is compact, they are 64-bit integers, and a packed one keeps them in their
+// order.
 import { noBytes } from '../../base/empty.ts'
 import type { Entry, Pair, Steps } from '../../base/source.ts'
 import { endOf, startOf } from './items.ts'

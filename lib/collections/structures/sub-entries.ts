@@ -4,8 +4,9 @@
 //   0x01 · id · 0x01 · hash · member     a field or member (members.ts)
 //   0x02 · id                            the owner: length of the space's name u8 · that name · the key of the head
 //
-// An id is random, so it is unique across databases and restores. Sub-entries know neither key nor space, so a collection
-// changes both by a new head and a new owner. Every batch that writes sub-entries also writes the head or the owner.
+// An id is random, so it is unique across databases and restores. Sub-entries know neither key nor space, so a
+// collection changes both by a new head and a new owner. Every batch that writes sub-entries also writes the head or
+// the owner.
 import type { Range } from '../../base/source.ts'
 import { idBytes } from './head.ts'
 import { copy } from './items.ts'

@@ -1,5 +1,5 @@
-// Walk: reads all items of a tree (b-tree.ts) in their order, and trusts no page. It compares each page with the child that
-// refers to it, and reads no page twice, so it ends whatever the pages contain.
+// Walk: reads all items of a tree (b-tree.ts) in their order, and trusts no page. It compares each page with the child
+// that refers to it, and reads no page twice, so it ends whatever the pages contain.
 import { noBytes } from '../../base/empty.ts'
 import type { BTreeState } from './b-tree.ts'
 import { bytesAt, endOf, isReference, numberBytes, uint48At } from './items.ts'

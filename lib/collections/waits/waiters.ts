@@ -245,7 +245,8 @@ export class Waiters {
         if (write.type === 'put' && write.space !== wait.numbers.subEntries)
           this.written((name) => name === space, write.key)
     } catch {
-      // The waiter needs the disk or more time, or has a real error, which the separate request meets again and reports.
+      // The waiter needs the disk or more time, or has a real error, which the separate request meets again and
+      // reports.
       if (entry.state === 'waiting') this.#runSeparately(entry, key)
     }
     return true

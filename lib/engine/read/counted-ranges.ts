@@ -27,7 +27,9 @@ export interface CountRequest {
   readonly nowMs: number
 }
 
-/** Counts the keys of snapshots. changes/key-counts.ts implements it, because it reads the log for the changed ranges. */
+/**
+ * Counts the keys of snapshots. changes/key-counts.ts implements it, because it reads the log for the changed ranges.
+ */
 export interface KeyCounter {
   count(request: CountRequest): Promise<KeyCount>
   countBriefly(request: CountRequest, readMax: number): Promise<KeyCount | undefined>

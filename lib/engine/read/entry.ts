@@ -1,5 +1,5 @@
-// EntryReader: reads an entry with its sequence and expiry. `getWhole` and `getWholeInSlices` return a paged string as a
-// plain one, and the other reads return its head.
+// EntryReader: reads an entry with its sequence and expiry. `getWhole` and `getWholeInSlices` return a paged string as
+// a plain one, and the other reads return its head.
 
 import native from '#native'
 import { noBytes } from '../../base/empty.ts'

@@ -57,7 +57,9 @@ export function lineageOfCopy(version: Version): Lineage {
   return { ...kept, ended: lineage.ended ?? 'copied' }
 }
 
-/** The position at which a new lineage begins. It has the next index, so recovery discards a log that ends before it. */
+/**
+ * The position at which a new lineage begins. It has the next index, so recovery discards a log that ends before it.
+ */
 export function skipped(flushed: FlushedState, random: Random): FlushedState {
   const gap = flushed.sequence > skippingSequenceMax ? 0 : gapMin + Buffer.from(random(5)).readUIntLE(0, 5)
   return { ...flushed, index: flushed.index + 1, term: Math.max(1, flushed.term), sequence: flushed.sequence + gap }

@@ -1,5 +1,5 @@
-// ThreadOwner: the owner's side of a database to which threads may attach. It receives their requests, and reports their
-// snapshots to flush and compaction.
+// ThreadOwner: the owner's side of a database to which threads may attach. It receives their requests, and reports
+// their snapshots to flush and compaction.
 
 import native from '#native'
 import type { IdleMaintenance } from '../../engine/compaction/idle-maintenance.ts'

@@ -1,4 +1,5 @@
-// SlotQueues: sends each request to the owner of its slot, and keeps the order of the calls of a slot through redirects.
+// SlotQueues: sends each request to the owner of its slot, and keeps the order of the calls of a slot through
+// redirects.
 //
 // 1. The unanswered calls of a slot are all in one shard. Its pool repeats a write until the outcome is known, so a
 //    write that comes back with a redirect was not executed.

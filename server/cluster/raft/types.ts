@@ -84,8 +84,8 @@ export interface RaftConfig {
    */
   readonly electionSeed: number
   /**
-   * The first id of a read; later ones count up from it. Ids must not repeat those of an earlier incarnation of this node,
-   * which a random start below 2^52 ensures.
+   * The first id of a read; later ones count up from it. Ids must not repeat those of an earlier incarnation of this
+   * node, which a random start below 2^52 ensures.
    */
   readonly readIdStart?: number
   /**

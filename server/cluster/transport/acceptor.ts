@@ -55,7 +55,8 @@ export class Acceptor {
   /** The connections whose handshake is not complete. */
   readonly #handshaking = new Set<Connection>()
   /**
-   * The last refusal of each peer and channel. Refused nodes retry all the time, and the same refusal is logged only once.
+   * The last refusal of each peer and channel. Refused nodes retry all the time, and the same refusal is logged only
+   * once.
    */
   readonly #lastRefusals = new Map<string, string>()
 

@@ -1,5 +1,5 @@
-// A link sends this node's messages to one peer in one channel. It keeps a connection open, and drops messages that cannot
-// be sent at once: Raft repeats them, and a late message is worse than a lost one.
+// A link sends this node's messages to one peer in one channel. It keeps a connection open, and drops messages that
+// cannot be sent at once: Raft repeats them, and a late message is worse than a lost one.
 //
 //   waiting ──▶ dialling ──▶ ready
 //      ▲            │          │

@@ -341,8 +341,8 @@ export class Transport {
 
   /**
    * Handles the end of a connection in a steady channel. The peer is lost only once no such connection is left, so its
-   * last messages in the other channel are handled first: an append handled after the loss would make the peer look like a
-   * live leader again.
+   * last messages in the other channel are handled first: an append handled after the loss would make the peer look
+   * like a live leader again.
    */
   #steadyEnded(id: NodeId, cause: EndCause): void {
     const links = this.#links.get(id)

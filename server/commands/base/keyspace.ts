@@ -101,8 +101,8 @@ export interface Keyspace {
   /** Delays an effect until the command has succeeded and its writes are stored. */
   afterWrite(call: () => void, bytes?: number): void
   /**
-   * Begins an array as the reply, or as the next item of the one that was begun last. A long one is sent in chunks while
-   * the command runs. Commands that write are never sent so, and need no `count` for a plain array.
+   * Begins an array as the reply, or as the next item of the one that was begun last. A long one is sent in chunks
+   * while the command runs. Commands that write are never sent so, and need no `count` for a plain array.
    */
   array(count?: number, shape?: Shape): ArrayReply
   /** Begins a value of this length as the reply. A long one is sent in chunks while the command runs. */
@@ -125,7 +125,9 @@ export interface Keyspace {
 
 export interface Wait {
   readonly keys: readonly Buffer[]
-  /** The name of its wait queue at each key. If a waiter finds nothing, those behind it in its wait queue are not tried. */
+  /**
+   * The name of its wait queue at each key. If a waiter finds nothing, those behind it in its wait queue are not tried.
+   */
   readonly queues: readonly string[]
   /** Whether it also runs when a key is deleted or gets a string. */
   readonly needsKey?: boolean

@@ -1,5 +1,5 @@
-// Registration: the part that a member of a shard has in etcd. Every member learns the addresses of the shards from there.
-// A leader also registers its shard, and campaigns for the office of the controller.
+// Registration: the part that a member of a shard has in etcd. Every member learns the addresses of the shards from
+// there. A leader also registers its shard, and campaigns for the office of the controller.
 //
 // A controller that reaches no other shard cannot tell whether it is cut off or the only survivor. So it only notes in its
 // key which shards it misses, and one of these takes the office if it misses fewer.

@@ -1,4 +1,5 @@
-// The files of a repository in a bucket. Several backups may be added at once; leases (lease.ts) take the place of a lock.
+// The files of a repository in a bucket. Several backups may be added at once; leases (lease.ts) take the place of a
+// lock.
 
 import native from '#native'
 import { checkSignal } from '../../../base/abort.ts'

@@ -1,4 +1,5 @@
-// RepositoryFiles: the place of a repository, which is a directory or a bucket. Names are relative, as in "tables/….sst".
+// RepositoryFiles: the place of a repository, which is a directory or a bucket. Names are relative, as in
+// "tables/….sst".
 
 import type native from '#native'
 import { VarveError } from '../../../base/errors.ts'

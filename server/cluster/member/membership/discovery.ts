@@ -1,5 +1,5 @@
-// A discovery request asks the node at an address about its cluster, and optionally to admit the sender. It travels as a
-// statement (transport/exchange.ts), so the two nodes need not know each other.
+// A discovery request asks the node at an address about its cluster, and optionally to admit the sender. It travels as
+// a statement (transport/exchange.ts), so the two nodes need not know each other.
 //
 //   request, response := byte 0, with which no statement of a bootstrap begins · JSON
 import { type Fields, fieldsOf } from '../../../../lib/internal/base.ts'

@@ -1,5 +1,5 @@
-// ShardChannel: the connections between the members of a sharded cluster, which carry calls. The host decides which shards
-// belong to the cluster, and is asked again for each request.
+// ShardChannel: the connections between the members of a sharded cluster, which carry calls. The host decides which
+// shards belong to the cluster, and is asked again for each request.
 import type { Address } from '../address.ts'
 import type { Connection } from '../connection.ts'
 import { TransportFault } from '../fault.ts'

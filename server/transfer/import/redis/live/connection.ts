@@ -1,5 +1,6 @@
 // SourceConnection: a connection to the source on which the caller reads the replies itself. Unlike a Wire, it can pass
-// on a snapshot or a payload in chunks, so its memory depends neither on their size nor on the lengths that they announce.
+// on a snapshot or a payload in chunks, so its memory depends neither on their size nor on the lengths that they
+// announce.
 import type { Socket } from 'node:net'
 import { dial } from '../../../../cli/connection/wire.ts'
 import { codeOf, type Exit, exit, exitCodes, isExit, messageOf } from '../../../../cli/terminal/exit.ts'
