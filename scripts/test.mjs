@@ -2,7 +2,7 @@
 //
 //   npm test                            the tests in test/ that need one process
 //   npm run test:system                 test/system/: processes, sockets, clients, the browser, kills and power cuts
-//   npm test -- test/lib/bytes/batch.test.ts  only the named files, of either kind (any argument of `vitest run`)
+//   npm test -- test/lib/bytes          only the named files or folders, of either kind (any argument of `vitest run`)
 //
 // In CI the run fails if a test is skipped that test/skips.txt does not list.
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

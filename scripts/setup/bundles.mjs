@@ -2,7 +2,7 @@
 //
 // The bundles are CommonJS, because only `require` can load code in the middle of a synchronous call. Each is built by
 // itself, with the modules of other bundles as externals. Their `require` calls then become calls of the loader
-// (loader.cjs), which run at the first use of a name. Names are kept, and `//#region` lines name the source files.
+// (loader.cjs), which run at the first use of a name. Names are kept.
 import { readFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { posix, relative } from 'node:path'
