@@ -122,7 +122,8 @@ test('a stale socket disturbs nothing', async () => {
   const [path, kept] = [join(directory, 'SOCKET'), join(directory, 'kept')]
   const leaveStale = async () => {
     const { listener, pair } = await listening(directory)
-    await pair()
+    // A named pipe exists for as long as one of its connections does.
+    for (const channel of await pair()) channel.destroy()
     linkSync(path, kept)
     await listener.close()
     renameSync(kept, path)
