@@ -85,9 +85,10 @@ const isWithin = (key: string, { first, last }: native.LostSpan): boolean => {
 /** Checks that every key outside the lost spans was recovered, and that no other keys appear. */
 function checkKeys({ keys: found, lost }: Saved): void {
   const wanted = Array.from({ length: keys }, (_, i) => keyOf(i)).filter((key) => key !== 'key007' && key !== 'key051')
-  const missing = wanted.filter((key) => !found.includes(key))
+  const [foundSet, wantedSet] = [new Set(found), new Set(wanted)]
+  const missing = wanted.filter((key) => !foundSet.has(key))
   expect(missing.filter((key) => !lost.some((span) => isWithin(key, span)))).toEqual([])
-  const strange = found.filter((key) => !wanted.includes(key))
+  const strange = found.filter((key) => !wantedSet.has(key))
   // Keys may only reappear where a range tombstone was lost.
   expect(strange.filter((key) => !lost.some((span) => isWithin(key, span)))).toEqual([])
 }

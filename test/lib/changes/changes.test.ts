@@ -94,7 +94,7 @@ test('wrong options are refused', async () => {
 
 describe('the history', () => {
   test('is kept for an open feed, and only until that is closed', async () => {
-    await using db = await open(scratch(), { memtableBytes })
+    await using db = await openMemory(native.memoryFileSystem(), { memtableBytes })
     const feed = db.changes()
     await churn(db, 12)
     await db.del('end')

@@ -102,7 +102,6 @@ function isLost(key: string, losses: readonly Lost[]): boolean {
       const last = lost.sequenceLast ?? Number.POSITIVE_INFINITY
       return history.get(key)?.some((one) => one.sequence >= lost.sequenceFirst && one.sequence <= last)
     }
-    for (const bound of [lost.first, lost.last]) expect(bound?.space ?? 1).toBe(1)
     if (lost.first !== undefined && bytes.compare(lost.first.key) < 0) return false
     return lost.last === undefined || bytes.compare(lost.last.key) <= 0
   })
@@ -110,18 +109,20 @@ function isLost(key: string, losses: readonly Lost[]): boolean {
 
 async function check(machine: Machine, { files: damaged }: Repair): Promise<void> {
   const losses = damaged.flatMap(({ lost }) => lost)
+  const bounds = losses.flatMap((lost) => (lost.kind === 'writes' ? [] : [lost.first, lost.last]))
+  expect(bounds.filter((bound) => (bound?.space ?? 1) !== 1)).toEqual([])
   expect(await machine.run(machine.verify())).toMatchObject({ ok: true })
   const db = await machine.run(machine.open({ ...options, createIfMissing: false }))
   const found = new Map(await machine.run(db.iterator().all()))
-  for (const key of found.keys()) expect(history.has(key), key).toBe(true)
+  expect([...found.keys()].filter((key) => !history.has(key))).toEqual([])
   for (const [key, writes] of history) {
     const value = found.get(key)
     if (!isLost(key, losses)) {
-      expect(value, key).toBe(newest(key)?.value)
+      if (value !== newest(key)?.value) expect(value, key).toBe(newest(key)?.value)
       counts.entriesKept++
     } else {
       counts.entriesInLost++
-      if (value !== undefined) expect(writes.map((one) => one.value)).toContain(value)
+      if (value !== undefined && !writes.some((one) => one.value === value)) expect.fail(`${key} never held ${value}.`)
     }
   }
   await machine.run(db.put('after', 'repair'))

@@ -69,8 +69,8 @@ export class FaultRun {
   #check(error: unknown): void {
     this.failures++
     if (!(error instanceof VarveError)) throw error
-    expect(Object.keys(errorCodes)).toContain(error.code)
-    expect(error.message).not.toBe('')
+    if (!Object.hasOwn(errorCodes, error.code)) expect.fail(`${error.code} is not a known code.`)
+    if (error.message === '') expect.fail(`${error.code} has no message.`)
   }
 
   /** Runs a flush. If it succeeds, all writes so far are durable. */
@@ -158,7 +158,7 @@ export class FaultRun {
 
   #checkValue(key: string, value: string | undefined, mustStay: (write: Write) => boolean): void {
     const values = [...this.#admissible(key, mustStay)]
-    expect(values, `${key} holds ${value?.slice(0, 20)}`).toContain(value)
+    if (!values.includes(value)) expect(values, `${key} holds ${value?.slice(0, 20)}`).toContain(value)
   }
 
   async #read(db: Database): Promise<void> {
@@ -180,13 +180,14 @@ export class FaultRun {
 
   #checkAll(found: ReadonlyMap<string, string>, mustStay: (write: Write) => boolean): void {
     const keys = this.#keys()
-    for (const key of found.keys()) expect(keys).toContain(key)
+    const written = new Set(keys)
+    expect([...found.keys()].filter((key) => !written.has(key))).toEqual([])
     for (const key of keys) this.#checkValue(key, found.get(key), mustStay)
     // Each batch has keys of its own, of which all must be there or none.
     for (const { changes } of this.#writes) {
       const own = [...changes].filter(([key]) => key.startsWith('batch'))
       const there = own.filter(([key, value]) => found.get(key) === value).length
-      expect([0, own.length], 'a batch is there as a whole').toContain(there)
+      if (there !== 0 && there !== own.length) expect.fail(`A batch has only ${there} of its ${own.length} keys.`)
     }
   }
 

@@ -98,7 +98,7 @@ export class Machine {
   /** Runs one task of each executor and everything that follows from it. Returns false if there was no work. */
   async advance(): Promise<boolean> {
     const worked = this.#disk.step()
-    settleJobs()
+    if (!worked) settleJobs()
     const hasYielded = yields > 0
     await turn()
     return worked || hasYielded || yields > 0

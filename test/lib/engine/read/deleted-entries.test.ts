@@ -115,7 +115,6 @@ test('readers, snapshots and writers beside deleted runs agree with a sorted map
         const some = Array.from({ length: below(800) }, (_, i) => keyOf(first + i))
         if (below(8) === 0) void db.deleteRange({ gte: keyOf(first), lt: keyOf(first + some.length) })
         else void db.batch(some.map((key) => ({ type: 'del' as const, key })))
-        state = new Set(state)
         for (const key of some) state.delete(key)
       } else if (die < 50) {
         if (held.length > 3) held.shift()?.snapshot.close()

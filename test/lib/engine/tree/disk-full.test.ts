@@ -87,7 +87,7 @@ class Filling {
   async checkAll(): Promise<void> {
     const entries = new Map(await this.machine.run(this.db.iterator().all()))
     expect(entries.size).toBe(this.model.size)
-    for (const [key, value] of this.model) expect(entries.get(key)).toBe(value)
+    expect([...this.model.keys()].filter((key) => entries.get(key) !== this.model.get(key))).toEqual([])
   }
 
   sleep(ms: number): Promise<void> {

@@ -22,7 +22,9 @@ test('SortedKeys holds what a Set holds, in the order of the bytes', () => {
       model.add(name)
       names.add(name)
     }
-    if (i % 4000 === 0) expect([names.size, names.all()]).toEqual([model.size, [...model].sort(byBytes)])
+    if (i % 4000 !== 0) continue
+    const sorted = Array.from(model, (one) => Buffer.from(one)).sort(Buffer.compare)
+    expect([names.size, names.all()]).toEqual([model.size, sorted.map(String)])
   }
   for (const name of model) names.delete(name)
   expect([names.size, names.all()]).toEqual([0, []])

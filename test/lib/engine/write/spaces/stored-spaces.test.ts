@@ -183,12 +183,12 @@ test('random operations over spaces agree with a model', async () => {
   const steps = campaign('spaces model', { short: 4000, long: 400_000 })
   const seed = seedOf('spaces model')
   const { below, oneOf } = drawsOf(randomOf(seed))
-  const path = scratch()
+  const fs = native.memoryFileSystem()
   const options = { memtableBytes: 32 << 10, durability: 'os' } as const
   const names = ['', ...Array.from({ length: 6 }, (_, i) => `space ${i}`)]
   const model = new Map<string, Map<string, string>>(names.map((name) => [name, new Map()]))
   const there = new Set<string>()
-  let db = await open(path, options)
+  let db = await openMemory(fs, options)
   const spaceOf = (name: string): Space => (name === '' ? db : db.space(name))
   const counts = { put: 0, batch: 0, drop: 0, reopen: 0, flush: 0, scan: 0 }
   for (let step = 0; step < steps; step++) {
@@ -232,7 +232,7 @@ test('random operations over spaces agree with a model', async () => {
     } else if (choice === 78 && below(4) === 0) {
       counts.reopen++
       await db.close()
-      db = await open(path, options)
+      db = await openMemory(fs, options)
     } else {
       counts.scan++
       const wanted = [...(model.get(name) ?? [])].sort(([a], [b]) => byBytes(a, b))
