@@ -2,7 +2,7 @@
 // asan: yes
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import native from '#native'
-import { seedOf } from '../support/campaign.ts'
+import { campaign, seedOf } from '../support/campaign.ts'
 import { drawsOf, randomOf } from '../support/random.mjs'
 import { Database, idOf, readAll, tableOptions } from './support/database.ts'
 import { storedKey } from './support/frames.ts'
@@ -205,7 +205,8 @@ describe('a log', () => {
   test('with one damaged byte at any offset', () => {
     const bytes = native.memoryDump(fs, wal)
     const end = 144 + keys * recordBytes
-    for (let at = below(3); at < end; at += 1 + below(40)) {
+    const stepMax = campaign('salvaged logs', { short: 160, long: 40 })
+    for (let at = below(3); at < end; at += 1 + below(stepMax)) {
       const copy = Buffer.from(bytes)
       copy[at] = (copy[at] ?? 0) ^ (1 << below(8))
       const saved = salvageWal(copy)

@@ -3,6 +3,7 @@
 import { Worker } from 'node:worker_threads'
 import { expect, test } from 'vitest'
 import native from '#native'
+import { campaign } from '../support/campaign.ts'
 import { Database } from './support/database.ts'
 import { done } from './support/jobs.ts'
 
@@ -23,7 +24,8 @@ test('workers can be terminated while jobs run, without affecting this thread', 
   const database = new Database(executor, fs, '/db')
   database.openWal()
   await database.addSegment(1)
-  for (let round = 0; round < 5; round++) {
+  const rounds = campaign('terminated workers', { short: 2, long: 20, instrumented: 5 })
+  for (let round = 0; round < rounds; round++) {
     const workers = Array.from({ length: 4 }, () => new Worker(busy))
     await Promise.all(workers.map(started))
     database.write({ put: `key ${round}`, value: 'value' })

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
-import { seedOf } from '../../support/campaign.ts'
+import { campaign, seedOf } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { copyLibrary } from '../../support/fresh-copy.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
@@ -46,7 +46,7 @@ describe('msgpack', () => {
     await using db = await open(scratch(), { valueEncoding: 'buffer' })
     const { below } = drawsOf(randomOf(seedOf('msgpack bytes')))
     let refused = 0
-    for (let i = 0; i < 2000; i++) {
+    for (let left = campaign('msgpack bytes', { short: 500, long: 2000 }); left > 0; left--) {
       void db.put('k', Buffer.from(Array.from({ length: below(30) }, () => below(256))))
       try {
         db.getSync('k', { valueEncoding: 'msgpack' })

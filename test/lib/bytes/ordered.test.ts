@@ -153,7 +153,7 @@ describe('order', () => {
   })
 
   test('random keys decode correctly, and their bytes have the order of the keys', () => {
-    const count = campaign('ordered keys', { short: 20_000, long: 1_000_000 })
+    const count = campaign('ordered keys', { short: 4_000, long: 1_000_000 })
     const draw = randomKeys(seedOf('ordered keys'))
     let equal = 0
     for (let i = 0; i < count; i++) {
@@ -268,7 +268,7 @@ describe('bytes that are not a valid key', () => {
   })
 
   test('random and damaged bytes either decode to the key that has this form, or throw a VarveError', async () => {
-    const count = campaign('ordered keys, damaged', { short: 20_000, long: 1_000_000 })
+    const count = campaign('ordered keys, damaged', { short: 4_000, long: 1_000_000 })
     const seed = seedOf('ordered keys, damaged')
     const draw = randomKeys(seed)
     const { below } = drawsOf(randomOf(seed + 1))

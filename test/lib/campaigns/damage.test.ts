@@ -17,7 +17,7 @@ import { directory, type Files, filesOf, Machine, machineWith, useMachineTime } 
  * file. One in `writableOneIn` cases is also opened for writing, within zeros one in `zeroWritableOneIn`.
  */
 const size = campaign('damage', {
-  short: { step: 128, zeroStep: 8192, least: 30, writableOneIn: 4, zeroWritableOneIn: 4 },
+  short: { step: 256, zeroStep: 8192, least: 15, writableOneIn: 4, zeroWritableOneIn: 4 },
   long: { step: 1, zeroStep: 1, least: 0, writableOneIn: 1, zeroWritableOneIn: 8 },
   instrumented: { step: 256, zeroStep: 16_384, least: 10, writableOneIn: 4, zeroWritableOneIn: 4 }
 })

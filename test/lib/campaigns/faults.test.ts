@@ -8,7 +8,7 @@ import { type Fault, FaultRun } from '../support/fault-run.ts'
 import { useMachineTime } from '../support/machine.ts'
 
 /** Tests one in `step` calls. */
-const { step } = campaign('faults', { short: { step: 160 }, long: { step: 1 } })
+const { step } = campaign('faults', { short: { step: 240 }, long: { step: 1 } })
 const seed = seedOf('faults')
 const random = randomOf(seed)
 const { below } = drawsOf(random)

@@ -211,7 +211,7 @@ describe('logExpiries', () => {
 })
 
 test('each change arrives once and in order through power cuts and compactions', async () => {
-  const total = campaign('change feed', { short: 30_000, long: 1_000_000 })
+  const total = campaign('change feed', { short: 10_000, long: 1_000_000 })
   const { below } = drawsOf(randomOf(seedOf('change feed')))
   const fs = native.memoryFileSystem()
   let [since, seen] = [0, 0]

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import native from '#native'
 import { type Database, type Index, open, VarveError } from '../../../lib/index.ts'
-import { isLong, seedOf } from '../../support/campaign.ts'
+import { campaign, isLong, seedOf } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
 import { openMemory } from '../support/databases.ts'
@@ -68,7 +68,7 @@ async function expectAsScanned(db: Database, index: Index, indexKeyOf: (value: s
   expect(await index.verify()).toEqual({ ok: true, entries: at, missing: 0, extra: 0 })
 }
 
-const builtKeys = isLong ? 1_200_000 : 20_000
+const builtKeys = isLong ? 1_200_000 : 10_000
 test(`an index that is built over ${builtKeys} entries during writes equals a full scan`, async () => {
   const draws = drawsOf(randomOf(seed))
   let nowMs = 1000
@@ -90,7 +90,7 @@ test('indexes equal a full scan after each power cut', async () => {
   const draws = drawsOf(randomOf(seed))
   const fs = native.memoryFileSystem()
   let nowMs = 1000
-  for (let life = 0; life < (isLong ? 200 : 8); life++) {
+  for (let life = 0; life < (isLong ? 200 : 4); life++) {
     const db = await openMemory(fs, { clock: () => nowMs, memtableBytes: 64 << 10 })
     if (life === 0) await fill(db, 2000)
     db.index('remainder', remainder)
@@ -185,12 +185,13 @@ function queryOf({ below, oneOf }: Draws, rows: readonly Row[]): Asked {
   }
 }
 
-test('1000 queries are right and read at most twice the entries of the best plan', async () => {
+const queries = campaign('index queries', { short: 300, long: 1000 })
+test(`${queries} queries are right and read at most twice the entries of the best plan`, async () => {
   const draws = drawsOf(randomOf(seed))
   const { db, rows } = await withRows(draws, isLong ? 5000 : 600)
   await using _ = db
   const plans = new Set<string>()
-  for (let i = 0; i < 1000; i++) {
+  for (let i = 0; i < queries; i++) {
     const query = queryOf(draws, rows)
     const { result, costs } = model(rows, query)
     const { entriesRead, indexes, sorts } = await db.explain(query)
@@ -224,7 +225,7 @@ test('a transaction sees its own writes, and conflicts with every write that cha
   const { db, rows: first } = await withRows(draws, 100)
   await using _ = db
   const outcomes = new Set<string>()
-  for (let i = 0; i < (isLong ? 5000 : 200); i++) {
+  for (let i = 0; i < (isLong ? 5000 : 100); i++) {
     const query = queryOf(draws, first)
     const field = oneOf(fields)
     const range = { gte: below(10), lt: below(30), reverse: query.reverse, limit: query.limit }

@@ -10,8 +10,11 @@ import { directory, filesOf, Machine, machineWith, useMachineTime } from '../sup
 import { MemberRun } from '../support/member-run.ts'
 import { contentOf, enter, memberOptions, newMember } from '../support/members.ts'
 
-/** Tests one in `step` calls. */
-const { step } = campaign('member crashes', { short: { step: 60 }, long: { step: 1 } })
+/** Tests one in `step` calls of a running member, and one in up to `becomingStep` of `becomeMember`. */
+const { step, becomingStep } = campaign('member crashes', {
+  short: { step: 120, becomingStep: 8 },
+  long: { step: 1, becomingStep: 1 }
+})
 const seed = seedOf('member crashes')
 const draws = drawsOf(randomOf(seed))
 const rounds = 40
@@ -107,7 +110,7 @@ test('turning a database into a member', async () => {
     return isOver
   }
   let isOver = false
-  for (let n = 1; !isOver; n += 1 + draws.below(step / 8)) {
+  for (let n = 1; !isOver; n += 1 + draws.below(becomingStep)) {
     for (const powerCut of cuts()) isOver = await crash(n, powerCut)
   }
   expect(counts.becameMember).toBeGreaterThan(2)

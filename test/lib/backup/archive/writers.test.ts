@@ -163,7 +163,7 @@ describe('restoreIfMissing', () => {
   })
 
   test('survives a failing disk and a power cut at any call', async () => {
-    const stride = campaign('power cuts of restoreIfMissing', { short: 9, long: 1 })
+    const stride = campaign('power cuts of restoreIfMissing', { short: 17, long: 1 })
     const world = await archiveWorld({ restoreIfMissing })
     await world.write(await world.open(await filled(world, 'a')), 'b')
     const objects = new Map(world.s3.objects)

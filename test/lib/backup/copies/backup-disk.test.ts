@@ -9,7 +9,7 @@ import { drawsOf, randomOf } from '../../../support/random.mjs'
 import { contentOf, type Entries, failure, namesIn, openAt, opened, smallDatabase } from '../../support/copies-world.ts'
 import { type Files, Machine, useMachineTime } from '../../support/machine.ts'
 
-const { step } = campaign('flipped backups', { short: { step: 8 }, long: { step: 1 }, instrumented: { step: 64 } })
+const { step } = campaign('flipped backups', { short: { step: 32 }, long: { step: 1 }, instrumented: { step: 64 } })
 const { below } = drawsOf(randomOf(seedOf('flipped backups')))
 let files: Files
 let entries: Entries

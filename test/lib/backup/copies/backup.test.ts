@@ -6,7 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import type { Database } from '../../../../lib/database/database.ts'
 import { backups, open, pruneBackups, restore, verify, verifyBackup } from '../../../../lib/index.ts'
-import { seedOf } from '../../../support/campaign.ts'
+import { campaign, seedOf } from '../../../support/campaign.ts'
 import { scratch, temporaryDirectory } from '../../../support/directory.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 import { skipUnless } from '../../../support/skip.ts'
@@ -15,6 +15,7 @@ import { failureOf } from '../../support/databases.ts'
 
 const { below } = drawsOf(randomOf(seedOf('backups')))
 const small = { memtableBytes: 16 << 10, tableBytes: 32 << 10 }
+const batchesMax = campaign('writes during a copy', { short: 1_000, long: 5_000 })
 
 /** Writes in the background and records all writes, so that the content at any sequence can be computed. */
 class WriterLoop {
@@ -29,7 +30,7 @@ class WriterLoop {
 
   /** Lets the loop write during `work`. The limit keeps a slow machine from having more to copy than a fast one. */
   during<Result>(work: () => Promise<Result>): Promise<Result> {
-    this.#batchesLeft = 5_000
+    this.#batchesLeft = batchesMax
     return work()
   }
 

@@ -23,7 +23,7 @@ import {
 } from '../../support/copies-world.ts'
 import { type Files, type Machine, machineWith, useMachineTime } from '../../support/machine.ts'
 
-const { step } = campaign('copies under faults', { short: { step: 7 }, long: { step: 1 }, instrumented: { step: 20 } })
+const { step } = campaign('copies under faults', { short: { step: 12 }, long: { step: 1 }, instrumented: { step: 20 } })
 const { below } = drawsOf(randomOf(seedOf('copies under faults')))
 const steps = (): number => (step === 1 ? 1 : 1 + below(step * 2 - 1))
 let files: Files

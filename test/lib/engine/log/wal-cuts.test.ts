@@ -10,14 +10,14 @@ import { drawsOf, randomOf } from '../../../support/random.mjs'
 import { directory, type Files, filesOf, Machine, machineWith, useMachineTime } from '../../support/machine.ts'
 
 /**
- * Tests every length up to the end of the last record, and one in `zeroStep` lengths within the zeros behind it. One in
- * `writableOneIn` cases is also opened for writing. `lengths`: how many lengths to test of a segment that is followed
- * by another.
+ * Tests the lengths next to the end of each record, one in `step` within the records, and one in `zeroStep` within the
+ * zeros behind them. One in `writableOneIn` cases is also opened for writing. `lengths`: how many lengths to test of a
+ * segment that is followed by another.
  */
 const size = campaign('wal cuts', {
-  short: { writes: 6, zeroStep: 16_384, writableOneIn: 8, lengths: 60 },
-  long: { writes: 40, zeroStep: 64, writableOneIn: 1, lengths: 4000 },
-  instrumented: { writes: 4, zeroStep: 16_384, writableOneIn: 8, lengths: 20 }
+  short: { writes: 6, step: 7, zeroStep: 16_384, writableOneIn: 8, lengths: 60 },
+  long: { writes: 40, step: 1, zeroStep: 64, writableOneIn: 1, lengths: 4000 },
+  instrumented: { writes: 4, step: 7, zeroStep: 16_384, writableOneIn: 8, lengths: 20 }
 })
 const options: OpenOptions = { durability: 'os', memtableBytes: 128 << 10, blockCacheBytes: 0 }
 
@@ -97,9 +97,12 @@ const died = async (made: Machine, db: Database): Promise<void> => {
 }
 const closed = (made: Machine, db: Database): Promise<void> => made.run(db.close())
 
+const isTested = (offset: number, ends: readonly number[]): boolean =>
+  offset % size.step === 0 || ends.some((end) => Math.abs(end - offset) <= 1)
+
 function lengthsOf({ files, wal, ends }: Made): number[] {
   const [last, whole] = [ends.at(-1) ?? 0, files.get(wal)?.length ?? 0]
-  const before = Array.from({ length: last + 1 }, (_, i) => i)
+  const before = Array.from({ length: last + 1 }, (_, i) => i).filter((length) => isTested(length, ends))
   for (let length = last + 1; length < whole; length += size.zeroStep) before.push(length)
   return [...before, whole]
 }
@@ -164,6 +167,7 @@ test('missing bytes are detected if a later record proves that they were synced'
   const bytes = made.files.get(made.wal) ?? Buffer.alloc(0)
   const [start, markAt] = [made.ends[0] ?? 0, made.ends.at(-2) ?? 0]
   for (let at = start; at < markAt; at++) {
+    if (!isTested(at, made.ends)) continue
     // Zeros from here up to the sync mark that closing has written.
     const holed = Buffer.from(bytes).fill(0, at, markAt)
     const found = await opened(new Map(made.files).set(made.wal, holed))

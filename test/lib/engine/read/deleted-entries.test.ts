@@ -3,10 +3,14 @@
 import { describe, expect, test } from 'vitest'
 import native from '#native'
 import type { Database } from '../../../../lib/database/database.ts'
-import { seedOf } from '../../../support/campaign.ts'
+import { campaign, seedOf } from '../../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 import { openMemory } from '../../support/databases.ts'
 
+const { total, steps } = campaign('deleted entries', {
+  short: { total: 8_000, steps: 600 },
+  long: { total: 30_000, steps: 1500 }
+})
 const keyOf = (i: number): string => String(i).padStart(8, '0')
 const small = { memtableBytes: 64 << 10, tableBytes: 1 << 20, durability: 'os' } as const
 const opened = (options = {}): Promise<Database> => openMemory(native.memoryFileSystem(), options)
@@ -34,7 +38,6 @@ describe.each([
     ['stack', true]
   ])('a %s costs the same for ever', async (_kind, reverse) => {
     await using db = await opened(options)
-    const total = 30_000
     const taken = 50
     await putSome(db, 0, total)
     let most = 0
@@ -102,7 +105,7 @@ test('readers, snapshots and writers beside deleted runs agree with a sorted map
       const some = [...from].filter((key) => key >= gte && key < lt).sort()
       return reverse ? some.reverse() : some
     }
-    for (let step = 0; step < 1500; step++) {
+    for (let step = 0; step < steps; step++) {
       const die = below(100)
       const [gte, lt] = [keyOf(below(keys)), keyOf(below(keys) + 500)]
       const reverse = below(2) === 0

@@ -12,7 +12,10 @@ import { filesOf, Machine, useMachineTime } from '../../support/machine.ts'
 
 beforeAll(useMachineTime)
 
-const cycles = campaign('disk full in memory', { short: 3, long: 200 })
+const { cycles, diskBytes } = campaign('disk full in memory', {
+  short: { cycles: 3, diskBytes: 3 << 19 },
+  long: { cycles: 200, diskBytes: 3 << 20 }
+})
 const seed = seedOf('disk full in memory')
 const small: OpenOptions = { memtableBytes: 16 << 10, tableBytes: 32 << 10, blockCacheBytes: 0, durability: 'os' }
 
@@ -139,7 +142,7 @@ const reserves = [
 test.each(reserves)(
   '$name: the disk fills up, puts are refused, and they continue when there is space, repeatedly',
   async ({ name, limits, layout }) => {
-    const filling = await Filling.open(3 << 20, { limits, ...layout })
+    const filling = await Filling.open(diskBytes, { limits, ...layout })
     for (let cycle = 1; cycle <= cycles; cycle++) {
       await filling.fill()
       await filling.checkAll()

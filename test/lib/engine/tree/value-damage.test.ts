@@ -3,6 +3,7 @@ import { beforeAll, describe, expect, test } from 'vitest'
 import native from '#native'
 import { type Database, type Repair, VarveError } from '../../../../lib/index.ts'
 import { repairIn } from '../../../../lib/repair/repair.ts'
+import { campaign } from '../../../support/campaign.ts'
 import { layouts } from '../../../support/layouts.ts'
 import { contentOf } from '../../support/copies-world.ts'
 import { failureOf } from '../../support/databases.ts'
@@ -11,6 +12,9 @@ import { at, contentOf as contentOfMember, enter, put, ship, started } from '../
 import { keyOf, ValueWorld, valueBytes, valueFileNames } from '../../support/value-world.ts'
 
 beforeAll(useMachineTime)
+
+/** One in `step` bytes is flipped. Each layout begins at another offset. */
+const step = campaign('flipped value files', { short: 7, long: 1 })
 
 /** A second call undoes the first. */
 function flip({ fs }: Machine, name: string, offset: number): void {
@@ -51,7 +55,7 @@ test.each(layouts.slice(0, 3))('each flipped byte is reported, and no answer is 
   }
   expect(await world.run(errorsOfReads())).toEqual([])
   for (const [name, { length }] of files) {
-    for (let offset = 0; offset < length; offset++) {
+    for (let offset = layouts.indexOf(layout) % step; offset < length; offset += step) {
       flip(machine, name, offset)
       const errors = await world.run(errorsOfReads().catch((error: unknown) => [error]))
       const named = errors.map((error) => (error instanceof VarveError ? error.file : error))

@@ -180,7 +180,7 @@ test('after a crash there is either the space with its first write, or neither',
 })
 
 test('random operations over spaces agree with a model', async () => {
-  const steps = campaign('spaces model', { short: 4000, long: 400_000 })
+  const steps = campaign('spaces model', { short: 2000, long: 400_000 })
   const seed = seedOf('spaces model')
   const { below, oneOf } = drawsOf(randomOf(seed))
   const fs = native.memoryFileSystem()

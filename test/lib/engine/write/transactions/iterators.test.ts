@@ -157,7 +157,7 @@ test('bytes are copied when they are written and when they are read', async () =
 })
 
 const size = campaign('transaction iterators', {
-  short: { transactions: 300 },
+  short: { transactions: 120 },
   long: { transactions: 20_000 },
   instrumented: { transactions: 40 }
 })

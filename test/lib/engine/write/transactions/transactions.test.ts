@@ -20,7 +20,7 @@ const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve)
 const tiny = { memtableBytes: 16 << 10, tableBytes: 32 << 10, durability: 'os' } as const
 
 const counting = campaign('transaction increments', {
-  short: { increments: 20_000 },
+  short: { increments: 5_000 },
   long: { increments: 400_000 },
   instrumented: { increments: 2_000 }
 })
@@ -83,9 +83,8 @@ test('64 concurrent transactions that increment 10 keys lose no update, and none
 })
 
 const mixing = campaign('transaction replay', {
-  short: { transactions: 500 },
-  long: { transactions: 20_000 },
-  instrumented: { transactions: 200 }
+  short: { transactions: 200 },
+  long: { transactions: 20_000 }
 })
 type Environment = readonly [name: string, options: OpenOptions, isCold: boolean]
 const environments: readonly Environment[] = [

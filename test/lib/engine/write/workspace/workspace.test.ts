@@ -14,7 +14,7 @@ import { type Write, WriteSet } from '../../../../../lib/engine/write/workspace/
 import { ProposedWrites } from '../../../../../server/cluster/member/writes/proposed-writes.ts'
 import { bytesOf as sizeOf } from '../../../../../server/store/decisions.ts'
 import { type Random, randomOf } from '../../../../server/support/random.ts'
-import { seedOf } from '../../../../support/campaign.ts'
+import { campaign, seedOf } from '../../../../support/campaign.ts'
 
 type Model = Map<string, { readonly value: string; readonly expiresAt: number | undefined }>[]
 
@@ -192,7 +192,8 @@ const entriesOf = (model: Model) => model.map((space) => [...space].sort(([a], [
 test('reads, savepoints, stacked workspaces and the stored result agree with a model', () => {
   const random = randomOf(seed)
   let model: Model = spaces.map(() => new Map())
-  for (let batch = 0; batch < 120; batch++) {
+  const batches = campaign('workspace model', { short: 40, long: 1_000 })
+  for (let batch = 0; batch < batches; batch++) {
     const run = new Run(sourceOf(model, random), model, random)
     run.steps(80, 2)
     same(entriesOf(run.stored()), entriesOf(run.model))
