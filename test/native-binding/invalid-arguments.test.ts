@@ -4,6 +4,7 @@
 
 import { describe, expect, test } from 'vitest'
 import native from '#native'
+import { campaign } from '../support/campaign.ts'
 import { isLinux, skipUnless } from '../support/skip.ts'
 import { listen } from './support/jobs.ts'
 import {
@@ -15,11 +16,15 @@ import {
   validArguments
 } from './support/valid-arguments.ts'
 
+/** Without a limit (0), a segment of 2^32 bytes is really allocated, which takes seconds. */
+const diskBytes = campaign('disk of invalid arguments', { short: 64 << 20, long: 0, instrumented: 0 })
+
 let objects: NativeObjects
 
 /** Runs `body` with its own set of objects. */
 function withObjects(body: () => void): void {
   objects = createObjects()
+  native.memoryCapacity(objects.fs, diskBytes)
   try {
     body()
   } finally {

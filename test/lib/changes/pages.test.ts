@@ -4,9 +4,12 @@ import { Cursor } from '../../../lib/changes/cursor.ts'
 import { ChangePages } from '../../../lib/changes/pages.ts'
 import type { Components } from '../../../lib/components/components.ts'
 import { type Database, open } from '../../../lib/index.ts'
+import { campaign } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 
 const options = { historyBytes: 256 << 20, durability: 'os' } as const
+/** Idle cursors hold up to 64 MiB, which two copies exceed. */
+const largeBytes = 33 << 20
 const put = (key: string, value = 'v') => ({ type: 'put' as const, key, value })
 const historyOf = (db: Database): Components['history'] => (Reflect.get(db, 'components') as Components).history
 
@@ -19,10 +22,11 @@ function pagesOf(db: Database): (since: number, countMax?: number) => Promise<nu
 
 test('two readers get past a record of which only one copy may be held', async () => {
   await using db = await open(scratch(), options)
-  await db.batch([put('large', 'x'.repeat(40 << 20)), ...Array.from({ length: 5000 }, (_, i) => put(`k${i}`))])
+  const count = campaign('pages of a large record', { short: 2000, long: 5000 })
+  await db.batch([put('large', 'x'.repeat(largeBytes)), ...Array.from({ length: count }, (_, i) => put(`k${i}`))])
   const read = pagesOf(db)
   const positions = [0, 0]
-  while (Math.min(...positions) < 5001) {
+  while (Math.min(...positions) <= count) {
     for (const [reader, since] of positions.entries()) {
       positions[reader] = await read(since)
       expect(positions[reader]).toBeGreaterThan(since)
@@ -55,7 +59,7 @@ test('a cursor does not hold a record whose last operation it has returned', asy
 
 test('a request that was repeated continues with the cursor that still has its record', async () => {
   await using db = await open(scratch(), options)
-  await db.batch([put('large', 'x'.repeat(40 << 20)), put('small')])
+  await db.batch([put('large', 'x'.repeat(largeBytes)), put('small')])
   const read = pagesOf(db)
   expect([await read(0), await read(0)]).toEqual([1, 1])
   const reads = vi.spyOn(historyOf(db), 'read')

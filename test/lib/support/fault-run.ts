@@ -180,8 +180,8 @@ export class FaultRun {
 
   #checkAll(found: ReadonlyMap<string, string>, mustStay: (write: Write) => boolean): void {
     const keys = this.#keys()
-    const written = new Set(keys)
-    expect([...found.keys()].filter((key) => !written.has(key))).toEqual([])
+    const known = new Set(keys)
+    expect([...found.keys()].filter((key) => !known.has(key))).toEqual([])
     for (const key of keys) this.#checkValue(key, found.get(key), mustStay)
     // Each batch has keys of its own, of which all must be there or none.
     for (const { changes } of this.#writes) {

@@ -288,8 +288,9 @@ test('reclaiming garbage always ends: no table is compacted twice for the same g
       const picked = picker.reclaim(version, none, timeMs, noSnapshot)
       if (picked === undefined) break
       picks++
-      expect(steps).toBeLessThan(200)
-      expect(leftBehind(version, picked)).toEqual([])
+      if (steps >= 200) expect.fail(`Round ${round} does not end.`)
+      const left = leftBehind(version, picked)
+      if (left.length > 0) expect(left).toEqual([])
       version = afterMerge(version, picked, timeMs, () => ++number)
     }
   }

@@ -2,17 +2,18 @@
 // loop is not blocked.
 import { expect, test } from 'vitest'
 import { open } from '../../../../lib/index.ts'
-import { seedOf } from '../../../support/campaign.ts'
+import { campaign, seedOf } from '../../../support/campaign.ts'
 import { scratch } from '../../../support/directory.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 
 const { below, oneOf } = drawsOf(randomOf(seedOf('long values')))
 const lengths = [0, 1, 100, 4_096, 4_097, 8_191, 8_192, 8_193, 16_384, 65_536, 65_537, 200_000, 262_144, 262_145]
+const mixedCount = campaign('values of mixed lengths', { short: 100, long: 300 })
 const keyOf = (i: number): string => String(i).padStart(6, '0')
 
 test.each(['buffer', 'utf8', 'json'] as const)("'%s' values of mixed lengths", async (valueEncoding) => {
   await using db = await open(scratch(), { valueEncoding })
-  const texts = Array.from({ length: 300 }, (_, i) => String.fromCharCode(97 + (i % 26)).repeat(oneOf(lengths)))
+  const texts = Array.from({ length: mixedCount }, (_, i) => String.fromCharCode(97 + (i % 26)).repeat(oneOf(lengths)))
   const stored = (text: string) => (valueEncoding === 'buffer' ? Buffer.from(text) : text)
   await db.batch(texts.map((text, i) => ({ type: 'put', key: keyOf(i), value: stored(text) as never })))
   for (const where of ['memtable', 'table']) {

@@ -10,7 +10,8 @@ const encodings = ['buffer', 'view'] as const
 // Values of up to 4096 bytes share slabs; longer ones have memory of their own.
 const sizes = [0, 1, 100, 4096, 4097, 9000, 100_000]
 const keyOf = (size: number): string => `k${String(size).padStart(6, '0')}`
-const bytesOf = (size: number): Buffer => Buffer.from(Array.from({ length: size }, (_, i) => (i * 7 + size) % 251))
+const periodOf = (size: number): Uint8Array => Uint8Array.from({ length: 251 }, (_, i) => (i * 7 + size) % 251)
+const bytesOf = (size: number): Buffer => Buffer.alloc(size, periodOf(size))
 
 type Bytes = Uint8Array<ArrayBuffer>
 type Reads = Readonly<Record<string, (db: Database<string, Bytes>) => Promise<readonly Bytes[]>>>

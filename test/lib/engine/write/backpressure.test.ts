@@ -1,6 +1,7 @@
 // Writers are delayed by the amount that they write while flushes and compactions do not keep up.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, expect, test, vi } from 'vitest'
+import native from '#native'
 import { timers } from '../../../../lib/base/timers.ts'
 import { Flusher } from '../../../../lib/engine/compaction/flusher.ts'
 import { LeveledPicker } from '../../../../lib/engine/compaction/leveled.ts'
@@ -9,6 +10,7 @@ import { newGroup } from '../../../../lib/engine/write/group.ts'
 import { open } from '../../../../lib/index.ts'
 import { limits } from '../../../../lib/options/options.ts'
 import { scratch } from '../../../support/directory.ts'
+import { openMemory } from '../../support/databases.ts'
 
 afterEach(() => void vi.restoreAllMocks())
 
@@ -70,7 +72,7 @@ test('synced writes wait for a flush too, so that memtables do not pile up', asy
 
 test('level 0 slows writers down and then stops them, until it is merged', async () => {
   const picking = vi.spyOn(LeveledPicker.prototype, 'pick').mockReturnValue(undefined)
-  await using db = await open(scratch(), { durability: 'os' })
+  await using db = await openMemory(native.memoryFileSystem(), { durability: 'os' })
   const states = []
   while (states.length < limits.level0Stop) {
     await db.put('key', `${states.length}`)

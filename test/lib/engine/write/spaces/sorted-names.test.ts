@@ -5,7 +5,6 @@ import { compareNames } from '../../../../../lib/engine/write/spaces/name-order.
 import { open } from '../../../../../lib/index.ts'
 import { scratch } from '../../../../support/directory.ts'
 import { drawsOf, randomOf } from '../../../../support/random.mjs'
-import { byBytes } from '../../../support/databases.ts'
 
 test('SortedKeys holds what a Set holds, in the order of the bytes', () => {
   const { below } = drawsOf(randomOf(11))
