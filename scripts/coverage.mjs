@@ -27,6 +27,7 @@ const countedSystemTests = [
   'test/system/cluster/joining.test.ts',
   'test/system/cluster/rejoining.test.ts',
   'test/system/cluster/verification.test.ts',
+  'test/system/library/campaigns/',
   'test/system/library/metamorphic.test.ts',
   'test/system/released/cluster.test.ts',
   'test/system/released/data.test.ts',

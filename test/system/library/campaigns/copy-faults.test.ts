@@ -7,8 +7,6 @@ import { restoreIn } from '../../../../lib/backup/copies/restore.ts'
 import type { Database } from '../../../../lib/database/database.ts'
 import { parseName } from '../../../../lib/disk/files.ts'
 import { repairIn } from '../../../../lib/repair/repair.ts'
-import { campaign, seedOf } from '../../../support/campaign.ts'
-import { drawsOf, randomOf } from '../../../support/random.mjs'
 import {
   contentOf,
   type Entries,
@@ -20,8 +18,10 @@ import {
   openAt,
   opened,
   smallDatabase
-} from '../../support/copies-world.ts'
-import { type Files, type Machine, machineWith, useMachineTime } from '../../support/machine.ts'
+} from '../../../lib/support/copies-world.ts'
+import { type Files, type Machine, machineWith, useMachineTime } from '../../../lib/support/machine.ts'
+import { campaign, seedOf } from '../../../support/campaign.ts'
+import { drawsOf, randomOf } from '../../../support/random.mjs'
 
 const { step } = campaign('copies under faults', { short: { step: 12 }, long: { step: 1 }, instrumented: { step: 20 } })
 const { below } = drawsOf(randomOf(seedOf('copies under faults')))

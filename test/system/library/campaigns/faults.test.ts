@@ -1,11 +1,11 @@
 // The n-th disk call fails, for every n: once or permanently, with an I/O error, with a full disk, or in the middle of
 // a write. Every call of the database must succeed or reject with a VarveError, and no acknowledged write may be lost.
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { campaign, report, seedOf } from '../../support/campaign.ts'
-import { layoutAt } from '../../support/layouts.ts'
-import { drawsOf, randomOf } from '../../support/random.mjs'
-import { type Fault, FaultRun } from '../support/fault-run.ts'
-import { useMachineTime } from '../support/machine.ts'
+import { type Fault, FaultRun } from '../../../lib/support/fault-run.ts'
+import { useMachineTime } from '../../../lib/support/machine.ts'
+import { campaign, report, seedOf } from '../../../support/campaign.ts'
+import { layoutAt } from '../../../support/layouts.ts'
+import { drawsOf, randomOf } from '../../../support/random.mjs'
 
 /** Tests one in `step` calls. */
 const { step } = campaign('faults', { short: { step: 240 }, long: { step: 1 } })

@@ -2,15 +2,15 @@
 // outside the reported losses, and no value that was never written.
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import native from '#native'
-import type { Database } from '../../../lib/database/database.ts'
-import { parseName } from '../../../lib/disk/files.ts'
-import type { Lost, OpenOptions, Repair } from '../../../lib/index.ts'
-import { repairIn } from '../../../lib/repair/repair.ts'
-import { campaign, report, seedOf } from '../../support/campaign.ts'
-import { format1, layoutAt } from '../../support/layouts.ts'
-import { drawsOf, randomOf } from '../../support/random.mjs'
-import { lineOf } from '../support/databases.ts'
-import { directory, type Files, filesOf, Machine, machineWith, useMachineTime } from '../support/machine.ts'
+import type { Database } from '../../../../lib/database/database.ts'
+import { parseName } from '../../../../lib/disk/files.ts'
+import type { Lost, OpenOptions, Repair } from '../../../../lib/index.ts'
+import { repairIn } from '../../../../lib/repair/repair.ts'
+import { lineOf } from '../../../lib/support/databases.ts'
+import { directory, type Files, filesOf, Machine, machineWith, useMachineTime } from '../../../lib/support/machine.ts'
+import { campaign, report, seedOf } from '../../../support/campaign.ts'
+import { format1, layoutAt } from '../../../support/layouts.ts'
+import { drawsOf, randomOf } from '../../../support/random.mjs'
 
 /** Number of damages for each kind of file. */
 const { runs } = campaign('repair', { short: { runs: 10 }, long: { runs: 2000 }, instrumented: { runs: 8 } })

@@ -3,12 +3,12 @@
 // applied twice or undone.
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import native from '#native'
-import { becomeMember, ownerOf } from '../../../lib/member/member.ts'
-import { campaign, report, seedOf } from '../../support/campaign.ts'
-import { drawsOf, randomOf } from '../../support/random.mjs'
-import { directory, filesOf, Machine, machineWith, useMachineTime } from '../support/machine.ts'
-import { MemberRun } from '../support/member-run.ts'
-import { contentOf, enter, memberOptions, newMember } from '../support/members.ts'
+import { becomeMember, ownerOf } from '../../../../lib/member/member.ts'
+import { directory, filesOf, Machine, machineWith, useMachineTime } from '../../../lib/support/machine.ts'
+import { MemberRun } from '../../../lib/support/member-run.ts'
+import { contentOf, enter, memberOptions, newMember } from '../../../lib/support/members.ts'
+import { campaign, report, seedOf } from '../../../support/campaign.ts'
+import { drawsOf, randomOf } from '../../../support/random.mjs'
 
 /** Tests one in `step` calls of a running member, and one in up to `becomingStep` of `becomeMember`. */
 const { step, becomingStep } = campaign('member crashes', {

@@ -4,11 +4,11 @@ import { beforeAll, describe, expect, test } from 'vitest'
 import native from '#native'
 import type { Database } from '../../../../lib/database/database.ts'
 import type { OpenOptions } from '../../../../lib/index.ts'
+import { failureOf } from '../../../lib/support/databases.ts'
+import { filesOf, Machine, useMachineTime } from '../../../lib/support/machine.ts'
 import { campaign, report, seedOf } from '../../../support/campaign.ts'
 import { fileCountOf, layoutAt, layouts, noise } from '../../../support/layouts.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
-import { failureOf } from '../../support/databases.ts'
-import { filesOf, Machine, useMachineTime } from '../../support/machine.ts'
 
 beforeAll(useMachineTime)
 

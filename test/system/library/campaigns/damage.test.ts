@@ -2,15 +2,22 @@
 // what was written, or refuse with file and offset. `verify` must report the same damage as opening or reading.
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import native from '#native'
-import type { Database } from '../../../lib/database/database.ts'
-import { parseName } from '../../../lib/disk/files.ts'
-import { VarveError } from '../../../lib/index.ts'
-import type { OpenOptions } from '../../../lib/options/options.ts'
-import { campaign, report, seedOf } from '../../support/campaign.ts'
-import { after, emptyState, isSameState, operationsOf, perform, stateIn } from '../../support/collection-workload.mjs'
-import { layoutAt } from '../../support/layouts.ts'
-import { drawsOf, randomOf } from '../../support/random.mjs'
-import { directory, type Files, filesOf, Machine, machineWith, useMachineTime } from '../support/machine.ts'
+import type { Database } from '../../../../lib/database/database.ts'
+import { parseName } from '../../../../lib/disk/files.ts'
+import { VarveError } from '../../../../lib/index.ts'
+import type { OpenOptions } from '../../../../lib/options/options.ts'
+import { directory, type Files, filesOf, Machine, machineWith, useMachineTime } from '../../../lib/support/machine.ts'
+import { campaign, report, seedOf } from '../../../support/campaign.ts'
+import {
+  after,
+  emptyState,
+  isSameState,
+  operationsOf,
+  perform,
+  stateIn
+} from '../../../support/collection-workload.mjs'
+import { layoutAt } from '../../../support/layouts.ts'
+import { drawsOf, randomOf } from '../../../support/random.mjs'
 
 /**
  * Damages one in `step` bytes, or one in `zeroStep` within zeros (1: every byte), but at least `least` bytes of each

@@ -3,13 +3,13 @@
 // model has neither threads nor batches that are large enough for the write queue.
 import { expect, test } from 'vitest'
 import native from '#native'
-import type { Database } from '../../../lib/database/database.ts'
-import { campaign, isInstrumented, report, seedOf } from '../../support/campaign.ts'
-import { drawsOf, randomOf } from '../../support/random.mjs'
-import { openMemory } from '../support/databases.ts'
-import { ascending, scattered } from '../support/metamorphic/keys.ts'
-import { optionSets } from '../support/metamorphic/options.ts'
-import { Tally } from '../support/tally.ts'
+import type { Database } from '../../../../lib/database/database.ts'
+import { openMemory } from '../../../lib/support/databases.ts'
+import { ascending, scattered } from '../../../lib/support/metamorphic/keys.ts'
+import { optionSets } from '../../../lib/support/metamorphic/options.ts'
+import { Tally } from '../../../lib/support/tally.ts'
+import { campaign, isInstrumented, report, seedOf } from '../../../support/campaign.ts'
+import { drawsOf, randomOf } from '../../../support/random.mjs'
 
 type Change = { type: 'put'; key: string; value: string } | { type: 'del'; key: string }
 type State = Map<string, string | undefined>
