@@ -43,7 +43,7 @@ import { ClientError, forStrings, invalid } from './errors.ts'
 import { type Condition, conditionOf, type ExpiryOptions, expiryOf, type Operation, wordsOf } from './operations.ts'
 import { type ClientOptions, type Settings, settingsOf } from './options.ts'
 import { entriesIn, type PageEntry } from './pages.ts'
-import { type RangeOptions, rangeOf, refuseLibraryOptions } from './ranges.ts'
+import { type RangeOptions, rangeOf } from './ranges.ts'
 import { Router } from './router.ts'
 
 /** An entry with its metadata. */
@@ -230,9 +230,8 @@ export class Client<Key = string, Value = string> {
   }
 
   /** Deletes all keys of a range in one small write, however many there are. At least one bound is required. */
-  async deleteRange(range: RangeOptions<Key>, options: WriteOptions = {}): Promise<void> {
-    refuseLibraryOptions(options, { keyEncoding: this.#settings.keyEncoding })
-    await this.batch([{ type: 'deleteRange', range }], options)
+  deleteRange(range: RangeOptions<Key>, options?: WriteOptions): Promise<void> {
+    return this.batch([{ type: 'deleteRange', range }], options)
   }
 
   /**
@@ -243,7 +242,6 @@ export class Client<Key = string, Value = string> {
   async clear(range: ClearOptions<Key> = {}, options?: WriteOptions): Promise<void> {
     const { keyEncoding } = this.#settings
     const all = { ...range, ...options }
-    refuseLibraryOptions(all, { keyEncoding })
     await clear(this.send, () => this.#router.shards !== undefined, rangeOf(range, keyEncoding), all)
   }
 
@@ -556,9 +554,7 @@ export class Client<Key = string, Value = string> {
     if (collections && values)
       throw invalid('A collection has no value, so only keys() and count() take the option collections.')
     const call = { ...(timeoutMs === undefined ? {} : { timeoutMs }), ...(signal === undefined ? {} : { signal }) }
-    const { keyEncoding, valueEncoding } = this.#settings
-    refuseLibraryOptions(options, values ? { keyEncoding, valueEncoding } : { keyEncoding })
-    const range = rangeOf(options, keyEncoding)
+    const range = rangeOf(options, this.#settings.keyEncoding)
     return entriesIn(this.send, range, limit < 0 ? Number.MAX_SAFE_INTEGER : limit, {
       ...call,
       reverse,

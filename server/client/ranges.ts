@@ -47,16 +47,3 @@ export const boundsOf = ({ gte, lt }: Range): readonly [from: Uint8Array, to: Ui
   gte ?? noBytes,
   lt ?? noBytes
 ]
-
-/**
- * Refuses the options of the library that the client lacks, if ignoring them would give other keys or values.
- * `encodings` are those that the call uses.
- * @internal
- */
-export function refuseLibraryOptions(options: object, encodings: Readonly<Record<string, string>>): void {
-  const given = options as Readonly<Record<string, unknown>>
-  if (given['snapshot'] !== undefined) throw invalid('The client has no snapshots.')
-  for (const [name, own] of Object.entries(encodings)) {
-    if ((given[name] ?? own) !== own) throw invalid(`This call cannot change ${name}. Give it to Client.connect.`)
-  }
-}

@@ -1,4 +1,4 @@
-// Tests the options of `clear` against the library, and that range calls refuse the options that they cannot follow.
+// Tests the options of `clear` against the library.
 import { expect, test, vi } from 'vitest'
 import { Client } from '../../../server/client/index.ts'
 import { atEnd } from '../../support/cleanup.ts'
@@ -67,19 +67,11 @@ test('a failure after the first batch does not claim that nothing was written', 
   })
 })
 
-test('invalid limits, other encodings and snapshots are refused, and nothing is deleted', async () => {
+test('invalid limits are refused, and nothing is deleted', async () => {
   const { client } = await connected()
-  const [hex, json, snapshot] = [{ keyEncoding: 'hex' }, { valueEncoding: 'json' }, { snapshot: {} }] as object[]
-  const calls = [
-    ...[-2, 1.5, Number.NaN, '1', null].map((limit) => () => client.clear({ limit: limit as number })),
-    () => client.clear(hex),
-    () => client.deleteRange({ prefix: 'a' }, hex),
-    () => client.keys(hex).next(),
-    () => client.first(json),
-    () => client.count(snapshot)
-  ]
-  for (const call of calls) await expect(call(), `${call}`).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
-  expect(await client.count({ keyEncoding: 'utf8', ...json } as object)).toBe(7)
+  for (const limit of [-2, 1.5, Number.NaN, '1', null] as number[])
+    await expect(client.clear({ limit }), `${limit}`).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+  expect(await client.count()).toBe(7)
 })
 
 test('with shards, the limit counts the keys of all of them', async () => {
