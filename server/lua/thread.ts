@@ -8,6 +8,7 @@ import { encodeResp } from '../protocol/resp-encoder.ts'
 import type { HostRequest, Invocation, Version } from './host.ts'
 import type { Compiled } from './interpreter.ts'
 import { Mailbox, mailboxBytes } from './mailbox.ts'
+import { loadModule } from './sandbox.ts'
 
 export type Steps<Result> = Generator<HostRequest | Promise<unknown>, Result, Reply | undefined>
 
@@ -34,6 +35,12 @@ export type Report =
 /** The main thread blocks for at most this time before it leaves the waiting to the event loop. */
 const blockMsMax = 0.5
 
+/**
+ * V8 shares the machine code of equal modules between threads while one of them is alive. Without this one, each new
+ * thread would compile and optimize the interpreter again.
+ */
+let keptModule: Promise<unknown> | undefined
+
 export class LuaThread {
   readonly exited: Promise<unknown>
   readonly #worker: Worker
@@ -41,6 +48,8 @@ export class LuaThread {
   #stopReason: unknown
 
   constructor() {
+    // The thread reports it if the module cannot be loaded.
+    keptModule ??= loadModule('long').catch(() => undefined)
     const { port1, port2 } = new MessageChannel()
     const memory = new SharedArrayBuffer(mailboxBytes)
     this.#mailbox = new Mailbox(memory, port1, 'main')
