@@ -245,10 +245,11 @@ test('the last bit of 512 MiB takes one page, and reads skip the zeros', async (
 test('a long plain string is converted once, and then a bit logs about a page', async () => {
   const { call, store } = await worldOn(await databaseStore())
   const value = 'U'.repeat(1_200_000)
+  // `log.bytesAppended` would also count the sync marks that the log appends in the background.
   const loggedBy = async (...words: Words): Promise<number> => {
-    const before = store.database.stats().log.bytesAppended
+    const before = store.database.stats().writes.payloadBytes
     await call(...words)
-    return store.database.stats().log.bytesAppended - before
+    return store.database.stats().writes.payloadBytes - before
   }
   await call('SET', 'k', value)
   expect([await call('GETBIT', 'k', 1), await call('GETBIT', 'k', 1), await loggedBy('SETBIT', 'k', 1, 1)]).toEqual([
@@ -260,7 +261,7 @@ test('a long plain string is converted once, and then a bit logs about a page', 
     ['SETBIT', 'k', 5_000_000, 1],
     ['BITFIELD', 'k', 'INCRBY', 'u16', 800, 1, 'INCRBY', 'u16', 816, 1]
   ])
-    expect(await loggedBy(...words)).toSatisfy((bytes: number) => bytes > 1_024 && bytes < 1_300)
+    expect(await loggedBy(...words)).toSatisfy((bytes: number) => bytes > 1_024 && bytes < 1_220)
   const changed = `\x15${value.slice(1, 101)}VUV${value.slice(104, 625_000)}\xd5${value.slice(625_001)}`
   // This reply is sent in pieces.
   expect((await all(call, ['GET', 'k'], ['PING'])).join() === `${changed},PONG`).toBe(true)
