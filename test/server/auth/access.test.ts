@@ -13,7 +13,7 @@ import {
   parseGrant
 } from '../../../server/auth/access.ts'
 import type { Range } from '../../../server/store/store.ts'
-import { seedOf } from '../../support/campaign.ts'
+import { campaign, seedOf } from '../../support/campaign.ts'
 import { randomOf } from '../support/random.ts'
 import { bytes } from './support/records.ts'
 
@@ -56,7 +56,8 @@ describe('grants', () => {
     const alphabet = ['', '\x00', 'a', '\xfe', '\xff']
     const keys = alphabet.flatMap((a) => alphabet.flatMap((b) => alphabet.map((c) => bytes(a + b + c))))
     const text = () => random.pick(alphabet) + random.pick(alphabet)
-    for (let i = 0; i < 2_000; i++) {
+    const rounds = campaign('grants', { short: 1_000, long: 20_000 })
+    for (let i = 0; i < rounds; i++) {
       const access = granted(...Array.from({ length: random.below(4) }, () => text() + (random.below(2) ? '*' : '')))
       const range = {
         ...(random.below(4) ? { gte: bytes(text()) } : {}),
@@ -66,11 +67,10 @@ describe('grants', () => {
         (gte === undefined || Buffer.compare(key, gte) >= 0) && (lt === undefined || Buffer.compare(key, lt) < 0)
       const ranges = grantedRanges(access)
       const shown = `${access.keys.map(grantText).join(' ')} of ${JSON.stringify(range)}`
-      for (const key of keys) {
-        // Each key is in exactly one range, because GrantedStore builds its pages from these ranges.
-        const count = ranges.filter((each) => within(each, key)).length
-        expect(count, shown).toBe(canAccessKey(access, key) ? 1 : 0)
-      }
+      // Each key is in exactly one range, because GrantedStore builds its pages from these ranges.
+      const countOf = (key: Buffer) => ranges.filter((each) => within(each, key)).length
+      const wrong = keys.find((key) => countOf(key) !== (canAccessKey(access, key) ? 1 : 0))
+      expect(wrong, shown).toBeUndefined()
       if (canAccessRange(access, range)) {
         const inside = keys.filter((key) => within(range, key))
         expect(

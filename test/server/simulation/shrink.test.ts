@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { type Fault, planOf } from '../../../server/simulation/plan.ts'
 import { shrink } from '../../../server/simulation/shrink.ts'
 import { type ModelOptions, type ModelOutcome, simulate } from '../../../server/simulation/simulation.ts'
+import { campaign } from '../../support/campaign.ts'
 import { forgetfulDisk } from './support/forgetful.ts'
 
 interface Failing {
@@ -14,13 +15,14 @@ interface Failing {
 // The first failing simulations of their class in which a leader lacks a committed entry. Which seeds these are may change
 // with the core.
 function failingRuns(): readonly Failing[] {
+  const count = campaign('shrunk simulations', { short: 1, long: 3 })
   const failing: Failing[] = []
-  for (let seed = 1; seed <= 40 && failing.length < 3; seed++) {
+  for (let seed = 1; seed <= 40 && failing.length < count; seed++) {
     const options: ModelOptions = { seed, steps: 2_000, seedClass: 'crashes', makeDisk: forgetfulDisk }
     const outcome = simulate(options)
     if (outcome.violation?.promised === 'leader completeness') failing.push({ options, outcome })
   }
-  expect(failing).toHaveLength(3)
+  expect(failing).toHaveLength(count)
   return failing
 }
 

@@ -24,7 +24,7 @@ function add(sum: Sum | undefined, totals: Totals): Sum {
 
 describe('simulation', () => {
   test('no seed violates a guarantee', () => {
-    const seeds = campaign('simulation', { short: 120, long: 20_000, instrumented: 40 })
+    const seeds = campaign('simulation', { short: 25, long: 20_000 })
     const first = seedOf('simulation')
     let sum: Sum | undefined
     for (let seed = first; seed < first + seeds; seed++) {

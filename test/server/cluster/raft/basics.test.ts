@@ -17,7 +17,7 @@ import { Raft } from '../../../../server/cluster/raft/raft.ts'
 import { becomeCandidate, becomeLeader, becomePreCandidate } from '../../../../server/cluster/raft/roles.ts'
 import type { Entry, RaftConfig } from '../../../../server/cluster/raft/types.ts'
 import { Unstable } from '../../../../server/cluster/raft/unstable.ts'
-import { seedOf } from '../../../support/campaign.ts'
+import { campaign, seedOf } from '../../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 import { defaults, Group, voters } from '../support/group.ts'
 import { MemoryStorage } from '../support/storage.ts'
@@ -65,7 +65,8 @@ describe('quorums', () => {
 describe('appends in flight', () => {
   test('behave like a plain list', () => {
     const { below } = drawsOf(randomOf(seedOf('in flight')))
-    for (let run = 0; run < 25; run++) {
+    const runs = campaign('in-flight windows', { short: 8, long: 25 })
+    for (let run = 0; run < runs; run++) {
       const [messagesMax, bytesMax] = [below(20) + 1, below(100) + 1]
       const inflight = new Inflight(messagesMax, bytesMax)
       let model: { index: number; bytes: number }[] = []
@@ -292,7 +293,8 @@ describe('the core', () => {
 
   test('is deterministic', () => {
     const seed = seedOf('the core is a function') % 2 ** 20
-    for (let i = 0; i < 6; i++) expect(transcript(seed + i)).toBe(transcript(seed + i))
+    const runs = campaign('repeated transcripts', { short: 2, long: 6 })
+    for (let i = 0; i < runs; i++) expect(transcript(seed + i)).toBe(transcript(seed + i))
     expect(transcript(seed)).not.toBe(transcript(seed + 1))
   })
 

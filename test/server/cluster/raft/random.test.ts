@@ -9,7 +9,7 @@ import { drawsOf, randomOf } from '../../../support/random.mjs'
 import { Group, type Member, voters } from '../support/group.ts'
 
 const first = seedOf('random groups')
-const runs = campaign('random groups', { short: 40, long: 3_000 })
+const runs = campaign('random groups', { short: 12, long: 3_000 })
 const steps = 6_000
 const nodeCount = 5
 

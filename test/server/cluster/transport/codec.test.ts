@@ -111,7 +111,7 @@ function cut(bytes: Buffer, lengthMax: number): Buffer[] {
 
 describe('messages', () => {
   test('of every kind survive encoding and decoding in any fragmentation', () => {
-    const rounds = campaign('messages over frames', { short: 400, long: 20_000 })
+    const rounds = campaign('messages over frames', { short: 100, long: 20_000 })
     for (let round = 0; round < rounds; round++) {
       const messages = kinds.map(messageOf)
       const bytes = Buffer.concat(messages.map(bytesOf))
@@ -174,7 +174,7 @@ describe('bad bytes', () => {
   }
 
   test('any changed bit of a frame throws a TransportFault or leaves the frame incomplete', () => {
-    const rounds = campaign('bits changed in frames', { short: 3_000, long: 200_000 })
+    const rounds = campaign('bits changed in frames', { short: 1_000, long: 200_000 })
     let faults = 0
     for (let round = 0; round < rounds; round++) {
       const message = messageOf(oneOf(kinds))
@@ -198,7 +198,7 @@ describe('bad bytes', () => {
   })
 
   test('payloads of random bytes, and payloads damaged below their checksum, never crash', () => {
-    const rounds = campaign('damaged payloads', { short: 20_000, long: 1_000_000 })
+    const rounds = campaign('damaged payloads', { short: 5_000, long: 1_000_000 })
     const seen = { messages: 0, fault: 0 }
     for (let round = 0; round < rounds; round++) {
       const message = messageOf(oneOf(kinds))

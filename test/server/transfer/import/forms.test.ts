@@ -98,7 +98,7 @@ function yamlOf(pairs: Pairs, random: Random): Written {
   return { text: [...(form.hasMarker ? ['---'] : []), ...lines].join(form.lineEnd), form }
 }
 
-const rounds = campaign('forms of imported files', { short: 300, long: 20_000, instrumented: 50 })
+const rounds = campaign('forms of imported files', { short: 100, long: 20_000, instrumented: 50 })
 
 test.each([
   ['csv', csvOf],

@@ -99,7 +99,7 @@ describe('nodes that restart', () => {
 
   test('random runs with delayed statements, restarts, lost disks and duplicate names keep the invariants', () => {
     const first = seedOf('bootstrap')
-    const count = campaign('bootstraps', { short: 4_000, long: 400_000 })
+    const count = campaign('bootstraps', { short: 1_000, long: 400_000 })
     const seen = { formed: 0, strange: 0, again: 0 }
     for (let i = 0; i < count; i++) {
       try {

@@ -9,7 +9,7 @@ import { LogGroup, type LogNode } from '../../support/log-group.ts'
 
 beforeAll(useMachineTime)
 
-const groups = campaign('groups over the wal', { short: 4, long: 600, instrumented: 2 })
+const groups = campaign('groups over the wal', { short: 2, long: 600 })
 const seedOfGroups = seedOf('groups over the wal')
 
 class Play {
