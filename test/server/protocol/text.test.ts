@@ -1,5 +1,7 @@
 // Tests the codec of the line protocol: valid and refused requests, and the same result from input in any
 // fragmentation.
+
+import { isDeepStrictEqual } from 'node:util'
 import { describe, expect, test } from 'vitest'
 import { lineCommands } from '../../../server/commands/line.ts'
 import { LineSplitter } from '../../../server/protocol/lines.ts'
@@ -97,6 +99,7 @@ describe('fragmentation', () => {
   test('every fragmentation of a short session', () => {
     const session = Buffer.from('PUT a b\r\nGET a\n')
     const whole = decode([session])
+    const wrong: number[] = []
     for (let cuts = 0; cuts < 2 ** (session.length - 1); cuts++) {
       const chunks: Buffer[] = []
       let start = 0
@@ -105,8 +108,9 @@ describe('fragmentation', () => {
         chunks.push(session.subarray(start, i))
         start = i
       }
-      expect(decode(chunks)).toEqual(whole)
+      if (!isDeepStrictEqual(decode(chunks), whole)) wrong.push(cuts)
     }
+    expect(wrong).toEqual([])
   })
 
   test('two cuts at every position of a long session', () => {

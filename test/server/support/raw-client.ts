@@ -18,9 +18,24 @@ export const requestOf = (...words: readonly (string | number | Buffer)[]): Requ
   words.map((word) => (Buffer.isBuffer(word) ? word : Buffer.from(String(word), 'latin1')))
 
 /** Encodes a request independently of the product's encoder. */
-export function bytesOf(request: Request): Buffer {
-  const words = request.map((word) => `$${word.length}\r\n${word.toString('latin1')}\r\n`)
-  return Buffer.from(`*${request.length}\r\n${words.join('')}`, 'latin1')
+export const bytesOf = (request: Request): Buffer => encode([request])
+
+function encode(requests: readonly Request[]): Buffer {
+  const chunks: Buffer[] = []
+  let text = ''
+  for (const request of requests) {
+    text += `*${request.length}\r\n`
+    for (const word of request) {
+      text += `$${word.length}\r\n`
+      // Short words are joined faster as text, and long ones as bytes.
+      if (word.length < 1_024) text += `${word.toString('latin1')}\r\n`
+      else {
+        chunks.push(Buffer.from(text, 'latin1'), word)
+        text = '\r\n'
+      }
+    }
+  }
+  return Buffer.concat([...chunks, Buffer.from(text, 'latin1')])
 }
 
 /** The bytes of a request whose strings are UTF-8. */
@@ -92,7 +107,7 @@ export class RawClient {
    * it differs from the number of requests.
    */
   async ask(requests: readonly Request[], count = requests.length): Promise<string[]> {
-    this.send(Buffer.concat(requests.map(bytesOf)))
+    this.send(encode(requests))
     const replies: string[] = []
     while (replies.length < count) {
       const end = endOfReply(this.#joined(), 0)
