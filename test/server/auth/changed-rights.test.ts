@@ -2,7 +2,9 @@
 import { expect, test } from 'vitest'
 import { connectTo } from '../support/ask.ts'
 import { served } from '../support/served.ts'
-import { usersWith } from '../support/users.ts'
+import { useCheapHashes, usersWith } from '../support/users.ts'
+
+useCheapHashes()
 
 async function start(rules: string) {
   const server = await served({ users: await usersWith('ada', rules) })

@@ -8,8 +8,10 @@ import { ids } from '../cluster/support/served-members.ts'
 import { startCluster } from '../cluster/support/steered-cluster.ts'
 import { connectTo } from '../support/ask.ts'
 import { clientOf, databaseStore, served } from '../support/served.ts'
-import { usersWith } from '../support/users.ts'
+import { useCheapHashes, usersWith } from '../support/users.ts'
 import { Records, rules as rulesOf } from './support/records.ts'
+
+useCheapHashes()
 
 async function start(rules: string) {
   const server = await served({ store: await databaseStore(), users: await usersWith('ada', rules) })

@@ -6,6 +6,9 @@ import { Users } from '../../../server/auth/users.ts'
 import type { Server } from '../../../server/server.ts'
 import { type RawClient, respOf } from '../support/raw-client.ts'
 import { clientOf, databaseStore, served } from '../support/served.ts'
+import { useCheapHashes } from '../support/users.ts'
+
+useCheapHashes()
 
 const wrong = '-WRONGPASS invalid username-password pair or user is disabled.\r\n'
 const noAuth = '-NOAUTH Authentication required.\r\n'

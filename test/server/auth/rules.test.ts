@@ -97,4 +97,5 @@ test('each user has a salt, and hashing costs the same for known and unknown use
   const { salt: _, ...cost } = hashing
   const { salt: __, ...costOfUser } = newUser('ada').hashing
   expect(costOfUser).toEqual(cost)
+  expect(cost).toEqual({ cost: 2 ** 14, blockSize: 8, parallelization: 1 })
 })

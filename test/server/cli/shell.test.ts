@@ -11,8 +11,11 @@ import { replyLines, terminalLines } from '../../../server/protocol/shell-replie
 import { wordsOf } from '../../../server/protocol/shell-words.ts'
 import { expectMode } from '../../support/modes.ts'
 import { needsModes, skipUnless } from '../../support/skip.ts'
+import { useCheapHashes } from '../support/users.ts'
 import { run as varve } from './support/in-process.ts'
 import { type LocalServer, startServer } from './support/local-server.ts'
+
+useCheapHashes()
 
 let server: LocalServer
 let env: Readonly<Record<string, string>>

@@ -11,8 +11,10 @@ import { scratch } from '../../support/directory.ts'
 import { connectTo } from '../support/ask.ts'
 import { LossyProxy } from '../support/lossy-proxy.ts'
 import { atEnd, served } from '../support/served.ts'
-import { usersWith } from '../support/users.ts'
+import { useCheapHashes, usersWith } from '../support/users.ts'
 import { codeOf, useFakeConnections } from './support/fake-connections.ts'
+
+useCheapHashes()
 
 useFakeConnections()
 

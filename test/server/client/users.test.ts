@@ -9,7 +9,9 @@ import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { root, runNode } from '../../support/varve.ts'
 import { type Certificates, makeCertificates } from '../support/certificates.ts'
 import { atEnd, databaseStore, served } from '../support/served.ts'
-import { usersWith } from '../support/users.ts'
+import { useCheapHashes, usersWith } from '../support/users.ts'
+
+useCheapHashes()
 
 async function connected<Options extends ClientOptions>(options: Options): Promise<Client> {
   const client = await Client.connect({ host: '127.0.0.1', ...options })

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { commands } from '../../../server/commands/table.ts'
 import { stopClock } from '../../support/clock.ts'
 import { type Call, outcomeOf, type Words } from '../support/decoding-client.ts'
-import { usersWith } from '../support/users.ts'
+import { useCheapHashes, usersWith } from '../support/users.ts'
 import { examplesOf, needsNoRoom } from './support/examples.ts'
 import {
   add,
@@ -22,6 +22,8 @@ import {
   verbs
 } from './support/samples.ts'
 import { expectNoOrphans, filledWorld } from './support/world.ts'
+
+useCheapHashes()
 
 const outcomesOf = async (call: Call, requests: readonly Words[]): Promise<string[]> =>
   (await Promise.all(requests.map((words) => call(...words)))).map(outcomeOf)

@@ -8,7 +8,9 @@ import type { ServerOptions } from '../../../server/server.ts'
 import { startCluster } from '../cluster/support/steered-cluster.ts'
 import { type Ask, connectTo } from '../support/ask.ts'
 import { databaseStore, FakeClock, served } from '../support/served.ts'
-import { usersWith } from '../support/users.ts'
+import { useCheapHashes, usersWith } from '../support/users.ts'
+
+useCheapHashes()
 
 async function until(holds: () => boolean): Promise<void> {
   while (!holds()) await setImmediate()

@@ -7,7 +7,9 @@ import { startServerProcess } from '../../support/varve.ts'
 import { eventually, start } from '../scripts/support.ts'
 import { connectTo } from '../support/ask.ts'
 import { databaseStore, FakeClock } from '../support/served.ts'
-import { usersWith } from '../support/users.ts'
+import { useCheapHashes, usersWith } from '../support/users.ts'
+
+useCheapHashes()
 
 const mebibyte = noiseBytes('mebibyte', 2 ** 20).toString('latin1')
 

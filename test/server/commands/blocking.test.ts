@@ -11,7 +11,9 @@ import { needsReactor, skipUnless } from '../../support/skip.ts'
 import { type Ask, connectTo } from '../support/ask.ts'
 import { requestOf } from '../support/raw-client.ts'
 import { databaseStore, FakeClock, served } from '../support/served.ts'
-import { usersWith } from '../support/users.ts'
+import { useCheapHashes, usersWith } from '../support/users.ts'
+
+useCheapHashes()
 
 async function start(options: Partial<ServerOptions> = {}) {
   const [store, clock] = [await databaseStore(), new FakeClock()]

@@ -7,6 +7,9 @@ import { type Ask, connectTo } from '../support/ask.ts'
 import { partsOf, textOf } from '../support/collection-replies.ts'
 import { requestOf } from '../support/raw-client.ts'
 import { databaseStore, served } from '../support/served.ts'
+import { useCheapHashes } from '../support/users.ts'
+
+useCheapHashes()
 
 const start = async (): Promise<Ask> => connectTo((await served({ store: await databaseStore() })).address)
 const numbered = (count: number, length = 0): string[] =>

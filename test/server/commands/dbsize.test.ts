@@ -5,6 +5,9 @@ import { ServedMembers } from '../cluster/support/served-members.ts'
 import { type Ask, connectTo } from '../support/ask.ts'
 import { requestOf } from '../support/raw-client.ts'
 import { databaseStore, served } from '../support/served.ts'
+import { useCheapHashes } from '../support/users.ts'
+
+useCheapHashes()
 
 const pairs = Array.from({ length: 3_000 }, (_, i) => [`k:${i}`, 'v']).flat()
 

@@ -15,7 +15,9 @@ import { damaged } from '../support/damaged-sketches.ts'
 import { randomOf } from '../support/random.ts'
 import { requestOf } from '../support/raw-client.ts'
 import { atEnd, databaseStore, served } from '../support/served.ts'
-import { usersWith } from '../support/users.ts'
+import { useCheapHashes, usersWith } from '../support/users.ts'
+
+useCheapHashes()
 
 const seed = seedOf('hyperloglog')
 const counting = 'return redis.call("PFCOUNT", "h")'

@@ -3,7 +3,9 @@ import { expect, test, vi } from 'vitest'
 import type { ServerOptions } from '../../../server/server.ts'
 import { connectTo } from '../support/ask.ts'
 import { atEnd, databaseStore, served } from '../support/served.ts'
-import { usersWith } from '../support/users.ts'
+import { useCheapHashes, usersWith } from '../support/users.ts'
+
+useCheapHashes()
 
 async function start(options: Partial<ServerOptions> = {}) {
   const store = await databaseStore()

@@ -5,6 +5,9 @@ import { rules } from '../auth/support/records.ts'
 import { connectTo } from '../support/ask.ts'
 import { requestOf } from '../support/raw-client.ts'
 import { databaseStore, served } from '../support/served.ts'
+import { useCheapHashes } from '../support/users.ts'
+
+useCheapHashes()
 
 test('reading needs a grant for each stream, and reading as a group also one to write', async () => {
   const store = await databaseStore()

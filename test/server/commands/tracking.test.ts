@@ -6,7 +6,9 @@ import { stopClock } from '../../support/clock.ts'
 import { connectTo } from '../support/ask.ts'
 import { requestOf } from '../support/raw-client.ts'
 import { databaseStore, served } from '../support/served.ts'
-import { usersWith } from '../support/users.ts'
+import { useCheapHashes, usersWith } from '../support/users.ts'
+
+useCheapHashes()
 
 const invalidation = (key: string) => `>2 $10 invalidate *1 $${key.length} ${key}`
 

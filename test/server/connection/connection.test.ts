@@ -7,6 +7,9 @@ import { peerAt } from '../support/ask.ts'
 import { RawClient, requestOf } from '../support/raw-client.ts'
 import { type RedisServer, startRedis } from '../support/redis-server.ts'
 import { atEnd, clientOf, databaseStore, FakeClock, served } from '../support/served.ts'
+import { useCheapHashes } from '../support/users.ts'
+
+useCheapHashes()
 
 /** Requests whose reply does not depend on the server. */
 const same = `

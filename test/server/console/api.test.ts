@@ -14,7 +14,10 @@ import { ok } from '../../../server/protocol/reply.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { type LocalServer, startServer } from '../cli/support/local-server.ts'
 import { makeCertificates } from '../support/certificates.ts'
+import { useCheapHashes } from '../support/users.ts'
 import { serveConsole } from './support/console.ts'
+
+useCheapHashes()
 
 let local: LocalServer
 let port: AdminServer

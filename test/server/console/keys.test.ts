@@ -3,8 +3,11 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Wire } from '../../../server/cli/connection/wire.ts'
 import type { AdminServer } from '../../../server/http/admin-server.ts'
 import { type LocalServer, startServer } from '../cli/support/local-server.ts'
+import { useCheapHashes } from '../support/users.ts'
 import { allSteps, bytes, type Call, callerOf, type Sent } from './support/calls.ts'
 import { serveConsole } from './support/console.ts'
+
+useCheapHashes()
 
 let local: LocalServer
 let http: AdminServer

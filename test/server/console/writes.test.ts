@@ -10,8 +10,11 @@ import type { Observer } from '../../../server/services/observers.ts'
 import type { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { type LocalServer, startServer } from '../cli/support/local-server.ts'
 import { ServedMembers } from '../cluster/support/served-members.ts'
+import { useCheapHashes } from '../support/users.ts'
 import { bytes, type Call, callerOf, type Sent } from './support/calls.ts'
 import { serveConsole } from './support/console.ts'
+
+useCheapHashes()
 
 let local: LocalServer
 let http: AdminServer

@@ -9,7 +9,9 @@ import { randomOf } from '../support/random.ts'
 import { respOf } from '../support/raw-client.ts'
 import type { FakeClock } from '../support/served.ts'
 import { turns } from '../support/turns.ts'
-import { usersWith } from '../support/users.ts'
+import { useCheapHashes, usersWith } from '../support/users.ts'
+
+useCheapHashes()
 
 const seed = seedOf('forwarding')
 

@@ -15,6 +15,9 @@ import { connectTo } from '../support/ask.ts'
 import { makeCertificates } from '../support/certificates.ts'
 import { MemoryStore } from '../support/memory-store.ts'
 import { atEnd, databaseStore, served } from '../support/served.ts'
+import { useCheapHashes } from '../support/users.ts'
+
+useCheapHashes()
 
 const newPath = (): string => join(scratch(), 's')
 

@@ -13,7 +13,10 @@ import { sourceOf } from '../../../server/transfer/import/redis/live/source.ts'
 import { ShardsTarget } from '../../../server/transfer/import/targets/shards.ts'
 import { scratch } from '../../support/directory.ts'
 import { run } from '../cli/support/in-process.ts'
+import { useCheapHashes } from '../support/users.ts'
 import { ServedShards } from './support/served-shards.ts'
+
+useCheapHashes()
 
 const password = 'a long password'
 const upper = [[8192, 16383]] as const

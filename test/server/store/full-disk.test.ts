@@ -13,6 +13,9 @@ import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { RawClient, requestOf } from '../support/raw-client.ts'
 import { filling, removals } from '../support/removals.ts'
+import { useCheapHashes } from '../support/users.ts'
+
+useCheapHashes()
 
 describe.each(['interval', 'sync'] as const)('with durability %s', (durability) => {
   let directory: ReturnType<typeof temporaryDirectory>

@@ -8,6 +8,9 @@ import { needsModes, skipUnless } from '../../../support/skip.ts'
 import { run as varve } from '../../cli/support/in-process.ts'
 import { type LocalServer, startServer } from '../../cli/support/local-server.ts'
 import * as mock from '../../cli/support/mock-redis.ts'
+import { useCheapHashes } from '../../support/users.ts'
+
+useCheapHashes()
 
 const { bulk, closing, first, forbidden, mockRedis, page, payloadOf, rdbOf, renamed, silent } = mock
 
