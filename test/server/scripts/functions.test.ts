@@ -1,8 +1,10 @@
 // FUNCTION and FCALL. like-redis.test.ts compares their replies with those of Redis.
 import { expect, test } from 'vitest'
 import { databaseStore } from '../support/served.ts'
-import { usersWith } from '../support/users.ts'
+import { useCheapHashes, usersWith } from '../support/users.ts'
 import { library, start, threads } from './support.ts'
+
+useCheapHashes()
 
 test.each(threads)('a function writes on the %s thread', async (_, prefix) => {
   const { ask } = await start()

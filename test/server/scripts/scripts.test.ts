@@ -3,8 +3,10 @@ import { describe, expect, test, vi } from 'vitest'
 import { CacheMiss } from '../../../lib/base/source.ts'
 import { connectTo } from '../support/ask.ts'
 import { requestOf } from '../support/raw-client.ts'
-import { usersWith } from '../support/users.ts'
-import { eventually, longPrefix, start, threads } from './support.ts'
+import { useCheapHashes, usersWith } from '../support/users.ts'
+import { eventually, liftLoadTimeout, longPrefix, start, threads } from './support.ts'
+
+useCheapHashes()
 
 describe.each(threads)('on the %s thread', (_, prefix) => {
   test('no write of another client comes between the commands of a script', async () => {
@@ -129,6 +131,7 @@ test('bytecode is refused', async () => {
 
 test('a script that is too long for the main thread is compiled by the worker', async () => {
   const { ask } = await start()
+  liftLoadTimeout()
   const sha = await ask('SCRIPT LOAD', `local n = 0 ${'n = n + 1 '.repeat(60_000)} return n`)
   expect(await ask('EVALSHA', sha.slice(-40), 0)).toBe(':60000')
 })

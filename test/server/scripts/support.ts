@@ -1,7 +1,8 @@
 // Servers and pieces of Lua for the tests of scripts.
+import { vi } from 'vitest'
 import type { Server, ServerOptions } from '../../../server/server.ts'
 import { connectTo } from '../support/ask.ts'
-import { databaseStore, served } from '../support/served.ts'
+import { atEnd, databaseStore, served } from '../support/served.ts'
 
 /** A script that begins with this needs more fuel than the main thread gives it. */
 export const longPrefix = 'for _ = 1, 4e5 do end '
@@ -18,6 +19,15 @@ export const patient = { limits: { scriptMs: 3_600_000 } }
 
 export function neverBusy(server: Server): void {
   server.view.scripts.busyAfterMs = 0
+}
+
+/** For this test, lifts the limit of 5 s on SCRIPT LOAD and FUNCTION LOAD, which a busy machine can reach. */
+export function liftLoadTimeout(): void {
+  const real = setTimeout
+  const spy = vi
+    .spyOn(globalThis, 'setTimeout')
+    .mockImplementation((call, ms, ...args) => real(call, ms === 5_000 ? 3_600_000 : ms, ...args))
+  atEnd(() => spy.mockRestore())
 }
 
 export async function start(options: Partial<ServerOptions> = {}) {
