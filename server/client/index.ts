@@ -51,7 +51,7 @@ export type {
 } from '../../lib/internal/client.ts'
 export type { Push, ReplyValue } from '../protocol/resp-replies.ts'
 export { ReplyError } from '../protocol/resp-replies.ts'
-export type { RequestArgument } from '../protocol/resp-requests.ts'
+export type { RequestArgument as RequestPart } from '../protocol/resp-requests.ts'
 export type { ServerStatus } from './answers.ts'
 export type { CallOptions } from './call.ts'
 export type { Change, ChangeFeed, ChangesOptions, CollectionChange } from './changes.ts'
