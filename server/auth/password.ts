@@ -13,10 +13,12 @@ export interface Hashing {
 
 const hashBytes = 32
 
-/** The parameters for new users. Only tests change them. */
-export const scryptParameters = { cost: 2 ** 14, blockSize: 8, parallelization: 1 }
-
-export const newHashing = (): Hashing => ({ ...scryptParameters, salt: randomBytes(16).toString('base64') })
+export const newHashing = (): Hashing => ({
+  cost: 2 ** 14,
+  blockSize: 8,
+  parallelization: 1,
+  salt: randomBytes(16).toString('base64')
+})
 
 /** Computes the hash of a password in base64. */
 export function hashOf(password: Buffer, { cost, blockSize, parallelization, salt }: Hashing): Promise<string> {

@@ -1,17 +1,18 @@
 // Users for tests. The password of each is its name.
-import { beforeAll } from 'vitest'
-import { scryptParameters } from '../../../server/auth/password.ts'
+import crypto from 'node:crypto'
+import { vi } from 'vitest'
 import { Users } from '../../../server/auth/users.ts'
 import { commands } from '../../../server/commands/table.ts'
-import { atEndOfFile } from '../../support/cleanup.ts'
 
-/** Lowers the cost of scrypt for the users that this file creates, which saves tens of milliseconds for each login. */
+/**
+ * Lowers the cost of scrypt until setup.ts restores the mocks after the file, which saves tens of milliseconds for each
+ * login. The records of users still state the real cost, so their hashes are not valid in another file or process.
+ */
 export function useCheapHashes(): void {
-  const { cost } = scryptParameters
-  beforeAll(() => {
-    scryptParameters.cost = 16
-    atEndOfFile(() => Object.assign(scryptParameters, { cost }))
-  })
+  const { scrypt } = crypto
+  vi.spyOn(crypto, 'scrypt').mockImplementation((password, salt, length, options, done) =>
+    scrypt(password, salt, length, { ...options, N: 16 }, done)
+  )
 }
 
 export async function usersWith(name: string, rules: string): Promise<Users> {
