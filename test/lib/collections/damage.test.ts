@@ -17,8 +17,11 @@ import { rebuild } from '../../../lib/collections/structures/rebuild.ts'
 import { StoredSet } from '../../../lib/collections/structures/set.ts'
 import { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
 import { verifyCollection } from '../../../lib/collections/structures/verify.ts'
-import { cases, damagedOf, isRefused, key, type State, seed, storeWith, WatchedStore } from './support/damage.ts'
+import { campaign } from '../../support/campaign.ts'
+import { damagedOf, isRefused, key, type State, seed, storeWith, WatchedStore } from './support/damage.ts'
 import { all, finish, MemoryStore, retried } from './support/store.ts'
+
+const cases = campaign('damaged collections', { short: 10, long: 1_000 })
 
 type PlainType = Exclude<CollectionType, 'stream'>
 const plainTypes = collectionTypes.filter((type) => type !== 'stream')

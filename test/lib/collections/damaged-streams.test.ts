@@ -19,8 +19,11 @@ import { StoredStream } from '../../../lib/collections/structures/streams/stream
 import { removeOldest } from '../../../lib/collections/structures/streams/trim.ts'
 import { verifyCollection } from '../../../lib/collections/structures/verify.ts'
 import { encodeDump } from '../../../server/commands/keys/dump-format.ts'
-import { cases, damagedOf, isRefused, key, type State, seed, storeWith, WatchedStore } from './support/damage.ts'
+import { campaign } from '../../support/campaign.ts'
+import { damagedOf, isRefused, key, type State, seed, storeWith, WatchedStore } from './support/damage.ts'
 import { all, finish, MemoryStore, retried } from './support/store.ts'
+
+const cases = campaign('damaged streams', { short: 10, long: 1_000 })
 
 const opened = (store: MemoryStore): StoredStream => new StoredStream(store, key, store.get(key))
 const nothing = (): void => {}

@@ -2,11 +2,10 @@
 import { expect } from 'vitest'
 import { VarveError } from '../../../../lib/base/errors.ts'
 import type { Entry } from '../../../../lib/base/source.ts'
-import { campaign, seedOf } from '../../../support/campaign.ts'
+import { seedOf } from '../../../support/campaign.ts'
 import { MemoryStore } from './store.ts'
 
 export const key = Buffer.from('key')
-export const cases = campaign('damaged collections', { short: 10, long: 1_000 })
 export const seed = seedOf('damaged collections')
 const readsMax = 200_000
 
