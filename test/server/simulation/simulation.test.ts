@@ -20,8 +20,6 @@ function add(sum: Sum | undefined, totals: Totals): Sum {
   return sum
 }
 
-// The short form may be slow on a busy machine.
-
 describe('simulation', () => {
   test('no seed violates a guarantee', () => {
     const seeds = campaign('simulation', { short: 25, long: 20_000 })

@@ -1,5 +1,6 @@
-// Truncates the log at every byte. The rest must open with complete writes, in order and without gaps. If there is
-// evidence that the missing bytes were on disk, opening must fail with VARVE_CORRUPTION, file and offset.
+// Truncates the log, in the long form at every byte of its records. The rest must open with complete writes, in order
+// and without gaps. If there is evidence that the missing bytes were on disk, opening must fail with VARVE_CORRUPTION,
+// file and offset.
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import native from '#native'
 import type { Database } from '../../../../lib/database/database.ts'

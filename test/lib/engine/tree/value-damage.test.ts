@@ -31,7 +31,7 @@ async function damagedByVerify(machine: Machine): Promise<string[]> {
   return files.filter(({ ok }) => !ok).map(({ name }) => `${directory}/${name}`)
 }
 
-test.each(layouts.slice(0, 3))('each flipped byte is reported, and no answer is wrong (%j)', async (layout) => {
+test.each(layouts.slice(0, 3))('a flipped byte is reported, and no answer is wrong (%j)', async (layout) => {
   const options = { ...layout, memtableBytes: 16 << 10 }
   await using world = await ValueWorld.open(options)
   const { machine } = world

@@ -1,5 +1,5 @@
-// The n-th disk call of a checkpoint, backup, restore or repair fails, for every n, or the power fails there. The
-// database stays usable, and a target opens only with its complete content.
+// The n-th disk call of a checkpoint, backup, restore or repair fails, in the long form for every n, or the power fails
+// there. The database stays usable, and a target opens only with its complete content.
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import native from '#native'
 import { backupsIn, verifyBackupIn } from '../../../../lib/backup/copies/backups.ts'

@@ -1,5 +1,6 @@
-// Damages every byte of every file of a closed database, one at a time. The database must then either return exactly
-// what was written, or refuse with file and offset. `verify` must report the same damage as opening or reading.
+// Damages one byte at a time in every file of a closed database, in the long form every byte. The database must then
+// either return exactly what was written, or refuse with file and offset. `verify` must report the same damage as
+// opening or reading.
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import native from '#native'
 import type { Database } from '../../../../lib/database/database.ts'

@@ -1,5 +1,6 @@
-// The n-th disk call fails, for every n: once or permanently, with an I/O error, with a full disk, or in the middle of
-// a write. Every call of the database must succeed or reject with a VarveError, and no acknowledged write may be lost.
+// The n-th disk call fails, in the long form for every n: once or permanently, with an I/O error, with a full disk, or
+// in the middle of a write. Every call of the database must succeed or reject with a VarveError, and no acknowledged
+// write may be lost.
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Fault, FaultRun } from '../../../lib/support/fault-run.ts'
 import { useMachineTime } from '../../../lib/support/machine.ts'

@@ -1,6 +1,6 @@
-// The disk of a cluster member fails permanently at the n-th call, for every n, while it appends, votes, applies,
-// flushes, opens, or is being created. Then the process dies or the power fails. Nothing acknowledged may be lost,
-// applied twice or undone.
+// The disk of a cluster member fails permanently at the n-th call, in the long form for every n, while it appends,
+// votes, applies, flushes, opens, or is being created. Then the process dies or the power fails. Nothing acknowledged
+// may be lost, applied twice or undone.
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import native from '#native'
 import { becomeMember, ownerOf } from '../../../../lib/member/member.ts'
