@@ -1,8 +1,10 @@
-// Tests `varve checkpoint`, `backup`, `backups`, `restore`, `verify` and `repair` as separate processes.
+// Tests `varve checkpoint`, `backup`, `backups`, `restore`, `verify` and `repair`. Each runs as a process at least once.
+
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
+import { run } from '../../server/cli/support/in-process.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { varve } from '../../support/varve.ts'
 
@@ -22,7 +24,7 @@ async function entries(name: string): Promise<number> {
 }
 
 const json = async (...args: string[]): Promise<unknown> => {
-  const { code, stdout, stderr } = await varve([...args, '--json'])
+  const { code, stdout, stderr } = await run([...args, '--json'])
   expect([code, stderr.replace(/^\w+ {2}\d+ %.*\n/gm, '')]).toEqual([0, ''])
   return JSON.parse(stdout)
 }
@@ -32,7 +34,7 @@ describe('copies', () => {
     const { code, stdout } = await varve(['checkpoint', data, at('checkpoint')])
     expect([code, stdout]).toEqual([0, expect.stringMatching(/checkpoint: 1 table, \d+ bytes, up to sequence 1000\n$/)])
     expect(await entries('checkpoint')).toBe(1000)
-    const again = await varve(['checkpoint', data, at('checkpoint')])
+    const again = await run(['checkpoint', data, at('checkpoint')])
     expect(again.code).toBe(2)
     expect(again.stderr).toContain('checkpoint needs a directory that is empty or missing')
   })
@@ -51,7 +53,7 @@ describe('copies', () => {
       /^2 {2}\S+Z {2}1 table {2}\d+ bytes {2}sequence 1000\n3 {2}.*\n$/
     )
     expect(await json('backups', dest)).toMatchObject([{ id: 2 }, { id: 3 }])
-    expect((await varve(['verify', dest])).stdout).toMatch(
+    expect((await run(['verify', dest])).stdout).toMatch(
       /^ok {7}backups\/000002.catalogue[\s\S]*all 3 files are well\n$/
     )
     expect(await json('restore', dest, at('restored'), '--backup', '2')).toMatchObject({ id: 2, sequence: 1000 })
@@ -60,7 +62,7 @@ describe('copies', () => {
 
   test('verify finds the damaged file of a backup', async () => {
     const dest = at('damaged-backups')
-    await varve(['backup', data, dest])
+    await run(['backup', data, dest])
     const [table = ''] = readdirSync(join(dest, 'tables'))
     const bytes = readFileSync(join(dest, 'tables', table))
     bytes.writeUInt8(bytes.readUInt8(100) ^ 1, 100)
@@ -84,7 +86,7 @@ describe('copies', () => {
       ['backups', dest],
       ['repair', at('nowhere')]
     ]) {
-      const { code, stdout, stderr } = await varve(args)
+      const { code, stdout, stderr } = await run(args)
       expect([args, code, stdout]).toEqual([args, 1, ''])
       expect(stderr).toMatch(/^There (is no database|are no backups) in /)
     }
@@ -103,7 +105,7 @@ describe('copies', () => {
 
 describe('repair', () => {
   test('an intact database is not changed', async () => {
-    expect(await varve(['repair', data])).toEqual({
+    expect(await run(['repair', data])).toEqual({
       code: 0,
       stdout: 'nothing is damaged\n',
       stderr: expect.any(String)
@@ -114,13 +116,13 @@ describe('repair', () => {
     const path = at('repaired')
     // Not a checkpoint, because that shares its table files with the original.
     const dest = at('to-be-repaired')
-    await varve(['backup', data, dest])
-    await varve(['restore', dest, path])
+    await run(['backup', data, dest])
+    await run(['restore', dest, path])
     const [table = ''] = readdirSync(path).filter((name) => name.endsWith('.sst'))
     const bytes = readFileSync(join(path, table))
     bytes.writeUInt8(bytes.readUInt8(100) ^ 1, 100)
     writeFileSync(join(path, table), bytes)
-    const plan = await varve(['repair', path, '--dry-run'])
+    const plan = await run(['repair', path, '--dry-run'])
     expect(plan.code).toBe(4)
     expect(plan.stdout).toMatch(
       /^damaged {2}\S+\.sst: bad checksum of a block .*, \d+ of its entries lost\n {2}lost {3}keys from "key000" to "key\d+" may be missing or older\nsome of it is lost\n$/

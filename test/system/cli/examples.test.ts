@@ -1,5 +1,6 @@
 // Runs every example of every `--help` and every command of the manual. Only addresses and directories are replaced:
 // the examples use a server of this test and a temporary directory.
+
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -19,6 +20,7 @@ import { type LocalServer, startServer } from '../../server/cli/support/local-se
 import { type MockRedis, mockRedis } from '../../server/cli/support/mock-redis.ts'
 import { startCluster } from '../../server/cluster/support/steered-cluster.ts'
 import { ServedShards } from '../../server/shards/support/served-shards.ts'
+import { campaign } from '../../support/campaign.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { blocksOf, pages } from '../../support/pages.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
@@ -121,9 +123,14 @@ async function freePeerPorts(): Promise<void> {
   }
 }
 
+const fewerSteps = campaign('examples of simulate', { short: ' --steps 300', long: '' })
+
 /** Reduces the amount of work, so that the test is fast. */
 const shortened = (line: string): string =>
-  line.replace(/--seeds 1000/, '--seeds 2').replace(/^varve bench.*/, (bench) => `${bench} -n 40 -r 20`)
+  line
+    .replace(/--seeds 1000/, '--seeds 2')
+    .replace(/^varve simulate [^|#]*\w/, (simulate) => simulate + fewerSteps)
+    .replace(/^varve bench.*/, (bench) => `${bench} -n 40 -r 20`)
 
 const localized = (line: string): string =>
   shortened(line)
@@ -228,11 +235,15 @@ const changesMembers = (line: string): boolean =>
   /^varve (shards|cluster (add|replace|remove|promote|drain|verify|upgrade|recover)) /.test(line)
 
 describe('the examples of --help', () => {
+  let ofHelp: readonly string[]
+
+  beforeAll(async () => {
+    ofHelp = await examplesOf()
+  })
+
   test('succeed', async () => {
     const failed: string[] = []
-    for (const example of (await examplesOf()).filter(
-      (line) => !isServe(line) && !isConsole(line) && !changesMembers(line)
-    )) {
+    for (const example of ofHelp.filter((line) => !isServe(line) && !isConsole(line) && !changesMembers(line))) {
       const { code, stderr } = await runExample(example)
       if (code !== 0) failed.push(`${example} ended with ${code}: ${stderr}`)
     }
@@ -244,7 +255,7 @@ describe('the examples of --help', () => {
     const config = { shards: { etcd_endpoints: endpoints }, auth: { user: 'root', password } }
     const site = await ServedShards.unsharded({ a: 1, b: 1, c: 1 }, () => config)
     const [a, b, c] = [site.member('a'), site.member('b'), site.member('c')]
-    const left = new Set((await examplesOf()).filter((line) => line.startsWith('varve shards ')))
+    const left = new Set(ofHelp.filter((line) => line.startsWith('varve shards ')))
     const run = async (...starts: string[]): Promise<void> => {
       for (const start of starts) {
         for (const example of [...left].filter((line) => line.startsWith(`varve shards ${start}`))) {
@@ -266,7 +277,7 @@ describe('the examples of --help', () => {
   })
 
   test('of console serve the page until they are stopped', async () => {
-    const examples = (await examplesOf()).filter(isConsole)
+    const examples = ofHelp.filter(isConsole)
     expect(examples.length).toBeGreaterThan(0)
     for (const line of examples) {
       const args = line.replace(/--port \d+/, '--port 0').split(' ')
@@ -280,7 +291,7 @@ describe('the examples of --help', () => {
   })
 
   test('of serve start a server, as does every example configuration', async () => {
-    const examples = (await examplesOf()).filter(isServe).map((line) => line.replace(/\s+# .*$/, ''))
+    const examples = ofHelp.filter(isServe).map((line) => line.replace(/\s+# .*$/, ''))
     expect(examples.length).toBeGreaterThanOrEqual(4)
     const files = readdirSync(join(root, 'server')).filter((name) => name.endsWith('.yaml'))
     const lines = new Set([...examples, ...files.map((name) => `varve serve -f server/${name}`)])

@@ -1,4 +1,5 @@
 // `varve import --from level|lmdb`.
+
 import { cpSync, existsSync, mkdirSync, readdirSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
@@ -7,6 +8,7 @@ import { describe, expect, test } from 'vitest'
 import { VarveLevel } from '../../../lib/adapters/level/index.ts'
 import { open } from '../../../lib/index.ts'
 import { closedDatabase } from '../../lib/support/databases.ts'
+import { run } from '../../server/cli/support/in-process.ts'
 import { scratch } from '../../support/directory.ts'
 import { levelIn, lmdbAt, rocksIn, stateOf } from '../../support/other-stores.ts'
 import { startServerProcess, varve } from '../../support/varve.ts'
@@ -25,7 +27,7 @@ const texts = (entries: Buffer[][]): string[][] => entries.map((entry) => entry.
 
 async function imported(from: string, source: string, ...flags: string[]) {
   const dir = scratch()
-  const { code, stdout, stderr } = await varve(['import', '--from', from, source, '--dir', dir, '--json', ...flags])
+  const { code, stdout, stderr } = await run(['import', '--from', from, source, '--dir', dir, '--json', ...flags])
   expect(code, stderr).toBe(0)
   return { dir, stderr, summary: JSON.parse(stdout) }
 }
@@ -57,7 +59,7 @@ describe('from level', () => {
   test('a dry run writes nothing', async () => {
     const dir = join(scratch(), 'new')
     const flags = ['--dir', dir, '--prefix', 'p', '--dry-run']
-    const { stdout, stderr } = await varve(['import', '--from', 'level', await levelIn(scratch()), ...flags])
+    const { stdout, stderr } = await run(['import', '--from', 'level', await levelIn(scratch()), ...flags])
     expect(stdout).toBe('{"key":"pa","value":"1"}\n{"key":"pb","value":"2"}\n')
     expect([stderr, existsSync(dir)]).toEqual(['2 entries would be written.\n', false])
   })
@@ -144,7 +146,7 @@ describe('from lmdb', () => {
     const { stderr } = await varve(['import', '--from', 'lmdb', path, ...flags])
     await source.close()
     expect(stderr).toContain("begin with 'lakes:'")
-    const { stdout } = await varve(['export', '-', ...flags])
+    const { stdout } = await run(['export', '-', ...flags])
     expect(stdout).toBe('{"key":"a","value":"1"}\n{"key":"lakes:Baikal","value":"deep"}\n')
   })
 
@@ -179,7 +181,7 @@ test('a missing package, a wrong store and a wrong target are named, and nothing
     [['level', level, '--dir', level], 2, 'Use another directory']
   ]
   for (const [args, code, text] of cases) {
-    expect(await varve(['import', '--from', ...args])).toMatchObject({ code, stderr: expect.stringContaining(text) })
+    expect(await run(['import', '--from', ...args])).toMatchObject({ code, stderr: expect.stringContaining(text) })
   }
   expect(existsSync(dir)).toBe(false)
 })

@@ -1,5 +1,6 @@
 // Tests the command `varve import` with a server, and its progress output. test/server/transfer/import/ tests how files are
 // read.
+
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
@@ -7,6 +8,7 @@ import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Progress, progressLine } from '../../../server/cli/terminal/progress.ts'
+import { run } from '../../server/cli/support/in-process.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { LineClient } from '../../support/line-client.ts'
 import { program, type RunningServer, startServerProcess, varve } from '../../support/varve.ts'
@@ -29,7 +31,7 @@ function fileOf(name: string, content: string): string {
   return path
 }
 
-const load = (file: string, ...flags: string[]) => varve(['import', file, '--port', String(server.port), ...flags])
+const load = (file: string, ...flags: string[]) => run(['import', file, '--port', String(server.port), ...flags])
 
 async function valuesOf(...keys: string[]): Promise<(string | undefined)[]> {
   await using client = await LineClient.connect({ host: '127.0.0.1', port: server.port })
@@ -138,7 +140,7 @@ describe('the command', () => {
     })
     child.stdin.write('{"key":"a","value":"1"}\n')
     const client = await LineClient.connect({ host: '127.0.0.1', port: own.port })
-    while ((await client.get('a')) === undefined);
+    await expect.poll(() => client.get('a')).toBeDefined()
     await own.end('SIGKILL')
     await expect(client.ping()).rejects.toThrow()
     child.stdin.end('{"key":"b","value":"2"}\n')

@@ -1,8 +1,10 @@
 // Tests `varve inspect` and `varve verify` on a database that the library made.
+
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
+import { run } from '../../server/cli/support/in-process.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { varve } from '../../support/varve.ts'
 
@@ -20,7 +22,7 @@ beforeAll(async () => {
 
 describe('inspect', () => {
   test.each(['wal', 'manifest', 'table', 'levels'])('%s', async (subject) => {
-    const { code, stdout, stderr } = await varve(['inspect', subject, path])
+    const { code, stdout, stderr } = await run(['inspect', subject, path])
     expect([code, stderr]).toEqual([0, ''])
     expect(stdout.trim()).not.toBe('')
   })
@@ -34,7 +36,7 @@ describe('inspect', () => {
 
   test('a missing directory is an error without a stack trace', async () => {
     for (const args of [['inspect', 'wal'], ['inspect', 'levels'], ['verify']]) {
-      const { code, stdout, stderr } = await varve([...args, join(directory.path, 'nowhere')])
+      const { code, stdout, stderr } = await run([...args, join(directory.path, 'nowhere')])
       expect([args, code, stdout]).toEqual([args, 1, ''])
       expect(stderr).not.toContain('    at ')
     }
@@ -56,7 +58,7 @@ describe('verify', () => {
     const damaged = Buffer.from(whole)
     damaged.writeUInt8(damaged.readUInt8(100) ^ 0xff, 100)
     writeFileSync(file, damaged)
-    const [plain, json] = await Promise.all([varve(['verify', path]), varve(['verify', path, '--json'])])
+    const [plain, json] = await Promise.all([run(['verify', path]), run(['verify', path, '--json'])])
     writeFileSync(file, whole)
     expect(plain.stdout).toMatch(new RegExp(`^DAMAGED {2}${table} \\(\\d+ bytes\\): `, 'm'))
     expect(plain.stdout).toMatch(/^1 file is damaged$/m)

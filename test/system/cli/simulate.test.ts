@@ -1,4 +1,5 @@
 // Tests `varve simulate`.
+
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
@@ -7,6 +8,7 @@ import type { FaultKind } from '../../../server/simulation/plan.ts'
 import { simulateProduction } from '../../../server/simulation/production/simulation.ts'
 import { shrink } from '../../../server/simulation/shrink.ts'
 import { type ModelOutcome, simulate } from '../../../server/simulation/simulation.ts'
+import { run } from '../../server/cli/support/in-process.ts'
 import { forgetfulDisk } from '../../server/simulation/support/forgetful.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { varve } from '../../support/varve.ts'
@@ -16,7 +18,7 @@ const directory = temporaryDirectory()
 describe('varve simulate', () => {
   test('replays a seed identically, and prints its trace hash and totals', async () => {
     const args = ['simulate', '--seed', '7', '--steps', '1000']
-    const [once, again, other] = await Promise.all([varve(args), varve(args), varve([...args, '--class', 'crashes'])])
+    const [once, again, other] = await Promise.all([varve(args), run(args), run([...args, '--class', 'crashes'])])
     expect(once).toEqual(again)
     expect(once).toMatchObject({ code: 0, stderr: '' })
     expect(once.stdout).toMatch(/^seed 7 {2}class \w+ {2}trace [0-9a-f]{16} {2}events \d+ .* elections \d+ .* ok\n$/)
@@ -26,7 +28,7 @@ describe('varve simulate', () => {
   })
 
   test('prints one line of JSON per seed', async () => {
-    const { code, stdout } = await varve(['simulate', '--seed', '3', '--seeds', '2', '--steps', '600', '--json'])
+    const { code, stdout } = await run(['simulate', '--seed', '3', '--seeds', '2', '--steps', '600', '--json'])
     const outcomes = stdout
       .trim()
       .split('\n')
@@ -43,7 +45,7 @@ describe('varve simulate', () => {
     const path = join(directory.path, 'plan.json')
     writeFileSync(path, JSON.stringify([{ kind: 'crash', atMs: 500, forMs: 200, pick: 0, second: 0 }]))
     const args = ['simulate', '--seed', '3', '--steps', '600', '--plan', path, '--events']
-    const { code, stdout } = await varve(args)
+    const { code, stdout } = await run(args)
     expect(code).toBe(0)
     expect(stdout).toMatch(/^500 ms {2}crash /m)
     expect(stdout).toContain('faults 1  ')
@@ -62,10 +64,10 @@ describe('varve simulate', () => {
     const path = join(directory.path, 'flood.json')
     writeFileSync(path, '[{"kind":"flood"}]')
     const [noClass, noPlan, noSeed, noFile] = await Promise.all([
-      varve(['simulate', '--class', 'nonsense']),
-      varve(['simulate', '--plan', path]),
-      varve(['simulate', '--seed', '1.5']),
-      varve(['simulate', '--plan', join(directory.path, 'absent.json')])
+      run(['simulate', '--class', 'nonsense']),
+      run(['simulate', '--plan', path]),
+      run(['simulate', '--seed', '1.5']),
+      run(['simulate', '--plan', join(directory.path, 'absent.json')])
     ])
     expect([noClass.code, noPlan.code, noSeed.code, noFile.code]).toEqual([2, 2, 2, 2])
     expect(noClass.stderr).toContain('There is no seed class "nonsense". There are: mixed, ')

@@ -1,4 +1,5 @@
 // BullMQ 5 and 6 and bull-board, unmodified: in one process, on a server, and on a cluster.
+
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { createBullBoard } from '@bull-board/api'
@@ -22,6 +23,7 @@ import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { serve } from '../../../server/start/index.ts'
 import { eventually } from '../../server/scripts/support.ts'
 import { atEnd } from '../../server/support/served.ts'
+import { campaign } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { runNode, startServerProcess } from '../../support/varve.ts'
 import { ClusterProcesses, withoutElections } from '../cluster/support/nodes.ts'
@@ -176,12 +178,13 @@ async function overTcp(): Promise<ConnectionOptions> {
   return addressOf({ port: server.port as number })
 }
 
+// Both versions also use every feature over TCP in the test of a follower.
+const onServer = campaign<Version[]>('BullMQ on a server', { short: ['bullmq6'], long: allVersions })
+
 describe.each([
-  ['bullmq', 'in one process', inProcess],
-  ['bullmq', 'on a server', overTcp],
-  ['bullmq6', 'in one process', inProcess],
-  ['bullmq6', 'on a server', overTcp]
-] as const)('%s %s', (version, _, connect) => {
+  ...allVersions.map((version) => [version, 'in one process', inProcess] as const),
+  ...onServer.map((version) => [version, 'on a server', overTcp] as const)
+])('%s %s', (version, _, connect) => {
   test.each(Object.entries(features))('%s', async (_, run) => {
     const jobs = new Jobs(version, await connect())
     await run(jobs)
@@ -241,7 +244,7 @@ async function expectNoLoss(jobs: Jobs, fail: () => Promise<void>): Promise<void
   expect(done).toEqual(new Set(upTo(110)))
 }
 
-test.each(allVersions)('%s: jobs survive a kill of the server', async (version) => {
+test.each(onServer)('%s: jobs survive a kill of the server', async (version) => {
   const [port = 0] = await steadyPorts(1)
   const args = ['--port', String(port), '--data-dir', scratch()]
   let server = await startServerProcess(args)

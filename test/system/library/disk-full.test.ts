@@ -63,7 +63,7 @@ async function fill(db: Db, model: Model, isSynced: boolean): Promise<void> {
         if (before === undefined) model.delete(key)
         else model.set(key, before)
       }
-      expect(isSame(await db.get(key), model.get(key))).toBe(true)
+      if (!isSame(await db.get(key), model.get(key))) expect.fail(`${key} has a wrong value`)
       counts.reads++
     }
   }
@@ -74,7 +74,7 @@ async function fill(db: Db, model: Model, isSynced: boolean): Promise<void> {
 async function checkAll(db: Db, model: Model): Promise<void> {
   let entries = 0
   for await (const [key, value] of db.iterator()) {
-    expect(model.get(key)?.equals(value)).toBe(true)
+    if (!isSame(value, model.get(key))) expect.fail(`${key} has a wrong value`)
     entries++
   }
   expect(entries).toBe(model.size)

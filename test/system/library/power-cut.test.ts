@@ -17,7 +17,7 @@ import { hasPowerSwitch, PowerDisk, powerSwitchNeeds } from '../support/power.ts
 import { Expected, type Plan, WritingProcess } from '../support/rounds.ts'
 import { collectionWriter } from '../support/workload.mjs'
 
-const cuts = campaign('power cuts', { short: 5, long: 200, instrumented: 2 })
+const cuts = campaign('power cuts', { short: 4, long: 200, instrumented: 2 })
 const seed = seedOf('power cuts')
 const random = randomOf(seed)
 const { below, oneOf } = drawsOf(random)

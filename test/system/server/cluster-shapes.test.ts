@@ -1,5 +1,6 @@
 // Compares the structure of varve's cluster replies with that of Redis: the same requests go to a real Redis Cluster
 // and a real Sentinel if redis-server is installed.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Wire } from '../../../server/cli/connection/wire.ts'
 import { ReplyError, ReplyParser, type ReplyValue } from '../../../server/protocol/resp-replies.ts'
@@ -75,9 +76,7 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       const peer = await RawClient.connect({ port: redis.port })
       await peer.ask([requestOf('CLUSTER', 'ADDSLOTSRANGE', '0', '16383')])
       // The cluster state becomes ok shortly after the slots are assigned.
-      for (let state = ''; !state.includes('cluster_state:ok'); ) {
-        state = (await peer.ask([requestOf('CLUSTER', 'INFO')])).join('')
-      }
+      await until(redis.path, ['CLUSTER', 'INFO'], /cluster_state:ok/)
       peer[Symbol.dispose]()
     })
     afterAll(() => redis.stop())
@@ -294,6 +293,6 @@ const mapNamesOf = (reply: ReplyValue): string[] =>
 /** Repeats a request until the reply matches the pattern. */
 async function until(path: string, words: readonly string[], pattern: RegExp): Promise<void> {
   const peer = await RawClient.connect({ path })
-  for (let reply = ''; !pattern.test(reply); ) reply = (await peer.ask([requestOf(...words)])).join('')
+  while (!pattern.test(await peer.reply(...words))) await sleep(20)
   peer[Symbol.dispose]()
 }

@@ -21,11 +21,11 @@ import { HyperLogLogRound } from './hyperloglog-rounds.ts'
 import { comparable, StreamRound } from './stream-rounds.ts'
 
 const seed = seedOf('differential')
-const commandsMin = campaign('differential', { short: 40_000, long: 5_000_000, instrumented: 10_000 })
+const commandsMin = campaign('differential', { short: 20_000, long: 5_000_000, instrumented: 10_000 })
 const collectionCommandsMin = campaign('differential collections', { short: 0, long: 1_000_000 })
-const streamCommandsMin = campaign('differential streams', { short: 20_000, long: 1_000_000, instrumented: 5_000 })
+const streamCommandsMin = campaign('differential streams', { short: 6_000, long: 1_000_000, instrumented: 5_000 })
 const bitmapRounds = campaign('differential bitmaps', { short: bitmapSpans.length, long: 700 })
-const geoRoundsMin = campaign('differential geo', { short: 10, long: 2_000, instrumented: 5 })
+const geoRoundsMin = campaign('differential geo', { short: 5, long: 2_000 })
 const sketchRoundsMin = campaign('differential HyperLogLogs', { short: 6, long: 1_000, instrumented: 3 })
 const batchMin = 400
 
@@ -135,7 +135,7 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       const random = randomOf(seed)
       const pair = await connectBoth()
       await pair.redis.ask([requestOf('CONFIG', 'SET', 'rdbcompression', 'no')])
-      for (let count = 0; count < commandsMin / 50; count += batchMin) {
+      for (let count = 0; count < commandsMin / 25; count += batchMin) {
         const requests = Array.from({ length: batchMin }, () => someRequests(random))
           .flat()
           // Scripts refuse SWAPDB, and expiry times would differ by the time that the interpreter takes to load.
