@@ -93,6 +93,28 @@ export async function writeModules(report) {
   writeFileSync(hashesFile, JSON.stringify(hashes))
 }
 
+const namedFrom = /^((?:import|export)(?: type)?) \{([^}]*)\} from ['"](.*)['"];?/gm
+const itemsOf = (list) => list.match(/\w[\w ]*\b/g) ?? []
+const nameIn = (item) => item.replace(/^type | as \w+$/g, '')
+
+/**
+ * Makes the declarations of a source take each name of lib/internal/ from the module that defines it. Those entry files
+ * cannot be published, because they also export names that `stripInternal` removes.
+ */
+function withoutInternalEntries(source, text) {
+  if (isInternalEntry(source)) throw new SetupError(`A public type refers to ${source} without a named import.`)
+  return text.replace(namedFrom, (statement, keywords, list, specifier) => {
+    const entry = posix.join(posix.dirname(source), specifier)
+    if (!isInternalEntry(entry)) return statement
+    const direct = [...readFileSync(inRoot(entry), 'utf8').matchAll(namedFrom)].flatMap(([, , exported, origin]) => {
+      const items = itemsOf(list).filter((item) => itemsOf(exported).map(nameIn).includes(nameIn(item)))
+      const path = posix.join(posix.dirname(specifier), origin)
+      return items.length === 0 ? [] : [`${keywords} { ${items.join(', ')} } from '${path}';`]
+    })
+    return direct.join('\n')
+  })
+}
+
 export async function writeDeclarations() {
   const emitted = (source) => join(allDeclarations, source.replace(/\.ts$/, '.d.ts'))
   rmSync(allDeclarations, { recursive: true, force: true })
@@ -112,7 +134,7 @@ export async function writeDeclarations() {
   const written = new Set()
   const reached = new Set(entries)
   for (const source of reached) {
-    const text = readFileSync(emitted(source), 'utf8')
+    const text = withoutInternalEntries(source, readFileSync(emitted(source), 'utf8'))
     for (const specifier of text.match(relativeSpecifier) ?? []) {
       const imported = posix.join(posix.dirname(source), specifier)
       if (existsSync(inRoot(imported))) reached.add(imported)
