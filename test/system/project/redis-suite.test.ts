@@ -20,7 +20,10 @@ test('a failure has a reason only if its name is listed for its unit', () => {
     { name: 'Script ACL check', outcome: 'passed' }
   ] as const
   const { failures, outdated } = judge('scripting', [...results], known)
-  expect(failures.map(({ reason }) => reason)).toEqual([expect.stringContaining('0.2.0'), undefined])
+  expect(failures.map(({ reason }) => reason)).toEqual([
+    expect.stringContaining("may change Lua's libraries"),
+    undefined
+  ])
   expect(outdated).toContain('"Script ACL check" does not fail')
   expect(outdated).toContain('the counts of scripting should be | 1 | 2 | 0 |')
 })
