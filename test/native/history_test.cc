@@ -298,7 +298,8 @@ class History {
 
 TEST(History, ReadsAgreeWithAModelWhateverIsFlushedCompactedAndMoved) {
   int flushes = 0, compactions = 0, moves = 0;
-  for (uint64_t seed = 1; seed <= SeedCount(30); ++seed) {
+  const int seeds = static_cast<int>(SeedCount(30));
+  for (int seed = 1; seed <= seeds; ++seed) {
     SCOPED_TRACE(seed);
     History history(seed);
     ASSERT_NO_FATAL_FAILURE(history.Run(2000));
@@ -306,8 +307,8 @@ TEST(History, ReadsAgreeWithAModelWhateverIsFlushedCompactedAndMoved) {
     compactions += history.compactions;
     moves += history.moves;
   }
-  EXPECT_GT(flushes, 800);
-  EXPECT_GT(compactions, 800);
+  EXPECT_GT(flushes, 27 * seeds);
+  EXPECT_GT(compactions, 27 * seeds);
   EXPECT_GT(moves, 10);
 }
 
