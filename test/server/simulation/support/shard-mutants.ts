@@ -53,7 +53,7 @@ export const shardMutants: readonly ShardMutant[] = [
   {
     name: 'accepts batches after it has taken over',
     seedClass: 'orders',
-    seed: 7,
+    seed: 8,
     breaks: [...lostWrite, 'each key is in one shard'],
     edits: [
       {
@@ -67,7 +67,7 @@ export const shardMutants: readonly ShardMutant[] = [
   {
     name: 'takes over without having the log up to the fence',
     seedClass: 'crashes',
-    seed: 57,
+    seed: 87,
     breaks: lostWrite,
     edits: [{ file: target, find: ' && position.sequence >= fence.sequence', replace: '' }]
   },
