@@ -5,9 +5,10 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
+import { run as varve } from '../../server/cli/support/in-process.ts'
 import { isLong, report } from '../../support/campaign.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
-import { root, runNode, tracked, varve } from '../../support/varve.ts'
+import { root, runNode, tracked } from '../../support/varve.ts'
 import { calmElectionMs } from './support/nodes.ts'
 
 const script = join(root, 'scripts', 'cluster.mjs')

@@ -32,10 +32,12 @@ describe.runIf(skipUnless(...needsPrometheus))('under load', () => {
   test('every query of the dashboard returns numbers', async () => {
     const { cluster, httpPorts } = await startCluster()
     const prometheus = await Prometheus.start(httpPorts)
+    let left = queries
     const empty = async (): Promise<string[]> => {
       await load(cluster, 200)
-      const results = await Promise.all(queries.map((query) => prometheus.query(query)))
-      return queries.filter((_, i) => !results[i]?.some(({ value }) => Number.isFinite(Number(value[1]))))
+      const results = await Promise.all(left.map((query) => prometheus.query(query)))
+      left = left.filter((_, i) => !results[i]?.some(({ value }) => Number.isFinite(Number(value[1]))))
+      return left
     }
     await expect.poll(empty, patiently).toEqual([])
   })

@@ -18,7 +18,7 @@ const at =
   ({ port }: { port: number }, ...flags: string[]) =>
   async (line: string, input = '', expected = 0) => {
     const args = [...line.split(' '), '--port', String(port), ...flags]
-    const { code, stdout, stderr } = await varve(args, { input, env: { VARVE_PASSWORD: 'secret' } })
+    const { code, stdout, stderr } = await inProcess(args, { input, env: { VARVE_PASSWORD: 'secret' } })
     expect(code, `${line}: ${stdout}${stderr}`).toBe(expected)
     return stdout
   }
@@ -27,7 +27,11 @@ test('keys, at a follower', async () => {
   const site = await ServedShards.start({ a: 2, b: 1 })
   await site.move('a', 'b', [[0, 8191]])
   const run = at(site.member('a', 2), '--db', '2')
-  await Promise.all([run('set a 1'), run('set b 2')])
+  await run('set a 1')
+  // A process ends only if it has closed its connections to both shards.
+  expect(await varve(['set', 'b', '2', '--db', '2', '--port', String(site.member('a', 2).port)])).toMatchObject({
+    code: 0
+  })
   const shell = await run('shell', 'SET c 3\nMULTI\nSET d 4\nEXEC\nGET b\n')
   expect(shell).toMatch(/^OK\nOK\nQUEUED\n.*OK\n"2"\n$/)
   expect(await run('get c')).toBe('3\n')

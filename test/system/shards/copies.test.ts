@@ -96,7 +96,8 @@ describe.runIf(skipUnless(...needsEtcd))('the copies of a sharded cluster', () =
       elements: [] as string[]
     }))
     let isMoving = true
-    const moved = shards.run(['rebalance']).finally(() => {
+    // Commands in this process run one at a time.
+    const moved = varve(['shards', 'rebalance', ...on()]).finally(() => {
       isMoving = false
     })
     for (let n = 0; isMoving; ) {
@@ -108,7 +109,7 @@ describe.runIf(skipUnless(...needsEtcd))('the copies of a sharded cluster', () =
       await ok('import', at('in.redis'), ...on())
       expect(await exported()).toBe(expected)
     }
-    await moved
+    expect(await moved).toMatchObject({ code: 0 })
     const parts = (await exported(undefined, '--db', '2'))
       .trim()
       .split('\n')

@@ -72,7 +72,7 @@ test.runIf(skipUnless(...needsEtcd))('moves lose and double nothing through kill
     const [step = '', kind = '', victim = ''] = text.split(' ')
     const target = source === 'a' ? 'b' : 'a'
     let controller: string | undefined
-    while (controller === undefined) controller = (await shards.status())?.controller?.shard
+    await expect.poll(async () => (controller = (await shards.status())?.controller?.shard)).toBeDefined()
     const shard = { source, target, controller }[victim] ?? ''
     const leader = await shards.group(shard).leader()
     const fault = atStep(shards, step, () => inflict(shards, relays, kind, shard, leader))

@@ -65,7 +65,7 @@ export class CollectionLoad {
       }
       // A member that is down must not fill the history with operations that it never got.
       let isWell = (await client.ask([['PING']]))?.[0] === 'PONG'
-      while (isWell && !this.#isEnding) isWell = await this.workload.perform(client)
+      for (; isWell && !this.#isEnding; await this.#load.throttle()) isWell = await this.workload.perform(client)
       connection.close()
     }
   }

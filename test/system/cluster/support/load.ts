@@ -1,7 +1,9 @@
 // Load: 64 clients that send one request at a time and never retry, so the outcome of an unanswered write stays
 // unknown. When the leader is lost, each client finds the next one from the replies of the members.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { type Random, randomOf } from '../../../server/support/random.ts'
 import { RawClient, type Request, requestOf } from '../../../server/support/raw-client.ts'
+import { isLong } from '../../../support/campaign.ts'
 import { History } from './history.ts'
 
 export interface Member {
@@ -18,6 +20,9 @@ const registers = 32
 const timeoutMsDefault = 2_500
 /** `more` rejects if the requested writes are not acknowledged within this time. */
 const hungMs = 30_000
+/** The pauses of the short form. The long form has none, because it measures the gaps between writes. */
+const idleMs = 100
+const redirectMs = 25
 
 const spaceOf = (round: number): string => `r${round}:`
 
@@ -36,6 +41,8 @@ export class Load {
   #lastMs = 0
   #longestMs = 0
   #wake: () => void = () => {}
+  #isAwaited = false
+  readonly #idle = new Set<() => void>()
 
   constructor(members: readonly Member[], seed: number, timeoutMs = timeoutMsDefault) {
     this.timeoutMs = timeoutMs
@@ -107,6 +114,9 @@ export class Load {
   /** Resolves after this many more acknowledged writes, counting only those of members for which `by` returns true. */
   async more(writes: number, by: (member: Member) => boolean = () => true): Promise<void> {
     let left = writes
+    this.#isAwaited = true
+    for (const resume of this.#idle) resume()
+    this.#idle.clear()
     const hung = setTimeout(() => {
       left = Number.NaN
       this.#wake()
@@ -119,7 +129,17 @@ export class Load {
       if (this.#lastBy !== undefined && by(this.#lastBy)) left -= this.#count - before
     }
     clearTimeout(hung)
+    this.#isAwaited = false
     if (Number.isNaN(left)) throw new Error(`${writes} writes more did not come in ${hungMs} ms`)
+  }
+
+  /** Slows a client down while the test waits for something other than writes, such as the start of a process. */
+  async throttle(): Promise<void> {
+    if (isLong || this.#isAwaited) return
+    await new Promise<void>((resume) => {
+      this.#idle.add(resume)
+      setTimeout(resume, idleMs)
+    })
   }
 
   acknowledge(member: Member, nowMs: number): void {
@@ -153,7 +173,7 @@ class Client {
   }
 
   async run(): Promise<void> {
-    while (!this.#load.isEnding) await this.#step()
+    for (; !this.#load.isEnding; await this.#load.throttle()) await this.#step()
     this.#connection?.close()
     this.#reading?.close()
   }
@@ -204,11 +224,11 @@ class Client {
     } else if (reply === undefined) {
       history.counts.unknown++
       if (isRegister) history.wrote(key, value, calledAt, undefined)
-      this.#turnTo(undefined)
+      await this.#turnTo(undefined)
     } else {
       // A refused write was not executed and must never be read, so it is not part of the history.
       history.counts.refused++
-      this.#turnTo(reply)
+      await this.#turnTo(reply)
     }
   }
 
@@ -218,13 +238,14 @@ class Client {
   }
 
   /** Switches to the member that the reply names, else to the next one. */
-  #turnTo(reply: string | undefined): void {
+  async #turnTo(reply: string | undefined): Promise<void> {
     const { members } = this.#load
     const port = Number(/127\.0\.0\.1:(\d+)/.exec(reply ?? '')?.[1])
     const next = members[(members.indexOf(this.#at) + 1) % members.length] as Member
     this.#connection?.close()
     this.#connection = undefined
     this.#at = members.find((member) => member.port === port) ?? next
+    if (!isLong) await sleep(redirectMs)
   }
 }
 

@@ -5,6 +5,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import type { Socket } from 'node:net'
 import { connect } from 'node:net'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { connect as connectTls } from 'node:tls'
 import { steadyPorts } from '../../../../scripts/support/ports.mjs'
 import { memberConfig, type ServerProcess, serving } from '../../../../scripts/support/servers.mjs'
@@ -64,6 +65,7 @@ export const calmElectionMs = 2_500
 export const withoutElections: ClusterOptions = { yaml: `cluster: { election_timeout_ms: ${calmElectionMs} }` }
 
 const saidMax = 8_000
+const pollMs = 25
 
 export class ClusterProcesses {
   nodes: readonly Node[]
@@ -177,7 +179,7 @@ export class ClusterProcesses {
 
   /** Polls the nodes until one reports that it leads. */
   async leader(some: readonly Node[] = this.nodes): Promise<Node> {
-    for (;;) {
+    for (; ; await sleep(pollMs)) {
       for (const node of some) {
         const status = await this.status(node).catch(() => undefined)
         if (status?.get('Role') === 'LEADER') return node
@@ -187,7 +189,7 @@ export class ClusterProcesses {
 
   /** Resolves with the applied index when it is the same on all nodes. There must be no writes meanwhile. */
   async applied(): Promise<number> {
-    for (;;) {
+    for (; ; await sleep(pollMs)) {
       const told = await Promise.all(this.nodes.map((node) => this.status(node)))
       const [first, ...others] = told.map((status) => Number(status.get('Applied Index')))
       if (first !== undefined && others.every((other) => other === first)) return first

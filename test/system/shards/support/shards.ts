@@ -2,9 +2,9 @@
 import { hasEtcd, startEtcd } from '../../../../scripts/support/servers.mjs'
 import type { ShardMap } from '../../../../server/topology/shards/map.ts'
 import type { ShardsStatus } from '../../../../server/topology/shards/status.ts'
+import { run as varve } from '../../../server/cli/support/in-process.ts'
 import { askOnce } from '../../../server/support/ask.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
-import { varve } from '../../../support/varve.ts'
 import { type ClusterOptions, ClusterProcesses, type Node } from '../../cluster/support/nodes.ts'
 
 /** The arguments of `skipUnless`. */
