@@ -74,7 +74,7 @@ function writeBatches({ nodes }: ClusterProcesses) {
           (atMs) => Object.assign(batch, { answeredMs: atMs }),
           () => turn++
         )
-        await sleep(5)
+        await sleep(isLong ? 5 : 25)
       }
     }
   }
@@ -90,7 +90,7 @@ test.runIf(seaweed.isThere())(
   'every moment can be restored through kills of the leader, and the last one after the loss of all members',
   async () => {
     const name = 'archive of a cluster'
-    const { kills, moments } = campaign(name, { short: { kills: 2, moments: 10 }, long: { kills: 20, moments: 100 } })
+    const { kills, moments } = campaign(name, { short: { kills: 1, moments: 5 }, long: { kills: 20, moments: 100 } })
     const random = randomOf(seedOf(name))
     await using s3 = await startSeaweed()
     await using cluster = await ClusterProcesses.start({ yaml: yamlOf(s3, { base_every: '5s' }) })

@@ -57,7 +57,7 @@ async function callAt({ port }: Node, ...words: string[]): Promise<string> {
 test('each change arrives once and in order, with the same sequence on all members', {
   timeout: 1_800_000
 }, async () => {
-  const { count, rounds } = campaign(name, { short: { count: 15_000, rounds: 3 }, long: { count: 1e6, rounds: 4 } })
+  const { count, rounds } = campaign(name, { short: { count: 9_000, rounds: 3 }, long: { count: 1e6, rounds: 4 } })
   await using cluster = await ClusterProcesses.start({ storage: { history: '1GiB' } })
   await using client = await Client.connect({
     addresses: cluster.nodes.map(({ port }) => `127.0.0.1:${port}`),

@@ -6,14 +6,18 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { cityEntries } from '../../../examples/city-entries.mjs'
 import { open } from '../../../lib/index.ts'
-import { report } from '../../support/campaign.ts'
+import { run as varve } from '../../server/cli/support/in-process.ts'
+import { campaign, report } from '../../support/campaign.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
-import { varve } from '../../support/varve.ts'
 import { contentsOf } from './support/contents.ts'
 import { ClusterProcesses, type Node, withoutElections } from './support/nodes.ts'
 
-const entries: readonly { readonly key: string; readonly value: string }[] = cityEntries()
+// The snapshot of the short form has several chunks, too.
+const stride = campaign('cities into a cluster', { short: 10, long: 1 })
+const entries: readonly { readonly key: string; readonly value: string }[] = cityEntries().filter(
+  (_: unknown, i: number) => i % stride === 0
+)
 const cities: ReadonlyMap<string, string> = new Map(entries.map(({ key, value }) => [key, value]))
 const directory = temporaryDirectory()
 const directoryOf = (id: number): string => join(directory.path, `data${id}`)

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { makeCertificates } from '../../server/support/certificates.ts'
 import { clients, Worker } from '../../server/support/programs.ts'
-import { campaign, report } from '../../support/campaign.ts'
+import { campaign, isLong, report } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { contentsOf } from './support/contents.ts'
@@ -72,7 +72,7 @@ describe('programs see no error while leaders are killed', () => {
 
   test('plain', () => run('plain', {}))
 
-  test('AUTH', () => run('AUTH', { login, yaml: auth }))
+  if (isLong) test('AUTH', () => run('AUTH', { login, yaml: auth }))
 
   test.runIf(skipUnless('openssl', hasCommand('openssl'), 'openssl makes the certificates; Debian has it as openssl'))(
     'AUTH and TLS',

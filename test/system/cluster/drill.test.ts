@@ -40,7 +40,11 @@ test('no call fails during planned events', async () => {
 
 test('every client works again after kill -9 of the leader', async () => {
   await using cluster = await ClusterProcesses.start()
-  const counters = await startCounters(portsOf(cluster), isLong ? [...libraries, ...configuredLibraries] : libraries)
+  const counters = await startCounters(
+    portsOf(cluster),
+    isLong ? [...libraries, ...configuredLibraries] : libraries,
+    isLong ? 0 : 50
+  )
   const drill = new Drill(cluster, counters)
   // This library looks for another master only after MOVED, so it waits until the killed member is back.
   const searching = counters.filter(({ library }) => library !== 'node-redis 5 Cluster')

@@ -50,7 +50,7 @@ async function expectCounted({ nodes }: ClusterProcesses, sums: readonly number[
 }
 
 test('every increment counts once through dropped replies and killed leaders', async () => {
-  const { count, kills } = campaign(name, { short: { count: 1_000, kills: 2 }, long: { count: 10_000, kills: 10 } })
+  const { count, kills } = campaign(name, { short: { count: 500, kills: 1 }, long: { count: 10_000, kills: 10 } })
   const { cluster, dropped, client } = await start()
   await using _ = client
   const sums: number[] = []

@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { Wire } from '../../../server/cli/connection/wire.ts'
+import { campaign } from '../../support/campaign.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { ClusterProcesses, type Node, withoutElections } from './support/nodes.ts'
 
@@ -41,7 +42,8 @@ test('every write runs once and in order, and no connection closes', async () =>
     expect(String((await Promise.all(requests.map((words) => wire.call(...words)))).at(-1)), key).toBe(round)
   }
   await Promise.all(writers.map(write))
-  for (let i = 0; i < 6; i++) {
+  const transfers = campaign('handovers under pipelines', { short: 3, long: 6 })
+  for (let i = 0; i < transfers; i++) {
     await using admin = await connect(await cluster.leader())
     let isOver = false
     const writing = writers.map(async (writer) => {

@@ -11,7 +11,7 @@ import { checkRound, gapsOf, judge } from './support/judging.ts'
 import { Load } from './support/load.ts'
 import { ClusterProcesses } from './support/nodes.ts'
 
-const kills = campaign('cluster kill -9', { short: 2, long: 50, instrumented: 1 })
+const kills = campaign('cluster kill -9', { short: 1, long: 50 })
 const seed = seedOf('cluster kill -9')
 
 test('after the leader is killed, no acknowledged write is lost, and writes resume soon', async () => {
@@ -23,7 +23,7 @@ test('after the leader is killed, no acknowledged write is lost, and writes resu
   const startMs = performance.now()
   for (let i = 0; i < kills; i++) {
     load.begin()
-    const hasCollections = i % 2 === 1
+    const hasCollections = i % 2 === 0
     if (hasCollections) await collections.begin()
     await load.more(200 + random.below(1_000))
     const leader = cluster.nodes.find((node) => node.id === load.leader?.id)

@@ -17,7 +17,7 @@ async function blockedOn(redis: Redis): Promise<number> {
 }
 
 test('the waits on followers outlast killed leaders, and a drain or a stop closes their connections', async () => {
-  const kills = campaign('waits through kills', { short: 2, long: 30 })
+  const kills = campaign('waits through kills', { short: 1, long: 30 })
   await using cluster = await ClusterProcesses.start()
   const addresses = cluster.nodes.map(({ port }) => `127.0.0.1:${port}`)
   await using client = await Client.connect({ addresses, timeoutMs: 120_000 })

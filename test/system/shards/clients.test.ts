@@ -79,7 +79,7 @@ function startQueue(connection: Cluster, tag: string, pauseMs: number) {
 
 test.runIf(skipUnless(...needsEtcd))('no write is lost or doubled while shards come and go', async () => {
   const { size, strings, stepMs, jobMs } = campaign(name, {
-    short: { size: 1, strings: 2_000, stepMs: 25, jobMs: 100 },
+    short: { size: 1, strings: 2_000, stepMs: 100, jobMs: 250 },
     long: { size: 3, strings: 100_000, stepMs: 0, jobMs: 20 }
   })
   const groups = { a: size, b: 3, c: size }

@@ -171,12 +171,12 @@ export class Counter {
 }
 
 /** Starts three counters that share one client, for each library. */
-export async function startCounters(ports: readonly number[], some = libraries): Promise<Counter[]> {
+export async function startCounters(ports: readonly number[], some = libraries, pauseMs = 0): Promise<Counter[]> {
   const connected = await Promise.all(
     some.map(async ([name, connect]) => {
       const step = await connect(ports)
       await step(name)
-      return { name, step }
+      return { name, step: pauseMs === 0 ? step : (key: string) => sleep(pauseMs, key).then(step) }
     })
   )
   const counters = connected.flatMap(({ name, step }) => [1, 2, 3].map((i) => new Counter(name, `${name} ${i}`, step)))

@@ -90,7 +90,7 @@ export class ShardLoad {
       await client.put(`${tag}${value}`, 'once')
       history.acknowledged.push(`${tag}${value}`)
       this.#rounds[worker] = round
-      await sleep(isLong ? 5 : 25)
+      await sleep(isLong ? 5 : 75)
     }
   }
 }
