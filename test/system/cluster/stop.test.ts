@@ -11,8 +11,8 @@ import { ClusterProcesses } from './support/nodes.ts'
 const stops = campaign('cluster SIGSTOP', { short: 1, long: 50, instrumented: 1 })
 const seed = seedOf('cluster SIGSTOP')
 
-/** Clients give up a silent connection after a random time between this and twice this. */
-const timeoutMs = 200
+/** The long form measures how soon writes resume. On a busy machine, no request would succeed within its limit. */
+const timeoutMs = isLong ? 200 : undefined
 
 /** Opens connections to a member before it is paused, one for each register. */
 async function readersOf({ port }: Member, count: number): Promise<RawClient[]> {
