@@ -29,6 +29,8 @@ const system = 'test/system/**/*.test.ts'
 const long = 'test/long/**/*.test.ts'
 const tidy = 'test/tidy.test.ts'
 const setup = 'test/support/setup.ts'
+/** Most tests are too short to repay V8's work on other threads. The system tests run with its defaults. */
+const shortRunFlags = ['--no-turbo-inlining', '--no-flush-bytecode', '--single-threaded-gc', '--min-semi-space-size=16']
 const project = (name: string, include: string[], options = {}) => ({
   extends: true as const,
   test: { name, include, setupFiles: [setup], ...options }
@@ -42,6 +44,7 @@ export default defineConfig({
       project('shared', ['test/**/*.test.ts'], {
         exclude: [isolated, system, long, tidy],
         isolate: false,
+        execArgv: shortRunFlags,
         setupFiles: ['test/support/shared-setup.ts', setup]
       }),
       project('system', [system], { globalSetup: ['test/support/buckets/seaweed.ts'] }),
