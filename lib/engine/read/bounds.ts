@@ -1,8 +1,8 @@
 // Converts the range and limit of a call to byte bounds.
 
 import { invalid } from '../../base/errors.ts'
-import { describeType, type Encoding, keyBytes, prefixBytes } from '../../bytes/codec.ts'
 import { keyAfter, prefixEnd } from '../../base/key-ranges.ts'
+import { describeType, type Encoding, keyBytes, prefixBytes } from '../../bytes/codec.ts'
 
 /** A range of keys. Without bounds it contains all keys. The names of the bounds are those of abstract-level. */
 export interface RangeOptions<Key> {

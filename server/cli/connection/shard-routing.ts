@@ -8,7 +8,7 @@ import { connectionExit, exit, exitCodes } from '../terminal/exit.ts'
 import { type ClientFlags, targetOf, withTarget } from './address.ts'
 import { isConnectionLost, isTemporary, retry, temporaryExit } from './retry.ts'
 import { connectTo, mapAt, type ShardWire, targetOfMember } from './shards.ts'
-import { type Target, type Wire } from './wire.ts'
+import type { Target, Wire } from './wire.ts'
 
 const policy = { timeoutMs: 15_000, pauseMs: 50 } as const
 

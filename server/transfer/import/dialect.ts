@@ -4,7 +4,7 @@
 import { badLine, exit, exitCodes } from '../../cli/terminal/exit.ts'
 import { headerRank, namesOf } from './columns.ts'
 import { type CsvFormat, CsvParser, type Row } from './csv.ts'
-import { type Reading } from './entry.ts'
+import type { Reading } from './entry.ts'
 
 export interface Dialect {
   readonly format: CsvFormat

@@ -4,7 +4,7 @@ import { badLine } from '../../cli/terminal/exit.ts'
 import { Table } from './columns.ts'
 import { CsvParser } from './csv.ts'
 import { type Dialect, dialectOf } from './dialect.ts'
-import { type FileEntry, type Reading } from './entry.ts'
+import type { FileEntry, Reading } from './entry.ts'
 
 /** The length of the text that the dialect is recognised from. */
 const sampleLength = 2 ** 16

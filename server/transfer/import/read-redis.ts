@@ -6,7 +6,7 @@ import { badLine } from '../../cli/terminal/exit.ts'
 import { splitWords } from '../../protocol/inline.ts'
 import { lineFeed } from '../../protocol/line-ends.ts'
 import { slotOf } from '../../topology/slots.ts'
-import { type Reading } from './entry.ts'
+import type { Reading } from './entry.ts'
 import { ArrayParser } from './resp-arrays.ts'
 
 export interface FileCommand {

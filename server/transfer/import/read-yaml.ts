@@ -3,7 +3,7 @@
 import type { Alias, Document, LineCounter, Node, Pair, ParsedNode, Scalar, YAMLMap, YAMLSeq } from 'yaml'
 import { badLine } from '../../cli/terminal/exit.ts'
 import { yamlHint } from '../../config/yaml-hint.ts'
-import { type FileEntry, type Reading } from './entry.ts'
+import type { FileEntry, Reading } from './entry.ts'
 import { parseExact } from './exact-json.ts'
 import { entryOfRecord } from './records.ts'
 

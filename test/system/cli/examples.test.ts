@@ -34,7 +34,6 @@ const work = directory.path
 const bucket = pathToFileURL(join(work, 'bucket')).href
 const home = join(work, 'home')
 let server: LocalServer
-/** The cluster for the examples of `varve cluster`. */
 let redis: MockRedis
 let env: Readonly<Record<string, string>>
 let before = ''

@@ -1,9 +1,9 @@
 // WriteSet: writes in their order, which can be found by key and taken back from the end. The indexes are brought up to
 // date by the reads that need them, so a few writes that nothing reads cost one element of an array each.
 import { noBytes } from '../../../base/empty.ts'
+import { contains } from '../../../base/key-ranges.ts'
 import { SortedKeys } from '../../../base/sorted-keys.ts'
 import { type PageRange, putFlags, type Range } from '../../../base/source.ts'
-import { contains } from '../../../base/key-ranges.ts'
 import type { Batch } from '../../../bytes/batch.ts'
 import { compareKeys, KeyIndex, none } from './key-index.ts'
 

@@ -98,7 +98,7 @@ test('readers, snapshots and writers beside deleted runs agree with a sorted map
   const keys = 3000
   for (const options of [{}, small]) {
     await using db = await opened(options)
-    let state = new Set<string>()
+    const state = new Set<string>()
     const held: { snapshot: ReturnType<Database['snapshot']>; state: Set<string> }[] = []
     const walks: { iterator: ReturnType<Database['keys']>; rest: string[] }[] = []
     const within = (from: Set<string>, reverse: boolean, gte: string, lt: string): string[] => {
