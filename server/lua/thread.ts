@@ -49,7 +49,7 @@ export class LuaThread {
 
   constructor() {
     // The thread reports it if the module cannot be loaded.
-    keptModule ??= loadModule('long').catch(() => undefined)
+    if (keptModule === undefined) keptModule = loadModule('long').catch(() => undefined)
     const { port1, port2 } = new MessageChannel()
     const memory = new SharedArrayBuffer(mailboxBytes)
     this.#mailbox = new Mailbox(memory, port1, 'main')
