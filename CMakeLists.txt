@@ -97,7 +97,7 @@ if(NOT MSVC)
 endif()
 if(VARVE_SANITIZE)
   # Zstandard otherwise inlines many copies of its loops, each of which takes long to instrument.
-  set_source_files_properties(native/core/block/zstd.cc PROPERTIES COMPILE_DEFINITIONS ZSTD_NO_INLINE)
+  target_compile_definitions(varve_core PRIVATE ZSTD_NO_INLINE)
 endif()
 
 if(VARVE_TESTS)
@@ -107,7 +107,7 @@ if(VARVE_TESTS)
     # These start no thread. Other such tests stay, because ThreadSanitizer also checks the order of their locks.
     foreach(name block coding compression crc32c filter hash history range_tombstones status table_damage wal_crash
                  wal_damage wal_format)
-      list(REMOVE_ITEM test_sources test/native/${name}_test.cc)
+      list(FILTER test_sources EXCLUDE REGEX "/${name}_test")
     endforeach()
   endif()
   if(GTest_FOUND AND test_sources)
