@@ -93,8 +93,21 @@ const valgrind = [
 /** GoogleTest runs one test at a time, so a run of all tests is divided among processes. */
 const shards = options.filter === '*' ? availableParallelism() : 1
 
-/** This slow suite starts no thread. CMakeLists.txt leaves whole files of that kind out for ThreadSanitizer. */
-const filter = options.sanitize === 'thread' && options.filter === '*' ? '-*/EmptySpansModel.*' : options.filter
+/** These slow tests start no thread. CMakeLists.txt leaves whole files of that kind out for ThreadSanitizer. */
+const singleThreaded = [
+  '*/EmptySpansModel.*',
+  'EmptySpans.ReadingAQueueOrAStackStaysEquallyFast',
+  'EntryTree.AgreesWithASortedMap',
+  'Jobs.NoReadChangesWhateverIsDropped',
+  'Jobs.FlushToTheLowestLevelKeepsExactlyWhatTheRulesRequire',
+  'JobsFault.EveryCallOfACompaction',
+  'Scan.AgreesWithAModel',
+  'Scan.SeeksWithinItsBounds',
+  'TableWriterTest.WritesWholePiecesOf64KiB',
+  'View.GetAgreesWithAModel',
+  'WalFile.ReadsReturnHeldAndWrittenData'
+]
+const filter = options.sanitize === 'thread' && options.filter === '*' ? `-${singleThreaded.join(':')}` : options.filter
 
 async function runShard(shard) {
   const result = join(directory, `result-${shard}.json`)
