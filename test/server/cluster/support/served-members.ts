@@ -133,6 +133,14 @@ export class ServedMembers {
 
   /** Ends a member and its server. The connections of its clients break. */
   async kill(id: NodeId): Promise<void> {
+    // The server destroys its connections in a timer, which fires before this one. If the member closed earlier, its
+    // clients would get error replies that a killed process never sends.
+    void this.#incarnations.get(id)?.server?.stop(0)
+    await new Promise((resolve) => setTimeout(resolve, 0))
+    await this.#stop(id)
+  }
+
+  async #stop(id: NodeId): Promise<void> {
     const { server } = this.#incarnations.get(id) ?? {}
     this.#incarnations.delete(id)
     await Promise.all([server?.stop(0), this.members.down(this.members.node(id))])
@@ -146,7 +154,7 @@ export class ServedMembers {
   }
 
   close(): Promise<void> {
-    this.#closed ??= Promise.all(ids.map((id) => this.kill(id))).then(() => this.members.close())
+    this.#closed ??= Promise.all(ids.map((id) => this.#stop(id))).then(() => this.members.close())
     return this.#closed
   }
 
