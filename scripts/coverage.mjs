@@ -22,6 +22,8 @@ const typescriptReport = inRoot('coverage', 'typescript', 'coverage-final.json')
 // The system tests that run the measured code in their own process. The others would take time without adding coverage.
 const countedSystemTests = [
   'test/system/adapters/datastore.test.ts',
+  'test/system/cli/certs.test.ts',
+  'test/system/cluster/campaigns/',
   'test/system/cluster/drains.test.ts',
   'test/system/cluster/functions.test.ts',
   'test/system/cluster/joining.test.ts',

@@ -2,12 +2,12 @@
 import { expect, test, vi } from 'vitest'
 import native from '#native'
 import { archiveSpans, type Database, open } from '../../../../lib/index.ts'
+import { archiveWorld } from '../../../lib/support/archives.ts'
+import { failureOf, openMemory } from '../../../lib/support/databases.ts'
 import { errorReply } from '../../../support/buckets/mock-s3.ts'
 import { type HeldTime, holdTime } from '../../../support/buckets/time.ts'
 import { atEnd } from '../../../support/cleanup.ts'
 import { scratch } from '../../../support/directory.ts'
-import { archiveWorld } from '../../support/archives.ts'
-import { failureOf, openMemory } from '../../support/databases.ts'
 
 const denied = errorReply(403, 'AccessDenied')
 const small = { memtableBytes: 128 << 10, durability: 'os' } as const

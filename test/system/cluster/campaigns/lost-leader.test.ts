@@ -1,17 +1,17 @@
 // Tests the replies of the server, and the stored data, when its store loses the leader. Every write stores two entries
 // atomically, so that a partial write would be detected.
 import { describe, expect, test } from 'vitest'
-import { Client } from '../../../server/client/client.ts'
-import { ClientStore } from '../../../server/client/store.ts'
-import { type BasicStore, type Decision, type StoreError, writtenNothing } from '../../../server/store/store.ts'
-import { leaderWaitMs } from '../../../server/store/waiting-list.ts'
-import { campaign, report, seedOf } from '../../support/campaign.ts'
-import { Members } from '../cluster/support/members.ts'
-import { ids } from '../cluster/support/served-members.ts'
-import { type Random, randomOf } from '../support/random.ts'
-import { respOf } from '../support/raw-client.ts'
-import { atEnd, clientOf, served } from '../support/served.ts'
-import { turns } from '../support/turns.ts'
+import { Client } from '../../../../server/client/client.ts'
+import { ClientStore } from '../../../../server/client/store.ts'
+import { type BasicStore, type Decision, type StoreError, writtenNothing } from '../../../../server/store/store.ts'
+import { leaderWaitMs } from '../../../../server/store/waiting-list.ts'
+import { Members } from '../../../server/cluster/support/members.ts'
+import { ids } from '../../../server/cluster/support/served-members.ts'
+import { type Random, randomOf } from '../../../server/support/random.ts'
+import { respOf } from '../../../server/support/raw-client.ts'
+import { atEnd, clientOf, served } from '../../../server/support/served.ts'
+import { turns } from '../../../server/support/turns.ts'
+import { campaign, report, seedOf } from '../../../support/campaign.ts'
 
 const bytes = (text: string): Buffer => Buffer.from(text)
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))

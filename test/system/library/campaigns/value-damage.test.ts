@@ -3,13 +3,20 @@ import { beforeAll, describe, expect, test } from 'vitest'
 import native from '#native'
 import { type Database, type Repair, VarveError } from '../../../../lib/index.ts'
 import { repairIn } from '../../../../lib/repair/repair.ts'
+import { contentOf } from '../../../lib/support/copies-world.ts'
+import { failureOf } from '../../../lib/support/databases.ts'
+import {
+  directory,
+  type Files,
+  filesOf,
+  type Machine,
+  machineWith,
+  useMachineTime
+} from '../../../lib/support/machine.ts'
+import { at, contentOf as contentOfMember, enter, put, ship, started } from '../../../lib/support/members.ts'
+import { keyOf, ValueWorld, valueBytes, valueFileNames } from '../../../lib/support/value-world.ts'
 import { campaign } from '../../../support/campaign.ts'
 import { layouts } from '../../../support/layouts.ts'
-import { contentOf } from '../../support/copies-world.ts'
-import { failureOf } from '../../support/databases.ts'
-import { directory, type Files, filesOf, type Machine, machineWith, useMachineTime } from '../../support/machine.ts'
-import { at, contentOf as contentOfMember, enter, put, ship, started } from '../../support/members.ts'
-import { keyOf, ValueWorld, valueBytes, valueFileNames } from '../../support/value-world.ts'
 
 beforeAll(useMachineTime)
 

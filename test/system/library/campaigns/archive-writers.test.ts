@@ -7,13 +7,13 @@ import native from '#native'
 import { archiveSpans, open, pruneBackups, repair } from '../../../../lib/index.ts'
 import { becomeMember, type LogEntry, type Member, openMember } from '../../../../lib/member/member.ts'
 import { Survivor } from '../../../../lib/member/survivor.ts'
+import { type ArchiveWorld, archiveWorld } from '../../../lib/support/archives.ts'
+import { closedDatabase, failureOf, openMemory } from '../../../lib/support/databases.ts'
+import { at, newMember, noop, put } from '../../../lib/support/members.ts'
 import { errorReply } from '../../../support/buckets/mock-s3.ts'
 import { campaign } from '../../../support/campaign.ts'
 import { atEnd } from '../../../support/cleanup.ts'
 import { scratch } from '../../../support/directory.ts'
-import { type ArchiveWorld, archiveWorld } from '../../support/archives.ts'
-import { closedDatabase, failureOf, openMemory } from '../../support/databases.ts'
-import { at, newMember, noop, put } from '../../support/members.ts'
 
 const conflict = { code: 'VARVE_ARCHIVE_CONFLICT' }
 const restoreIfMissing = true

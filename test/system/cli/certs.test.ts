@@ -8,11 +8,11 @@ import { join } from 'node:path'
 import { createServer } from 'node:tls'
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { CertificateFiles } from '../../../server/net/certificates.ts'
+import { run } from '../../server/cli/support/in-process.ts'
+import { expiredPair } from '../../server/support/certificates.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { expectMode } from '../../support/modes.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
-import { expiredPair } from '../support/certificates.ts'
-import { run } from './support/in-process.ts'
 
 let directory = ''
 beforeEach(() => {

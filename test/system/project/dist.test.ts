@@ -3,9 +3,9 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join, relative } from 'node:path'
 import { expect, test } from 'vitest'
-import { open } from '../lib/index.ts'
-import { Package, referencesOf } from './support/specifiers.ts'
-import { root } from './support/varve.ts'
+import { open } from '../../../lib/index.ts'
+import { Package, referencesOf } from '../../support/specifiers.ts'
+import { root } from '../../support/varve.ts'
 
 const textOf = (path: string): string => readFileSync(join(root, path), 'utf8')
 const varve = new Package(root, JSON.parse(textOf('package.json')))
@@ -54,6 +54,6 @@ test('comments and strings are no references', () => {
 })
 
 test('tests receive the modules that ship, unless they are told to use the sources', () => {
-  const shipped = createRequire(import.meta.url)('../dist/lib/index.js')
+  const shipped = createRequire(import.meta.url)('../../../dist/lib/index.js')
   expect(open === shipped.open).toBe(!process.env['VARVE_SOURCES'])
 })

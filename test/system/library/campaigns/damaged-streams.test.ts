@@ -1,27 +1,35 @@
 // Streams whose sub-entries or head are missing or older than the rest, and records that do not match each other.
 import { expect, test } from 'vitest'
-import type { Entry } from '../../../lib/base/source.ts'
-import { copyTo, deleteSubEntriesAt } from '../../../lib/collections/structures/any.ts'
-import { itemsOf, portionedCountOf, portionOf } from '../../../lib/collections/structures/elements.ts'
-import { rebuild } from '../../../lib/collections/structures/rebuild.ts'
-import { claimIdle, deliverAgain, deliverNew, lagOf } from '../../../lib/collections/structures/streams/delivery.ts'
-import { addGroup, findGroup, groupsOf } from '../../../lib/collections/structures/streams/group.ts'
-import { type RecordShape, shapeOf } from '../../../lib/collections/structures/streams/group-records.ts'
+import type { Entry } from '../../../../lib/base/source.ts'
+import { copyTo, deleteSubEntriesAt } from '../../../../lib/collections/structures/any.ts'
+import { itemsOf, portionedCountOf, portionOf } from '../../../../lib/collections/structures/elements.ts'
+import { rebuild } from '../../../../lib/collections/structures/rebuild.ts'
+import { claimIdle, deliverAgain, deliverNew, lagOf } from '../../../../lib/collections/structures/streams/delivery.ts'
+import { addGroup, findGroup, groupsOf } from '../../../../lib/collections/structures/streams/group.ts'
+import { type RecordShape, shapeOf } from '../../../../lib/collections/structures/streams/group-records.ts'
 import {
   lowestId,
   neighbourOf,
   type StreamId,
   streamIdOf,
   textOfId
-} from '../../../lib/collections/structures/streams/ids.ts'
-import type { StoredRecord } from '../../../lib/collections/structures/streams/records.ts'
-import { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
-import { removeOldest } from '../../../lib/collections/structures/streams/trim.ts'
-import { verifyCollection } from '../../../lib/collections/structures/verify.ts'
-import { encodeDump } from '../../../server/commands/keys/dump-format.ts'
-import { campaign } from '../../support/campaign.ts'
-import { damagedOf, isRefused, key, type State, seed, storeWith, WatchedStore } from './support/damage.ts'
-import { all, finish, MemoryStore, retried } from './support/store.ts'
+} from '../../../../lib/collections/structures/streams/ids.ts'
+import type { StoredRecord } from '../../../../lib/collections/structures/streams/records.ts'
+import { StoredStream } from '../../../../lib/collections/structures/streams/stream.ts'
+import { removeOldest } from '../../../../lib/collections/structures/streams/trim.ts'
+import { verifyCollection } from '../../../../lib/collections/structures/verify.ts'
+import { encodeDump } from '../../../../server/commands/keys/dump-format.ts'
+import {
+  damagedOf,
+  isRefused,
+  key,
+  type State,
+  seed,
+  storeWith,
+  WatchedStore
+} from '../../../lib/collections/support/damage.ts'
+import { all, finish, MemoryStore, retried } from '../../../lib/collections/support/store.ts'
+import { campaign } from '../../../support/campaign.ts'
 
 const cases = campaign('damaged streams', { short: 10, long: 1_000 })
 

@@ -1,9 +1,9 @@
 // Tests that new nodes form one cluster although they stop and restart, lose their disks, and receive late statements.
 import { describe, expect, test } from 'vitest'
-import type { Statement } from '../../../../../server/cluster/member/bootstrap/bootstrap.ts'
-import { campaign, seedOf } from '../../../../support/campaign.ts'
-import { drawsOf, randomOf } from '../../../../support/random.mjs'
-import { formedOf, nameOf, type Setup, World } from '../../support/bootstrap-world.ts'
+import type { Statement } from '../../../../server/cluster/member/bootstrap/bootstrap.ts'
+import { formedOf, nameOf, type Setup, World } from '../../../server/cluster/support/bootstrap-world.ts'
+import { campaign, seedOf } from '../../../support/campaign.ts'
+import { drawsOf, randomOf } from '../../../support/random.mjs'
 
 describe('nodes that restart', () => {
   /**

@@ -1,25 +1,33 @@
 // Collections whose sub-entries or head are missing or older than the rest, as a repair of the files leaves them.
 import { describe, expect, it } from 'vitest'
-import { VarveError } from '../../../lib/base/errors.ts'
-import { type Entry, putFlags } from '../../../lib/base/source.ts'
+import { VarveError } from '../../../../lib/base/errors.ts'
+import { type Entry, putFlags } from '../../../../lib/base/source.ts'
 import {
   classes,
   collectionOf,
   deleteSubEntriesAt,
   type PlainCollection
-} from '../../../lib/collections/structures/any.ts'
-import type { Collection } from '../../../lib/collections/structures/collection.ts'
-import { StoredHash } from '../../../lib/collections/structures/hash.ts'
-import { type CollectionType, collectionTypes } from '../../../lib/collections/structures/head.ts'
-import { StoredList } from '../../../lib/collections/structures/list.ts'
-import { type OrphanStore, orphanGcStep } from '../../../lib/collections/structures/orphans.ts'
-import { rebuild } from '../../../lib/collections/structures/rebuild.ts'
-import { StoredSet } from '../../../lib/collections/structures/set.ts'
-import { StoredSortedSet } from '../../../lib/collections/structures/sorted-set.ts'
-import { verifyCollection } from '../../../lib/collections/structures/verify.ts'
-import { campaign } from '../../support/campaign.ts'
-import { damagedOf, isRefused, key, type State, seed, storeWith, WatchedStore } from './support/damage.ts'
-import { all, finish, MemoryStore, retried } from './support/store.ts'
+} from '../../../../lib/collections/structures/any.ts'
+import type { Collection } from '../../../../lib/collections/structures/collection.ts'
+import { StoredHash } from '../../../../lib/collections/structures/hash.ts'
+import { type CollectionType, collectionTypes } from '../../../../lib/collections/structures/head.ts'
+import { StoredList } from '../../../../lib/collections/structures/list.ts'
+import { type OrphanStore, orphanGcStep } from '../../../../lib/collections/structures/orphans.ts'
+import { rebuild } from '../../../../lib/collections/structures/rebuild.ts'
+import { StoredSet } from '../../../../lib/collections/structures/set.ts'
+import { StoredSortedSet } from '../../../../lib/collections/structures/sorted-set.ts'
+import { verifyCollection } from '../../../../lib/collections/structures/verify.ts'
+import {
+  damagedOf,
+  isRefused,
+  key,
+  type State,
+  seed,
+  storeWith,
+  WatchedStore
+} from '../../../lib/collections/support/damage.ts'
+import { all, finish, MemoryStore, retried } from '../../../lib/collections/support/store.ts'
+import { campaign } from '../../../support/campaign.ts'
 
 const cases = campaign('damaged collections', { short: 10, long: 1_000 })
 

@@ -1,11 +1,11 @@
 // Indexes under random writes and crashes, and random queries, compared with full scans.
 import { expect, test } from 'vitest'
 import native from '#native'
-import { type Database, type Index, open, VarveError } from '../../../lib/index.ts'
-import { campaign, isLong, seedOf } from '../../support/campaign.ts'
-import { scratch } from '../../support/directory.ts'
-import { drawsOf, randomOf } from '../../support/random.mjs'
-import { openMemory } from '../support/databases.ts'
+import { type Database, type Index, open, VarveError } from '../../../../lib/index.ts'
+import { openMemory } from '../../../lib/support/databases.ts'
+import { campaign, isLong, seedOf } from '../../../support/campaign.ts'
+import { scratch } from '../../../support/directory.ts'
+import { drawsOf, randomOf } from '../../../support/random.mjs'
 
 const seed = seedOf('indexes')
 const keyOf = (i: number): string => String(i).padStart(7, '0')

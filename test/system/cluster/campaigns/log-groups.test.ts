@@ -1,11 +1,11 @@
 // Tests groups of nodes on the production log: after power failures and lost messages, all nodes have the same state.
 import { beforeAll, expect, test } from 'vitest'
-import { emptyMembership } from '../../../../../server/cluster/raft/membership.ts'
-import { useMachineTime } from '../../../../lib/support/machine.ts'
-import { campaign, report, seedOf } from '../../../../support/campaign.ts'
-import { drawsOf, randomOf } from '../../../../support/random.mjs'
-import { voters } from '../../support/group.ts'
-import { LogGroup, type LogNode } from '../../support/log-group.ts'
+import { emptyMembership } from '../../../../server/cluster/raft/membership.ts'
+import { useMachineTime } from '../../../lib/support/machine.ts'
+import { voters } from '../../../server/cluster/support/group.ts'
+import { LogGroup, type LogNode } from '../../../server/cluster/support/log-group.ts'
+import { campaign, report, seedOf } from '../../../support/campaign.ts'
+import { drawsOf, randomOf } from '../../../support/random.mjs'
 
 beforeAll(useMachineTime)
 

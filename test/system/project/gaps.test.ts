@@ -2,11 +2,11 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { collectionsIn, GapWatch, Longest } from '../../bench/support/gaps.mjs'
-import { functionsIn } from '../../bench/support/profile.mjs'
-import { limit, limitLines, median } from '../../bench/support/report.mjs'
-import { temporaryDirectory } from '../support/directory.ts'
-import { runNode } from '../support/varve.ts'
+import { collectionsIn, GapWatch, Longest } from '../../../bench/support/gaps.mjs'
+import { functionsIn } from '../../../bench/support/profile.mjs'
+import { limit, limitLines, median } from '../../../bench/support/report.mjs'
+import { temporaryDirectory } from '../../support/directory.ts'
+import { runNode } from '../../support/varve.ts'
 
 const gap = { startMs: 100, endMs: 110 }
 
