@@ -3,6 +3,8 @@
 import { encodeToken, onAbort, type ResumePoint } from '../../lib/internal/base.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import { encodeRequest, type RequestArgument } from '../protocol/resp-requests.ts'
+import { listOf, numberOf } from './answers.ts'
+import type { Target } from './endpoints.ts'
 import { type ClientError, isTransient } from './errors.ts'
 import type { Settings } from './options.ts'
 import { Pool } from './pool.ts'
@@ -39,9 +41,10 @@ export class ChangePages {
       encodeRequest(['CHANGES', 'SINCE', since ?? 'START', ...range, ...block, ...more])
     const [token, sequence] = typeof point === 'object' ? [encodeToken(point), point.sequence] : [point, point]
     const endMs = environment.monotonicMs() + timeoutMs
+    const first = point === undefined && targets.length > 1 ? await this.#withLongestHistory() : undefined
     for (let refusals = 0, knowsTokens = true; ; ) {
       signal.throwIfAborted()
-      this.#pool ??= Pool.forReads(this.#settings)
+      this.#pool ??= first === undefined ? Pool.forReads(this.#settings) : Pool.inBackground(this.#settings, first)
       try {
         const leftMs = Math.max(1, Math.ceil(endMs - environment.monotonicMs()))
         const bytes = knowsTokens ? request(token, ...newerWords) : request(sequence)
@@ -58,6 +61,32 @@ export class ChangePages {
         if (!(isPassing || asksOthers) || environment.monotonicMs() >= endMs) throw error
         this.#pool.tryNextMember()
       }
+    }
+  }
+
+  /**
+   * The index of the member that keeps the oldest change; undefined if those that answer do not differ. A member that
+   * has received a snapshot lacks the changes before it.
+   */
+  async #withLongestHistory(): Promise<number | undefined> {
+    const asking = this.#settings.targets.map((target) => this.#oldestSequenceAt(target).catch(() => undefined))
+    const sequences = await Promise.all(asking)
+    const known = new Set(sequences.filter((sequence) => sequence !== undefined))
+    return known.size > 1 ? sequences.indexOf(Math.min(...known)) : undefined
+  }
+
+  /** Infinity if the member keeps no change of the range. A silent member takes at most half of the feed's timeout. */
+  async #oldestSequenceAt(target: Target): Promise<number> {
+    const { signal, range, newerWords } = this.#request
+    const { shard: _, ...settings } = this.#settings
+    const timeoutMs = Math.ceil(Math.min(settings.connectTimeoutMs, settings.timeoutMs / 4))
+    const pool = await Pool.open({ ...settings, targets: [target], timeoutMs, connectTimeoutMs: timeoutMs })
+    try {
+      const request = encodeRequest(['CHANGES', 'SINCE', 'START', ...range, 'COUNT', 1, ...newerWords])
+      const [change] = listOf(listOf(await pool.submit(request, true, { signal }))[1])
+      return change === undefined ? Number.POSITIVE_INFINITY : numberOf(listOf(change)[1])
+    } finally {
+      void pool.close()
     }
   }
 

@@ -297,3 +297,21 @@ test('a write to a collection is a delete, unless the feed asks for collections'
     types.map((type) => ({ ...about, type }))
   )
 })
+
+test.each([0, 1, 2])(
+  'a feed from the start has the longest history, which server %i of three keeps',
+  async (keeper) => {
+    const addresses: string[] = []
+    for (const server of [0, 1, 2]) {
+      const [path, historyBytes] = [scratch(), server === keeper ? 2 ** 28 : 0]
+      for (const key of ['a', 'b']) {
+        await using before = await DatabaseStore.open(path, { historyBytes })
+        await before.database.put(Buffer.from(key), Buffer.from('v'))
+        await before.database.flush()
+      }
+      addresses.push(`127.0.0.1:${(await start({ historyBytes }, {}, path)).address.port}`)
+    }
+    await using client = await Client.connect({ addresses, timeoutMs: 600_000, connectTimeoutMs: 600_000 })
+    for (let i = 0; i < 5; i++) expect(await all(client.changes(past))).toMatchObject([{ key: 'a' }, { key: 'b' }])
+  }
+)
