@@ -1,8 +1,12 @@
 // Chain: lists, reads and creates the log objects of an archive. All of its calls end when its signal is aborted.
+//
+// In a versioned bucket, each pruned log object leaves a delete marker, and S3 needs tens of seconds to list past
+// millions of them. So listings begin at a base or at a log object that is known to exist.
 
 import { isCorruption, VarveError } from '../../base/errors.ts'
 import type { Bucket } from '../buckets/bucket.ts'
-import { cataloguePattern } from '../copies/repository/files.ts'
+import { gather } from '../buckets/chunks.ts'
+import { cataloguePattern, digitsOf } from '../copies/repository/files.ts'
 import {
   damagedLogObject,
   decodeLogObject,
@@ -16,6 +20,8 @@ export interface ListedObject {
   readonly number: number
   /** 0 if the log object is missing. */
   readonly bytes: number
+  /** By the clock of the store. */
+  readonly modifiedMs?: number
 }
 
 export interface ChainEnd {
@@ -25,6 +31,8 @@ export interface ChainEnd {
   readonly base: number
   /** The last log object since that base that is missing; 0 if there is none. */
   readonly missing: number
+  /** The last log object as it was listed; undefined if it is missing. */
+  readonly listed?: ListedObject | undefined
 }
 
 export interface Stretch {
@@ -39,8 +47,9 @@ export const requestsMax = 16
 const aheadBytesMax = 32 << 20
 /** How many damaged log objects in a row a reader passes to find a readable one. */
 const damagedMax = 16
+/** The search for the oldest log object goes back by one page of a listing at a time. */
+const pageObjects = 1000
 
-const digitsOf = (number: number): string => String(number).padStart(12, '0')
 export const logObjectName = (number: number): string => `log/${digitsOf(number)}`
 export const bytesOfObjects = (listed: readonly ListedObject[]): number =>
   listed.reduce((sum, { bytes }) => sum + bytes, 0)
@@ -61,10 +70,10 @@ export class Chain {
   /** The existing log objects from `first` to `last`. */
   async *list(first: number, last = Number.POSITIVE_INFINITY): AsyncGenerator<ListedObject> {
     const options = { after: digitsOf(Math.max(0, first - 1)), signal: this.signal }
-    for await (const { name, bytes } of this.bucket.list('log', options)) {
+    for await (const { name, bytes, modifiedMs } of this.bucket.list('log', options)) {
       if (!/^\d{12}$/.test(name)) continue
       if (Number(name) > last) return
-      yield { number: Number(name), bytes }
+      yield { number: Number(name), bytes, modifiedMs }
     }
   }
 
@@ -81,25 +90,62 @@ export class Chain {
     return listed
   }
 
-  /** The oldest log object; undefined if there is none. */
+  /** Uses a listing, because S3 may answer a read of a missing object with "access denied". */
+  async has(number: number): Promise<boolean> {
+    const startsWith = digitsOf(number)
+    const found = await gather(this.bucket.list('log', { startsWith, signal: this.signal }))
+    return found.some(({ name }) => name === startsWith)
+  }
+
+  /** The oldest log object; undefined if there is none. It may overlook those before a gap below the oldest base. */
   async firstNumber(): Promise<number | undefined> {
-    for await (const { number } of this.list(1)) return number
+    if (await this.has(1)) return 1
+    const [oldest = 1] = await this.#bases()
+    let first = await this.#firstFrom(oldest)
+    if (first === undefined) return oldest > 1 ? this.#firstFrom(1) : undefined
+    if (!(await this.has(oldest - 1))) return first
+    // Pruning has removed bases, but not yet all of their log.
+    for (;;) {
+      const earlier: number = (await this.#firstFrom(first - pageObjects)) ?? first
+      if (earlier >= first) return earlier
+      first = earlier
+    }
+  }
+
+  async #firstFrom(first: number): Promise<number | undefined> {
+    for await (const { number } of this.list(first)) return number
     return undefined
+  }
+
+  /** The numbers of the base backups, in ascending order. */
+  async #bases(): Promise<number[]> {
+    const listed = await gather(this.bucket.list('backups', { signal: this.signal }))
+    const ids = listed.flatMap(({ name }) => cataloguePattern.exec(`backups/${name}`)?.[1] ?? [])
+    return ids.map(Number).sort((a, b) => a - b)
+  }
+
+  /** Whether this log object is unchanged, and still the last one. It takes one request. */
+  async endsWith({ number, bytes, modifiedMs }: ListedObject): Promise<boolean> {
+    let isFound = false
+    for await (const one of this.list(number)) {
+      isFound = one.number === number && one.bytes === bytes && one.modifiedMs === modifiedMs
+      if (!isFound) break
+    }
+    return isFound
   }
 
   /** Lists only the log objects since the newest base, or since `known`. */
   async findEnd(known = 0): Promise<ChainEnd> {
-    let base = 0
-    for await (const { name } of this.bucket.list('backups', { signal: this.signal })) {
-      base = Math.max(base, Number(cataloguePattern.exec(`backups/${name}`)?.[1] ?? 0))
-    }
+    const base = (await this.#bases()).at(-1) ?? 0
     const first = Math.max(1, base, known)
     let [number, missing] = [first - 1, 0]
+    let listed: ListedObject | undefined
     for await (const one of this.list(first)) {
       if (one.number > number + 1) missing = one.number - 1
       number = one.number
+      listed = one
     }
-    if (number >= first) return { number, base, missing }
+    if (number >= first) return { number, base, missing, listed }
     if (known > base) return this.findEnd()
     if (base === 0 || (await this.firstNumber()) !== undefined) return { number: base, base, missing: base }
     const text = `${this.bucket.url} holds backups without a log. Give the archive a URL of its own.`
@@ -126,8 +172,7 @@ export class Chain {
 
   /** When the store has received this log object, by its own clock. */
   async receivedMs(number: number): Promise<number> {
-    const options = { after: digitsOf(number - 1), signal: this.signal }
-    for await (const { modifiedMs } of this.bucket.list('log', options)) return modifiedMs
+    for await (const { modifiedMs = 0 } of this.list(number)) return modifiedMs
     return 0
   }
 

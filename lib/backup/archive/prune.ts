@@ -46,18 +46,22 @@ async function remove(
   const { value: newest } = await chain.stretches(firstKept).next()
   const kept: Link | undefined = newest?.link
   const isFenced = kept !== undefined && kept.series > 1 && nowMs - kept.stretch.timeMs < fenceMs
+  // The oldest base shows where the log begins.
+  const first = (await chain.firstNumber()) ?? firstKept
   for (const one of gone) await repository.remove(one)
-  const log = await removeLogObjects(chain, isFenced ? 0 : firstKept - 1)
+  const log = await removeLogObjects(chain, first, isFenced ? 0 : firstKept - 1)
   const { tables, bytes } = await repository.collect()
   return { removed: gone.map(({ id }) => id), tables, chunks: log.chunks, bytes: bytes + log.bytes }
 }
 
-async function removeLogObjects(chain: Chain, last: number): Promise<{ chunks: number; bytes: number }> {
+async function removeLogObjects(chain: Chain, first: number, last: number): Promise<{ chunks: number; bytes: number }> {
   const removed = { chunks: 0, bytes: 0 }
   const numbers: number[] = []
   const removeListed = () =>
     Promise.all(numbers.splice(0).map((number) => chain.bucket.delete(logObjectName(number), { signal: chain.signal })))
-  for await (const { number, bytes } of chain.list(1, last)) {
+  for await (const { number, bytes } of chain.list(first, last)) {
+    // The last one goes after the others, because it shows `firstNumber` that some are left.
+    if (number === last) await removeListed()
     removed.chunks++
     removed.bytes += bytes
     // The first log object may stand for an empty base, so it goes before the others.

@@ -32,7 +32,7 @@ const emptyBase: Catalogue = { id: 0, createdMs: 0, database: '', flushed: empty
 /** The newest span comes first. A base with a damaged catalogue is passed over if an earlier one serves too. */
 export async function* spansOf({ chain, repository }: Archive): AsyncGenerator<Span> {
   const catalogues = (await repository.list()).flatMap(({ catalogue }) => catalogue ?? [])
-  const all = (await chain.firstNumber()) === 1 ? [emptyBase, ...catalogues] : catalogues
+  const all = (await chain.has(1)) ? [emptyBase, ...catalogues] : catalogues
   let next: Link | undefined
   for await (const { link, lastNumber } of chain.stretches((await chain.findEnd()).number)) {
     const { series, stretch } = link

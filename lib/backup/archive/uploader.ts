@@ -7,7 +7,7 @@
 import native from '#native'
 import { VarveError } from '../../base/errors.ts'
 import { timers } from '../../base/timers.ts'
-import type { Chain } from './chain.ts'
+import type { Chain, ListedObject } from './chain.ts'
 import { checkSuccessor, conflict, startOf } from './fencing.ts'
 import type { LocalLog } from './local-log.ts'
 import { following, type Link, type LogObjectHeader, type Position } from './log-object.ts'
@@ -21,8 +21,11 @@ export interface UploaderContext {
   readonly onLoss: (error: VarveError) => void
 }
 
-/** How often the end of the chain is read without a reason, so that an idle database notices another writer. */
-const checkMs = 30_000
+/**
+ * How often the end of the chain is checked, so that a writer notices another one and a follower's status stays current.
+ * These requests make up most of what an idle archive costs.
+ */
+const checkMs = { busy: 30_000, idle: 60_000, idleFollower: 3_600_000 } as const
 /** A longer log object has memory of its own. */
 const freedBytesMin = 256 << 10
 
@@ -34,6 +37,9 @@ export class Uploader {
   #tail: Link | undefined
   /** When `#tail` was found to be the end of the chain; undefined if that is in doubt. */
   #checkedMs: number | undefined
+  /** The end of the chain at its last reading. The writer is idle while that is its tail. */
+  #listedEnd: ListedObject | undefined
+  #followAtMs = 0
   #base = 0
   #missing = 0
   #restorable: Position | undefined
@@ -93,7 +99,11 @@ export class Uploader {
 
   /** For a member that does not lead: releases the records that the leader has uploaded. */
   async follow(chain: Chain): Promise<void> {
+    this.#checkedMs = undefined
+    const isUploaded = this.#restorable !== undefined && this.#restorable.index >= this.#context.local.end.index
+    if (isUploaded && timers.monotonicMs() < this.#followAtMs) return
     const tail = await this.#readEnd(chain)
+    this.#followAtMs = timers.monotonicMs() + checkMs.idleFollower
     if (tail === undefined) return
     const { lineage, version } = this.#context.local
     if (tail.lineage.line === lineage.line) this.#reach(tail)
@@ -112,7 +122,8 @@ export class Uploader {
   async #readEnd(chain: Chain): Promise<Link | undefined> {
     this.#checkedMs = undefined
     const [known, baseBefore] = [this.#tail, this.#base]
-    const { number, base, missing } = await chain.findEnd(known?.number)
+    const { number, base, missing, listed } = await chain.findEnd(known?.number)
+    this.#listedEnd = listed
     // A base of this process may have been completed since the list was made.
     if (this.#base === baseBefore) this.#base = base
     if (number < (known?.number ?? 0)) {
@@ -127,9 +138,20 @@ export class Uploader {
     return number === 0 ? undefined : chain.readLast(number)
   }
 
+  async #isStillAttached(chain: Chain): Promise<boolean> {
+    if (this.#checkedMs === undefined) return false
+    const [ageMs, end] = [timers.monotonicMs() - this.#checkedMs, this.#listedEnd]
+    const isIdle = end?.number === this.#tail?.number && this.#tail?.last.index === this.#context.local.lastIndex
+    if (end === undefined || !isIdle) return ageMs < checkMs.busy
+    if (ageMs < checkMs.idle) return true
+    if (!(await chain.endsWith(end))) return false
+    this.#checkedMs = timers.monotonicMs()
+    return true
+  }
+
   /** Finds the place at which the upload continues. Resolves to false if that has to be tried again. */
   async attach(chain: Chain): Promise<boolean> {
-    if (this.#checkedMs !== undefined && timers.monotonicMs() - this.#checkedMs < checkMs) return true
+    if (await this.#isStillAttached(chain)) return true
     const { local } = this.#context
     const tail = await this.#readEnd(chain)
     if (tail?.lineage.line !== local.lineage.line) {

@@ -19,7 +19,7 @@ export async function verifyArchive(
 ): Promise<VerifiedBackup> {
   const bases = await repository.list()
   // Other log objects before the oldest base are left over from pruning.
-  const first = (await chain.firstNumber()) === 1 ? 1 : (bases[0]?.id ?? 1)
+  const first = (await chain.has(1)) ? 1 : (bases[0]?.id ?? 1)
   const listed = await chain.listExpected(first, (await chain.findEnd()).number)
   const logBytes = bytesOfObjects(listed)
   let tableBytes = 0

@@ -14,7 +14,15 @@ import { S3Store } from './aws/s3-store.ts'
 import { type Chunks, gather, joined, sizeOf } from './chunks.ts'
 import { decrypt, decryptedSize, encrypt, encryptedSize, refuseEncrypted, saltBytes } from './encryption.ts'
 import { FileStore } from './file-store.ts'
-import { bucketError, type Call, type ListedObject, noConditionalWrites, type ObjectStore, type Page } from './store.ts'
+import {
+  bucketError,
+  type Call,
+  type ListedObject,
+  type NameFilter,
+  noConditionalWrites,
+  type ObjectStore,
+  type Page
+} from './store.ts'
 
 export interface CallOptions {
   readonly signal?: AbortSignal | undefined
@@ -147,19 +155,16 @@ export class Bucket {
   }
 
   /** The objects directly in a folder, in ascending order. Their sizes are those before the encryption. */
-  async *list(
-    folder: string,
-    options: CallOptions & { readonly after?: string | undefined } = {}
-  ): AsyncGenerator<ListedObject> {
-    for await (const { objects } of this.#pages(folder, options.after ?? '', options)) {
+  async *list(folder: string, options: CallOptions & NameFilter = {}): AsyncGenerator<ListedObject> {
+    for await (const { objects } of this.#pages(folder, options)) {
       for (const one of objects) yield this.#root.key === undefined ? one : { ...one, bytes: decryptedSize(one.bytes) }
     }
   }
 
   /** The folders directly in a folder, in ascending order. A store may go on listing a folder that has become empty. */
-  async folders(folder: string, options: CallOptions = {}): Promise<string[]> {
+  async folders(folder: string, options: CallOptions & NameFilter = {}): Promise<string[]> {
     const names = new Set<string>()
-    for await (const { folders } of this.#pages(folder, '', options)) for (const name of folders) names.add(name)
+    for await (const { folders } of this.#pages(folder, options)) for (const name of folders) names.add(name)
     return [...names].sort()
   }
 
@@ -204,8 +209,8 @@ export class Bucket {
     }
   }
 
-  async *#pages(folder: string, after: string, options: CallOptions): AsyncGenerator<Page> {
-    let next: Page['next'] = (call) => this.#root.store.list(this.#prefixOf(folder), after, call)
+  async *#pages(folder: string, options: CallOptions & NameFilter): AsyncGenerator<Page> {
+    let next: Page['next'] = (call) => this.#root.store.list(this.#prefixOf(folder), options, call)
     while (next !== undefined) {
       const page: Page = await this.#run(options, next)
       yield page

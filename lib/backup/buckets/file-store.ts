@@ -13,6 +13,7 @@ import {
   type Call,
   type Creation,
   type ListedObject,
+  type NameFilter,
   noConditionalWrites,
   type ObjectStore,
   type Page,
@@ -72,10 +73,10 @@ export class FileStore implements ObjectStore {
     })
   }
 
-  async list(folder: string, after: string): Promise<Page> {
+  async list(folder: string, { after = '', startsWith = '' }: NameFilter): Promise<Page> {
     const path = join(this.#root, folder)
     const all = await this.#disk.list(path).catch((error) => (isNotFound(error) ? [] : fail(error)))
-    const names = all.filter((name) => name > after && name !== uploadsName)
+    const names = all.filter((name) => name > after && name.startsWith(startsWith) && name !== uploadsName)
     const pageAt = async (start: number): Promise<Page> => {
       const end = start + pageNames
       const stated = async (name: string) => ({ name, stat: await this.#disk.statIfThere(join(path, name)) })

@@ -21,6 +21,12 @@ export interface ListedObject {
   readonly modifiedMs: number
 }
 
+/** Narrows a listing. In a versioned bucket, it takes time for each deleted object among the selected names. */
+export interface NameFilter {
+  readonly after?: string | undefined
+  readonly startsWith?: string | undefined
+}
+
 export interface Page {
   readonly objects: readonly ListedObject[]
   readonly folders: readonly string[]
@@ -44,8 +50,8 @@ export interface ObjectStore {
   /** Creates or replaces an object. Stores nothing if `chunks` throws. */
   write(name: string, size: number, chunks: Chunks, call: Call): Promise<void>
   create(name: string, chunks: readonly Uint8Array[], call: Call): Promise<Creation>
-  /** The direct children whose names follow `after`, in ascending order. `folder` is empty or ends with "/". */
-  list(folder: string, after: string, call: Call): Promise<Page>
+  /** The direct children, in ascending order. `folder` is empty or ends with "/". */
+  list(folder: string, filter: NameFilter, call: Call): Promise<Page>
   delete(name: string, call: Call): Promise<void>
 }
 

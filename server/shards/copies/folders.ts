@@ -53,14 +53,18 @@ async function hasKeys(db: Database<Buffer, Buffer>): Promise<boolean> {
   return false
 }
 
-/** The folders directly in a directory or below a URL. */
+/**
+ * The folders directly in a directory or below a URL. Beside `backups` it looks only for sets, because S3 would have to
+ * pass all delete markers of an archive to find its folder `log`.
+ */
 export async function foldersIn(
   place: string,
   options: BucketOptions & { signal?: AbortSignal | undefined }
 ): Promise<string[]> {
   const bucket = openBucket(isUrl(place) ? place : pathToFileURL(resolve(place)).href, options)
   try {
-    return await bucket.folders('', { signal: options.signal })
+    const named = (startsWith: string): Promise<string[]> => bucket.folders('', { startsWith, signal: options.signal })
+    return (await named('backups')).includes('backups') ? ['backups', ...(await named('shards-'))] : await named('')
   } finally {
     bucket.close()
   }

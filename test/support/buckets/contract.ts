@@ -102,6 +102,10 @@ function folderTests(fresh: () => Bucket): void {
     expect(await namesIn(bucket, 'log', '1')).toEqual(['3', '4', '5'])
     expect(await namesIn(bucket.at('log'), '', '2')).toEqual(['3', '4', '5'])
     expect([await namesIn(bucket), await bucket.folders('')]).toEqual([['top'], ['log', 'log2', 'log3']])
+    expect(await gather(bucket.list('log', { startsWith: '3' }))).toMatchObject([{ name: '3' }])
+    expect(await gather(bucket.list('log', { startsWith: '2' }))).toEqual([])
+    expect(await bucket.folders('', { startsWith: 'log' })).toEqual(['log', 'log2', 'log3'])
+    expect(await bucket.folders('', { startsWith: 'log2' })).toEqual(['log2'])
     expect(await bucket.at('log').at('deep').get('1')).toEqual(one)
   })
 }

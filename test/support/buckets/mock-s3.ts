@@ -40,6 +40,10 @@ export const errorReply = (status: number, code: string, message = 'Refused.', m
 
 class Store {
   readonly objects = new Map<string, MockObject>()
+  /** The keys that a request has deleted. A versioned bucket keeps a delete marker for each. */
+  readonly markers = new Set<string>()
+  /** For each page of a listing, the delete markers that S3 would have had to pass. */
+  readonly passedMarkers: string[][] = []
   /** The unfinished multipart uploads. */
   readonly uploads = new Map<string, { key: string; parts: Map<number, Required<MockObject>> }>()
   readonly requests: MockRequest[] = []
@@ -115,6 +119,7 @@ class Store {
     if (method === 'GET') return this.#get(request)
     if (method === 'DELETE') {
       this.objects.delete(key)
+      this.markers.add(key)
       return { status: 204 }
     }
     const condition = this.ignoresConditions ? undefined : headers['if-none-match']
@@ -159,6 +164,14 @@ class Store {
       return `<Contents>${field('Key', name)}${modified}${field('Size', bytes.length)}</Contents>`
     })
     const isTruncated = page.length < left.length
+    const isPassed = (marker: string): boolean => {
+      if (!marker.startsWith(prefix) || marker <= after || this.objects.has(marker)) return false
+      const folder = marker.slice(0, folderEnd(marker))
+      if (isTruncated && (folder || marker) > (page.at(-1) ?? '')) return false
+      // A folder is searched up to its first object.
+      return folder === '' || !keys.some((key) => key.startsWith(folder) && key < marker)
+    }
+    this.passedMarkers.push([...this.markers].filter(isPassed))
     const next = isTruncated ? field('NextContinuationToken', Buffer.from(page.at(-1) ?? '').toString('base64')) : ''
     const head = [field('Prefix', prefix), field('KeyCount', page.length), field('IsTruncated', isTruncated)]
     return document('ListBucketResult', ...head, next, ...entries)

@@ -8,6 +8,7 @@ import {
   bucketError,
   type Call,
   type Creation,
+  type NameFilter,
   noConditionalWrites,
   type ObjectStore,
   type Page,
@@ -70,11 +71,11 @@ export class S3Store implements ObjectStore {
     }
   }
 
-  list(folder: string, after: string, call: Call): Promise<Page> {
+  list(folder: string, { after = '', startsWith = '' }: NameFilter, call: Call): Promise<Page> {
     const prefix = this.#prefix + folder
     const pageAt = async (token: string | undefined, pageCall: Call): Promise<Page> => {
       const start = token ? { 'continuation-token': token } : after !== '' && { 'start-after': prefix + after }
-      const query = { 'list-type': '2', delimiter: '/', prefix, ...start }
+      const query = { 'list-type': '2', delimiter: '/', prefix: prefix + startsWith, ...start }
       const read = (reply: HttpReply) => listingOf(reply, prefix, token)
       const { nextToken, ...page } = await this.#client.request({ method: 'GET', key: '', query, read }, pageCall)
       return { ...page, next: nextToken === undefined ? undefined : (nextCall) => pageAt(nextToken, nextCall) }

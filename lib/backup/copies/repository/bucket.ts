@@ -63,8 +63,8 @@ export class BucketFiles implements RepositoryFiles {
     return this.#bucket.urlOf(name)
   }
 
-  async *list(folder: string): AsyncGenerator<StoredFile> {
-    for await (const { name, bytes } of this.#bucket.list(folder, this.#options))
+  async *list(folder: string, after?: string): AsyncGenerator<StoredFile> {
+    for await (const { name, bytes } of this.#bucket.list(folder, { ...this.#options, after }))
       yield { name: `${folder}/${name}`, bytes }
   }
 

@@ -57,10 +57,11 @@ export class DirectoryFiles implements RepositoryFiles {
     return name.split('/').reduce((path, part) => join(path, part), this.place)
   }
 
-  async *list(folder: string): AsyncGenerator<StoredFile> {
+  async *list(folder: string, after = ''): AsyncGenerator<StoredFile> {
     const path = this.placeOf(folder)
     if (!(await this.#disk.statIfThere(path))?.isDirectory) return
     for (const name of await this.#disk.list(path)) {
+      if (name <= after) continue
       const stat = await this.#disk.statIfThere(join(path, name))
       if (stat !== undefined) yield { name: `${folder}/${name}`, bytes: stat.size }
     }

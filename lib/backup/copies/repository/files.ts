@@ -21,7 +21,8 @@ export interface RepositoryFiles {
   /** Whether reading a file twice, or cleaning up after a failure, is cheap. */
   readonly isLocal: boolean
   placeOf(name: string): string
-  list(folder: string): AsyncIterable<StoredFile>
+  /** `after` is a name within the folder. */
+  list(folder: string, after?: string): AsyncIterable<StoredFile>
   /** This and the next call return undefined if the file is missing. */
   read(name: string): Promise<Buffer | undefined>
   /** Reads a whole file, and writes it to `copy` if that is given. */
@@ -37,6 +38,9 @@ export interface RepositoryFiles {
 }
 
 export const cataloguePattern = /^backups\/(\d{6,15})\.catalogue$/
+
+/** The name of a log object within the folder `log` of an archive. */
+export const digitsOf = (number: number): string => String(number).padStart(12, '0')
 
 export const noBackups = (place: string): VarveError =>
   new VarveError('VARVE_NOT_FOUND', `There are no backups in ${place}.`, { file: place })

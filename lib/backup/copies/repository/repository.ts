@@ -22,7 +22,7 @@ import type { CopySource } from '../source.ts'
 import type { Target } from '../target.ts'
 import { BucketFiles } from './bucket.ts'
 import { DirectoryFiles } from './directory.ts'
-import { type Access, cataloguePattern, noBackups, type RepositoryFiles, type StoredFile } from './files.ts'
+import { type Access, cataloguePattern, digitsOf, noBackups, type RepositoryFiles, type StoredFile } from './files.ts'
 
 /** A path, a URL, or a bucket that the caller has opened and closes. */
 export type Destination = string | Bucket
@@ -116,7 +116,17 @@ export class BackupRepository {
 
   /** Whether the backups are the bases of an archive, which keeps its log beside them. */
   async isArchive(): Promise<boolean> {
-    for await (const { name } of this.#files.list('log')) if (/^log\/\d{12,}$/.test(name)) return true
+    let newest = 1
+    for await (const { name } of this.#files.list('backups')) {
+      newest = Math.max(newest, Number(cataloguePattern.exec(name)?.[1] ?? 0))
+    }
+    // An intact archive is recognised without a listing of its pruned log (archive/chain.ts).
+    return (await this.#hasLogFrom(newest)) || (newest > 1 && this.#hasLogFrom(1))
+  }
+
+  async #hasLogFrom(first: number): Promise<boolean> {
+    for await (const { name } of this.#files.list('log', digitsOf(first - 1)))
+      if (/^log\/\d{12,}$/.test(name)) return true
     return false
   }
 
