@@ -7,7 +7,7 @@ import type { Disk } from '../../../disk/fs.ts'
 import { type BucketCredentials, parseCredentials, parseEndpoint } from '../../../options/bucket.ts'
 import { bucketError } from '../store.ts'
 import { bodyText, type HttpRequest, reasonOf, send } from './http.ts'
-import { type AwsSettings, amazonEndpoint, configuredEndpoint, readText, variable } from './settings.ts'
+import { type AwsSettings, readText, stsEndpoint, variable } from './settings.ts'
 import { secretsOf, sign } from './signing.ts'
 import { describeError, fieldOf } from './xml.ts'
 
@@ -87,7 +87,7 @@ async function fromSts(context: Context, role: Role, signer?: BucketCredentials)
   const form = new URLSearchParams({ Version: '2011-06-15', RoleSessionName: 'varve' })
   for (const [name, value] of Object.entries(role)) if (value !== undefined) form.set(name, value)
   const body = form.toString()
-  const url = configuredEndpoint(settings, 'sts') ?? amazonEndpoint('sts', region)
+  const url = stsEndpoint(settings)
   const plain = { method: 'POST', url, headers: { 'content-type': 'application/x-www-form-urlencoded' } } as const
   const headers = signer
     ? await sign({ ...plain, service: 'sts', region, body }, signer, context.clock())

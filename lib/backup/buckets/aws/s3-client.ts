@@ -14,7 +14,14 @@ import { bucketError, type Call } from '../store.ts'
 import { Credentials } from './credentials.ts'
 import { bodyText, type HttpReply, type HttpRequest, reasonOf, send } from './http.ts'
 import { mayPass } from './providers.ts'
-import { amazonEndpoint, configuredEndpoint, readSettings } from './settings.ts'
+import {
+  type AwsSettings,
+  amazonEndpoint,
+  configuredEndpoint,
+  type EndpointVariant,
+  readSettings,
+  variantOf
+} from './settings.ts'
 import { secretsOf, sign } from './signing.ts'
 import { describeError, fieldOf } from './xml.ts'
 
@@ -26,7 +33,7 @@ export interface S3Request<Result> extends Pick<HttpRequest, 'method' | 'headers
   readonly read: (reply: HttpReply, code: string | undefined, isRepeated: boolean) => Result | undefined
 }
 
-export interface Address {
+export interface Address extends EndpointVariant {
   readonly bucket: string
   readonly region: string
   readonly endpoint?: URL | undefined
@@ -49,9 +56,17 @@ const credentialCodes = /^(ExpiredToken|InvalidToken|TokenRefreshRequired|Invali
 const encode = (text: string): string =>
   encodeURIComponent(text).replace(/[!'()*]/g, (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`)
 
+export function addressOf(bucket: string, options: BucketOptions, settings: AwsSettings): Address {
+  const { endpoint: given } = options
+  const endpoint = given === undefined ? configuredEndpoint(settings, 's3') : parseEndpoint('endpoint', given)
+  const style = settings.profile?.get('s3.addressing_style') ?? 'auto'
+  const forcePathStyle = options.forcePathStyle ?? (style === 'auto' ? undefined : style === 'path')
+  return { bucket, region: settings.region, endpoint, forcePathStyle, ...variantOf(settings, 's3') }
+}
+
 export function requestUrl(address: Address, key: string, query: Readonly<Record<string, string>> = {}): URL {
   const { bucket, region, endpoint } = address
-  const url = new URL(endpoint ?? amazonEndpoint('s3', region))
+  const url = new URL(endpoint ?? amazonEndpoint('s3', region, address))
   // Amazon's certificates do not cover a bucket with a dot in its name.
   const fitsHost = /^[a-z\d-]+$/.test(bucket) && !/^[\d.]+$|^\[/.test(url.hostname)
   const isInPath = !fitsHost || (address.forcePathStyle ?? endpoint !== undefined)
@@ -103,22 +118,13 @@ export class S3Client {
     }
   }
 
-  async #findAddress(): Promise<Address> {
-    const { endpoint: given, forcePathStyle } = this.#options
-    const settings = await readSettings(this.#disk, this.#options)
-    const endpoint = given === undefined ? configuredEndpoint(settings, 's3') : parseEndpoint('endpoint', given)
-    const style = settings.profile?.get('s3.addressing_style') ?? 'auto'
-    const byProfile = style === 'auto' ? undefined : style === 'path'
-    return { bucket: this.#bucket, region: settings.region, endpoint, forcePathStyle: forcePathStyle ?? byProfile }
-  }
-
   async #attempt<Result>(
     request: S3Request<Result>,
     signal: AbortSignal,
     isRepeated: boolean
   ): Promise<Outcome<Result>> {
     const { method, key, query, body = [], timeoutMs = this.#timeoutMs } = request
-    this.#address ??= await this.#findAddress()
+    this.#address ??= addressOf(this.#bucket, this.#options, await readSettings(this.#disk, this.#options))
     const address = this.#address
     let credentials: BucketCredentials
     try {

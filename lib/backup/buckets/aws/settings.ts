@@ -91,5 +91,28 @@ export function configuredEndpoint({ sections, profile }: AwsSettings, service: 
   return url === undefined ? undefined : parseEndpoint('endpoint_url of the profile', url)
 }
 
-export const amazonEndpoint = (service: 's3' | 'sts', region: string): URL =>
-  new URL(`https://${service}.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`)
+/** Chooses among Amazon's endpoints of a region. A dual-stack endpoint also has IPv6. */
+export interface EndpointVariant {
+  readonly isFips?: boolean
+  readonly isDualStack?: boolean
+}
+
+export function variantOf({ profile }: AwsSettings, service: 's3' | 'sts'): EndpointVariant {
+  const isSet = (key: string): boolean =>
+    (variable(`AWS_${key.toUpperCase()}`) ?? profile?.get(`${service}.${key}`) ?? profile?.get(key))?.toLowerCase() ===
+    'true'
+  return { isFips: isSet('use_fips_endpoint'), isDualStack: isSet('use_dualstack_endpoint') }
+}
+
+export function amazonEndpoint(service: 's3' | 'sts', region: string, { isFips, isDualStack }: EndpointVariant): URL {
+  const isChina = region.startsWith('cn-')
+  const name = isFips ? `${service}-fips` : service
+  const domain = isChina ? 'amazonaws.com.cn' : 'amazonaws.com'
+  if (service === 's3') return new URL(`https://${name}${isDualStack ? '.dualstack' : ''}.${region}.${domain}`)
+  if (isDualStack) return new URL(`https://${name}.${region}.${isChina ? 'api.amazonwebservices.com.cn' : 'api.aws'}`)
+  // In GovCloud, the ordinary endpoint of STS is the one for FIPS.
+  return new URL(`https://${region.startsWith('us-gov-') ? service : name}.${region}.${domain}`)
+}
+
+export const stsEndpoint = (settings: AwsSettings): URL =>
+  configuredEndpoint(settings, 'sts') ?? amazonEndpoint('sts', settings.region, variantOf(settings, 'sts'))
