@@ -245,6 +245,7 @@ function archiveOf(values: Values): ServerConfig['archive'] {
       credentials:
         accessKeyId === undefined || secretAccessKey === undefined ? undefined : { accessKeyId, secretAccessKey },
       encryptionKey: values['archive.encryption_key'],
+      requestTimeoutMs: durationMs(values['archive.request_timeout']),
       requireConditionalWrites: values['archive.require_conditional_writes']
     },
     intervalMs: durationMs(values['archive.every']),

@@ -160,6 +160,7 @@ const keys = {
     trueOrFalse,
     'whether requests name the bucket in the path instead of the host; default: `true` with an endpoint'
   ),
+  'archive.request_timeout': key(duration, '30s', 'how long a request to the bucket may make no progress'),
   'archive.access_key_id': secret('id of the access key; not set: the credentials that the AWS tools would use'),
   'archive.access_key_id_file': optional(path, 'file that contains the id of the access key'),
   'archive.secret_access_key': secret('secret of the access key'),

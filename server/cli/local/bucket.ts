@@ -2,6 +2,7 @@
 // from a file and from variables as a server does. No flag takes a secret, because other accounts can see arguments.
 import type { Command } from 'commander'
 import type { ArchiveSpan, BucketOptions } from '../../../lib/index.ts'
+import { parseDuration } from '../terminal/duration.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 import { isBucketUrl } from '../terminal/paths.ts'
 import { effectiveConfig } from './server-config.ts'
@@ -11,6 +12,7 @@ export interface BucketFlags {
   readonly endpoint?: string
   readonly region?: string
   readonly encryptionKeyFile?: string
+  readonly requestTimeout?: string
 }
 
 export const addBucketFlags = (command: Command): Command =>
@@ -19,13 +21,14 @@ export const addBucketFlags = (command: Command): Command =>
     .option('--endpoint <url>', 'with a bucket: its server (default: that of the AWS tools, else Amazon S3)')
     .option('--region <region>', 'with a bucket: its region')
     .option('--encryption-key-file <file>', 'with a bucket: the file of the key that encrypts its objects')
+    .option('--request-timeout <time>', 'with a bucket: how long a request may stall (default: 30s)', parseDuration)
 
 /** Ignoring them could leave a backup unencrypted that the user believes to be encrypted. */
-export function refuseBucketFlags({ file, endpoint, region, encryptionKeyFile }: BucketFlags): void {
-  if ((file ?? endpoint ?? region ?? encryptionKeyFile) === undefined) return
+export function refuseBucketFlags({ file, endpoint, region, encryptionKeyFile, requestTimeout }: BucketFlags): void {
+  if ((file ?? endpoint ?? region ?? encryptionKeyFile ?? requestTimeout) === undefined) return
   throw exit(
     exitCodes.usage,
-    '--file, --endpoint, --region and --encryption-key-file need s3://bucket/prefix or file:///directory.'
+    '--file, --endpoint, --region, --request-timeout and --encryption-key-file need s3://bucket/prefix or file:///directory.'
   )
 }
 
@@ -38,6 +41,7 @@ export async function bucketOptionsOf(place: string, given: BucketFlags): Promis
   const flags = {
     'archive.endpoint': given.endpoint,
     'archive.region': given.region,
+    'archive.request_timeout': given.requestTimeout,
     'archive.encryption_key_file': given.encryptionKeyFile
   }
   return (await effectiveConfig(given.file, { flags, opensSecrets: true, secretsOf: 'archive' })).config.archive.bucket

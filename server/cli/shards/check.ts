@@ -1,8 +1,8 @@
 // `varve shards check` lets all members count the requests that shards would refuse or divide, and adds up their counts. It renews the
 // counting every second, so that it ends soon after the command, however that ends.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Command, InvalidArgumentError } from 'commander'
-import { duration, durationMs } from '../../config/readers.ts'
+import { Command } from 'commander'
+import { durationMs } from '../../config/readers.ts'
 import { endpointText } from '../../net/addresses.ts'
 import {
   addExample,
@@ -14,6 +14,7 @@ import { askState } from '../cluster/state.ts'
 import { addClientFlags, type ClientFlags, targetOf, withTarget } from '../connection/address.ts'
 import { targetOfMember } from '../connection/shards.ts'
 import { isReplyError, type Target, type Wire } from '../connection/wire.ts'
+import { parseDuration } from '../terminal/duration.ts'
 import { exit, exitCodes, messageOf } from '../terminal/exit.ts'
 import { alignedRows, examples, print, printJson, say } from '../terminal/output.ts'
 import { Progress } from '../terminal/progress.ts'
@@ -75,12 +76,6 @@ export const checkSubcommand = (): Command =>
         faults.push('Some requests would fail with shards. Change them before "varve shards init".')
       if (faults.length > 0) throw exit(exitCodes.failed, faults.join('\n'))
     })
-
-function parseDuration(text: string): string {
-  const given = duration.read(/^\d+$/.test(text) ? `${text}s` : text)
-  if (given === undefined) throw new InvalidArgumentError(`It must be ${duration.what}.`)
-  return given
-}
 
 const renew = async (wire: Wire): Promise<CrossSlotReport> =>
   (await request(wire, 'CHECK', renewedSeconds)) as CrossSlotReport

@@ -6,6 +6,7 @@ import { open } from '../../../lib/index.ts'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { errorReply, type MockS3, startMockS3 } from '../../support/buckets/mock-s3.ts'
 import { credentials } from '../../support/buckets/servers.ts'
+import { holdTime } from '../../support/buckets/time.ts'
 import { atEnd } from '../../support/cleanup.ts'
 import { scratch } from '../../support/directory.ts'
 import { run } from '../cli/support/in-process.ts'
@@ -72,6 +73,16 @@ test('a failure and its end are shown everywhere, and secrets nowhere', async ()
   s3.fault = undefined
   await expect.poll(() => redis.info()).toMatch(/archive_state:ok\s+archive_lag_ms:0/)
   expect(log()).toContain('archive-back')
+})
+
+test('the timeout of requests comes from a key or a flag', async () => {
+  const held = holdTime()
+  s3.fault = () => {
+    held.advance(120_000)
+    return 'hang'
+  }
+  expect((await varve('backups', url, '--request-timeout', '90')).stderr).toContain('no answer within 90000 ms')
+  await expect(start({ request_timeout: '2m' })).rejects.toThrow('no answer within 120000 ms')
 })
 
 test('keys that would have no effect are reported', async () => {
