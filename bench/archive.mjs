@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { open, restore } from '../dist/lib/index.js'
+import { idle } from './archive/idle.mjs'
 import { startProxy, startSeaweed, startSink } from './archive/servers.mjs'
 import { makeRandom } from './support/data.mjs'
 import { floor, hundredths, limit, median, printRows } from './support/report.mjs'
@@ -125,7 +126,8 @@ const parts = {
     const bounds = { 'MiB of log': 512 + 64, 'MiB of memory': 512, 'catch-up s': 60, 'lost ms': 2000 }
     const limitsOf = (row) => Object.entries(bounds).map(([unit, most]) => limit(row.name, row[unit], most, unit))
     return { rows, limits: rows.flatMap(limitsOf) }
-  }
+  },
+  idle
 }
 
 export async function run({ only = ['rate', 'stores', 'loss'], flags, UsageError, ...request }) {

@@ -70,10 +70,10 @@ export function startSink() {
   })
 }
 
-/** Passes requests on to a store. `faultOf` returns 'down', 'slow', '503' or undefined. */
+/** Passes requests on to a store. `faultOf` sees each, and returns 'down', 'slow', '503' or undefined. */
 export function startProxy(store, faultOf, slowMs) {
   return serve(store.url, async (request, response) => {
-    const fault = faultOf()
+    const fault = faultOf(request)
     if (fault === 'down') return response.destroy()
     if (fault === '503') return response.writeHead(503).end(xml('Error', xml('Code', 'SlowDown')))
     if (fault === 'slow') await sleep(slowMs)
