@@ -45,6 +45,8 @@ resource "aws_s3_bucket_lifecycle_configuration" "backup" {
       noncurrent_days = 14
     }
 
+    # Each pruned object leaves a delete marker, which S3 can remove only after its old version has expired. The nodes
+    # begin their listings after these markers.
     expiration {
       expired_object_delete_marker = true
     }
