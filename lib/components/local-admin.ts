@@ -1,6 +1,8 @@
 // LocalAdmin: flushes, compacts, copies and measures a database through its own components.
 
 import native from '#native'
+import type { Archiver } from '../backup/archive/archiver.ts'
+import type { Backup } from '../backup/copies/backup.ts'
 import type { CopySource } from '../backup/copies/source.ts'
 import { invalid } from '../base/errors.ts'
 import type { HealthState } from '../base/events.ts'
@@ -53,13 +55,22 @@ export class LocalAdmin implements Admin {
     return this.#components.health.state
   }
 
-  async flushArchive(): Promise<void> {
+  flushArchive(): Promise<void> {
+    return this.#withArchiver('flushArchive', (archiver) => archiver.flush())
+  }
+
+  backupToArchive(incremental: boolean): Promise<Backup> {
+    return this.#withArchiver('backupToArchive', (archiver) => archiver.makeBase(incremental))
+  }
+
+  async #withArchiver<Result>(call: string, use: (archiver: Archiver) => Promise<Result>): Promise<Result> {
     this.#components.checkOwner()
     const { archiver, writer } = this.#components
-    if (archiver === undefined) throw invalid('flushArchive needs a database that was opened with the option archive.')
+    if (archiver === undefined) throw invalid(`${call} needs a database that was opened with the option archive.`)
     await writer.drain()
-    await archiver.flush()
+    const result = await use(archiver)
     if (writer.failure !== undefined) throw writer.failure
+    return result
   }
 
   copy<Result>(work: (source: CopySource) => Promise<Result>): Promise<Result> {

@@ -7,6 +7,7 @@
 //   shared     the owning process   a mirror of the files              sharing/processes/sharing-process.ts
 
 import type native from '#native'
+import type { Backup } from '../backup/copies/backup.ts'
 import type { CopySource } from '../backup/copies/source.ts'
 import type { HealthState } from '../base/events.ts'
 import type { History } from '../changes/history.ts'
@@ -81,6 +82,7 @@ export interface Admin {
   logState(): native.LogState
   flush(): Promise<void>
   flushArchive(): Promise<void>
+  backupToArchive(incremental: boolean): Promise<Backup>
   drain(): Promise<void>
   compact(span: CompactedSpan): Promise<void>
   resume(): Promise<void>

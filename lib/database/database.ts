@@ -6,6 +6,7 @@ import type { CopyOptions } from '../backup/copies/cancellation.ts'
 import { type Checkpoint, checkpoint } from '../backup/copies/checkpoint.ts'
 import { invalid } from '../base/errors.ts'
 import { checkListener, type EventName, type Events, type HealthState } from '../base/events.ts'
+import { checkOptions } from '../base/known-options.ts'
 import type { Batch } from '../bytes/batch.ts'
 import { describeType } from '../bytes/codec.ts'
 import {
@@ -27,6 +28,7 @@ import type { Snapshot } from '../engine/read/snapshot.ts'
 import type { TransactionOptions } from '../engine/write/transactions/transactions.ts'
 import { type SourceOptions, StoredSource } from '../engine/write/workspace/stored-source.ts'
 import { compressionOf } from '../options/options.ts'
+import { flag } from '../options/values.ts'
 import { describeTree } from './describe.ts'
 import { Space } from './space.ts'
 import type { SpaceOptions } from './space-options.ts'
@@ -322,13 +324,24 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   }
 
   /**
-   * Uploads at once, and resolves when all earlier writes can be restored from the archive. If it rejects, the upload is
-   * still repeated in the background.
+   * Uploads at once, and resolves when all earlier writes can be restored from the archive. It looks for lost objects,
+   * and waits for the base backup that replaces them. If it rejects, the upload is still repeated in the background.
    *
-   * @throws VarveError: VARVE_BUCKET, VARVE_ARCHIVE_CONFLICT, VARVE_INVALID_ARGUMENT
+   * @throws VarveError: VARVE_BUCKET, VARVE_ARCHIVE_CONFLICT, VARVE_CORRUPTION, VARVE_INVALID_ARGUMENT
    */
   flushArchive(): Promise<void> {
     return this.components.admin.flushArchive()
+  }
+
+  /**
+   * Makes a base backup in the archive at once, and resolves when it can be restored. `incremental: false` uploads all
+   * tables again, which replaces those that `verifyBackup` has found damaged.
+   *
+   * @throws VarveError: VARVE_BUCKET, VARVE_ARCHIVE_CONFLICT, VARVE_CORRUPTION, VARVE_INVALID_ARGUMENT
+   */
+  async backupToArchive(options: Pick<BackupOptions, 'incremental'> = {}): Promise<Backup> {
+    checkOptions('backupToArchive', options, ['incremental'])
+    return this.components.admin.backupToArchive(flag('incremental', options.incremental, true))
   }
 
   /** Statistics of all components of the database, as plain data. */

@@ -5,10 +5,11 @@ import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Backup, type BucketOptions, backups, type Database, pruneBackups } from '../../lib/index.ts'
 import { messageOf } from '../../lib/internal/base.ts'
+import { BaseRequests } from './base-requests.ts'
 
 /** The database of a server. */
 export interface BackupSource {
-  readonly database: Pick<Database, 'backup' | 'checkpoint' | 'path' | 'stats'>
+  readonly database: Pick<Database, 'backup' | 'backupToArchive' | 'checkpoint' | 'path' | 'stats'>
   /** Resolves when the database has every acknowledged write. A member of a cluster has to ask the leader for that. */
   catchUp(): Promise<unknown>
 }
@@ -64,6 +65,7 @@ const retryMs = 5 * 60_000
 const listingMs = 5_000
 
 export class Backups {
+  readonly bases: BaseRequests
   readonly #options: BackupsOptions
   #status: BackupStatus
   #latest: BackupRun | undefined
@@ -76,6 +78,10 @@ export class Backups {
   private constructor(options: BackupsOptions, newestMs: number | undefined) {
     const { dir, everyMs } = options
     this.#options = options
+    this.bases = new BaseRequests(async (asked) => {
+      await options.source.catchUp()
+      return options.source.database.backupToArchive(asked)
+    })
     this.#status = { dir, everyMs, newestMs, running: undefined, last: undefined, successes: 0, failures: 0 }
   }
 

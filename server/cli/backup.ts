@@ -12,6 +12,7 @@ import { betweenHandovers } from './connection/handovers.ts'
 import { textIn } from './connection/replies.ts'
 import { type ShardWire, withServerOrShards } from './connection/shards.ts'
 import type { Wire } from './connection/wire.ts'
+import { makeBases } from './copies/archive-base.ts'
 import { placesIn, unlessMissing } from './copies/places.ts'
 import { addBucketFlags, type BucketFlags, bucketOptionsOf, refuseBucketFlags, spanText } from './local/bucket.ts'
 import { copying, copyingFromServed, type JsonFlag, plural } from './local/copying.ts'
@@ -21,6 +22,7 @@ import { isBucketUrl } from './terminal/paths.ts'
 import { Progress } from './terminal/progress.ts'
 
 interface BackupFlags extends ClientFlags, BucketFlags {
+  readonly archive?: boolean
   readonly full?: boolean
   readonly keep?: number
 }
@@ -40,6 +42,7 @@ export const backupCommand = (): Command =>
     .argument('[dir]', 'data directory, whose server may be running (default: the server writes to its backup.dir)')
     .argument('[dest|bucket]', 'backup directory, which is created if it does not exist, or s3://bucket/prefix')
     .option('--online', 'has no effect, because a running server is detected')
+    .option('--archive', 'make a base backup in the archive of the server, or of the processes that share dir')
     .option('--full', 'copy every table, also those that the backup directory already has')
     .option('--keep <n>', 'with directories: afterwards remove all backups except the newest n', parseCount)
     .addHelpText(
@@ -53,14 +56,14 @@ export const backupCommand = (): Command =>
     )
     .action((dir: string | undefined, dest: string | undefined, flags: BackupFlags) => {
       if (dest === undefined) refuseBucketFlags(flags)
+      if (flags.archive) return backUpToArchive(dir, dest, flags)
       if (dir === undefined && flags.keep === undefined)
         return withServerOrShards(
           flags,
           (wire) => backUpServer(wire, flags),
           (shards) => backUpShards(shards, flags)
         )
-      const namesServer = (flags.host ?? flags.port ?? flags.socket) !== undefined
-      if (dir !== undefined && dest !== undefined && !namesServer) return backUpDirectory(dir, dest, flags)
+      if (dir !== undefined && dest !== undefined && !namesServer(flags)) return backUpDirectory(dir, dest, flags)
       throw exit(
         exitCodes.usage,
         'Name either two directories ("varve backup <dir> <dest> [--keep <n>]") or a server ("varve backup --host <host>"). A server uses backup.dir and backup.keep of its configuration.'
@@ -69,6 +72,20 @@ export const backupCommand = (): Command =>
 
 const summaryOf = ({ id, tables, tablesCopied, bytesCopied }: Backup, place: string): string =>
   `backup ${id} in ${place}: ${tablesCopied} of ${plural(tables, 'table')} copied, ${bytesCopied} bytes`
+
+const namesServer = ({ host, port, socket }: ClientFlags): boolean => (host ?? port ?? socket) !== undefined
+
+async function backUpToArchive(dir: string | undefined, dest: string | undefined, flags: BackupFlags): Promise<void> {
+  if (dest !== undefined || flags.keep !== undefined || (dir !== undefined && namesServer(flags))) {
+    throw exit(
+      exitCodes.usage,
+      '--archive takes either a data directory or a server. The writer of the archive has its URL, and prunes it.'
+    )
+  }
+  const made = await makeBases(dir, flags, flags.full === true)
+  if (flags.json) printJson(made)
+  else for (const one of 'shards' in made ? made.shards : [made]) print(`base ${summaryOf(one, one.url)}`)
+}
 
 async function backUpDirectory(dir: string, place: string, flags: BackupFlags): Promise<void> {
   let dest = place

@@ -36,6 +36,8 @@ function logArchiveError(detail: unknown, log: Log): void {
   const { code, message: why } = (detail as { readonly error: NodeJS.ErrnoException }).error
   if (code === 'VARVE_ARCHIVE_CONFLICT') log.error({ event: 'archive-conflict', why }, 'the archive has another writer')
   else if (code === 'VARVE_HISTORY_GONE') log.error({ event: 'archive-gap', why }, 'the archive has a gap')
+  else if (code === 'VARVE_CORRUPTION')
+    log.error({ event: 'archive-damaged', why }, 'a file that the archive needs is damaged')
   else log.error({ event: 'archive-failed', why }, 'an upload to the archive failed')
 }
 

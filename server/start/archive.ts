@@ -58,7 +58,8 @@ export async function restoreMissing(directory: string, archive: ArchiveOptions,
 
 /** For a leader that stops. Its successor may be stopping, too, and would then upload nothing. */
 export function uploadRest(database: Pick<Database, 'stats' | 'flushArchive'>): Promise<void> {
-  if (database.stats().archive?.state !== 'ok') return Promise.resolve()
+  const { state, series } = database.stats().archive ?? {}
+  if (state !== 'ok' && !(state === 'starting' && series !== 0)) return Promise.resolve()
   return new Promise((resolve) => {
     const timer = setTimeout(resolve, lastUploadMs)
     void database

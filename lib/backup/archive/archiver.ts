@@ -1,6 +1,6 @@
-// Archiver: the background work of a database with an archive. In rounds, it uploads the log (uploader.ts) and starts the
-// base backups that are due (bases.ts). It repeats failed work, and reports its state. No write waits for it, and its
-// pauses do not keep the process alive.
+// Archiver: the background work of a database with an archive. In rounds, it uploads the log (uploader.ts), audits the
+// archive (audit.ts), and starts the base backups that are due (bases.ts). It repeats failed work, and reports its state.
+// No write waits for it, and its pauses do not keep the process alive.
 
 import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import { sleep, WakeSignal } from '../../base/clock.ts'
@@ -11,8 +11,9 @@ import { timers } from '../../base/timers.ts'
 import { readIdentity } from '../../disk/identity.ts'
 import type { ArchiveSettings } from '../../options/archive.ts'
 import type { Bucket } from '../buckets/bucket.ts'
+import type { Backup } from '../copies/backup.ts'
 import type { CopySource } from '../copies/source.ts'
-import { Bases } from './bases.ts'
+import { type BaseRequest, Bases } from './bases.ts'
 import { Chain } from './chain.ts'
 import type { LocalLog } from './local-log.ts'
 import type { ArchiveState, ArchiveStats } from './types.ts'
@@ -34,10 +35,18 @@ interface Place {
   readonly bases: Bases
 }
 
-interface Waiter {
+/** What a caller waits for, besides the upload of its records. */
+interface Goal {
+  /** Is reset by an audit that has begun after the call and after that upload. */
+  needsAudit: boolean
+  readonly awaitsBases?: boolean
+  readonly request?: BaseRequest
+}
+
+interface Waiter extends Goal {
+  readonly lastIndex: number
   /** The round that was running at the call. Its failure may have an earlier cause, so it does not count. */
   readonly round: number
-  readonly isDone: () => boolean
   readonly end: (error?: Error) => void
 }
 
@@ -51,6 +60,7 @@ const isConflict = (error: unknown): boolean => error instanceof VarveError && e
 
 export class Archiver {
   readonly #context: ArchiverContext
+  readonly #openedIndex: number
   #place: Place
   #urlOf: (() => Promise<string>) | undefined
   readonly #wakeSignal = new WakeSignal()
@@ -61,6 +71,9 @@ export class Archiver {
   #isLeading: boolean
   /** Is set for a handover. Tells whether closing has to end early. */
   #isHurried: (() => boolean) | undefined
+  #hasHandoverFailed = false
+  /** Why a handover has left writes to the next owner. */
+  #backlogCause: Error | undefined
   #isClosed = false
   #isWoken = false
   #round = 0
@@ -72,6 +85,7 @@ export class Archiver {
 
   constructor(context: ArchiverContext) {
     this.#context = context
+    this.#openedIndex = context.local.end.index
     this.#isLeading = !context.local.isMember
     this.#place = this.#placeAt(context.settings.url)
     this.#running = this.#run()
@@ -83,7 +97,10 @@ export class Archiver {
       local,
       clock: source.clock,
       identity: () => readIdentity(source.disk, source.directory),
-      onLoss: (error) => emit('archive-error', { error })
+      onLoss: (error) => {
+        if (error === this.#place.uploader.damage) this.#reportedMs = timers.monotonicMs()
+        emit('archive-error', { error })
+      }
     })
     const onEnd = (error: Error | undefined): void => this.#noteBaseEnd(error)
     const bases = new Bases({ ...this.#context, uploader, wake: () => this.#wake(), onEnd })
@@ -114,6 +131,7 @@ export class Archiver {
     this.#role.abort()
     this.#role = new AbortController()
     this.#roundError = undefined
+    this.#place.uploader.noteRoleChange()
     this.#reject(notLeading())
     this.#wake()
   }
@@ -129,13 +147,15 @@ export class Archiver {
   }
 
   get #error(): Error | undefined {
-    return this.#isLeading ? (this.#roundError ?? this.#place.bases.error) : undefined
+    const { bases, uploader } = this.#place
+    return this.#isLeading ? (this.#roundError ?? bases.error ?? uploader.damage) : undefined
   }
 
   get #state(): ArchiveState {
     if (!this.#isLeading) return 'standby'
     if (this.#error !== undefined) return isConflict(this.#error) ? 'conflict' : 'failing'
-    return this.#place.uploader.tail === undefined ? 'starting' : 'ok'
+    const { hasAudited, isCovered } = this.#place.uploader
+    return hasAudited && isCovered ? 'ok' : 'starting'
   }
 
   stats(): ArchiveStats {
@@ -150,6 +170,7 @@ export class Archiver {
       ...counts,
       bases: bases.counts.bases,
       bytes: counts.bytes + bases.counts.bytes,
+      baseProgress: bases.progress,
       failures: this.#failures,
       lastUploadMs: tail?.createdMs,
       lastBaseMs: bases.newestMs,
@@ -177,24 +198,47 @@ export class Archiver {
 
   // Returns the pause before the next round.
   async #work(chain: Chain): Promise<number> {
-    const { uploader, url } = this.#place
+    const { uploader, bases, url } = this.#place
     const beganMs = timers.monotonicMs()
     const wanted = this.#urlOf === undefined ? url : await this.#urlOf()
     if (wanted !== url) return this.#moveTo(wanted).then(() => 0)
     if (!this.#isLeading) return uploader.follow(chain).then(() => pauseMs.standby)
     if (!(await uploader.attach(chain))) return pauseMs.soon
+    const tailBefore = uploader.tail
     const isComplete = await uploader.upload(chain)
+    if (!uploader.isAttached || !(await this.#audit(chain, uploader.tail !== tailBefore))) return pauseMs.soon
+    const requests = [...this.#waiters].flatMap(({ request }) => (request && !request.made ? request : []))
+    await bases.tend(chain, this.#waiters.size > 0, requests)
     if (!uploader.isAttached) return pauseMs.soon
-    await this.#place.bases.tend(chain, this.#waiters.size > 0)
-    if (!uploader.isAttached) return pauseMs.soon
+    if (uploader.damage !== undefined && uploader.isBaseAudited && bases.isHealingPaused) {
+      this.#report(uploader.damage)
+      this.#reject(uploader.damage, this.#round)
+    }
     this.#roundError = undefined
     this.#failuresInRow = 0
     if (this.#reportedMs !== undefined && this.#error === undefined) {
       this.#reportedMs = undefined
       this.#context.emit('archive-recovered', { url: chain.bucket.url })
     }
-    for (const waiter of this.#waiters) if (waiter.isDone()) waiter.end()
+    for (const waiter of this.#waiters) if (this.#isDone(waiter)) waiter.end()
     return isComplete ? this.#context.settings.intervalMs - (timers.monotonicMs() - beganMs) : 0
+  }
+
+  // Resolves to false if the audit has to be repeated.
+  async #audit(chain: Chain, isBusy: boolean): Promise<boolean> {
+    const { uploader } = this.#place
+    const uploadedIndex = uploader.tail?.last.index ?? 0
+    const served = [...this.#waiters].filter(({ needsAudit, lastIndex }) => needsAudit && lastIndex <= uploadedIndex)
+    if (served.length === 0 && !uploader.isAuditDue(chain, isBusy)) return true
+    if (!(await uploader.audit(chain))) return false
+    for (const waiter of served) waiter.needsAudit = false
+    return true
+  }
+
+  #isDone({ lastIndex, needsAudit, awaitsBases, request }: Waiter): boolean {
+    const { uploader, bases } = this.#place
+    if (needsAudit || (awaitsBases && bases.isBusy) || (request && !request.made)) return false
+    return uploader.isBaseAudited && this.#isRestorable(lastIndex)
   }
 
   #noteFailure(error: Error): number {
@@ -216,6 +260,7 @@ export class Archiver {
   #noteBaseEnd(error: Error | undefined): void {
     if (error !== undefined) this.#report(error)
     if (error !== undefined && !this.#place.uploader.isCovered) this.#reject(error)
+    for (const { request, end } of this.#waiters) if (error && request?.isBegun && !request.made) end(error)
     this.#wake()
   }
 
@@ -231,7 +276,18 @@ export class Archiver {
   }
 
   /** Resolves when a restore has all records that the log has at the call. Rejects if an attempt fails. */
-  flush(alsoBase = false): Promise<void> {
+  flush(): Promise<void> {
+    return this.#wait({ needsAudit: true })
+  }
+
+  /** Like `flush`, with a base that begins after the call. */
+  async makeBase(incremental: boolean): Promise<Backup> {
+    const request: BaseRequest = { incremental }
+    await this.#wait({ needsAudit: true, request })
+    return request.made as Backup
+  }
+
+  #wait(goal: Goal): Promise<void> {
     if (this.#isClosed) return Promise.reject(closed())
     if (!this.#isLeading) return Promise.reject(notLeading())
     if (isConflict(this.#roundError)) return Promise.reject(this.#roundError)
@@ -240,7 +296,8 @@ export class Archiver {
       const cancelKeepAlive = timers.after(Number.MAX_SAFE_INTEGER, noop, true)
       const waiter: Waiter = {
         round: this.#round,
-        isDone: () => this.#isRestorable(lastIndex) && !(alsoBase && this.#place.bases.isBusy),
+        lastIndex,
+        ...goal,
         end: (error) => {
           cancelKeepAlive()
           this.#waiters.delete(waiter)
@@ -260,14 +317,15 @@ export class Archiver {
 
   // Resolves to the reason if it fails. It also waits for a base, because short processes would never complete one.
   async #finish(): Promise<Error | undefined> {
-    const [{ bucket }, { settings }] = [this.#place, this.#context]
+    const [{ bucket, uploader }, { settings, local }] = [this.#place, this.#context]
+    const hasNews = !uploader.isLogAudited || !this.#isRestorable(local.lastIndex)
     const limit = (ms: number, applies: () => boolean) => {
       const text = `The upload to ${bucket.url} took more than ${ms} ms.`
       return timers.after(ms, () => applies() && this.#reject(new VarveError('VARVE_BUCKET', text)), true)
     }
     const limits = [limit(settings.closeTimeoutMs, () => true), this.#isHurried && limit(handoverMs, this.#isHurried)]
     try {
-      await this.flush(true)
+      await this.#wait({ needsAudit: hasNews && this.#isHurried?.() !== true, awaitsBases: true })
       return undefined
     } catch (error) {
       return error as Error
@@ -281,13 +339,13 @@ export class Archiver {
    * unless no process is left to upload the rest.
    */
   async prepareHandover(hasSuccessor: () => boolean): Promise<void> {
-    const hasFailed = (await this.#finish()) !== undefined
-    this.#isHurried = () => hasFailed || hasSuccessor()
+    this.#hasHandoverFailed = (await this.#finish()) !== undefined
+    this.#isHurried = () => this.#hasHandoverFailed || hasSuccessor()
   }
 
   /** Uploads the rest within the time limit, and reports if that fails. REQUIRES: nothing is written any more. */
   async close(): Promise<void> {
-    const { local, emit } = this.#context
+    const { local } = this.#context
     // The function may read the database, which is closed for that.
     this.#urlOf = undefined
     const cause = await this.#finish()
@@ -299,8 +357,24 @@ export class Archiver {
     await this.#place.bases.ended()
     this.#place.bucket.close()
     if (!cause || !this.#isLeading || isConflict(cause) || this.#isRestorable(local.lastIndex)) return
-    const text = `The database was closed before its archive had all writes; the next open uploads them. ${cause.message}`
-    emit('archive-error', { error: new VarveError('VARVE_BUCKET', text, { cause }) })
+    this.#backlogCause = cause
+    if (this.#isHurried === undefined || this.#hasHandoverFailed) this.reportBacklog()
+  }
+
+  /** Whether a handover has left writes that are not uploaded. The caller passes them on, or calls `reportBacklog`. */
+  get hasBacklog(): boolean {
+    return this.#backlogCause !== undefined
+  }
+
+  reportBacklog(): void {
+    const cause = this.#backlogCause
+    this.#backlogCause = undefined
+    const what =
+      this.#place.uploader.tail === undefined && this.#context.local.lastIndex <= this.#openedIndex
+        ? 'could be checked; the next open uploads what it lacks'
+        : 'had all writes; the next open uploads them'
+    const text = `The database was closed before its archive ${what}. ${cause?.message}`
+    this.#context.emit('archive-error', { error: new VarveError('VARVE_BUCKET', text, { cause }) })
   }
 }
 

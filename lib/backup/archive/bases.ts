@@ -6,7 +6,7 @@ import { toVarveError } from '../../base/errors.ts'
 import { timers } from '../../base/timers.ts'
 import { bytesOf, type Version } from '../../engine/tree/version.ts'
 import type { ArchiveSettings } from '../../options/archive.ts'
-import { backup } from '../copies/backup.ts'
+import { type Backup, backup } from '../copies/backup.ts'
 import { Cancellation } from '../copies/cancellation.ts'
 import { withRepository } from '../copies/repository/repository.ts'
 import type { CopySource } from '../copies/source.ts'
@@ -14,6 +14,7 @@ import type { Chain } from './chain.ts'
 import type { LocalLog } from './local-log.ts'
 import type { Link } from './log-object.ts'
 import { pruneBefore } from './prune.ts'
+import type { ArchiveStats } from './types.ts'
 import type { Uploader } from './uploader.ts'
 
 export interface BasesContext {
@@ -26,12 +27,23 @@ export interface BasesContext {
   readonly onEnd: (error: Error | undefined) => void
 }
 
+/** A caller's wish for a base. Only a base that begins after it fulfils it. */
+export interface BaseRequest {
+  readonly incremental: boolean
+  isBegun?: boolean
+  made?: Backup
+}
+
 /** A restore needs a request for each log object since its base. */
 const logObjectsMax = 10_000
+/** Each `flushArchive` lists the log since the base. This many log objects fit into one listing. */
+const awaitedObjectsMax = 1000
 /** A log that has outgrown the data gets a new base only from this size and age on. */
 const outgrown = { bytesMin: 64 << 20, ageMsMin: 60_000 } as const
 const pruneIntervalMs = 3_600_000
 const backoff: Backoff = { firstMs: 1_000, mostMs: 60_000 }
+/** For a bucket that damages each new base, too. */
+const healingBackoff: Backoff = { firstMs: 60_000, mostMs: 3_600_000 }
 
 export class Bases {
   readonly #context: BasesContext
@@ -39,6 +51,10 @@ export class Bases {
   /** Why the last task has failed. */
   error: Error | undefined
   newestMs: number | undefined
+  progress: ArchiveStats['baseProgress']
+  /** The bases that were completed since the archive was last intact. */
+  #healings = 0
+  #healAtMs = 0
   #task: Promise<void> | undefined
   /** A base whose catalogue waits for the log. */
   #waiting: { readonly index: number; readonly resume: () => void } | undefined
@@ -54,21 +70,29 @@ export class Bases {
     return this.#task !== undefined
   }
 
+  /** Whether new bases have not healed the archive, and the next attempt has to wait. */
+  get isHealingPaused(): boolean {
+    return !this.isBusy && this.#healings > 1 && timers.monotonicMs() < this.#healAtMs
+  }
+
   async ended(): Promise<void> {
     await this.#task
   }
 
   /** Starts the task that is due. `isAwaited`: a caller waits for its writes. REQUIRES: the uploader is attached. */
-  async tend(chain: Chain, isAwaited: boolean): Promise<void> {
+  async tend(chain: Chain, isAwaited: boolean, requests: readonly BaseRequest[]): Promise<void> {
     const { uploader } = this.#context
     const tail = uploader.tail as Link
     if (uploader.base > 0 && uploader.base === tail.announced) this.newestMs = tail.announcedMs
     if (this.#waiting !== undefined && tail.last.index >= this.#waiting.index) this.#waiting.resume()
-    const isUrgent = isAwaited && !uploader.isCovered
+    if (uploader.damage === undefined) this.#healings = 0
+    const isRequested = requests.length > 0
+    if (!uploader.isBaseAudited || (this.isHealingPaused && !isRequested)) return
+    const isUrgent = isRequested || (isAwaited && !uploader.isCovered)
     if (this.isBusy || (timers.monotonicMs() < this.#retryAtMs && !isUrgent)) return
-    if (this.#isDue(tail)) {
+    if (isRequested || this.#isDue(tail) || (isAwaited && tail.number - tail.announced >= awaitedObjectsMax)) {
       const id = await uploader.announce(chain)
-      if (id !== undefined) this.#start(chain, this.#make(chain, id))
+      if (id !== undefined) this.#start(chain, this.#make(chain, id, requests))
     } else if (timers.monotonicMs() >= this.#pruneAtMs || this.error !== undefined)
       this.#start(chain, this.#prune(chain))
   }
@@ -84,7 +108,7 @@ export class Bases {
 
   #start({ signal }: Chain, work: Promise<void>): void {
     const end = (error?: Error): void => {
-      this.#task = this.#waiting = undefined
+      this.#task = this.#waiting = this.progress = undefined
       this.error = error
       this.#failuresInRow = error === undefined ? 0 : this.#failuresInRow + 1
       this.#retryAtMs = error === undefined ? 0 : timers.monotonicMs() + backoffMs(this.#failuresInRow, backoff)
@@ -96,7 +120,7 @@ export class Bases {
     )
   }
 
-  async #make(chain: Chain, id: number): Promise<void> {
+  async #make(chain: Chain, id: number, requests: readonly BaseRequest[]): Promise<void> {
     const { source, uploader, wake } = this.#context
     const beforeCatalogue = ({ flushed: { index } }: Version): Promise<void> => {
       const reached = new Promise<void>((resume) => {
@@ -105,14 +129,22 @@ export class Bases {
       wake()
       return new Cancellation('The base backup', chain.signal).race(reached)
     }
-    const { bytesCopied } = await backup(
+    const onProgress = (done: number, total: number): void => {
+      this.progress = { done, total }
+    }
+    const { series, lineage } = uploader.tail as Link
+    for (const request of requests) request.isBegun = true
+    const made = await backup(
       { ...source, closing: chain.signal },
       chain.bucket,
-      {},
-      { id, beforeCatalogue }
+      { onProgress, incremental: requests.every(({ incremental }) => incremental) },
+      { id, beforeCatalogue, timeline: { series, line: lineage.line } }
     )
+    for (const request of requests) request.made = made
     this.counts.bases++
-    this.counts.bytes += bytesCopied
+    this.counts.bytes += made.bytesCopied
+    if (uploader.damage !== undefined)
+      this.#healAtMs = timers.monotonicMs() + backoffMs(++this.#healings, healingBackoff)
     uploader.noteBase(id)
     wake()
     await this.#prune(chain)

@@ -22,6 +22,7 @@ export interface ListedObject {
   readonly bytes: number
   /** By the clock of the store. */
   readonly modifiedMs?: number
+  readonly storageClass?: string | undefined
 }
 
 export interface ChainEnd {
@@ -29,10 +30,6 @@ export interface ChainEnd {
   readonly number: number
   /** The newest base backup; 0 if there is none. */
   readonly base: number
-  /** The last log object since that base that is missing; 0 if there is none. */
-  readonly missing: number
-  /** The last log object as it was listed; undefined if it is missing. */
-  readonly listed?: ListedObject | undefined
 }
 
 export interface Stretch {
@@ -70,10 +67,10 @@ export class Chain {
   /** The existing log objects from `first` to `last`. */
   async *list(first: number, last = Number.POSITIVE_INFINITY): AsyncGenerator<ListedObject> {
     const options = { after: digitsOf(Math.max(0, first - 1)), signal: this.signal }
-    for await (const { name, bytes, modifiedMs } of this.bucket.list('log', options)) {
+    for await (const { name, ...rest } of this.bucket.list('log', options)) {
       if (!/^\d{12}$/.test(name)) continue
       if (Number(name) > last) return
-      yield { number: Number(name), bytes, modifiedMs }
+      yield { number: Number(name), ...rest }
     }
   }
 
@@ -124,30 +121,25 @@ export class Chain {
     return ids.map(Number).sort((a, b) => a - b)
   }
 
-  /** Whether this log object is unchanged, and still the last one. It takes one request. */
-  async endsWith({ number, bytes, modifiedMs }: ListedObject): Promise<boolean> {
-    let isFound = false
-    for await (const one of this.list(number)) {
-      isFound = one.number === number && one.bytes === bytes && one.modifiedMs === modifiedMs
-      if (!isFound) break
-    }
-    return isFound
+  /** 0 if there is none. */
+  async newestBase(): Promise<number> {
+    return (await this.#bases()).at(-1) ?? 0
+  }
+
+  /** The last log object; undefined if there is none from `first` on. */
+  async lastFrom(first: number): Promise<ListedObject | undefined> {
+    let last: ListedObject | undefined
+    for await (const one of this.list(first)) last = one
+    return last
   }
 
   /** Lists only the log objects since the newest base, or since `known`. */
   async findEnd(known = 0): Promise<ChainEnd> {
-    const base = (await this.#bases()).at(-1) ?? 0
-    const first = Math.max(1, base, known)
-    let [number, missing] = [first - 1, 0]
-    let listed: ListedObject | undefined
-    for await (const one of this.list(first)) {
-      if (one.number > number + 1) missing = one.number - 1
-      number = one.number
-      listed = one
-    }
-    if (number >= first) return { number, base, missing, listed }
+    const base = await this.newestBase()
+    const last = await this.lastFrom(Math.max(1, base, known))
+    if (last !== undefined) return { number: last.number, base }
     if (known > base) return this.findEnd()
-    if (base === 0 || (await this.firstNumber()) !== undefined) return { number: base, base, missing: base }
+    if (base === 0 || (await this.firstNumber()) !== undefined) return { number: base, base }
     const text = `${this.bucket.url} holds backups without a log. Give the archive a URL of its own.`
     throw new VarveError('VARVE_INVALID_ARGUMENT', text)
   }

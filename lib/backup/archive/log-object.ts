@@ -32,6 +32,13 @@ const kinds = ['start', 'records', 'base', 'gap', 'seal'] as const
 
 export type Position = Readonly<native.LogPosition>
 
+/** The total size of consecutive log objects, before their encryption. */
+export interface LogSize {
+  readonly first: number
+  readonly last: number
+  readonly bytes: number
+}
+
 export interface LogObjectHeader {
   readonly number: number
   /** The CRC-32C of the previous header's JSON; 0 in the first log object. */
@@ -52,6 +59,8 @@ export interface LogObjectHeader {
   readonly announced: number
   readonly announcedMs: number
   readonly logBytes: number
+  /** Of earlier log objects since a base. With it, a listing shows the next writer whether one was truncated. */
+  readonly logSize?: LogSize | undefined
   readonly allowsCollections: boolean
   readonly last: Position
   readonly records?: { readonly firstIndex: number; readonly bodyCrc: number; readonly contentsCrc: number } | undefined
@@ -123,7 +132,7 @@ const isId = (value: unknown): boolean => typeof value === 'string' && /^[\w-]{1
 const timeMsMax = 8.64e15
 
 function isHeader(header: Partial<LogObjectHeader>): header is LogObjectHeader {
-  const { number = 0, kind, lineage, stretch, last, records } = header
+  const { number = 0, kind, lineage, stretch, last, records, logSize } = header
   const isUpTo = (most: number, ...values: unknown[]): boolean =>
     values.every((value) => isCount(value) && (value as number) <= most)
   return (
@@ -137,6 +146,7 @@ function isHeader(header: Partial<LogObjectHeader>): header is LogObjectHeader {
     (kind === 'records'
       ? isCount(records?.firstIndex) && isUpTo(0xffff_ffff, records?.bodyCrc, records?.contentsCrc)
       : records === undefined) &&
+    (logSize === undefined || (isUpTo(number, logSize?.first, logSize?.last) && isCount(logSize.bytes))) &&
     typeof header.allowsCollections === 'boolean' &&
     isId(header.database) &&
     isId(lineage?.line) &&

@@ -1,9 +1,9 @@
 // The public types that describe an archive. Its options are in options/archive.ts.
 
 /**
- * - 'starting': the bucket has not answered yet.
- * - 'ok': the last upload has succeeded.
- * - 'failing': the last upload has failed, and is tried again.
+ * - 'starting': the bucket has not answered yet, or a base backup that the log needs is not complete.
+ * - 'ok': the last upload has succeeded, and the last audit has found all that a restore needs.
+ * - 'failing': the last upload has failed and is tried again, or the archive is damaged and gets a new base backup.
  * - 'conflict': another database writes to the archive. This one uploads nothing more.
  * - 'standby': this member of a cluster does not lead, so another one uploads.
  */
@@ -26,6 +26,10 @@ export interface ArchiveStats {
   readonly failures: number
   /** How often records were removed from the local log before they were uploaded. */
   readonly gaps: number
+  /** How often an audit has found an object missing, truncated or cold. */
+  readonly losses?: number
+  /** The processed bytes of the base backup that is running, and their total. */
+  readonly baseProgress?: { readonly done: number; readonly total: number } | undefined
   /** When the newest log object and the newest base backup were made, in milliseconds since 1970. */
   readonly lastUploadMs: number | undefined
   readonly lastBaseMs: number | undefined

@@ -3,14 +3,20 @@
 // It stores nothing locally. At the start, after a failure, and when the name of its log object is taken, it reads the
 // end of the chain. If that belongs to its own history, it continues there. This covers a restart, a request that
 // arrived late, and the log objects of a former leader.
+//
+// If log objects are lost, it continues after them, and a new base makes them unnecessary. A number that was used twice
+// could join a base with the wrong log.
 
 import native from '#native'
 import { VarveError } from '../../base/errors.ts'
 import { timers } from '../../base/timers.ts'
-import type { Chain, ListedObject } from './chain.ts'
+import { decodeCatalogue } from '../copies/catalogue.ts'
+import { catalogueName, isUnreadable } from '../copies/repository/repository.ts'
+import { Audit, stampOf } from './audit.ts'
+import type { Chain } from './chain.ts'
 import { checkSuccessor, conflict, startOf } from './fencing.ts'
 import type { LocalLog } from './local-log.ts'
-import { following, type Link, type LogObjectHeader, type Position } from './log-object.ts'
+import { following, type Link, type LogObjectHeader, type LogSize, type Position } from './log-object.ts'
 
 export interface UploaderContext {
   readonly local: LocalLog
@@ -23,25 +29,35 @@ export interface UploaderContext {
 
 /**
  * How often the end of the chain is checked, so that a writer notices another one and a follower's status stays current.
- * These requests make up most of what an idle archive costs.
+ * These requests and the audits make up most of what an idle archive costs.
  */
-const checkMs = { busy: 30_000, idle: 60_000, idleFollower: 3_600_000 } as const
+const checkMs = { writer: 120_000, idleFollower: 3_600_000 } as const
 /** A longer log object has memory of its own. */
 const freedBytesMin = 256 << 10
+
+// An object with another key or a later format is that of another writer.
+function unlessUnreadable(error: unknown): undefined {
+  if (!isUnreadable(error) || error.code === 'VARVE_ENCRYPTION_KEY' || error.code === 'VARVE_UNSUPPORTED') throw error
+  return undefined
+}
 
 export class Uploader {
   readonly #context: UploaderContext
   readonly #openedMs: number
-  readonly counts = { chunks: 0, bytes: 0, gaps: 0 }
+  readonly counts = { chunks: 0, bytes: 0, gaps: 0, losses: 0 }
+  readonly #audit = new Audit()
   /** The last known log object of this database's lineage. */
   #tail: Link | undefined
   /** When `#tail` was found to be the end of the chain; undefined if that is in doubt. */
   #checkedMs: number | undefined
-  /** The end of the chain at its last reading. The writer is idle while that is its tail. */
-  #listedEnd: ListedObject | undefined
   #followAtMs = 0
   #base = 0
-  #missing = 0
+  /** How the tail was listed when it was last read. */
+  #stamp: string | undefined
+  #logSize: LogSize | undefined
+  /** The tail and the base at the last audit. */
+  #audited: { readonly number: number; readonly base: number } | undefined
+  #damage: VarveError | undefined
   #restorable: Position | undefined
   /** No write that a restore would lack is older than this. */
   #pendingSinceMs: number
@@ -67,8 +83,30 @@ export class Uploader {
 
   /** Whether the log leads from a base, or from an empty database, to the tail. */
   get isCovered(): boolean {
-    const tail = this.#tail
-    return tail !== undefined && this.#base >= tail.basesFrom && (this.#missing === 0 || this.#base > this.#missing)
+    return this.#tail !== undefined && this.#base >= this.#tail.basesFrom && this.#damage === undefined
+  }
+
+  /** Why the last audit has failed. */
+  get damage(): VarveError | undefined {
+    return this.#damage
+  }
+
+  /** Whether an audit has run since this database became the writer. */
+  get hasAudited(): boolean {
+    return this.#audited !== undefined
+  }
+
+  get isBaseAudited(): boolean {
+    return this.#audited?.base === this.#base
+  }
+
+  get isLogAudited(): boolean {
+    return this.#audited?.number === this.#tail?.number
+  }
+
+  /** Another member may have written since, so what this one has seen of the archive is out of date. */
+  noteRoleChange(): void {
+    this.#audited = this.#damage = this.#checkedMs = undefined
   }
 
   get restorable(): Position | undefined {
@@ -121,39 +159,93 @@ export class Uploader {
 
   async #readEnd(chain: Chain): Promise<Link | undefined> {
     this.#checkedMs = undefined
-    const [known, baseBefore] = [this.#tail, this.#base]
-    const { number, base, missing, listed } = await chain.findEnd(known?.number)
-    this.#listedEnd = listed
-    // A base of this process may have been completed since the list was made.
-    if (this.#base === baseBefore) this.#base = base
-    if (number < (known?.number ?? 0)) {
-      this.#tail = this.#restorable = undefined
-      this.#missing = 0
-      this.#context.onLoss(chain.damage(number + 1, 'was removed'))
-    }
-    if (missing > this.#missing) {
-      this.#missing = missing
-      this.#context.onLoss(chain.damage(missing, 'is missing'))
-    }
-    return number === 0 ? undefined : chain.readLast(number)
+    const known = this.#tail?.number
+    const { number, base } = await chain.findEnd(known)
+    if (!this.hasAudited) this.#base = base
+    if (number < (known ?? 0)) this.#tail = this.#restorable = this.#logSize = undefined
+    const tail = number === 0 ? undefined : await chain.readLast(number)
+    if (!this.hasAudited) this.#logSize = tail?.logSize
+    return tail
   }
 
-  async #isStillAttached(chain: Chain): Promise<boolean> {
-    if (this.#checkedMs === undefined) return false
-    const [ageMs, end] = [timers.monotonicMs() - this.#checkedMs, this.#listedEnd]
-    const isIdle = end?.number === this.#tail?.number && this.#tail?.last.index === this.#context.local.lastIndex
-    if (end === undefined || !isIdle) return ageMs < checkMs.busy
-    if (ageMs < checkMs.idle) return true
-    if (!(await chain.endsWith(end))) return false
-    this.#checkedMs = timers.monotonicMs()
+  // The known tail stays the end if it is lost or unreadable, unless another writer has used the archive since.
+  async #confirmEnd(chain: Chain, known: Link): Promise<Link | undefined> {
+    const { local } = this.#context
+    this.#checkedMs = undefined
+    const last = (await chain.lastFrom(known.number)) ?? (await chain.lastFrom(await chain.newestBase()))
+    if (last !== undefined && last.number > known.number) return this.#readEnd(chain)
+    if (last?.number === known.number && stampOf(last) === this.#stamp) return known
+    const found = last && (await chain.read(last.number).catch(unlessUnreadable))?.link
+    if (last !== undefined && found?.checksum === known.checksum) {
+      this.#stamp = stampOf(last)
+      return known
+    }
+    if (this.#damage === undefined) this.#audit.expire()
+    if (found === undefined) return known
+    const isEarlier = found.number < known.number && found.kind !== 'seal' && found.lineage.line === known.lineage.line
+    return isEarlier && (await local.has(found)) ? known : found
+  }
+
+  // If the log from the newest base on is lost, only its catalogue tells whose archive this is.
+  async #resumeAfterBase(chain: Chain, cause: VarveError): Promise<Link | undefined> {
+    if (cause.code !== 'VARVE_CORRUPTION' && cause.code !== 'VARVE_INVALID_ARGUMENT') throw cause
+    const { local, clock, identity } = this.#context
+    const base = await chain.newestBase()
+    const bytes = await chain.bucket.get(catalogueName(base), { signal: chain.signal })
+    if (bytes === undefined || (await chain.lastFrom(base)) !== undefined) throw cause
+    const { timeline, flushed } = decodeCatalogue(chain.bucket.urlOf(catalogueName(base)), bytes)
+    const { end } = local
+    if (timeline?.line !== local.lineage.line || flushed.index > end.index) throw cause
+    const [number, nowMs] = [base + 1, clock()]
+    const start = await startOf(undefined, local, { database: await identity(), openedMs: nowMs, nowMs })
+    await local.sync(end.index)
+    this.#logSize = undefined
+    const stretch = { number, timeMs: nowMs, sequence: end.sequence }
+    const gap = { number, kind: 'gap', series: timeline.series, stretch, basesFrom: number } as const
+    if (!(await this.#append(chain, { ...start, ...local.describe(end.sequence, end), ...gap }))) throw cause
+    this.#noteDamage(chain, chain.damage(base, 'is missing'))
+    return this.#tail
+  }
+
+  isAuditDue(chain: Chain, isBusy: boolean): boolean {
+    return !this.isBaseAudited || this.#audit.isDue(chain, isBusy)
+  }
+
+  /** Resolves to false if the archive has changed meanwhile, so that it has to be repeated. REQUIRES: `isAttached`. */
+  async audit(chain: Chain): Promise<boolean> {
+    const [tail, knownBase] = [this.#tail as Link, this.#base]
+    const { base, endsAtTail, damage, size } = await this.#audit.run(chain, tail, knownBase, this.#logSize)
+    // What looks like damage may be the work of another writer.
+    this.#checkedMs = endsAtTail && damage === undefined ? timers.monotonicMs() : undefined
+    if (!(await this.attach(chain)) || this.#tail?.checksum !== tail.checksum || this.#base !== knownBase) {
+      this.#audit.expire()
+      return false
+    }
+    this.#base = base
+    this.#audited = { number: tail.number, base }
+    if (damage !== undefined) this.#noteDamage(chain, damage)
+    else if (size !== undefined) [this.#damage, this.#logSize] = [undefined, size]
+    this.#reach(tail)
     return true
+  }
+
+  #noteDamage({ bucket }: Chain, cause: VarveError): void {
+    const isNew = this.#damage === undefined
+    const text = `The archive ${bucket.url} is damaged, so a new base backup follows. ${cause.message}`
+    this.#damage = new VarveError('VARVE_CORRUPTION', text, { cause, file: cause.file })
+    this.#restorable = undefined
+    if (!isNew) return
+    this.counts.losses++
+    this.#context.onLoss(this.#damage)
   }
 
   /** Finds the place at which the upload continues. Resolves to false if that has to be tried again. */
   async attach(chain: Chain): Promise<boolean> {
-    if (await this.#isStillAttached(chain)) return true
+    if (this.#checkedMs !== undefined && timers.monotonicMs() - this.#checkedMs < checkMs.writer) return true
     const { local } = this.#context
-    const tail = await this.#readEnd(chain)
+    const tail = await (this.#tail !== undefined && this.hasAudited
+      ? this.#confirmEnd(chain, this.#tail)
+      : this.#readEnd(chain).catch((error: VarveError) => this.#resumeAfterBase(chain, error)))
     if (tail?.lineage.line !== local.lineage.line) {
       if (!(await this.#begin(chain, tail))) return false
     } else {
@@ -215,8 +307,11 @@ export class Uploader {
   async #append(chain: Chain, header: LogObjectHeader, packed?: Buffer): Promise<boolean> {
     const checkedMs = this.#checkedMs
     this.#checkedMs = undefined
-    const created = await chain.create(header, packed)
+    const logSize = this.#logSize
+    const created = await chain.create({ ...header, logSize }, packed)
     if (created === undefined) return false
+    if (logSize?.last === header.number - 1)
+      this.#logSize = { ...logSize, last: header.number, bytes: logSize.bytes + created.bytes.length }
     this.#checkedMs = checkedMs
     this.counts.chunks++
     this.counts.bytes += created.bytes.length

@@ -1,15 +1,13 @@
 // Verifies every byte of an archive's bases and log, and that each log object continues the one before.
 
 import type native from '#native'
-import { VarveError } from '../../base/errors.ts'
 import { type VerifiedBackup, type VerifyBackupOptions, verifyListed } from '../copies/backups.ts'
 import { type Cancellation, Progress } from '../copies/cancellation.ts'
+import { isUnreadable } from '../copies/repository/repository.ts'
 import type { Archive } from './archive.ts'
 import { bytesOfObjects, logObjectName } from './chain.ts'
 import type { Link } from './log-object.ts'
 import { checkFollows, unpack } from './replay.ts'
-
-const damageCodes = ['VARVE_CORRUPTION', 'VARVE_UNSUPPORTED', 'VARVE_ENCRYPTION_KEY']
 
 export async function verifyArchive(
   { chain, repository }: Archive,
@@ -43,7 +41,7 @@ export async function verifyArchive(
       files.push({ ...file, ok: true })
       before = link
     } catch (error) {
-      if (!(error instanceof VarveError && damageCodes.includes(error.code))) throw error
+      if (!isUnreadable(error)) throw error
       files.push({ ...file, ok: false, error: error.message })
       before = undefined
     }

@@ -12,6 +12,7 @@ import { type Environment, realEnvironment } from '../../options/options.ts'
 import { S3Client } from './aws/s3-client.ts'
 import { S3Store } from './aws/s3-store.ts'
 import { type Chunks, gather, joined, sizeOf } from './chunks.ts'
+import { coldError, isColdClass } from './cold.ts'
 import { decrypt, decryptedSize, encrypt, encryptedSize, refuseEncrypted, saltBytes } from './encryption.ts'
 import { FileStore } from './file-store.ts'
 import {
@@ -39,6 +40,8 @@ interface Root {
   readonly isConditional: boolean
   readonly closing: AbortController
   readonly running: Set<Promise<unknown>>
+  /** When `refuseCold` has read each object, the oldest first. */
+  readonly readMs: Map<string, number>
   isProbed: boolean
 }
 
@@ -46,6 +49,9 @@ interface Root {
 const graceMs = 1000
 /** `get` holds an object in memory. */
 const getBytesMax = 2 ** 31 - 1
+/** Intelligent-Tiering makes an object cold at the earliest 90 days after its last read. */
+const warmMs = 60 * 86_400_000
+const warmObjectsMax = 100_000
 
 /** Makes no request. The bucket has threads of its own, so a slow directory does not delay a database. */
 export function openBucket(
@@ -66,7 +72,7 @@ export function openBucket(
       : new S3Store(new S3Client(location.bucket, { ...options }, disk, random, closing.signal), location)
   const isConditional = options.requireConditionalWrites !== false
   const root = { url: location.url, store, environment, key, isConditional, closing, isProbed: false }
-  return new Bucket({ ...root, running: new Set() }, '')
+  return new Bucket({ ...root, running: new Set(), readMs: new Map() }, '')
 }
 
 export class Bucket {
@@ -159,6 +165,20 @@ export class Bucket {
     for await (const { objects } of this.#pages(folder, options)) {
       for (const one of objects) yield this.#root.key === undefined ? one : { ...one, bytes: decryptedSize(one.bytes) }
     }
+  }
+
+  /** Rejects if a listed object is cold (cold.ts). A listing does not show that for Intelligent-Tiering, but a read does. */
+  async refuseCold(name: string, storageClass: string | undefined, options: CallOptions = {}): Promise<void> {
+    if (isColdClass(storageClass)) throw coldError(this.urlOf(name), storageClass as string)
+    if (storageClass !== 'INTELLIGENT_TIERING') return
+    const { store, readMs } = this.#root
+    for (const [oldest, ms] of readMs) {
+      if (timers.monotonicMs() - ms < warmMs && readMs.size <= warmObjectsMax) break
+      readMs.delete(oldest)
+    }
+    if (readMs.has(this.#prefix + name)) return
+    await this.#run(options, (call) => store.read(this.#prefix + name, 0, call, 1))
+    readMs.set(this.#prefix + name, timers.monotonicMs())
   }
 
   /** The folders directly in a folder, in ascending order. A store may go on listing a folder that has become empty. */

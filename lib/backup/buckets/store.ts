@@ -19,6 +19,8 @@ export interface ListedObject {
   readonly bytes: number
   /** When the object was written, by the clock of the store. */
   readonly modifiedMs: number
+  /** Undefined for the standard class. */
+  readonly storageClass?: string | undefined
 }
 
 /** Narrows a listing. In a versioned bucket, it takes time for each deleted object among the selected names. */
@@ -45,8 +47,8 @@ export interface Range {
 export type Creation = 'created' | 'exists' | 'unsure'
 
 export interface ObjectStore {
-  /** Some megabytes from `offset` on; undefined if there is no such object. */
-  read(name: string, offset: number, call: Call): Promise<Range | undefined>
+  /** The bytes from `offset` on, by default some megabytes; undefined if there is no such object. */
+  read(name: string, offset: number, call: Call, bytesMax?: number): Promise<Range | undefined>
   /** Creates or replaces an object. Stores nothing if `chunks` throws. */
   write(name: string, size: number, chunks: Chunks, call: Call): Promise<void>
   create(name: string, chunks: readonly Uint8Array[], call: Call): Promise<Creation>

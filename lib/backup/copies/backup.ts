@@ -9,7 +9,7 @@ import { readIdentity } from '../../disk/identity.ts'
 import { bytesOf, type TableFile, type Version } from '../../engine/tree/version.ts'
 import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
 import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
-import { type CataloguedTable, idText } from './catalogue.ts'
+import { type Catalogue, type CataloguedTable, idText } from './catalogue.ts'
 import { type BackupRepository, checkDestination, type Destination, withRepository } from './repository/repository.ts'
 import { type CopySource, withPinned } from './source.ts'
 import { versionOfCopy } from './target.ts'
@@ -41,7 +41,7 @@ export interface Backup {
 type Known = ReadonlyMap<string, CataloguedTable>
 
 /** What an archive decides about a base backup. @internal */
-export interface BaseOptions {
+export interface BaseOptions extends Pick<Catalogue, 'timeline'> {
   /** The backup rejects with VARVE_EXISTS if this id is taken. Default: the next free one. */
   readonly id?: number
   /** Called when all tables are stored. */
@@ -116,7 +116,7 @@ class BackupRun {
       this.#cancellation.check()
       const { flushed, options, lineage, allowsCollections } = versionOfCopy(version)
       const described = { createdMs: clock(), database, flushed, options, lineage, allowsCollections, tables }
-      for (; !(await this.#repository.add({ id, ...described })); id++) {
+      for (; !(await this.#repository.add({ id, timeline: base.timeline, ...described })); id++) {
         if (base.id !== undefined)
           throw new VarveError('VARVE_EXISTS', `${this.#repository.place} has a backup ${id} already.`)
       }
@@ -133,12 +133,13 @@ class BackupRun {
 
   async #copyTables(version: Version, known: Known): Promise<CataloguedTable[]> {
     const progress = new Progress(bytesOf(version.levels.flat()), this.#options)
-    const isStored = await this.#repository.storedTables()
+    const faultOf = await this.#repository.tableFaults()
     const catalogued: CataloguedTable[] = []
     for (const [level, tables] of version.levels.entries()) {
       for (const table of tables) {
         this.#cancellation.check()
-        const checksum = await this.#checksumOf(table, known.get(idText(table.id)), isStored(table))
+        const isStored = (await faultOf(table)) === undefined
+        const checksum = await this.#checksumOf(table, known.get(idText(table.id)), isStored)
         catalogued.push({ level, table, checksum })
         progress.add(table.fileBytes)
       }

@@ -5,6 +5,7 @@ import { isUrl } from '../../base/urls.ts'
 import { bytesOf } from '../../engine/tree/version.ts'
 import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
 import type { Environment } from '../../options/options.ts'
+import { isCold } from '../buckets/cold.ts'
 import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
 import { type Catalogue, type CataloguedTable, idText } from './catalogue.ts'
 import { withDisk } from './environment.ts'
@@ -118,8 +119,8 @@ export function toPrune(place: string, listed: readonly Listed[], { keep, remove
 }
 
 function oldest(listed: readonly Listed[], keep: number): Listed[] {
-  const readable = listed.filter(({ error }) => error === undefined)
-  return readable.slice(0, Math.max(0, readable.length - keep))
+  const intact = listed.filter(({ error }) => error === undefined || isCold(error))
+  return intact.slice(0, Math.max(0, intact.length - keep))
 }
 
 const chosen = (dest: string, listed: readonly Listed[], ids: readonly number[]): Listed[] =>
@@ -209,7 +210,7 @@ export async function verifyListed(
       await repository.checkTable(one)
     } catch (error) {
       // A bucket that cannot be reached is not damaged.
-      if (error instanceof VarveError && error.code === 'VARVE_BUCKET') throw error
+      if (error instanceof VarveError && error.code === 'VARVE_BUCKET' && !isCold(error)) throw error
       found = error
     }
     const name = storedName(one.table)

@@ -22,6 +22,7 @@ export interface SentIndex {
  */
 export type Task =
   | { readonly type: 'flush' | 'flushArchive' | 'drain' | 'resume' | 'prepareCollections' | 'takeTurn' | 'endTurn' }
+  | { readonly type: 'backupToArchive'; readonly incremental: boolean }
   | { readonly type: 'compact'; readonly first: string; readonly last: string }
   | { readonly type: 'compress'; readonly space: string; readonly compression: CompressionName }
   | { readonly type: 'pin' | 'unpin'; readonly copy: number }
@@ -73,4 +74,4 @@ export type FromOwner =
   | Answer
   | News
   | { readonly notice: 'idle'; readonly wait: number; readonly isIdle: boolean }
-  | { readonly notice: 'farewell'; readonly defers: boolean }
+  | { readonly notice: 'farewell'; readonly defers: boolean; readonly hasBacklog?: boolean }

@@ -49,6 +49,8 @@ export class Outbox implements Carrier {
   isNeeded = false
   /** The number of messages so far. */
   posts = 0
+  /** Whether the last owner has left writes that its archive lacks, and no other owner is known. */
+  hasBacklog = false
   readonly #options: OutboxOptions
   readonly #unanswered = new Map<number, Unanswered>()
   /** The waits that the owner has got, by their questions, and whether they are idle. */
@@ -79,7 +81,7 @@ export class Outbox implements Carrier {
   connect(wire: Wire, hello: NoticeToOwner): void {
     this.#wire = wire
     this.#silentTicks = 0
-    this.#defers = this.#hasWritten = false
+    this.#defers = this.#hasWritten = this.hasBacklog = false
     wire.keepAlive(this.isNeeded)
     wire.start(
       (text, bytes) => this.#receive(JSON.parse(text), bytes),
@@ -126,7 +128,7 @@ export class Outbox implements Carrier {
     this.#silentTicks = 0
     if (this.#state === 'silent') this.#open()
     if (!('notice' in message)) this.#answer(message, bytes)
-    else if (message.notice === 'farewell') this.#noteFarewell(message.defers)
+    else if (message.notice === 'farewell') this.#noteFarewell(message.defers, message.hasBacklog)
     else if (message.notice !== 'idle') this.#options.onNews(message)
     else if (this.#waits.has(message.wait)) this.#waits.set(message.wait, message.isIdle)
   }
@@ -145,7 +147,8 @@ export class Outbox implements Carrier {
     }
   }
 
-  #noteFarewell(defers: boolean): void {
+  #noteFarewell(defers: boolean, hasBacklog = false): void {
+    this.hasBacklog = hasBacklog
     this.#state = 'leaving'
     this.#defers = defers
     for (const unanswered of this.#unanswered.values()) {

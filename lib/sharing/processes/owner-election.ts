@@ -6,6 +6,7 @@ import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { type EventName, published, warnIfUnheard } from '../../base/events.ts'
 import { keepAliveTimers, timers } from '../../base/timers.ts'
+import { closeComponents } from '../../components/closing.ts'
 import type { Components } from '../../components/components.ts'
 import { join, restoringName } from '../../disk/files.ts'
 import { Disk } from '../../disk/fs.ts'
@@ -183,16 +184,15 @@ export class OwnerElection {
     return channel !== 'absent'
   }
 
-  async #own(options: OpenOptions): Promise<void> {
+  #openOwned(options: OpenOptions): Promise<Components> {
     const { directory, settings } = this.#components
-    const { declarations } = this.#process
     const events = Object.fromEntries(published.map((name) => [name, this.#pass.bind(this, name as EventName)]))
-    const owned = await this.#candidacy.openOwned(directory, {
-      ...settings.given,
-      ...options,
-      events,
-      lockTimeoutMs: 0
-    })
+    return this.#candidacy.openOwned(directory, { ...settings.given, ...options, events, lockTimeoutMs: 0 })
+  }
+
+  async #own(options: OpenOptions): Promise<void> {
+    const { declarations } = this.#process
+    const owned = await this.#openOwned(options)
     this.#isUnable = false
     const owner = new Owner(owned, declarations, this.rank)
     await owner.start().catch(async (error: unknown) => {
@@ -239,5 +239,16 @@ export class OwnerElection {
     if (this.#owner === undefined) await this.#process.outbox.finish()
     this.#process.outbox.close()
     await this.#owner?.leave()
+    if (this.#process.outbox.hasBacklog) await this.#uploadBacklog()
+  }
+
+  // If another process has the lock, that one uploads it.
+  async #uploadBacklog(): Promise<void> {
+    try {
+      await this.#checkPlace()
+      await closeComponents(await this.#openOwned({ createIfMissing: false, errorIfExists: false }))
+    } catch (error) {
+      if (!isTaken(error as VarveError)) this.#pass('archive-error', { error: error as Error })
+    }
   }
 }

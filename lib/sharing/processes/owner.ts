@@ -16,7 +16,15 @@ import { type Question, type Requests, sentError } from '../rpc/messages.ts'
 import { OwnerRequests } from '../rpc/owner-requests.ts'
 import { CommitLeases } from './commit-leases.ts'
 import type { DeclaredIndexes } from './declared-indexes.ts'
-import type { FromOwner, News, NoticeToOwner, SentIndex, Task, ToOwner } from './messages.ts'
+import {
+  type FromOwner,
+  type News,
+  type NoticeToOwner,
+  ranks,
+  type SentIndex,
+  type Task,
+  type ToOwner
+} from './messages.ts'
 import { type Declarer, OwnerIndexes } from './owner-indexes.ts'
 import { PositionFile } from './position-file.ts'
 import { type Listener, listen } from './socket.ts'
@@ -224,6 +232,8 @@ export class Owner {
       case 'drain':
       case 'resume':
         return components.admin[task.type]()
+      case 'backupToArchive':
+        return Buffer.from(JSON.stringify(await components.admin.backupToArchive(task.incremental)))
       case 'prepareCollections':
         return components.prepareCollections()
       case 'takeTurn':
@@ -296,6 +306,17 @@ export class Owner {
     this.#position?.markRemoved()
   }
 
+  // A second farewell tells the others to upload what the archive lacks, even if they close before they take over.
+  #passBacklog(successor: Declarer | undefined): void {
+    const { archiver } = this.components
+    if (archiver?.hasBacklog !== true) return
+    const able = [...this.#peers].filter(
+      ({ isLocal, rank, wire }) => !isLocal && rank === ranks.archiving && wire.isWritable
+    )
+    for (const peer of able) send(peer, { notice: 'farewell', defers: peer !== (successor ?? peer), hasBacklog: true })
+    if (able.length === 0) archiver.reportBacklog()
+  }
+
   async #leave(successor: Declarer | undefined): Promise<void> {
     if (this.hasOthers && this.components.archiver !== undefined)
       await this.components.archiver.prepareHandover(() => this.hasOthers)
@@ -308,6 +329,7 @@ export class Owner {
     try {
       await closeComponents(this.components)
     } finally {
+      this.#passBacklog(successor)
       this.#position?.close()
       await Promise.all([...this.#peers].map(({ wire }) => wire.end()))
     }

@@ -1,8 +1,10 @@
 // RemoteAdmin: sends the calls that concern the files of a shared database to its owner, as tasks.
 
 import type native from '#native'
+import type { Backup } from '../../backup/copies/backup.ts'
 import type { CopySource } from '../../backup/copies/source.ts'
 import { noop } from '../../base/empty.ts'
+import { VarveError } from '../../base/errors.ts'
 import type { HealthState, Ownership } from '../../base/events.ts'
 import { textOf } from '../../base/key-text.ts'
 import type { Components } from '../../components/components.ts'
@@ -57,6 +59,13 @@ export class RemoteAdmin implements Admin {
 
   async flushArchive(): Promise<void> {
     await this.#process.ask({ type: 'flushArchive' })
+  }
+
+  async backupToArchive(incremental: boolean): Promise<Backup> {
+    const answer = await this.#process.ask({ type: 'backupToArchive', incremental })
+    if (answer.length > 0) return JSON.parse(answer.toString())
+    const text = `The owner of ${this.#directory} runs a version of varve without backupToArchive. Upgrade that process.`
+    throw new VarveError('VARVE_UNSUPPORTED', text)
   }
 
   async drain(): Promise<void> {

@@ -1,5 +1,5 @@
 // BGSAVE, SAVE and LASTSAVE as in Redis, and VARVE.BACKUP, which also reports progress and errors. All of them concern
-// the backups in the configured directory: clients cannot choose where the server writes.
+// the backups in the configured directory or archive: clients cannot choose where the server writes.
 
 import type { BackupStatus, Backups } from '../../backup/backups.ts'
 import { type Arguments, wordOf } from '../../protocol/description.ts'
@@ -71,6 +71,23 @@ const start: Command = {
   serve: withOption('FULL', (backups, isFull) => integerReply(backups.start(isFull).run))
 }
 
+const startBase = withOption('FULL', ({ bases }, isFull) => integerReply(bases.start(isFull)))
+
+const base: Command = {
+  name: 'VARVE.BACKUP BASE',
+  arity: -2,
+  flags: ['admin', 'dangerous'],
+  group: 'varve',
+  usage: '[FULL]',
+  summary: 'Requests a base backup in the archive and answers the number of its run. FULL uploads all tables again.',
+  serve: (caller, args) => {
+    const state = caller.server.engineStats()?.archive?.state
+    if (state === undefined) return errorReply('this server has no archive: set archive.url')
+    if (state === 'standby') return errorReply('only the leader uploads to the archive: ROLE names it')
+    return startBase(caller, args)
+  }
+}
+
 const status: Command = {
   name: 'VARVE.BACKUP STATUS',
   arity: 2,
@@ -80,14 +97,20 @@ const status: Command = {
   serve: ({ server }) =>
     server.backups === undefined
       ? noBackups
-      : textValue(JSON.stringify({ ...server.backups.status, archive: server.engineStats()?.archive }))
+      : textValue(
+          JSON.stringify({
+            ...server.backups.status,
+            archive: server.engineStats()?.archive,
+            lastBase: server.backups.bases.last
+          })
+        )
 }
 
 export const backupCommands: readonly Command[] = [
   bgsave,
   save,
   lastsave,
-  container({ name: 'VARVE.BACKUP', group: 'varve', summary: 'Backups of this server.' }, [start, status])
+  container({ name: 'VARVE.BACKUP', group: 'varve', summary: 'Backups of this server.' }, [start, base, status])
 ]
 
 /** The fields of INFO that backup scripts for Redis read. */

@@ -55,6 +55,7 @@ function archiveFields(archive: ArchiveStats | undefined): Fields {
     ['archive_sequence', archive.sequence],
     ['archive_failures', archive.failures],
     ['archive_gaps', archive.gaps],
+    ['archive_losses', archive.losses ?? 0],
     ['archive_last_base_time', Math.floor((archive.lastBaseMs ?? 0) / 1000)]
   ]
 }

@@ -5,7 +5,7 @@ import { byId, count, period, setText, size } from './shared.js'
 const lagMsMax = 60_000
 
 const stateTexts = {
-  starting: 'The archive has not answered yet.',
+  starting: 'The archive has not answered yet, or waits for a base backup.',
   ok: 'The archive is in use.',
   failing: 'Uploads to the archive fail.',
   conflict: 'The archive has another writer, so this node uploads nothing.',

@@ -20,7 +20,7 @@ export function exposeBackups(to: Exposition, status: BackupStatus): void {
 const archiveStates: readonly ArchiveState[] = ['starting', 'ok', 'failing', 'conflict', 'standby']
 
 export function exposeArchive(to: Exposition, archive: ArchiveStats): void {
-  const { lagMs, failures, gaps, chunks, bases, bytes, lastBaseMs = 0 } = archive
+  const { lagMs, failures, gaps, losses = 0, chunks, bases, bytes, lastBaseMs = 0 } = archive
   const states = archiveStates.map((state) => ({ labels: { state }, value: state === archive.state ? 1 : 0 }))
   to.gauge('varve_archive_state', '1 for the state of the uploads to the archive.', states)
   to.gauge(
@@ -30,6 +30,7 @@ export function exposeArchive(to: Exposition, archive: ArchiveStats): void {
   )
   to.counter('varve_archive_failures_total', 'Uploads that failed.', failures)
   to.counter('varve_archive_gaps_total', 'How often the log was removed before it was uploaded.', gaps)
+  to.counter('varve_archive_losses_total', 'How often an object was found missing, truncated or cold.', losses)
   to.counter('varve_archive_chunks_total', 'Uploaded chunks of the log.', chunks)
   to.counter('varve_archive_bases_total', 'Uploaded base backups.', bases)
   to.counter('varve_archive_uploaded_bytes_total', 'The size of the uploaded chunks and base backups.', bytes)

@@ -19,7 +19,14 @@ export interface MockObject {
   bytes: Buffer
   modifiedMs?: number
   etag?: string
+  storageClass?: string
+  /** The cold tier of an object in INTELLIGENT_TIERING. A listing does not show it. */
+  accessTier?: 'ARCHIVE_ACCESS' | 'DEEP_ARCHIVE_ACCESS'
+  /** A temporary copy of an object in GLACIER or DEEP_ARCHIVE can be read. Its class stays. */
+  isRetrieved?: boolean
 }
+
+type Uploaded = Required<Pick<MockObject, 'bytes' | 'modifiedMs' | 'etag'>>
 
 const md5 = (bytes: Buffer): Buffer => createHash('md5').update(bytes).digest()
 const etagOf = (bytes: Buffer): string => `"${md5(bytes).toString('hex')}"`
@@ -45,7 +52,7 @@ class Store {
   /** For each page of a listing, the delete markers that S3 would have had to pass. */
   readonly passedMarkers: string[][] = []
   /** The unfinished multipart uploads. */
-  readonly uploads = new Map<string, { key: string; parts: Map<number, Required<MockObject>> }>()
+  readonly uploads = new Map<string, { key: string; parts: Map<number, Uploaded> }>()
   readonly requests: MockRequest[] = []
   readonly accounts = new Map<string, { secretAccessKey: string; sessionToken?: string }>([
     [credentials.accessKeyId, credentials]
@@ -130,14 +137,18 @@ class Store {
     return { status: 200, headers: { etag: object.etag } }
   }
 
-  #objectOf(bytes: Buffer, etag = etagOf(bytes)): Required<MockObject> {
+  #objectOf(bytes: Buffer, etag = etagOf(bytes)): Uploaded {
     return { bytes, etag, modifiedMs: Math.floor(this.#nowMs() / 1000) * 1000 }
   }
 
   #get({ key, headers }: MockRequest): Reply {
     const object = this.objects.get(key)
     if (object === undefined) return errorReply(404, 'NoSuchKey')
-    const { bytes, etag = etagOf(bytes) } = object
+    const { bytes, etag = etagOf(bytes), storageClass = '', accessTier, isRetrieved } = object
+    if (accessTier !== undefined || (['GLACIER', 'DEEP_ARCHIVE'].includes(storageClass) && !isRetrieved)) {
+      const more = field('StorageClass', storageClass) + (accessTier ? field('AccessTier', accessTier) : '')
+      return errorReply(403, 'InvalidObjectState', 'Refused.', more)
+    }
     const [, first, last] = /^bytes=(\d+)-(\d+)$/.exec(headers.range ?? '')?.map(Number) ?? []
     if (first === undefined || last === undefined) return { status: 200, headers: { etag }, body: bytes }
     if (first >= bytes.length) return errorReply(416, 'InvalidRange')
@@ -159,9 +170,9 @@ class Store {
     const page = left.slice(0, this.pageSize)
     const entries = page.map((name) => {
       if (folderEnd(name) > 0) return `<CommonPrefixes>${field('Prefix', name)}</CommonPrefixes>`
-      const { bytes, modifiedMs = 0 } = this.objects.get(name) as MockObject
+      const { bytes, modifiedMs = 0, storageClass = 'STANDARD' } = this.objects.get(name) as MockObject
       const modified = field('LastModified', new Date(modifiedMs).toISOString())
-      return `<Contents>${field('Key', name)}${modified}${field('Size', bytes.length)}</Contents>`
+      return `<Contents>${field('Key', name)}${modified}${field('Size', bytes.length)}${field('StorageClass', storageClass)}</Contents>`
     })
     const isTruncated = page.length < left.length
     const isPassed = (marker: string): boolean => {

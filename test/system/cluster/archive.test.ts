@@ -161,6 +161,10 @@ test('the archive follows a server that becomes a cluster, loses a member, is re
   expect(first.said).not.toContain('archive-restoring')
   await answers(cluster, 'SET', 'cluster', '1').toBe('OK')
   await uploaded(cluster)
+  for (const { port } of cluster.nodes) {
+    const base = () => run(['backup', '--archive', '--host', '127.0.0.1', '--port', String(port)])
+    await expect.poll(base, patiently).toMatchObject({ code: 0 })
+  }
 
   const survivor = await cluster.leader()
   await Promise.all(cluster.nodes.map((node) => cluster.kill(node)))

@@ -4,6 +4,7 @@
 
 import { createHash } from 'node:crypto'
 import { type Chunks, grouped, sizeOf } from '../chunks.ts'
+import { coldCode, coldError } from '../cold.ts'
 import {
   bucketError,
   type Call,
@@ -38,9 +39,12 @@ export class S3Store implements ObjectStore {
     this.#prefix = prefix
   }
 
-  async read(name: string, offset: number, call: Call): Promise<Range | undefined> {
-    const headers = { range: `bytes=${offset}-${offset + partBytes - 1}` }
-    const read = (reply: HttpReply, code?: string) => (code === 'NoSuchKey' ? null : rangeOf(reply, offset))
+  async read(name: string, offset: number, call: Call, bytesMax = partBytes): Promise<Range | undefined> {
+    const headers = { range: `bytes=${offset}-${offset + bytesMax - 1}` }
+    const read = (reply: HttpReply, code?: string) => {
+      if (code === coldCode) throw coldError(`${this.#url}/${name}`, coldClassOf(bodyText(reply)))
+      return code === 'NoSuchKey' ? null : rangeOf(reply, offset)
+    }
     return (await this.#client.request({ method: 'GET', key: this.#prefix + name, headers, read }, call)) ?? undefined
   }
 
@@ -129,6 +133,14 @@ function rangeOf({ status, headers, body: chunks }: HttpReply, offset: number): 
   return isExpected ? { chunks, objectBytes: Number(size), tag } : undefined
 }
 
+const coldClassOf = (error: string): string =>
+  ['StorageClass', 'AccessTier'].flatMap((name) => fieldOf(error, name)?.match(/^\w{1,40}$/) ?? []).join(' with ')
+
+function storageClassOf(listed: string): { readonly storageClass?: string } {
+  const storageClass = fieldOf(listed, 'StorageClass') ?? 'STANDARD'
+  return storageClass === 'STANDARD' ? {} : { storageClass }
+}
+
 type Listing = Omit<Page, 'next'> & { readonly nextToken: string | undefined }
 
 function listingOf(reply: HttpReply, prefix: string, token: string | undefined): Listing | undefined {
@@ -141,7 +153,8 @@ function listingOf(reply: HttpReply, prefix: string, token: string | undefined):
   const objects = elementsOf(xml, 'Contents').map((one) => ({
     name: fieldOf(one, 'Key') ?? '',
     bytes: Number(fieldOf(one, 'Size')),
-    modifiedMs: Date.parse(fieldOf(one, 'LastModified') ?? '')
+    modifiedMs: Date.parse(fieldOf(one, 'LastModified') ?? ''),
+    ...storageClassOf(one)
   }))
   const folders = elementsOf(xml, 'CommonPrefixes').map((one) => fieldOf(one, 'Prefix') ?? '')
   if (objects.some(({ name, bytes, modifiedMs }) => !name.startsWith(prefix) || Number.isNaN(bytes + modifiedMs))) {

@@ -64,8 +64,12 @@ export class BucketFiles implements RepositoryFiles {
   }
 
   async *list(folder: string, after?: string): AsyncGenerator<StoredFile> {
-    for await (const { name, bytes } of this.#bucket.list(folder, { ...this.#options, after }))
-      yield { name: `${folder}/${name}`, bytes }
+    for await (const { name, bytes, storageClass } of this.#bucket.list(folder, { ...this.#options, after }))
+      yield { name: `${folder}/${name}`, bytes, storageClass }
+  }
+
+  refuseCold({ name, storageClass }: StoredFile): Promise<void> {
+    return this.#bucket.refuseCold(name, storageClass, this.#options)
   }
 
   read(name: string): Promise<Buffer | undefined> {

@@ -13,6 +13,7 @@ export type Access = 'list' | 'read' | 'add' | 'remove'
 export interface StoredFile {
   readonly name: string
   readonly bytes: number
+  readonly storageClass?: string | undefined
 }
 
 export interface RepositoryFiles {
@@ -23,6 +24,8 @@ export interface RepositoryFiles {
   placeOf(name: string): string
   /** `after` is a name within the folder. */
   list(folder: string, after?: string): AsyncIterable<StoredFile>
+  /** Rejects if a listed file is cold (buckets/cold.ts). */
+  refuseCold?(file: StoredFile): Promise<void>
   /** This and the next call return undefined if the file is missing. */
   read(name: string): Promise<Buffer | undefined>
   /** Reads a whole file, and writes it to `copy` if that is given. */

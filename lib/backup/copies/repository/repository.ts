@@ -16,6 +16,7 @@ import type { TableFile } from '../../../engine/tree/version.ts'
 import { type BucketOptions, parseLocation } from '../../../options/bucket.ts'
 import { Bucket, openBucket } from '../../buckets/bucket.ts'
 import { gather } from '../../buckets/chunks.ts'
+import { isCold } from '../../buckets/cold.ts'
 import { type Cancellation, checkPath, type Progress } from '../cancellation.ts'
 import { type Catalogue, type CataloguedTable, decodeCatalogue, encodeCatalogue, idText } from '../catalogue.ts'
 import type { CopySource } from '../source.ts'
@@ -34,11 +35,14 @@ export type Listed = StoredFile & { readonly id: number } & (
   )
 
 export const storedName = ({ id }: TableFile): string => `tables/${idText(id)}.sst`
-const catalogueName = (id: number): string => `backups/${String(id).padStart(6, '0')}.catalogue`
+export const catalogueName = (id: number): string => `backups/${String(id).padStart(6, '0')}.catalogue`
 /** Other files may belong to another program that uses the same prefix. */
 const removablePattern = /^tables\/[\da-f]{32}\.sst(\.tmp)?$|^backups\/\d+\.catalogue\.tmp$/
-/** Other errors do not prove that a catalogue is damaged. */
 const unreadableCodes = ['VARVE_CORRUPTION', 'VARVE_UNSUPPORTED', 'VARVE_TOO_LARGE', 'VARVE_ENCRYPTION_KEY']
+
+/** Whether the fault is that of one stored file. Other errors prove nothing about the file. */
+export const isUnreadable = (error: unknown): error is VarveError =>
+  error instanceof VarveError && (unreadableCodes.includes(error.code) || isCold(error))
 
 /** `what` is the name of the call. */
 export function checkDestination(what: string, dest: unknown): void {
@@ -104,7 +108,7 @@ export class BackupRepository {
         if (bytes !== undefined)
           listed.push({ ...file, id, catalogue: decodeCatalogue(this.#files.placeOf(file.name), bytes) })
       } catch (error) {
-        if (!(error instanceof VarveError && unreadableCodes.includes(error.code))) throw error
+        if (!isUnreadable(error)) throw error
         listed.push({ ...file, id, error })
       }
     }
@@ -130,10 +134,17 @@ export class BackupRepository {
     return false
   }
 
-  /** Returns a function that tells whether a table was stored with its full size at the time of this call. */
-  async storedTables(): Promise<(table: TableFile) => boolean> {
-    const sizes = new Map((await gather(this.#files.list('tables'))).map(({ name, bytes }) => [name, bytes]))
-    return (table) => sizes.get(storedName(table)) === table.fileBytes
+  /** Lists the tables. The returned function tells why a restore could not use one of them, or gives undefined. */
+  async tableFaults(): Promise<(table: TableFile) => Promise<VarveError | 'missing' | undefined>> {
+    const stored = new Map((await gather(this.#files.list('tables'))).map((file) => [file.name, file]))
+    return async (table) => {
+      const file = stored.get(storedName(table))
+      if (file?.bytes !== table.fileBytes) return 'missing'
+      return this.#files.refuseCold?.(file).then(
+        () => undefined,
+        (error: VarveError) => (isCold(error) ? error : Promise.reject(error))
+      )
+    }
   }
 
   /** Copies a table of the database, and returns its checksum. `known` is the checksum in an earlier catalogue. */
@@ -148,10 +159,13 @@ export class BackupRepository {
   /** Adds a backup, and resolves when it is durable. Returns false if another writer has taken its id. */
   async add(catalogue: Catalogue): Promise<boolean> {
     // A lease does not stop the lifecycle rules of a bucket, and runs out unnoticed on a suspended machine.
-    const isStored = await this.storedTables()
-    const lost = catalogue.tables.find(({ table }) => !isStored(table))
-    if (lost !== undefined)
-      throw damaged('A table was removed during the backup', this.#files.placeOf(storedName(lost.table)))
+    const faultOf = await this.tableFaults()
+    for (const { table } of catalogue.tables) {
+      const fault = await faultOf(table)
+      if (fault === 'missing')
+        throw damaged('A table was removed during the backup', this.#files.placeOf(storedName(table)))
+      if (fault !== undefined) throw fault
+    }
     return this.#files.addCatalogue(catalogueName(catalogue.id), encodeCatalogue(catalogue))
   }
 

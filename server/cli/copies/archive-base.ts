@@ -1,0 +1,88 @@
+// `varve backup --archive`: lets the writer of an archive make a base backup at once.
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { ArchiveStats, Backup } from '../../../lib/index.ts'
+import type { BaseOutcome } from '../../backup/base-requests.ts'
+import { type ClientFlags, targetOf, withTarget } from '../connection/address.ts'
+import { textIn } from '../connection/replies.ts'
+import { withServerOrShards } from '../connection/shards.ts'
+import type { Target, Wire } from '../connection/wire.ts'
+import { databaseExit } from '../local/database-errors.ts'
+import { isShared, openBeside } from '../local/sharing.ts'
+import { exit, exitCodes } from '../terminal/exit.ts'
+import { Progress } from '../terminal/progress.ts'
+
+export interface MadeBase extends Backup {
+  readonly url: string
+}
+
+type OnStats = (archive: ArchiveStats | undefined) => void
+
+const pollMs = 100
+
+/** Without `dir`, it asks the server of the flags, or each of its shards. */
+export async function makeBases(
+  dir: string | undefined,
+  flags: ClientFlags,
+  isFull: boolean
+): Promise<MadeBase | { readonly shards: readonly MadeBase[] }> {
+  const progress = new Progress('base backup')
+  const onStats: OnStats = (archive) => {
+    if (archive?.baseProgress !== undefined) progress.update({ ...archive.baseProgress, isBytes: true })
+  }
+  try {
+    if (dir !== undefined) return await atOwner(dir, isFull, onStats)
+    return await withServerOrShards<MadeBase | { shards: MadeBase[] }>(
+      flags,
+      (wire) => atLeader(wire, () => targetOf(flags), isFull, onStats),
+      async (wires) => {
+        const shards = []
+        for (const { shard, target, wire } of wires)
+          shards.push({ name: shard.name, ...(await atLeader(wire, async () => target, isFull, onStats)) })
+        return { shards }
+      }
+    )
+  } finally {
+    progress.end()
+  }
+}
+
+async function atOwner(dir: string, isFull: boolean, onStats: OnStats): Promise<MadeBase> {
+  if (!isShared(dir)) {
+    throw exit(
+      exitCodes.failed,
+      `Only the writer of an archive makes its base backups, and no process has opened ${dir} with the option shared. Name a server with --host or --port, or call db.backupToArchive() in the program.`
+    )
+  }
+  try {
+    await using db = await openBeside(dir, { createIfMissing: false })
+    const timer = setInterval(() => onStats(db.stats().archive), pollMs)
+    const made = await db.backupToArchive({ incremental: !isFull }).finally(() => clearInterval(timer))
+    return { ...made, url: db.stats().archive?.url ?? '' }
+  } catch (error) {
+    throw databaseExit(error)
+  }
+}
+
+const statusAt = async (wire: Wire): Promise<{ archive?: ArchiveStats; lastBase?: BaseOutcome }> =>
+  JSON.parse(textIn(await wire.call('VARVE.BACKUP', 'STATUS')) ?? '')
+
+async function atLeader(wire: Wire, own: () => Promise<Target>, isFull: boolean, onStats: OnStats): Promise<MadeBase> {
+  if ((await statusAt(wire)).archive?.state !== 'standby') return atServer(wire, isFull, onStats)
+  const info = textIn(await wire.call('INFO', 'replication')) ?? ''
+  const [, host, port] = /^master_host:(\S+)\s+master_port:(\d+)/m.exec(info) ?? []
+  const target = await own()
+  // A Unix socket does not tell whether the leader needs TLS for the password. The server then refuses the request.
+  if (host === undefined || target.socket !== undefined) return atServer(wire, isFull, onStats)
+  return withTarget({ ...target, host, port: Number(port) }, (leader) => atServer(leader, isFull, onStats))
+}
+
+async function atServer(wire: Wire, isFull: boolean, onStats: OnStats): Promise<MadeBase> {
+  const run = Number(await wire.call('VARVE.BACKUP', 'BASE', ...(isFull ? ['FULL'] : [])))
+  for (; ; await sleep(pollMs)) {
+    const { archive, lastBase } = await statusAt(wire)
+    onStats(archive)
+    if (lastBase === undefined || lastBase.run < run) continue
+    if (lastBase.backup !== undefined) return { ...lastBase.backup, url: archive?.url ?? '' }
+    throw exit(exitCodes.failed, `The base backup in ${archive?.url} failed: ${lastBase.error}`)
+  }
+}
