@@ -41,6 +41,7 @@ const awaitedObjectsMax = 1000
 /** A log that has outgrown the data gets a new base only from this size and age on. */
 const outgrown = { bytesMin: 64 << 20, ageMsMin: 60_000 } as const
 const pruneIntervalMs = 3_600_000
+const idlePruneIntervalMs = 86_400_000
 const backoff: Backoff = { firstMs: 1_000, mostMs: 60_000 }
 /** For a bucket that damages each new base, too. */
 const healingBackoff: Backoff = { firstMs: 60_000, mostMs: 3_600_000 }
@@ -60,6 +61,8 @@ export class Bases {
   #waiting: { readonly index: number; readonly resume: () => void } | undefined
   #failuresInRow = 0
   #retryAtMs = 0
+  /** The last log object at the last scheduled pruning, and whether the pruning before had the same. */
+  #prunedAt: { readonly number: number; readonly isRepeated: boolean } | undefined
   #pruneAtMs = timers.monotonicMs() + pruneIntervalMs
 
   constructor(context: BasesContext) {
@@ -93,8 +96,16 @@ export class Bases {
     if (isRequested || this.#isDue(tail) || (isAwaited && tail.number - tail.announced >= awaitedObjectsMax)) {
       const id = await uploader.announce(chain)
       if (id !== undefined) this.#start(chain, this.#make(chain, id, requests))
-    } else if (timers.monotonicMs() >= this.#pruneAtMs || this.error !== undefined)
+    } else if (this.#isPruningDue(tail) || this.error !== undefined) {
+      this.#prunedAt = { number: tail.number, isRepeated: this.#prunedAt?.number === tail.number }
       this.#start(chain, this.#prune(chain))
+    }
+  }
+
+  // Pruning reads every catalogue. Moments stop ageing an hour after the last upload, so later runs find only leftovers.
+  #isPruningDue({ number }: Link): boolean {
+    const isIdle = this.#prunedAt?.number === number && this.#prunedAt.isRepeated
+    return timers.monotonicMs() >= this.#pruneAtMs + (isIdle ? idlePruneIntervalMs - pruneIntervalMs : 0)
   }
 
   #isDue({ number, announced, announcedMs, logBytes }: Link): boolean {
