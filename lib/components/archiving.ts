@@ -20,7 +20,9 @@ export function startArchiver(
     queueMicrotask(() => components.emit(event, detail))
   }
   const bucketAt = (url: string) => openBucket(url, settings, environmentOf)
-  const source = { ...copySourceOf(components), clock: components.time.local }
-  components.archiver = new Archiver({ settings, bucketAt, local: new LocalLog(components), source, emit })
+  const local = new LocalLog(components)
+  const source = { ...copySourceOf(components), clock: local.dates.now }
+  components.time.onRecord = local.dates.noteRecord
+  components.archiver = new Archiver({ settings, bucketAt, local, source, emit })
   components.log.onFlush = components.archiver.noteFlush
 }

@@ -289,7 +289,7 @@ export class Components {
       budget: budgetOf(settings),
       refusal: this.#isMember ? memberRefusal() : undefined
     }
-    return { engine, tree, log, scheduler, idleMaintenance, health, turn, clock: time.now, emit, ...rules }
+    return { engine, tree, log, scheduler, idleMaintenance, health, turn, clock: time.stamp, emit, ...rules }
   }
 
   #spacesContext(): SpacesContext {

@@ -193,7 +193,7 @@ export class Member {
   }
 
   /** Only with the option `archive`. */
-  get archiver(): Pick<Archiver, 'lead' | 'locate'> | undefined {
+  get archiver(): Pick<Archiver, 'lead' | 'locate' | 'useClock'> | undefined {
     return this.#components.archiver
   }
 

@@ -1,6 +1,7 @@
 // Archive: the two parts of an archive, for the calls that read or prune it.
 
 import { pathToFileURL } from 'node:url'
+import type native from '#native'
 import { isUrl } from '../../base/urls.ts'
 import type { Disk } from '../../disk/fs.ts'
 import type { BucketOptions } from '../../options/bucket.ts'
@@ -11,6 +12,7 @@ import { Chain } from './chain.ts'
 
 export interface Archive {
   readonly chain: Chain
+  readonly executor: native.Executor
   readonly repository: BackupRepository
 }
 
@@ -26,7 +28,7 @@ export async function withArchive<Result>(
   const bucket = openBucket(isUrl(place) ? place : pathToFileURL(place).href, options)
   try {
     return await withRepository(disk, bucket, 'read', { signal }, (repository) =>
-      use({ chain: new Chain(bucket, signal), repository })
+      use({ chain: new Chain(bucket, signal), repository, executor: disk.executor })
     )
   } catch (error) {
     throw cancellation.reason(error)

@@ -124,10 +124,17 @@ export class Archiver {
     bucket.close()
   }
 
+  /** Gives a member the clock of its cluster, which returns undefined while it is not known. */
+  useClock(clock: () => number | undefined): void {
+    this.#context.local.dates.restart(clock)
+  }
+
   /** Tells a member of a cluster whether it leads. Only the leader uploads. */
   lead(isLeading: boolean): void {
     if (this.#isClosed || isLeading === this.#isLeading) return
     this.#isLeading = isLeading
+    // A follower may apply an entry long after its date.
+    if (isLeading) this.#context.local.dates.restart()
     this.#role.abort()
     this.#role = new AbortController()
     this.#roundError = undefined

@@ -13,7 +13,7 @@ import type { CopySource } from '../copies/source.ts'
 import type { Chain } from './chain.ts'
 import type { LocalLog } from './local-log.ts'
 import type { Link } from './log-object.ts'
-import { pruneBefore } from './prune.ts'
+import { pruneOlder } from './prune.ts'
 import type { ArchiveStats } from './types.ts'
 import type { Uploader } from './uploader.ts'
 
@@ -63,6 +63,8 @@ export class Bases {
   #retryAtMs = 0
   /** The last log object at the last scheduled pruning, and whether the pruning before had the same. */
   #prunedAt: { readonly number: number; readonly isRepeated: boolean } | undefined
+  /** The end of the chain, and since when it is known. */
+  #seen = { number: 0, atMs: 0 }
   #pruneAtMs = timers.monotonicMs() + pruneIntervalMs
 
   constructor(context: BasesContext) {
@@ -86,6 +88,7 @@ export class Bases {
   async tend(chain: Chain, isAwaited: boolean, requests: readonly BaseRequest[]): Promise<void> {
     const { uploader } = this.#context
     const tail = uploader.tail as Link
+    if (tail.number !== this.#seen.number) this.#seen = { number: tail.number, atMs: timers.monotonicMs() }
     if (uploader.base > 0 && uploader.base === tail.announced) this.newestMs = tail.announcedMs
     if (this.#waiting !== undefined && tail.last.index >= this.#waiting.index) this.#waiting.resume()
     if (uploader.damage === undefined) this.#healings = 0
@@ -108,11 +111,14 @@ export class Bases {
     return timers.monotonicMs() >= this.#pruneAtMs + (isIdle ? idlePruneIntervalMs - pruneIntervalMs : 0)
   }
 
-  #isDue({ number, announced, announcedMs, logBytes }: Link): boolean {
+  #isDue(tail: Link): boolean {
+    const { number, announced, announcedMs, logBytes } = tail
     const { uploader, local, source, settings } = this.#context
     if (!uploader.isCovered || uploader.base < Math.max(1, announced)) return true
+    // The age of the last base is unknown then. The announcement also tells the archive of the setback.
+    if (local.dates.isSetBack(tail)) return true
     if (logBytes === 0) return false
-    const ageMs = source.clock() - announcedMs
+    const ageMs = Math.abs(source.clock() - announcedMs)
     if (ageMs >= settings.baseIntervalMs || number - announced >= logObjectsMax) return true
     return ageMs >= outgrown.ageMsMin && logBytes > outgrown.bytesMin && logBytes > bytesOf(local.version.levels.flat())
   }
@@ -163,10 +169,12 @@ export class Bases {
 
   async #prune(chain: Chain): Promise<void> {
     const { source, settings, uploader } = this.#context
-    // A local clock that has jumped ahead must not remove all earlier moments.
-    const nowMs = Math.min(source.clock(), (await chain.receivedMs(uploader.tail?.number ?? 1)) + pruneIntervalMs)
+    const { number, atMs } = this.#seen
+    const idleMs = Math.min(timers.monotonicMs() - atMs, pruneIntervalMs)
+    const storeMs = (await chain.receivedMs(number)) + idleMs
+    const present = { storeMs, writerMs: source.clock(), jumps: uploader.tail?.clock?.jumps ?? [] }
     await withRepository(source.outside, chain.bucket, 'remove', { signal: chain.signal }, (repository) =>
-      pruneBefore({ chain, repository }, nowMs - settings.keepMs, nowMs)
+      pruneOlder({ chain, repository, executor: source.outside.executor }, settings.keepMs, present)
     )
     this.#pruneAtMs = timers.monotonicMs() + pruneIntervalMs
   }

@@ -5,7 +5,7 @@ import { isUrl } from '../../base/urls.ts'
 import { join } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { bucketOptionNames, parseLocation } from '../../options/bucket.ts'
-import { realEnvironment, settingsOf } from '../../options/options.ts'
+import { realEnvironment } from '../../options/options.ts'
 import { gather } from '../buckets/chunks.ts'
 import {
   type BackupInfo,
@@ -139,7 +139,7 @@ export function pruneAny(dest: string, options: PruneOptions): Promise<Pruned> {
     dispatch(disk, dest, options, {
       what: 'The pruning',
       plain: (place) => pruneBackupsIn(place, options, realEnvironment),
-      archive: (archive) => pruneArchive(archive, options, settingsOf().clock())
+      archive: (archive) => pruneArchive(archive, options)
     })
   )
 }

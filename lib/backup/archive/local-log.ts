@@ -9,6 +9,7 @@ import type { Log } from '../../engine/log/log.ts'
 import { isInHistory, type Lineage, pointAt } from '../../engine/tree/lineage.ts'
 import type { LsmTree } from '../../engine/tree/lsm-tree.ts'
 import { type FlushedState, type Version, withoutMembership } from '../../engine/tree/version.ts'
+import { Dates } from './dates.ts'
 import { headerBytesMax, type Link, type LogObjectHeader, type Position } from './log-object.ts'
 
 export interface LocalLogContext {
@@ -16,7 +17,8 @@ export interface LocalLogContext {
   readonly log: Log
   readonly tree: Pick<LsmTree, 'version'>
   readonly history: Pick<History, 'lineage' | 'start' | 'locate'>
-  readonly writer: { readonly failure: Error | undefined }
+  readonly writer: { readonly failure: Error | undefined; readonly isWriting: boolean }
+  readonly settings: { readonly clock: () => number }
   position(): FlushedState
   poison(error: Error): Error
 }
@@ -26,9 +28,17 @@ const logObjectBytes = 16 << 20
 
 export class LocalLog {
   readonly #context: LocalLogContext
+  readonly dates: Dates
 
   constructor(context: LocalLogContext) {
+    const { settings, writer } = context
     this.#context = context
+    this.dates = new Dates({
+      clock: () => Math.floor(settings.clock()),
+      end: () => this.end,
+      isWriting: () => writer.isWriting,
+      isMember: this.isMember
+    })
   }
 
   get version(): Version {

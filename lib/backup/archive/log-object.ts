@@ -39,6 +39,46 @@ export interface LogSize {
   readonly bytes: number
 }
 
+/** After the write with this sequence, the writer's clock has jumped. The log object `number` has first listed that. */
+export interface Jump {
+  readonly number: number
+  readonly sequence: number
+  readonly fromMs: number
+  readonly toMs: number
+}
+
+/** What the writers have noted about their clocks (dates.ts). */
+export interface ClockNotes {
+  /** `last.index` when the notes were made. Version 0.3.0 makes none, but copies them from the previous header. */
+  readonly index: number
+  /** The date of the last write, or the date to which the clock was set back since. */
+  readonly lastMs: number
+  /** The last known reading of the clock before the next write. */
+  readonly readMs: number
+  /** The latest log object with a setback, or with records whose times are not their dates; 0 if there is none. */
+  readonly irregular: number
+  /** The latest jumps of all timelines, and the log object that lists those before them, or 0. */
+  readonly jumps: readonly Jump[]
+  readonly earlier: number
+}
+
+/** The records from this sequence to the next range. Without `dates`, their own times are their dates. */
+export interface DateRange {
+  readonly after: number
+  readonly dates?: readonly [firstMs: number, lastMs: number]
+}
+
+export interface PackedFacts {
+  readonly firstIndex: number
+  readonly bodyCrc: number
+  readonly contentsCrc: number
+  /**
+   * Three numbers for each DateRange: `after` and `firstMs` as differences from the range before, and
+   * `lastMs - firstMs`, or -1 if it has no dates.
+   */
+  readonly dates?: readonly number[]
+}
+
 export interface LogObjectHeader {
   readonly number: number
   /** The CRC-32C of the previous header's JSON; 0 in the first log object. */
@@ -63,7 +103,8 @@ export interface LogObjectHeader {
   readonly logSize?: LogSize | undefined
   readonly allowsCollections: boolean
   readonly last: Position
-  readonly records?: { readonly firstIndex: number; readonly bodyCrc: number; readonly contentsCrc: number } | undefined
+  readonly records?: PackedFacts | undefined
+  readonly clock?: ClockNotes
 }
 
 /** A header with the checksum that the next log object names. */
@@ -83,6 +124,36 @@ export const headerBytesMax: number = 12 << 10
 export function following(link: Link, kind: LogObjectHeader['kind'], createdMs: number): LogObjectHeader {
   const { checksum, records: _, ...rest } = link
   return { ...rest, number: link.number + 1, previous: checksum, kind, createdMs: Math.floor(createdMs) }
+}
+
+/** Where the notes are missing or outdated, the time of the last record stands in for the dates. */
+export function clockOf({ clock, last }: LogObjectHeader): ClockNotes {
+  if (clock?.index === last.index) return clock
+  return { irregular: 0, jumps: [], earlier: 0, ...clock, index: last.index, lastMs: last.timeMs, readMs: last.timeMs }
+}
+
+export function encodeDates(ranges: readonly DateRange[]): number[] {
+  const numbers: number[] = []
+  let [sequence, dateMs] = [0, 0]
+  for (const { after, dates } of ranges) {
+    const [firstMs, lastMs] = dates ?? [dateMs, dateMs - 1]
+    numbers.push(after - sequence, firstMs - dateMs, lastMs - firstMs)
+    sequence = after
+    dateMs = firstMs
+  }
+  return numbers
+}
+
+export function datesOf({ records }: LogObjectHeader): DateRange[] {
+  const numbers = records?.dates ?? []
+  const ranges: DateRange[] = []
+  for (let at = 0, after = 0, firstMs = 0; at < numbers.length; at += 3) {
+    const [sequences = 0, passedMs = 0, widthMs = -1] = numbers.slice(at, at + 3)
+    after += sequences
+    firstMs += passedMs
+    ranges.push(widthMs < 0 ? { after } : { after, dates: [firstMs, firstMs + widthMs] })
+  }
+  return ranges
 }
 
 /** `packed` has `headerBytesMax` free bytes before the body, so that the body is not copied. */
@@ -129,12 +200,23 @@ function parsed(json: Buffer): Partial<LogObjectHeader> & { readonly format?: un
 
 const isId = (value: unknown): boolean => typeof value === 'string' && /^[\w-]{1,32}$/.test(value)
 /** The latest time that a Date can have. */
-const timeMsMax = 8.64e15
+export const timeMsMax = 8.64e15
+
+const isUpTo = (most: number, ...values: unknown[]): boolean =>
+  values.every((value) => isCount(value) && (value as number) <= most)
+
+const areClockNotes = (clock: Partial<ClockNotes> | null, number: number): boolean =>
+  Array.isArray(clock?.jumps) &&
+  isCount(clock.index) &&
+  isUpTo(timeMsMax, clock.lastMs, clock.readMs) &&
+  isUpTo(number, clock.irregular) &&
+  isUpTo(number - 1, clock.earlier) &&
+  clock.jumps.every(
+    (jump) => isUpTo(number, jump?.number) && isCount(jump.sequence) && isUpTo(timeMsMax, jump.fromMs, jump.toMs)
+  )
 
 function isHeader(header: Partial<LogObjectHeader>): header is LogObjectHeader {
   const { number = 0, kind, lineage, stretch, last, records, logSize } = header
-  const isUpTo = (most: number, ...values: unknown[]): boolean =>
-    values.every((value) => isCount(value) && (value as number) <= most)
   return (
     kinds.some((known) => known === kind) &&
     [number, header.series, header.logBytes, stretch?.sequence, last?.index, last?.term, last?.sequence].every(
@@ -147,6 +229,8 @@ function isHeader(header: Partial<LogObjectHeader>): header is LogObjectHeader {
       ? isCount(records?.firstIndex) && isUpTo(0xffff_ffff, records?.bodyCrc, records?.contentsCrc)
       : records === undefined) &&
     (logSize === undefined || (isUpTo(number, logSize?.first, logSize?.last) && isCount(logSize.bytes))) &&
+    (header.clock === undefined || areClockNotes(header.clock, number)) &&
+    (records?.dates === undefined || (Array.isArray(records.dates) && records.dates.every(Number.isSafeInteger))) &&
     typeof header.allowsCollections === 'boolean' &&
     isId(header.database) &&
     isId(lineage?.line) &&

@@ -2,11 +2,13 @@
 // interruption leaves no base without its log, and the next call removes the rest.
 
 import { invalid } from '../../base/errors.ts'
+import { gather } from '../buckets/chunks.ts'
 import { type Pruned, type PruneOptions, toPrune } from '../copies/backups.ts'
 import type { Listed } from '../copies/repository/repository.ts'
 import type { Archive } from './archive.ts'
 import { type Chain, logObjectName, requestsMax } from './chain.ts'
-import type { Link } from './log-object.ts'
+import { largeJumpMs, sizeOf } from './jumps.ts'
+import type { Jump, Link } from './log-object.ts'
 
 /**
  * A replaced writer notices that by the name of its next log object. After this time it has read the chain's end
@@ -14,18 +16,34 @@ import type { Link } from './log-object.ts'
  */
 const fenceMs = 1_800_000
 
-/** Keeps every moment from this time on. */
-export async function pruneBefore(archive: Archive, timeMs: number, nowMs: number): Promise<void> {
+/** The time by the clocks of the store and of the writer, and the latest jumps of the writer's clock. */
+export interface Present {
+  readonly storeMs: number
+  readonly writerMs: number
+  readonly jumps: readonly Jump[]
+}
+
+/** Keeps every moment of the last `keepMs`. A base has to be old by both clocks, because one of them may be wrong. */
+export async function pruneOlder(archive: Archive, keepMs: number, present: Present): Promise<void> {
+  const { bucket, signal } = archive.chain
+  const { storeMs, writerMs } = present
   const listed = await archive.repository.list()
-  // If a clock went back, an old date may follow a kept one.
-  const kept = listed.find(({ catalogue }) => catalogue !== undefined && catalogue.createdMs > timeMs)
-  const needed = listed.findLast(({ id, catalogue }) => catalogue !== undefined && (kept === undefined || id < kept.id))
-  if (needed !== undefined) await remove(archive, listed.slice(0, listed.indexOf(needed)), needed.id, nowMs)
+  const objects = await gather(bucket.list('backups', { signal }))
+  const received = new Map(objects.map(({ name, modifiedMs }) => [`backups/${name}`, modifiedMs]))
+  // The times of files usually come from the writer's clock, and jump with it.
+  const jumps = present.jumps.filter((jump) => bucket.url.startsWith('file:') && Math.abs(sizeOf(jump)) >= largeJumpMs)
+  const needed = listed.findLast(({ id, name, catalogue }) => {
+    if (catalogue === undefined) return false
+    const skippedMs = jumps.reduce((sum, jump) => sum + (jump.number > id ? sizeOf(jump) : 0), 0)
+    const ageMs = writerMs - catalogue.createdMs - Math.max(0, skippedMs)
+    return Math.max(0, Math.min(ageMs, storeMs - (received.get(name) ?? storeMs))) >= keepMs
+  })
+  if (needed !== undefined) await remove(archive, listed.slice(0, listed.indexOf(needed)), needed.id, storeMs)
 }
 
 /** `pruneBackups` for an archive. */
-export async function pruneArchive(archive: Archive, options: PruneOptions, nowMs: number): Promise<Pruned> {
-  const { repository } = archive
+export async function pruneArchive(archive: Archive, options: PruneOptions): Promise<Pruned> {
+  const { chain, repository } = archive
   const listed = await repository.list()
   const gone = toPrune(repository.place, listed, options)
   if (gone.includes(listed.findLast(({ error }) => error === undefined) as Listed)) {
@@ -34,18 +52,20 @@ export async function pruneArchive(archive: Archive, options: PruneOptions, nowM
     )
   }
   const oldest = listed.find((one) => !gone.includes(one))
-  return remove(archive, gone, oldest === listed[0] ? 0 : (oldest?.id ?? 0), nowMs)
+  const storeMs = await chain.receivedMs((await chain.findEnd()).number)
+  return remove(archive, gone, oldest === listed[0] ? 0 : (oldest?.id ?? 0), storeMs)
 }
 
 async function remove(
   { chain, repository }: Archive,
   gone: readonly Listed[],
   firstKept: number,
-  nowMs: number
+  storeMs: number
 ): Promise<Pruned> {
   const { value: newest } = await chain.stretches(firstKept).next()
   const kept: Link | undefined = newest?.link
-  const isFenced = kept !== undefined && kept.series > 1 && nowMs - kept.stretch.timeMs < fenceMs
+  const start = kept !== undefined && kept.series > 1 ? kept.stretch.number : 0
+  const isFenced = start > 0 && (await chain.has(start)) && storeMs - (await chain.receivedMs(start)) < fenceMs
   // The oldest base shows where the log begins.
   const first = (await chain.firstNumber()) ?? firstKept
   for (const one of gone) await repository.remove(one)

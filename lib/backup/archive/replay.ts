@@ -2,7 +2,6 @@
 // level 0. So a restore has no log of its own, and becomes valid with its manifest like any other copy.
 
 import native from '#native'
-import { toVarveError, VarveError } from '../../base/errors.ts'
 import { outcome } from '../../disk/jobs.ts'
 import { flushFacts } from '../../engine/compaction/flusher.ts'
 import { Layout } from '../../engine/compaction/layout.ts'
@@ -14,35 +13,16 @@ import type { Progress } from '../copies/cancellation.ts'
 import { versionOf } from '../copies/catalogue.ts'
 import type { Target } from '../copies/target.ts'
 import type { Chain, ListedObject } from './chain.ts'
-import type { Link, LogObject, Position } from './log-object.ts'
+import type { Link, LogObject } from './log-object.ts'
+import { checkUndated } from './periods.ts'
 import type { Moment, Route } from './spans.ts'
+import { unpack } from './unpack.ts'
 
 const memtableBytes = 64 << 20
 
 export function checkFollows(chain: Chain, link: Link, before: Link | undefined): void {
   if (before === undefined || link.previous === before.checksum) return
   throw chain.damage(link.number, 'does not continue the log object before it')
-}
-
-/**
- * Applies the records of a log object after a position and up to a moment. Without a memtable they are only checked.
- */
-export async function unpack(
-  chain: Chain,
-  executor: native.Executor,
-  { link, body }: LogObject,
-  after: Position,
-  { timeMs = Number.MAX_SAFE_INTEGER, sequence = Number.MAX_SAFE_INTEGER }: Moment = {},
-  memtable?: native.Memtable
-): Promise<native.UnpackedRecords> {
-  const request = { ...after, bodyCrc: link.records?.bodyCrc ?? 0, sequenceMax: sequence, timeMsMax: timeMs, memtable }
-  const unpacked = await outcome(native.unpackRecords(executor, body, request)).catch((cause: unknown) => {
-    const error = toVarveError(cause)
-    const isDamage = error instanceof VarveError && ['VARVE_CORRUPTION', 'VARVE_TOO_LARGE'].includes(error.code)
-    throw isDamage ? chain.damage(link.number, `is damaged: ${error.message}`) : error
-  })
-  if (unpacked.isAtLimit || unpacked.last.index === Math.max(after.index, link.last.index)) return unpacked
-  throw chain.damage(link.number, 'has other records than its header states')
 }
 
 export interface ReplayContext {
@@ -96,7 +76,7 @@ class ReplayedState {
     const { link } = object
     const { flushed } = this.#version
     // The timelines before the span are replayed to their ends, whatever their clocks said.
-    const moment = link.number < route.span.firstNumber ? {} : this.#context.moment
+    const moment = link.number < route.span.firstNumber ? {} : (route.moment ?? this.#context.moment)
     if (link.kind === 'gap') throw chain.damage(link.number, 'marks a gap that later log objects do not state')
     // The position of a base may lack the last entries if they have no operations.
     const moves = link.kind === 'start' || (link.number === route.base.id && link.last.index > flushed.index)
@@ -104,6 +84,8 @@ class ReplayedState {
       link.kind === 'records'
         ? await unpack(chain, target.disk.executor, object, flushed, moment, this.#memtable)
         : { last: moves ? link.last : flushed, isAtLimit: false }
+    if (isAtLimit && moment.timeMs !== undefined)
+      await checkUndated(chain, link, route.span.lastNumber, { timeMs: moment.timeMs, sequence: last.sequence })
     // A catalogue does not name the lineage of a cluster, and the log objects below a base do not know its session.
     const isBelowBase = link.last.index < last.index
     const { line, sessions } = link.lineage

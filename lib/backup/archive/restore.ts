@@ -55,6 +55,6 @@ export async function restoreRoute(
   await target.finish(version, random(16))
   const tables = version.levels.flat()
   const { sequence, timeMs } = version.flushed
-  const reached = { sequence, timeMs: Math.max(timeMs, span.first.timeMs), series: span.series }
+  const reached = { sequence, timeMs: route.timeMs ?? Math.max(timeMs, span.first.timeMs), series: span.series }
   return { id: base.id, tables: tables.length, bytes: bytesOf(tables), ...reached }
 }

@@ -1,11 +1,13 @@
 // Finds the spans of an archive that can be restored, and the base and log objects that lead to a moment in them. It
 // reads the catalogues and one log object of each stretch, so it does not notice damage of the other objects.
 
-import { VarveError } from '../../base/errors.ts'
+import { isCorruption, VarveError } from '../../base/errors.ts'
 import { emptyVersion } from '../../engine/tree/version.ts'
 import type { Catalogue } from '../copies/catalogue.ts'
 import type { Archive } from './archive.ts'
-import type { Link } from './log-object.ts'
+import { isReversed, isSetback, jumpsUpTo } from './jumps.ts'
+import { clockOf, type Jump, type Link } from './log-object.ts'
+import { checkNotSkipped, checkShown, dateOf, type Found, findIn, uncertainTime } from './periods.ts'
 import type { ArchiveMoment, ArchiveSpan } from './types.ts'
 
 export interface Span extends ArchiveSpan {
@@ -15,6 +17,8 @@ export interface Span extends ArchiveSpan {
   readonly lastNumber: number
   /** The archive knows of no other state than `last` until this time. */
   readonly untilMs: number
+  /** The last readable log object of its stretch. */
+  readonly link: Link
 }
 
 /** Without either field, the newest moment. */
@@ -25,9 +29,17 @@ export interface Route {
   readonly base: Catalogue
   /** The moment is reached in this log object or before it. */
   readonly lastNumber: number
+  /** If the times of the records are not their dates: the moment as a sequence, and its date. */
+  readonly moment?: Moment
+  readonly timeMs?: number | undefined
 }
 
 const emptyBase: Catalogue = { id: 0, createdMs: 0, database: '', flushed: emptyVersion.flushed, tables: [] }
+
+/** Whether the times of the records and bases may differ from their dates, or from their order. */
+const isIrregular = ({ link }: Pick<Span, 'link'>): boolean => clockOf(link).irregular >= link.stretch.number
+
+const oldestOf = ({ bases, firstNumber }: Span): number => Math.max(firstNumber, bases[0]?.id ?? 0)
 
 /** The newest span comes first. A base with a damaged catalogue is passed over if an earlier one serves too. */
 export async function* spansOf({ chain, repository }: Archive): AsyncGenerator<Span> {
@@ -37,7 +49,7 @@ export async function* spansOf({ chain, repository }: Archive): AsyncGenerator<S
   for await (const { link, lastNumber } of chain.stretches((await chain.findEnd()).number)) {
     const { series, stretch } = link
     const momentOf = ({ timeMs, sequence }: ArchiveMoment) => ({ timeMs: Math.max(timeMs, stretch.timeMs), sequence })
-    const place = { series, firstNumber: stretch.number, lastNumber }
+    const place = { series, firstNumber: stretch.number, lastNumber, link }
     const bases = all.filter(({ id }) => id >= link.basesFrom && id <= lastNumber)
     // If a gap has followed while a base was uploaded, that base is a span of one moment.
     const newest = bases.at(-1)
@@ -48,6 +60,11 @@ export async function* spansOf({ chain, repository }: Archive): AsyncGenerator<S
     const [oldest] = bases
     if (oldest !== undefined) {
       const [first, last] = [momentOf(oldest.id < stretch.number ? stretch : oldest.flushed), momentOf(link.last)]
+      if (isIrregular(place)) {
+        const { lastMs, readMs } = clockOf(link)
+        last.timeMs = Math.max(lastMs, Math.min(stretch.timeMs, readMs))
+        first.timeMs = Math.min(first.timeMs, last.timeMs, Math.max(oldest.createdMs, stretch.timeMs))
+      }
       const endMs = next?.series === series ? 0 : (next?.stretch.timeMs ?? Number.POSITIVE_INFINITY)
       yield { ...place, first, last, bases, untilMs: Math.max(endMs, last.timeMs) }
     }
@@ -62,23 +79,82 @@ function contains({ first, last, untilMs }: Span, { timeMs = Number.POSITIVE_INF
   return timeMs >= first.timeMs && timeMs <= untilMs
 }
 
+function routeIn(span: Span, moment: Moment): Route {
+  const { timeMs = Number.POSITIVE_INFINITY, sequence = Number.POSITIVE_INFINITY } = moment
+  const at = span.bases.findLastIndex(
+    ({ id, flushed }) => id < span.firstNumber || (flushed.timeMs <= timeMs && flushed.sequence <= sequence)
+  )
+  // The next base is beyond the moment. The log had reached it when the base after it was announced.
+  return { span, base: span.bases[at] as Catalogue, lastNumber: span.bases[at + 2]?.id ?? span.lastNumber }
+}
+
 /** Rejects if no span has the moment. An older span never stands in for the newest state. */
 export async function routeTo(archive: Archive, moment: Moment): Promise<Route> {
-  const { timeMs = Number.POSITIVE_INFINITY, sequence = Number.POSITIVE_INFINITY } = moment
+  if (moment.timeMs !== undefined) return routeToTime(archive, moment.timeMs)
   const others: Span[] = []
   for await (const span of spansOf(archive)) {
     others.unshift(span)
     if (!contains(span, moment)) continue
-    const at = span.bases.findLastIndex(
-      ({ id, flushed }) => id < span.firstNumber || (flushed.timeMs <= timeMs && flushed.sequence <= sequence)
+    const route = routeIn(span, moment)
+    if (!isIrregular(span)) return route
+    if (moment.sequence === undefined) return { ...route, timeMs: span.last.timeMs }
+    // The search also reads log objects that the restore does not need.
+    const timeMs = await dateOf(archive.chain, oldestOf(span), span.link.number, moment.sequence).catch((error) =>
+      isCorruption(error) ? undefined : Promise.reject(error)
     )
-    // The next base is beyond the moment. The log had reached it when the base after it was announced.
-    return { span, base: span.bases[at] as Catalogue, lastNumber: span.bases[at + 2]?.id ?? span.lastNumber }
+    return { ...route, timeMs }
   }
   throw (
     (isNewest(moment) && (await archive.repository.list()).at(-1)?.error) ||
     notRestorable(archive.repository.place, moment, others)
   )
+}
+
+/** Also rejects if the time may mean several states. */
+async function routeToTime(archive: Archive, timeMs: number): Promise<Route> {
+  const { chain, repository } = archive
+  const spans: Span[] = []
+  const states: (Found & { readonly span: Span })[] = []
+  const jumps: Jump[] = []
+  for await (const span of spansOf(archive)) {
+    if (spans.unshift(span) === 1) await checkShown(chain, span.link, timeMs)
+    // A timeline of version 0.3.0 does not pass the list on.
+    if (!jumps.some(({ number }) => number <= span.lastNumber)) jumps.unshift(...(await jumpsUpTo(chain, span.link)))
+    const bounds = jumps.filter((jump) => isSetback(jump) || isReversed(jump, jumps))
+    const near = bounds.filter(({ number }) => number <= span.lastNumber + 1)
+    const mayRepeat = near.some((jump) => isSetback(jump) && timeMs <= jump.fromMs)
+    const isSteady = !mayRepeat && !isIrregular(span) && near.every(({ number }) => number <= span.firstNumber)
+    if (!isSteady || states.length > 0) {
+      states.unshift(...(await statesIn(archive, span, near, timeMs)).map((state) => ({ ...state, span })))
+    } else if (contains(span, { timeMs })) return routeIn(span, { timeMs })
+    if (states.length > 0 && !mayRepeat) break
+  }
+  const state = states.at(-1)
+  if (state === undefined) {
+    checkNotSkipped(chain, jumps, timeMs)
+    throw notRestorable(repository.place, { timeMs }, spans)
+  }
+  const { span, sequence } = state
+  if (states.some((other) => other.sequence !== sequence || other.sequenceMax !== sequence))
+    throw uncertainTime(chain, timeMs, states)
+  return { ...routeIn(span, { sequence }), moment: { sequence }, timeMs: state.timeMs }
+}
+
+/** The state of a time in each period of a span. `bounds` are the jumps that end periods, up to the next stretch. */
+async function statesIn(archive: Archive, span: Span, bounds: readonly Jump[], timeMs: number): Promise<Found[]> {
+  const { first, last, link, lastNumber, untilMs } = span
+  if (first.sequence > link.last.sequence) return timeMs === untilMs ? [{ ...last, sequenceMax: last.sequence }] : []
+  const next = bounds.find(({ number }) => number > lastNumber)
+  const isGap = next !== undefined && (await archive.chain.read(next.number)).link.kind === 'gap'
+  const close = { number: lastNumber + 1, sequence: last.sequence, fromMs: next && !isGap ? next.fromMs : untilMs }
+  const inner = bounds.filter(({ number }) => number > span.firstNumber && number <= lastNumber)
+  const search = { ...archive, timeMs, oldest: oldestOf(span), lastNumber }
+  const states: Found[] = []
+  for (const [at, begin] of [{ ...link.stretch, toMs: link.stretch.timeMs }, ...inner].entries()) {
+    const found = await findIn({ begin, end: inner[at] ?? close }, search)
+    if (found !== undefined && found.sequenceMax >= first.sequence) states.push(found)
+  }
+  return states
 }
 
 const namedSpansMax = 5

@@ -15,6 +15,7 @@ import { catalogueName, isUnreadable } from '../copies/repository/repository.ts'
 import { Audit, stampOf } from './audit.ts'
 import type { Chain } from './chain.ts'
 import { checkSuccessor, conflict, startOf } from './fencing.ts'
+import { Lag } from './lag.ts'
 import type { LocalLog } from './local-log.ts'
 import { following, type Link, type LogObjectHeader, type LogSize, type Position } from './log-object.ts'
 
@@ -59,13 +60,12 @@ export class Uploader {
   #audited: { readonly number: number; readonly base: number } | undefined
   #damage: VarveError | undefined
   #restorable: Position | undefined
-  /** No write that a restore would lack is older than this. */
-  #pendingSinceMs: number
+  readonly #lag: Lag
 
   constructor(context: UploaderContext) {
     this.#context = context
     this.#openedMs = context.clock()
-    this.#pendingSinceMs = this.#openedMs
+    this.#lag = new Lag(context.local.end)
   }
 
   get tail(): Link | undefined {
@@ -113,13 +113,9 @@ export class Uploader {
     return this.#restorable
   }
 
-  /** Each call that finds nothing pending makes later results more exact. */
+  /** Each call makes later results more exact. */
   measureLagMs(): number {
-    const { local, clock } = this.#context
-    const [{ index, sequence }, done] = [local.end, this.#restorable]
-    const nowMs = clock()
-    if (done !== undefined && (done.index >= index || done.sequence >= sequence)) this.#pendingSinceMs = nowMs
-    return Math.max(0, nowMs - this.#pendingSinceMs)
+    return this.#lag.measureMs(this.#context.local.end, this.#restorable)
   }
 
   noteBase(number: number): void {
@@ -132,7 +128,6 @@ export class Uploader {
     this.#context.local.keepFrom(tail.last.index + 1)
     if (!this.isCovered) return
     this.#restorable = tail.last
-    this.#pendingSinceMs = Math.max(this.#pendingSinceMs, tail.last.timeMs)
   }
 
   /** For a member that does not lead: releases the records that the leader has uploaded. */
@@ -154,7 +149,8 @@ export class Uploader {
     const database = await identity()
     if (tail !== undefined && this.#tail !== undefined) throw conflict(chain, 'replaced')
     if (tail !== undefined) await checkSuccessor(chain, tail, local, database)
-    return this.#append(chain, await startOf(tail, local, { database, openedMs: this.#openedMs, nowMs: clock() }))
+    const start = await startOf(tail, local, { database, openedMs: this.#openedMs, nowMs: clock() })
+    return this.#append(chain, start, undefined, tail)
   }
 
   async #readEnd(chain: Chain): Promise<Link | undefined> {
@@ -267,11 +263,12 @@ export class Uploader {
     const tail = this.#tail as Link
     const [firstIndex, { lastIndex }] = [tail.last.index + 1, local]
     if (firstIndex > lastIndex) return true
+    this.measureLagMs()
     await local.sync(lastIndex)
     const packed = await local.pack(firstIndex, lastIndex)
     if (packed === undefined) return this.#skip(chain, tail)
     const { bytes, last, bodyCrc, contentsCrc, contentsBytes, firstTimeMs } = packed
-    if (this.isCovered) this.#pendingSinceMs = firstTimeMs
+    if (this.isCovered) this.#lag.noteOldest(firstIndex, this.#openedMs - firstTimeMs)
     const header = {
       ...following(tail, 'records', clock()),
       ...local.describe(tail.last.sequence, last),
@@ -304,11 +301,11 @@ export class Uploader {
     return (await this.#append(chain, announcement)) ? header.number : undefined
   }
 
-  async #append(chain: Chain, header: LogObjectHeader, packed?: Buffer): Promise<boolean> {
+  async #append(chain: Chain, header: LogObjectHeader, packed?: Buffer, before = this.#tail): Promise<boolean> {
     const checkedMs = this.#checkedMs
     this.#checkedMs = undefined
     const logSize = this.#logSize
-    const created = await chain.create({ ...header, logSize }, packed)
+    const created = await chain.create(this.#context.local.dates.addTo({ ...header, logSize }, before), packed)
     if (created === undefined) return false
     if (logSize?.last === header.number - 1)
       this.#logSize = { ...logSize, last: header.number, bytes: logSize.bytes + created.bytes.length }

@@ -7,7 +7,8 @@ import { isUnreadable } from '../copies/repository/repository.ts'
 import type { Archive } from './archive.ts'
 import { bytesOfObjects, logObjectName } from './chain.ts'
 import type { Link } from './log-object.ts'
-import { checkFollows, unpack } from './replay.ts'
+import { checkFollows } from './replay.ts'
+import { unpack } from './unpack.ts'
 
 export async function verifyArchive(
   { chain, repository }: Archive,

@@ -8,6 +8,8 @@ export class Time {
   #lastMs: number
   /** The time for ages and timers. In a member it follows the local clock, which `now` does not. */
   readonly local: () => number
+  /** Called before a record is written or applied. `dateMs` is the reading of the local clock that its time is from. */
+  onRecord: ((timeMs: number, dateMs?: number) => void) | undefined = undefined
 
   /** `lastMs`: the time of the newest record. */
   constructor(clock: () => number, lastMs: number, isMember = false) {
@@ -31,6 +33,14 @@ export class Time {
   /** An entry with this time was applied, so the clock must not be behind it. */
   reach(timeMs: number): void {
     if (timeMs > this.#lastMs) this.#lastMs = timeMs
+  }
+
+  /** `now` for a new record. */
+  readonly stamp = (): number => {
+    const dateMs = Math.floor(this.#clock())
+    this.reach(dateMs)
+    this.onRecord?.(this.#lastMs, dateMs)
+    return this.#lastMs
   }
 
   /** Whole milliseconds since 1970. */

@@ -183,6 +183,7 @@ export class Applier {
       assert(visible === next.sequence, `entry ${next.index} ends at sequence ${visible}, not ${next.sequence}`)
       return bytes
     })
+    time.onRecord?.(next.timeMs)
     this.#position = membership === undefined ? next : { ...next, membership }
     time.reach(next.timeMs)
     idleMaintenance.noteWrite()

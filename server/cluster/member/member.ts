@@ -166,6 +166,7 @@ export class ClusterMember implements Store {
     this.#expiries = member.logsExpiries ? new LeaderExpiries(this) : undefined
     // With an empty entry, all members can remove expired data although nothing is written.
     member.database.on('time-wanted', () => time.advance(time.nowMs()))
+    member.archiver?.useClock(() => (time.isSet ? time.clientMs() : undefined))
   }
 
   #handlePeerMessages(): void {

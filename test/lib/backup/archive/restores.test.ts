@@ -133,7 +133,11 @@ test('pruning keeps each moment of keepMs, and always the newest one', async () 
   const world = await archiveWorld({ baseIntervalMs: 1, keepMs: 2500 })
   const { url, bucket, time } = world
   world.s3.pageSize = 3
-  await writeInSessions(world, scratch(), 'abcde')
+  const path = scratch()
+  for (const key of 'abcde') {
+    world.s3.skewMs += 5000
+    await writeInSessions(world, path, key)
+  }
   expect(await world.keysAt({ time: time.nowMs - 2500 })).toEqual(['a', 'b'])
   expect((await failureOf(() => world.keysAt({ sequence: 1 }))).code).toBe('VARVE_NOT_FOUND')
   const bases = await backups(url, bucket)

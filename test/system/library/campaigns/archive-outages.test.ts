@@ -45,11 +45,12 @@ test.each(['down', 'hang', 503, 'lost-reply'] as const)(
       world.time.nowMs += 15_000
       held.advance(15_000)
     }
+    expect(statsOf(db).lagMs).toBe(300_000)
     await until(
       () => world.errors.length > 0,
       () => held.advance(15_000)
     )
-    expect(statsOf(db)).toMatchObject({ state: 'failing', lagMs: 300_000, sequence: 1 })
+    expect(statsOf(db)).toMatchObject({ state: 'failing', sequence: 1 })
     world.s3.fault = undefined
     held.advance(30_000)
     await untilCaughtUp(db, held)
@@ -78,6 +79,7 @@ test('the log that is not uploaded survives flushes and restarts, and is removed
 })
 
 test('the log takes a bounded part of the disk, and a gap leads to a new base', async () => {
+  const held = holdTime()
   const world = await archiveWorld()
   const fs = native.memoryFileSystem()
   atEnd(() => native.release(fs))
@@ -88,6 +90,7 @@ test('the log takes a bounded part of the disk, and a gap leads to a new base', 
   world.s3.fault = denied
   for (let i = 0; i < 100; i++) {
     world.time.nowMs += 3000
+    held.advance(1)
     await db.put('during', value)
     if (i % 4 === 0) await db.flush()
     expect(db.stats().log.bytes).toBeLessThan(1.5 * 2 ** 20)
@@ -96,7 +99,7 @@ test('the log takes a bounded part of the disk, and a gap leads to a new base', 
   world.s3.fault = ({ key }) => (key.includes('/tables/') ? denied : undefined)
   await expect(db.flushArchive()).rejects.toMatchObject({ code: 'VARVE_BUCKET' })
   expect(statsOf(db)).toMatchObject({ state: 'failing', gaps: 1, sequence: 1 })
-  expect(statsOf(db).lagMs).toBeGreaterThanOrEqual(297_000)
+  expect(statsOf(db).lagMs).toBe(100)
   world.s3.fault = undefined
   await world.write(db, 'later')
   expect(world.codes()).toContain('VARVE_HISTORY_GONE')
