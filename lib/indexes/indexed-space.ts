@@ -2,6 +2,7 @@
 // declared in this process. A write then marks it as incomplete, and its next declaration builds it again. An index by
 // field is declared from its record: by a writer when it opens the database, by a reader at the first use.
 
+import { noop } from '../base/empty.ts'
 import { invalid, VarveError } from '../base/errors.ts'
 import { nearest } from '../base/nearest.ts'
 import type { Batch } from '../bytes/batch.ts'
@@ -17,6 +18,7 @@ import {
   hasMark,
   type IndexRecord,
   isBuiltFor,
+  isStoredAsUnique,
   putNewIndex,
   readRecords,
   recordsNow
@@ -32,8 +34,9 @@ const disagrees = 'it disagrees with a sample of the entries'
 
 /** Keeps the declared indexes of a shared database, whose owner builds and maintains them. */
 export interface Declarations {
-  declare(space: KnownSpace, definition: Definition): LiveIndex
+  declare(space: KnownSpace, definition: Definition, isDeclared: boolean): LiveIndex
   of(space: KnownSpace): LiveIndex[]
+  pendingOf(space: KnownSpace): string[]
   drop(space: KnownSpace, name: string): Promise<void>
 }
 
@@ -44,6 +47,8 @@ export class IndexedSpace implements Derived {
   readonly space: KnownSpace
   readonly #records = new Map<string, IndexRecord>()
   readonly #live = new Map<string, LiveIndex>()
+  /** The undeclared indexes by function that a put has passed. */
+  readonly #passed = new WeakSet<IndexRecord>()
   readonly #shared: Declarations | undefined
 
   private constructor(context: Context, space: KnownSpace) {
@@ -82,9 +87,19 @@ export class IndexedSpace implements Derived {
     const ids = new Set(records.map(({ id }) => id))
     for (const indexed of IndexedSpace.#all(context)) {
       for (const { id, name } of indexed.#records.values()) if (!ids.has(id)) indexed.#remove(name)
-      for (const live of indexed.#live.values()) live.follow()
     }
     IndexedSpace.#addAll(context, records)
+    for (const indexed of IndexedSpace.#all(context)) for (const live of indexed.#live.values()) indexed.#follow(live)
+  }
+
+  // The declaration of a reader works again when the writer has built the same index again.
+  #follow(live: LiveIndex): void {
+    const record = this.recordFor(live.definition)
+    if (record?.id === live.record.id) live.follow()
+    else if (record !== undefined && hasMark(this.store, record.id, 'complete')) {
+      live.adopt(record)
+      if (!agreesWithIndex(live, live.isOrphanFree)) live.failure = droppedIndexError(record.name)
+    }
   }
 
   static #addAll(context: IndexContext, records: readonly IndexRecord[]): void {
@@ -104,14 +119,13 @@ export class IndexedSpace implements Derived {
   #remove(name: string): void {
     const live = this.#live.get(name)
     if (live !== undefined) live.failure ??= droppedIndexError(name)
-    this.#live.delete(name)
+    if (this.store.isWriter || live?.isDeclared !== true) this.#live.delete(name)
     this.#records.delete(name)
-    if (this.#records.size === 0) this.space.owner.setDerived(this.space, undefined)
+    if (this.#records.size + this.#live.size === 0) this.space.owner.setDerived(this.space, undefined)
   }
 
   names(): string[] {
-    const declared = this.#shared?.of(this.space).filter(({ failure }) => failure === undefined) ?? []
-    return [...new Set([...this.#records.keys(), ...declared.map(({ record }) => record.name)])].sort()
+    return [...new Set([...this.#records.keys(), ...(this.#shared?.pendingOf(this.space) ?? [])])].sort()
   }
 
   /** The record of an index, if it was built for this declaration. */
@@ -120,14 +134,22 @@ export class IndexedSpace implements Derived {
     return record !== undefined && isBuiltFor(record, fingerprint) ? record : undefined
   }
 
+  /** Whether each write updates the index of this declaration, or notices that its build has failed. */
+  maintains(declared: Pick<Definition, 'name' | 'fingerprint'>): boolean {
+    const record = this.recordFor(declared)
+    return record !== undefined && (record.definition !== undefined || this.#live.has(record.name))
+  }
+
   /** Returns a declared index, or a stored index by field. */
   named(name: string): LiveIndex {
     const live = this.#live.get(name) ?? this.#shared?.of(this.space).find(({ record }) => record.name === name)
     const stored = this.#records.get(name)?.definition
     if (live !== undefined && (live.failure === undefined || stored === undefined)) return live
+    // The stored index must not answer in place of another one that the program has declared.
+    if (live?.isDeclared === true && this.recordFor(live.definition) === undefined) return live
     if (stored !== undefined) {
       const { fields, ...options } = stored
-      return this.declare(new Definition(name, fields, options, fieldEncodings))
+      return this.declare(new Definition(name, fields, options, fieldEncodings), live?.isDeclared === true)
     }
     const meant = this.#records.has(name) ? undefined : nearest(String(name), this.#records.keys())
     const hint = meant === undefined ? '' : ` Did you mean '${meant}'?`
@@ -143,9 +165,15 @@ export class IndexedSpace implements Derived {
     }
   }
 
-  declare(definition: Definition): LiveIndex {
+  /** `isDeclared`: false if the definition comes from the record, and not from the program. */
+  declare(definition: Definition, isDeclared = true): LiveIndex {
+    const live = this.#shared?.declare(this.space, definition, isDeclared) ?? this.#declare(definition)
+    live.isDeclared ||= isDeclared
+    return live
+  }
+
+  #declare(definition: Definition): LiveIndex {
     const { store, space } = this
-    if (this.#shared !== undefined) return this.#shared.declare(space, definition)
     const { name, fingerprint } = definition
     const record = this.#records.get(name)
     const known = this.#live.get(name)
@@ -178,7 +206,8 @@ export class IndexedSpace implements Derived {
     checkMayBuild(store.context, name, reason)
     const old = this.#records.get(name)
     const options = { unique: isUnique, ...(version === undefined ? {} : { version }) }
-    const stored = fields === undefined ? {} : { definition: { fields, ...options } }
+    const stored =
+      fields === undefined ? (isUnique ? { unique: isUnique } : {}) : { definition: { fields, ...options } }
     const record = { id: 0, space: space.name, spaceId: space.id, name, fingerprint, ...stored }
     const { isWritten, done } = store.writeNow((batch, into) => {
       into(space)
@@ -232,10 +261,28 @@ export class IndexedSpace implements Derived {
         live.apply(effect, batch)
         if (live.failure === undefined) continue
       }
-      if (!context.acceptsAllWrites && operations.some(({ type }) => type === 'put'))
-        this.#checkUnmaintained(record, live)
+      if (operations.some(({ type }) => type === 'put')) {
+        if (live === undefined && record.definition === undefined) this.#warnOnce(record)
+        else if (!context.acceptsAllWrites) this.#checkUnmaintained(record, live)
+      }
       if (hasMark(this.store, record.id, 'complete')) deleteMark(batch, record.id, 'complete')
     }
+  }
+
+  #warnOnce(record: IndexRecord): void {
+    const { store, space } = this
+    if (this.#passed.has(record)) return
+    const isUnique = isStoredAsUnique(store, record)
+    // The batch is derived again after the fetches.
+    if ((store.fetches?.length ?? 0) > 0) return
+    this.#passed.add(record)
+    if (!isUnique) return
+    const place = space.name === '' ? 'the default space' : `the space '${space.name}'`
+    const text = `The unique index '${record.name}' of ${place} does not check the writes, because this process has not declared its function. Its next declaration reports any duplicates. Declare it before the first write, use an index by field, or drop it.`
+    // Listeners must not run inside the write.
+    Promise.resolve()
+      .then(() => warn(store.context, record.name, text))
+      .catch(noop)
   }
 
   // A unique index whose build has failed cannot recognise a duplicate, so it refuses puts.
@@ -261,6 +308,14 @@ export const droppedIndexError = (name: string): VarveError =>
     'VARVE_CLOSED',
     `The index '${name}' was dropped or replaced. Call index('${name}', …) again to get the present one.`
   )
+
+// A server has a log of its own, to which it writes the events.
+function warn(context: IndexContext, name: string, text: string): void {
+  const { logger } = context.settings
+  if (context.acceptsAllWrites) report(context, `maintaining the index '${name}'`, invalid(text))
+  else if (logger === undefined) process.emitWarning(`varve: ${text}`)
+  else logger.warn(`varve: ${text}`)
+}
 
 function checkMayBuild({ settings }: IndexContext, name: string, reason: string): void {
   if (settings.attach) {

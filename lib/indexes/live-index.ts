@@ -17,14 +17,22 @@ import { report, Steps } from './steps.ts'
 import type { IndexStore } from './store.ts'
 import type { Target } from './target.ts'
 
+/** How an index of a shared database recovers from an error. */
+interface Retry {
+  mayPass(error: unknown): boolean
+  again(): Promise<void>
+}
+
 export class LiveIndex implements Target {
   readonly store: IndexStore
   readonly space: KnownSpace
-  /** The record and the readers change only in `awaitOwner`. */
+  /** The record and the readers change only in `adopt`. */
   record: IndexRecord
   indexReader: Reader
   spaceReader: Reader
   definition: Definition
+  /** false if the program has only used the name of a stored index by field. */
+  isDeclared = false
   /** Settles when the build has ended. */
   built: Promise<void> = Promise.resolve()
   isComplete = true
@@ -38,6 +46,8 @@ export class LiveIndex implements Target {
   readonly #steps: Steps
   #ready: Promise<void> | undefined
   #hasReported = false
+  /** Is set while the index is suspended. */
+  #retry: Retry | undefined
   /** Only for an index that another thread or process maintains. */
   #isMarkedOrphanFree = true
 
@@ -61,11 +71,23 @@ export class LiveIndex implements Target {
     return this.#orphanGc.isDone && this.#isMarkedOrphanFree
   }
 
+  /** Whether `built` has rejected because of another process. */
+  get isSuspended(): boolean {
+    return this.#retry !== undefined
+  }
+
+  /** `built`, but a suspended index asks the owner again. */
+  whenBuilt(): Promise<void> {
+    if (this.#retry !== undefined && this.failure === undefined) this.#await(this.#retry.again(), this.#retry)
+    return this.built
+  }
+
   /** `built`, but it also rejects if a unique index has duplicates. */
   get ready(): Promise<void> {
+    const built = this.whenBuilt()
     if (this.#ready === undefined) {
       this.#hasReported = false
-      this.#ready = this.built.then(() => this.#checkDuplicates())
+      this.#ready = built.then(() => this.#checkDuplicates())
       this.#ready.catch(noop)
     }
     return this.#ready
@@ -115,7 +137,7 @@ export class LiveIndex implements Target {
     else
       this.failure ??= new VarveError(
         'VARVE_CLOSED',
-        `The index '${name}' is outdated: the writer has not declared it. Declare it there and await index.ready, then call refresh() and index('${name}', …) here.`
+        `The index '${name}' is outdated: the writer has not declared it. Declare it there and await index.ready, then call refresh() here.`
       )
   }
 
@@ -139,29 +161,36 @@ export class LiveIndex implements Target {
   /** Starts the build after `begun`, the write of the record. */
   build(begun: Promise<void>): void {
     this.#await(begun.then(() => this.#build()))
-  }
-
-  /** In a shared database: lets reads wait for `building`, which passes the record of the complete index to `use`. */
-  awaitOwner(building: (use: (record: IndexRecord) => void) => Promise<void>): void {
-    this.#await(
-      building((record) => {
-        this.record = record
-        this.indexReader = this.store.reader(record.id)
-        this.spaceReader = this.store.reader(record.spaceId)
-        this.isComplete = true
-        this.follow()
-      })
-    )
-  }
-
-  #await(built: Promise<void>): void {
-    this.isComplete = false
-    this.#ready = undefined
-    this.built = built
-    this.built.catch((error) => {
-      if (error !== this.refusal) this.failure ??= toVarveError(error)
-    })
     this.#reportFailure()
+  }
+
+  /** In a shared database: lets reads wait for `building`, which calls `adopt`. */
+  awaitOwner(building: Promise<void>, retry: Retry): void {
+    this.#await(building, retry)
+    this.#reportFailure()
+  }
+
+  /** Continues with a complete index that another thread or process has built for this declaration. */
+  adopt(record: IndexRecord): void {
+    // A `ready` that has not waited for this build concerns the former index.
+    if (this.isComplete) this.#ready = undefined
+    this.record = record
+    this.indexReader = this.store.reader(record.id)
+    this.spaceReader = this.store.reader(record.spaceId)
+    this.isComplete = true
+    this.failure = undefined
+    this.follow()
+  }
+
+  #await(built: Promise<void>, retry?: Retry): void {
+    this.isComplete = false
+    this.#ready = this.#retry = undefined
+    this.built = built
+    built.catch((error) => {
+      if (built !== this.built || error === this.refusal) return
+      if (retry?.mayPass(error) === true) this.#retry = retry
+      else this.failure ??= toVarveError(error)
+    })
   }
 
   async #build(): Promise<void> {

@@ -139,7 +139,10 @@ export async function* scan(
     if (condition === undefined || reading.isInTransaction) {
       const part = { space, span, reverse, snapshot, values: condition !== undefined }
       const tracked = reading.track(part)
-      for await (const page of store.pages(part)) yield candidatesIn(page, condition, tracked)
+      for await (const page of store.pages(part)) {
+        reading.checkIndexes()
+        yield candidatesIn(page, condition, tracked)
+      }
       tracked?.end()
       continue
     }
@@ -147,6 +150,7 @@ export async function* scan(
     for (let passed = 0; ; ) {
       const limit = Math.min(aheadEntriesMax, Math.max(1, wanted(), passed >> 1))
       const { entries, isLast } = await pageAhead(condition.live, { span, reverse, snapshot, limit, asText })
+      reading.checkIndexes()
       yield entries.map((entry) => candidateOf(entry, condition))
       if (isLast) break
       passed += entries.length

@@ -46,6 +46,7 @@ export class Reading {
   /** Created for the first value that was not read ahead. */
   #reader: Reader | undefined
   readonly #ownsSnapshot: boolean
+  readonly #indexes: readonly { readonly live: LiveIndex; readonly id: number }[]
 
   /** Without a snapshot in the options, it reads the state at the call, or at the end of the last build. */
   static async open(scope: Scope, indexes: readonly LiveIndex[], options: ReadingOptions): Promise<Reading> {
@@ -56,15 +57,26 @@ export class Reading {
     const given = transaction?.attempt.snapshot ?? options.snapshot
     const own = transaction?.attempt.pendingOf(space).copy()
     if (given === undefined && space.blocked !== undefined) await space.blocked.last
-    for (const live of indexes) if (!live.isComplete) await live.built
-    // A snapshot of an attached thread shows only the writes that the owner has answered.
-    if (store.context.settings.attach) await store.context.writer.drain()
-    if (transaction !== undefined) for (const live of indexes) noteIndex(transaction.attempt, live)
-    for (const live of indexes) live.check(given)
-    return new Reading(scope, given, options.signal, own)
+    for (;;) {
+      for (const live of indexes) if (!live.isComplete) await live.whenBuilt()
+      // A snapshot of an attached thread shows only the writes that the owner has answered.
+      if (store.context.settings.attach) await store.context.writer.drain()
+      if (transaction !== undefined) for (const live of indexes) noteIndex(transaction.attempt, live)
+      for (const live of indexes) live.check(given)
+      const reading = new Reading(scope, indexes, given, options.signal, own)
+      // Each of these steps catches up with the owner, which may have replaced an index.
+      if (indexes.every((live) => live.isComplete && live.failure === undefined)) return reading
+      reading.close()
+    }
   }
 
-  private constructor(scope: Scope, given?: Snapshot, signal?: AbortSignal, own?: PendingWrites) {
+  private constructor(
+    scope: Scope,
+    indexes: readonly LiveIndex[],
+    given?: Snapshot,
+    signal?: AbortSignal,
+    own?: PendingWrites
+  ) {
     const { store, space } = scope.indexed
     this.store = store
     this.snapshot = given ?? store.context.snapshot(Reading.open)
@@ -73,6 +85,7 @@ export class Reading {
     this.#transaction = scope.transaction
     this.#space = space.id
     this.#ownsSnapshot = given === undefined
+    this.#indexes = indexes.map((live) => ({ live, id: live.record.id }))
   }
 
   get isInTransaction(): boolean {
@@ -82,6 +95,15 @@ export class Reading {
   check(): void {
     checkSignal(theRead, this.signal)
     this.#transaction?.attempt.check()
+  }
+
+  /** Throws if an index has moved to another build, which the snapshot does not show. */
+  checkIndexes(): void {
+    for (const { live, id } of this.#indexes) {
+      if (live.record.id === id) continue
+      const text = `The index '${live.record.name}' was built again during this read. Repeat the read.`
+      throw new VarveError('VARVE_CLOSED', text)
+    }
   }
 
   /** Accounts for a value that was read ahead. Returns a promise if the caller has to wait before it uses the value. */

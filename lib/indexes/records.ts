@@ -14,6 +14,7 @@
 // The record of an index by field also has "definition":{"fields":"email","unique":true}. That of a unique index whose
 // build has found duplicates has "duplicates":"found" or "removed", and a "+" after its fingerprint. varve 0.2.0 knows
 // neither. No declaration there has these fingerprints, so its writes withdraw the mark 'complete'.
+// The record of a unique index by function has "unique":true, unless varve 0.3.0 or earlier has built it.
 //
 // The marks are withdrawn by deleting them, because a full disk accepts deletes. Versions of varve without indexes
 // ignore all of these entries.
@@ -39,6 +40,8 @@ export interface IndexRecord {
   fingerprint: string
   /** Only for an index by field. */
   readonly definition?: Pick<IndexOptions, 'unique' | 'version'> & { readonly fields: IndexFields }
+  /** Only for an index by function. Use `isStoredAsUnique` to read it. */
+  readonly unique?: true
   duplicates?: 'found' | 'removed'
 }
 
@@ -86,6 +89,14 @@ export function noteDuplicates(batch: Batch, record: IndexRecord, duplicates: 'f
 /** Whether the index was built for a declaration with this fingerprint. */
 export const isBuiltFor = (record: IndexRecord, fingerprint: string): boolean =>
   record.fingerprint === (record.duplicates === undefined ? fingerprint : `${fingerprint}+`)
+
+/** Whether an index by function is unique. If the record does not say so, the form of the first entries does. */
+export function isStoredAsUnique(store: IndexStore, { id, unique, duplicates }: IndexRecord): boolean {
+  if (unique === true || duplicates !== undefined) return true
+  return store
+    .pageNow({ space: id, span: everything }, 4)
+    .some(([key, primary]) => key === primary || !key.endsWith(primary))
+}
 
 /** Removes an index with all of its entries. */
 export function eraseIndex(batch: Batch, id: number): void {

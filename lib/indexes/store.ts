@@ -37,7 +37,11 @@ export interface IndexContext {
   readonly isClosed: boolean
   readonly acceptsAllWrites: boolean
   readonly emit: Emit
-  readonly settings: { readonly readOnly: boolean; readonly attach: boolean }
+  readonly settings: {
+    readonly readOnly: boolean
+    readonly attach: boolean
+    readonly logger?: { warn(message: string): void } | undefined
+  }
   checkOpen(): void
   checkWritable(): void
   snapshot(opened: (...options: never[]) => unknown): Snapshot

@@ -1,25 +1,41 @@
 // DeclaredIndexes: the indexes that this process has declared on a shared database. The owner builds and maintains them.
-// A declaration lasts through changes of the owner and through rebuilds, until its index is dropped or replaced.
+// A declaration lasts through changes of the owner and through rebuilds, until this process drops or replaces it.
+// Another process can only suspend it (owner-indexes.ts).
 
 import { noop } from '../../base/empty.ts'
-import { invalid } from '../../base/errors.ts'
+import { invalid, type VarveError } from '../../base/errors.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Definition } from '../../indexes/definition.ts'
 import { type Declarations, droppedIndexError, IndexedSpace } from '../../indexes/indexed-space.ts'
 import { LiveIndex } from '../../indexes/live-index.ts'
-import { hasMark, type IndexRecord, recordsNow } from '../../indexes/records.ts'
+import { hasMark, type IndexRecord, isBuiltFor, recordsNow } from '../../indexes/records.ts'
 import { agreesWithFunction, agreesWithIndex } from '../../indexes/sample.ts'
 import { type IndexContext, IndexStore } from '../../indexes/store.ts'
-import type { SentIndex, Task } from './messages.ts'
+import type { IndexClaim, IndexName, SentIndex, Task } from './messages.ts'
 
 /** What this file needs of SharingProcess. */
 interface DeclaringProcess {
   readonly isOwner: boolean
   ask(task: Task): Promise<unknown>
-  announceFunctions(functions: SentIndex[]): void
+  announceFunctions(functions: SentIndex[], claims: IndexClaim[]): void
 }
 
-export const indexKey = ({ space, name }: Pick<SentIndex, 'space' | 'name'>): string => JSON.stringify([space, name])
+export const indexKey = ({ space, name }: IndexName): string => JSON.stringify([space, name])
+
+export const otherKeysError = (name: string): VarveError =>
+  invalid(
+    `The function of the index '${name}' returns other keys here than in the process that owns the database. Give each variant of the function its own version.`
+  )
+
+/** The cause of these errors lies in another process, so it may pass. */
+const passingCodes: readonly unknown[] = ['VARVE_CLOSED', 'VARVE_OWNER_ONLY', 'VARVE_OWNER_TIMEOUT']
+
+interface OwnClaim {
+  readonly space: KnownSpace
+  readonly name: string
+  /** undefined after a drop. */
+  readonly live?: LiveIndex
+}
 
 function sentIndex({ space, definition }: LiveIndex): SentIndex {
   const { name, fingerprint, fields, isUnique, version } = definition
@@ -32,6 +48,11 @@ export class DeclaredIndexes implements Declarations {
   readonly #store: IndexStore
   readonly #process: DeclaringProcess
   readonly #live = new Map<string, LiveIndex>()
+  /** The answered declarations and drops. The others reach the next owner as tasks, in order with the writes. */
+  readonly #claims = new Map<string, OwnClaim>()
+  /** For each index, the last declaration or drop while it is unanswered. */
+  readonly #lastTasks = new Map<string, OwnClaim>()
+  readonly #withOtherKeys = new WeakSet<LiveIndex>()
 
   constructor(context: IndexContext, process: DeclaringProcess) {
     this.#context = context
@@ -43,17 +64,33 @@ export class DeclaredIndexes implements Declarations {
     return [...this.#live.values()].filter((live) => live.space === space)
   }
 
+  /** The names of the indexes that the owner may still have to store. */
+  pendingOf(space: KnownSpace): string[] {
+    return this.of(space).flatMap((live) => (this.#isPending(live) ? live.record.name : []))
+  }
+
   /** The indexes by function. */
   get functions(): SentIndex[] {
     const usable = [...this.#live.values()].filter(({ failure }) => failure === undefined)
     return usable.map(sentIndex).filter(({ fields }) => fields === undefined)
   }
 
-  /** Whether a complete index needs a function that this process does not have. */
+  get claims(): IndexClaim[] {
+    return [...this.#claims.values()].map((claim) => this.#sentClaim(claim))
+  }
+
+  #sentClaim({ space, name, live }: OwnClaim): IndexClaim {
+    const declared = live && { index: sentIndex(live), hasOtherKeys: this.#withOtherKeys.has(live) }
+    return { space: space.name, name, ...(space.state !== 'new' && { spaceId: space.id }), ...declared }
+  }
+
+  /** Whether a complete index needs a function that this process neither has nor is about to replace. */
   get lacksFunction(): boolean {
-    return recordsNow(this.#store).some(
-      (record) => record.definition === undefined && this.#isComplete(record) && !this.#live.has(indexKey(record))
-    )
+    return recordsNow(this.#store).some((record) => {
+      if (record.definition !== undefined || !this.#isComplete(record)) return false
+      const live = this.#live.get(indexKey(record))
+      return live === undefined || !(this.#isPending(live) || isBuiltFor(record, live.definition.fingerprint))
+    })
   }
 
   definitionOf(index: SentIndex): Definition | undefined {
@@ -61,15 +98,12 @@ export class DeclaredIndexes implements Declarations {
     return live?.definition.fingerprint === index.fingerprint ? live.definition : undefined
   }
 
-  declare(space: KnownSpace, definition: Definition): LiveIndex {
+  declare(space: KnownSpace, definition: Definition, isDeclared: boolean): LiveIndex {
     const { name, fingerprint, fields } = definition
     const key = indexKey({ space: space.name, name })
     const known = this.#live.get(key)
     if (known !== undefined && known.failure === undefined && isSame(known, definition)) {
-      const isOther = fields === undefined && definition.keysOf !== known.definition.keysOf
-      known.redeclare(definition)
-      // The function may differ for entries that are written later.
-      if (isOther && this.#process.isOwner) this.#process.ask({ type: 'build', index: sentIndex(known) }).catch(noop)
+      this.#redeclare(known, definition)
       return known
     }
     this.#remove(key)
@@ -77,44 +111,107 @@ export class DeclaredIndexes implements Declarations {
     const record = stored ?? { id: 0, space: space.name, spaceId: space.id, name, fingerprint }
     const live = new LiveIndex(this.#store, space, record, definition)
     this.#live.set(key, live)
-    if (fields === undefined) this.#process.announceFunctions(this.functions)
-    if (fields !== undefined && stored !== undefined && this.#isComplete(stored)) live.resume()
-    else this.#awaitOwner(live, this.#process.ask({ type: 'declare', index: sentIndex(live) }))
+    if (fields === undefined) this.#announce()
+    if (fields !== undefined && stored !== undefined && this.#isComplete(stored) && !this.#lastTasks.has(key)) {
+      live.resume()
+      if (isDeclared) this.#claimStored(live)
+    } else this.#awaitOwner(live, isDeclared ? this.#send(live) : undefined)
     return live
   }
 
-  #awaitOwner(live: LiveIndex, declared?: Promise<unknown>): void {
-    live.awaitOwner(async (use) => {
-      await declared
-      let record: IndexRecord | undefined
-      do {
-        await this.#process.ask({ type: 'build', index: sentIndex(live) })
-        checkNotDropped(live.space)
-        record = this.#recordFor(live)
-        if (record === undefined || live.failure !== undefined) throw droppedIndexError(live.record.name)
-      } while (!this.#isComplete(record))
-      use(record)
-      if (live.definition.fields !== undefined || this.#process.isOwner || agreesWithIndex(live, live.isOrphanFree))
-        return
-      throw invalid(
-        `The function of the index '${record.name}' returns other keys here than in the process that owns the database. Give each variant of the function its own version.`
-      )
-    })
+  #redeclare(live: LiveIndex, definition: Definition): void {
+    const isOther = definition.fields === undefined && definition.keysOf !== live.definition.keysOf
+    const isSuspended = live.isSuspended || this.#recordFor(live) === undefined
+    live.redeclare(definition)
+    if (isSuspended && !this.#isPending(live)) this.#awaitOwner(live, this.#send(live))
+    else if (!live.isDeclared) this.#claimStored(live)
+    // The function may differ for entries that are written later.
+    else if (isOther && this.#process.isOwner) this.#process.ask({ type: 'build', index: sentIndex(live) }).catch(noop)
+  }
+
+  // Nothing waits for this claim. As a task, it could arrive after a later declaration of another process and undo that.
+  #claimStored(live: LiveIndex): void {
+    const claim = { space: live.space, name: live.record.name, live }
+    this.#claims.set(indexKey(live.record), claim)
+    this.#announce(claim)
+  }
+
+  #send(live: LiveIndex): Promise<void> {
+    const index = sentIndex(live)
+    return this.#claim({ space: live.space, name: index.name, live }, { type: 'declare', index })
+  }
+
+  async #claim(claim: OwnClaim, task: Task): Promise<void> {
+    const key = indexKey({ space: claim.space.name, name: claim.name })
+    this.#lastTasks.set(key, claim)
+    try {
+      await this.#process.ask(task)
+    } catch (error) {
+      // A silent owner may not have got the task. If it continues, it reads this notice before any later write.
+      if ((error as VarveError).code === 'VARVE_OWNER_TIMEOUT') this.#announce(claim)
+      throw error
+    } finally {
+      this.#claims.set(key, claim)
+      if (this.#lastTasks.get(key) === claim) this.#lastTasks.delete(key)
+    }
+  }
+
+  #isPending(live: LiveIndex): boolean {
+    return this.#lastTasks.get(indexKey(live.record))?.live === live
+  }
+
+  #announce(...claims: OwnClaim[]): void {
+    const sent = claims.map((claim) => this.#sentClaim(claim))
+    this.#process.announceFunctions(this.functions, sent)
+  }
+
+  #awaitOwner(live: LiveIndex, declared?: Promise<void>): void {
+    const build = (): Promise<void> => this.#build(live)
+    const mayPass = (error: unknown): boolean =>
+      live.isDeclared && (this.#withOtherKeys.has(live) || passingCodes.includes((error as VarveError).code))
+    live.awaitOwner(Promise.resolve(declared).then(build), { mayPass, again: build })
+  }
+
+  async #build(live: LiveIndex): Promise<void> {
+    const { name } = live.record
+    let record: IndexRecord | undefined
+    do {
+      await this.#process.ask({ type: 'build', index: sentIndex(live) })
+      checkNotDropped(live.space)
+      record = this.#recordFor(live)
+      if (record === undefined || live.failure !== undefined) throw droppedIndexError(name)
+    } while (!this.#isComplete(record))
+    live.adopt(record)
+    const agrees =
+      live.definition.fields !== undefined || this.#process.isOwner || agreesWithIndex(live, live.isOrphanFree)
+    live.isComplete = agrees
+    if (agrees === this.#withOtherKeys.has(live)) {
+      if (agrees) this.#withOtherKeys.delete(live)
+      else this.#withOtherKeys.add(live)
+      this.#announce({ space: live.space, name, live })
+    }
+    if (!agrees) throw otherKeysError(name)
   }
 
   async drop(space: KnownSpace, name: string): Promise<void> {
     this.#remove(indexKey({ space: space.name, name }))
-    await this.#process.ask({ type: 'dropIndex', space: space.name, name })
+    await this.#claim({ space, name }, { type: 'dropIndex', space: space.name, name })
   }
 
   /** Is called when the records of the indexes have been read again. */
   follow(): void {
+    for (const [key, { space, name, live }] of this.#claims) {
+      const isUndone = live === undefined && IndexedSpace.of(this.#context, space).names().includes(name)
+      if (isUndone || space.state === 'dropped') this.#claims.delete(key)
+    }
     for (const [key, live] of this.#live) {
       if (live.space.state === 'dropped') this.#remove(key)
-      if (!live.isComplete || live.failure !== undefined) continue
+      if (live.failure !== undefined) continue
       const record = this.#recordFor(live)
-      if (record === undefined) this.#remove(key)
-      else if (record.id === live.record.id && this.#isComplete(record)) live.follow()
+      if (!live.isComplete) {
+        if (live.isSuspended && record !== undefined && record.id !== live.record.id) this.#awaitOwner(live)
+      } else if (record === undefined && !live.isDeclared) this.#remove(key)
+      else if (record?.id === live.record.id && this.#isComplete(record)) live.follow()
       else this.#awaitOwner(live)
     }
   }
@@ -132,7 +229,7 @@ export class DeclaredIndexes implements Declarations {
     if (live === undefined) return
     live.failure ??= droppedIndexError(live.record.name)
     this.#live.delete(key)
-    this.#process.announceFunctions(this.functions)
+    this.#announce()
   }
 }
 

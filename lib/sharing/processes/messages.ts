@@ -15,10 +15,21 @@ export interface SentIndex {
   readonly options: Pick<IndexOptions, 'unique' | 'version'>
 }
 
+export type IndexName = Pick<SentIndex, 'space' | 'name'>
+
+/** The last declaration of an index by one process, or without `index` its drop (owner-indexes.ts). */
+export interface IndexClaim extends IndexName {
+  readonly index?: SentIndex
+  /** If the space has another id, it was dropped since. */
+  readonly spaceId?: number
+  /** Whether the function disagrees with the stored index, although it has the same fingerprint. */
+  readonly hasOtherKeys?: boolean
+}
+
 /**
  * Each of these may be repeated at the next owner. The keys of `compact` are latin1 text. `pin` flushes, and answers with
  * a manifest whose tables stay until `unpin`. `build` is answered when the stored index of that declaration is complete,
- * or if there is none. `takeTurn` and `endTurn` take and end a commit lease.
+ * or cannot be built. `takeTurn` and `endTurn` take and end a commit lease.
  */
 export type Task =
   | { readonly type: 'flush' | 'flushArchive' | 'drain' | 'resume' | 'prepareCollections' | 'takeTurn' | 'endTurn' }
@@ -39,17 +50,18 @@ export const ranks = { unable: 0, guest: 1, plain: 2, archiving: 3 } as const
 
 /**
  * `functions`: all indexes by function that the process has declared. `closing`: asks the owner to sync the log, and
- * then to end the connection.
+ * then to end the connection. `claims`: those that no task tells this owner; varve 0.3.0 neither sends nor reads them.
  */
 export type NoticeToOwner =
   | {
       readonly notice: 'hello'
       readonly functions: readonly SentIndex[]
+      readonly claims?: readonly IndexClaim[]
       readonly durability: Durability
       readonly rank: number
       readonly isOpening: boolean
     }
-  | { readonly notice: 'functions'; readonly functions: readonly SentIndex[] }
+  | { readonly notice: 'functions'; readonly functions: readonly SentIndex[]; readonly claims?: readonly IndexClaim[] }
   | { readonly notice: 'ping' | 'closing' }
 
 /** `stats` answers a ping, and precedes events and the answers of tasks. */

@@ -1,71 +1,295 @@
 // OwnerIndexes: declares the indexes of all processes in the owner of a shared database.
 //
-// A function cannot be sent, so the owner uses the one that its own program has declared. If it has none, it waits until
-// it has, or until the other process has declared all functions of the owner. That process then becomes the owner.
+// Two releases of an application may disagree about an index. So the owner keeps the *claim* of each process: its last
+// declaration or drop of that index.
+//
+// 1. The latest declaration or drop takes effect.
+// 2. A declaration that the owner does not maintain is *suspended*. Its process cannot read the index. If the index is
+//    unique, the process cannot put entries into the space either.
+// 3. A suspended declaration is restored when no connected process claims what is stored in its place.
+// 4. A function cannot be sent, so the owner uses the one that its own program has declared. If it has none, it hands
+//    over to the declaring process, provided that this has all functions that the owner needs.
 
 import { sleep } from '../../base/clock.ts'
-import { VarveError } from '../../base/errors.ts'
-import { timers } from '../../base/timers.ts'
+import { noop } from '../../base/empty.ts'
+import { toVarveError, VarveError } from '../../base/errors.ts'
+import { keepAliveTimers, timers } from '../../base/timers.ts'
 import type { Components } from '../../components/components.ts'
+import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { Definition, fieldEncodings } from '../../indexes/definition.ts'
-import { IndexedSpace } from '../../indexes/indexed-space.ts'
-import type { LiveIndex } from '../../indexes/live-index.ts'
-import { type DeclaredIndexes, indexKey } from './declared-indexes.ts'
-import { type News, ranks, type SentIndex } from './messages.ts'
+import { droppedIndexError, IndexedSpace } from '../../indexes/indexed-space.ts'
+import type { Refusals } from '../rpc/owner-calls.ts'
+import { type DeclaredIndexes, indexKey, otherKeysError } from './declared-indexes.ts'
+import { type IndexClaim, type IndexName, type News, ranks, type SentIndex } from './messages.ts'
 
 export interface Declarer {
+  readonly wire: { readonly peerPid: number }
   readonly functions: readonly SentIndex[]
   readonly rank: number
+  readonly isLocal: boolean
+  readonly isClosing: boolean
   /** Whether it has left, or the owner is leaving. */
   readonly isGone: boolean
   takeOver(): void
 }
 
+/** What this file needs of Owner. */
+interface Serving {
+  readonly peers: Iterable<Declarer>
+  announce(news: News): void
+  /** Resolves when the writes that have arrived are answered. */
+  answered(): Promise<void>
+}
+
+interface Claim extends IndexClaim {
+  /** A claim ends when its space is dropped. */
+  readonly knownSpace: KnownSpace
+  /** Why the last attempt to restore it has failed. */
+  failure?: Error
+}
+
+type Declaration = Claim & { readonly index: SentIndex }
+
 /** Processes that start together declare their indexes within this time. */
 const pauseMs = 50
+/** The processes find a new owner within this time. It has several steps, so that a pause of the owner counts once. */
+const gathering = { steps: 5, stepMs: 20 } as const
 
 export class OwnerIndexes {
   readonly #components: Components
   readonly #own: DeclaredIndexes
-  readonly #announce: (news: News) => void
+  readonly #serving: Serving
+  readonly #claims = new WeakMap<Declarer, Map<string, Claim>>()
+  /** A process of varve 0.3.0 forgets a declaration that another one replaces, so rules 2 and 3 do not apply to it. */
+  readonly #forgetful = new WeakSet<Declarer>()
+  /** The declarations and drops that wait for earlier writes. */
+  readonly #changing = new Map<IndexName, Declarer>()
+  /** The processes that had no suspended unique index at their last write, if nothing has changed since. */
+  #unrestricted = new WeakSet<Declarer>()
+  /** Whether all running processes have had the time to state their claims. */
+  #hasGathered = false
+  #gathering: Promise<void> | undefined
 
-  constructor(components: Components, own: DeclaredIndexes, announce: (news: News) => void) {
+  constructor(components: Components, own: DeclaredIndexes, serving: Serving) {
     this.#components = components
     this.#own = own
-    this.#announce = announce
+    this.#serving = serving
   }
 
-  of(space: string): IndexedSpace {
+  /** Takes the claims of a process that has connected. Its requests have to wait for the result. */
+  async greet(from: Declarer, claims: readonly IndexClaim[] | undefined): Promise<void> {
+    this.#gathering ??= this.#gather()
+    if (claims === undefined) this.#forgetful.add(from)
+    this.note(from, claims ?? from.functions.map((index) => ({ ...index, index })))
+    for (let waitedMs = 0; !from.isGone; waitedMs += pauseMs) {
+      // The program of a new owner may still declare the function of a stored index.
+      const isEarly = waitedMs < this.#components.settings.ownerTimeoutMs
+      const isAwaited = ({ index, failure }: Declaration): boolean =>
+        this.#isUndecided(index, from) || (isEarly && !failure && this.#isStored(index) && hasFunction(from, index))
+      if (!this.#suspendedOf(from).some(isAwaited)) return
+      await pauseFor(from)
+    }
+  }
+
+  async #gather(): Promise<void> {
+    for (let step = 0; step < gathering.steps && !this.#components.isClosed; step++)
+      await sleep(timers, gathering.stepMs)
+    this.#hasGathered = true
+    this.restore()
+  }
+
+  /** Takes new claims of a process, without replacing the index of another one. */
+  note(from: Declarer, claims: readonly IndexClaim[]): void {
+    const known = this.#claims.get(from) ?? new Map<string, Claim>()
+    this.#claims.set(from, known)
+    for (const claim of claims) {
+      const knownSpace = this.#of(claim).space
+      if ((claim.spaceId ?? knownSpace.id) === knownSpace.id) known.set(indexKey(claim), { ...claim, knownSpace })
+    }
+    this.restore()
+  }
+
+  async declare(index: SentIndex, from: Declarer): Promise<void> {
+    const claim = { space: index.space, name: index.name, index }
+    for (let waitedMs = 0; !from.isGone; waitedMs += pauseMs) {
+      const definition = this.#definitionOf(index)
+      if (definition !== undefined) return this.#change(claim, from, () => void this.#of(index).declare(definition))
+      // The process has dropped or replaced the index since.
+      if (!hasFunction(from, index)) return
+      const offered = new Set(from.functions.map(indexKey))
+      const lacking = this.#neededFunctions().find((one) => !offered.has(indexKey(one)))
+      const isAble = lacking === undefined && from.rank !== ranks.unable
+      if (isAble && waitedMs > 0) from.takeOver()
+      if (!isAble && waitedMs >= this.#components.settings.ownerTimeoutMs) {
+        this.note(from, [claim])
+        throw noOwnerFor(index, lacking)
+      }
+      await pauseFor(from)
+    }
+  }
+
+  drop({ space, name }: IndexName, from: Declarer): Promise<void> {
+    return this.#change({ space, name }, from, () => this.#of({ space }).drop(name))
+  }
+
+  // Writes that were admitted under a unique index may still wait, for its build for example. They have to end first.
+  async #change(claim: IndexClaim, from: Declarer, apply: () => Promise<void> | undefined): Promise<void> {
+    const displaces = (other: Declarer): boolean => {
+      const index = other === from ? undefined : this.#claimOf(other, claim)?.index
+      return index?.options.unique === true && index.fingerprint !== claim.index?.fingerprint && this.#isStored(index)
+    }
+    if (this.#present().some(displaces)) {
+      this.#changing.set(claim, from)
+      this.#unrestricted = new WeakSet()
+      await this.#serving.answered()
+      this.#changing.delete(claim)
+      if (from.isGone) return
+    }
+    // A later declaration ends the effect of a drop for good.
+    for (const other of claim.index === undefined ? [] : this.#present())
+      if (this.#claimOf(other, claim)?.index === undefined) this.#claims.get(other)?.delete(indexKey(claim))
+    try {
+      return apply()
+    } finally {
+      this.note(from, [claim])
+    }
+  }
+
+  /** Resolves when the index is complete. Rejects with the cause if the declaration stays suspended. */
+  async build(index: SentIndex, from: Declarer): Promise<void> {
+    const isMaintained = (): boolean => this.#of(index).maintains(index)
+    const isClaimed = (): boolean => this.#claimOf(from, index)?.index?.fingerprint === index.fingerprint
+    if (!isMaintained()) this.restore()
+    while (!from.isGone && !isMaintained() && isClaimed() && this.#isUndecided(index, from)) await pauseFor(from)
+    if (from.isGone) return
+    if (!isMaintained()) throw isClaimed() ? this.#causeOf(index, from) : droppedIndexError(index.name)
+    const definition = this.#definitionOf(index)
+    if (definition !== undefined) await this.#of(index).declare(definition).built
+  }
+
+  /** Applies rule 3. It has to follow each change of the processes, their claims or their functions. */
+  restore(): void {
+    this.#unrestricted = new WeakSet()
+    for (const from of this.#present()) {
+      for (const claim of this.#suspendedOf(from)) {
+        try {
+          if (!from.isGone) this.#restore(claim.index, from)
+        } catch (error) {
+          claim.failure = toVarveError(error)
+        }
+      }
+    }
+  }
+
+  #restore(index: SentIndex, from: Declarer): void {
+    const isStored = this.#isStored(index)
+    if (!isStored && (!this.#hasGathered || this.#rivalOf(index) !== undefined)) return
+    const definition = this.#definitionOf(index)
+    if (definition !== undefined) this.#of(index).declare(definition)
+    else if (this.#hasGathered && this.#canOwn(from, index)) {
+      // A process leaves the lock to others while an index is stored whose function it lacks.
+      if (!isStored) this.#of(index).drop(index.name).catch(noop)
+      from.takeOver()
+    }
+  }
+
+  /** Applies rule 2 to the next writes of a process. */
+  refusalsFor(from: Declarer): Refusals | undefined {
+    if (this.#unrestricted.has(from) || this.#forgetful.has(from)) return undefined
+    if (this.#suspendedOf(from).some(({ failure }) => failure !== undefined)) this.restore()
+    const refusals = new Map<KnownSpace, Error>()
+    for (const { index, knownSpace, hasOtherKeys } of this.#declarationsOf(from)) {
+      if (index.options.unique !== true) continue
+      const changer = [...this.#changing].find(([changed]) => indexKey(changed) === indexKey(index))?.[1]
+      if (changer !== undefined) refusals.set(knownSpace, suspendedError(index, changer, 'is changing it'))
+      else if (!this.#of(index).maintains(index)) refusals.set(knownSpace, this.#causeOf(index, from))
+      else if (hasOtherKeys === true && !from.isLocal) refusals.set(knownSpace, otherKeysError(index.name))
+    }
+    if (refusals.size > 0) return refusals
+    this.#unrestricted.add(from)
+    return undefined
+  }
+
+  /** Whether the process has all functions that the owner needs. */
+  areMaintainedBy(other: Declarer): boolean {
+    return this.#neededFunctions().every((index) => hasFunction(other, index))
+  }
+
+  #neededFunctions(): SentIndex[] {
+    return this.#own.functions.filter((index) => this.#isStored(index) || this.#claimantsOfStored(index).length === 0)
+  }
+
+  #canOwn(from: Declarer, index: SentIndex): boolean {
+    const isOther = !from.isLocal && this.#own.definitionOf(index) === undefined
+    return isOther && from.rank !== ranks.unable && hasFunction(from, index) && this.areMaintainedBy(from)
+  }
+
+  // The processes that have declared the index as it is stored, or have dropped it if none is stored.
+  #claimantsOfStored(named: IndexName): Declarer[] {
+    return this.#present().filter((one) => {
+      const claim = this.#claimOf(one, named)
+      if (claim === undefined) return false
+      return claim.index === undefined ? !this.#of(named).names().includes(named.name) : this.#isStored(claim.index)
+    })
+  }
+
+  // The process whose claim keeps a declaration suspended. A claim that no owner can maintain does not count.
+  #rivalOf(wanted: SentIndex): Declarer | undefined {
+    if (this.#isStored(wanted)) return undefined
+    return this.#claimantsOfStored(wanted).find((one) => {
+      const index = this.#claimOf(one, wanted)?.index
+      return index === undefined || this.#of(index).maintains(index) || this.#canOwn(one, index)
+    })
+  }
+
+  // Whether a suspended declaration only waits for the other processes to connect, or for a handover.
+  #isUndecided(index: SentIndex, from: Declarer): boolean {
+    if (index.fields === undefined && !hasFunction(from, index)) return false
+    return this.#rivalOf(index) === undefined && (!this.#hasGathered || this.#canOwn(from, index))
+  }
+
+  #causeOf(index: SentIndex, from: Declarer): Error {
+    const rival = this.#rivalOf(index)
+    if (rival !== undefined) return suspendedError(index, rival, deedOf(this.#claimOf(rival, index)?.index))
+    if (this.#definitionOf(index) !== undefined)
+      return this.#claimOf(from, index)?.failure ?? droppedIndexError(index.name)
+    const lacking = this.#neededFunctions().find((one) => !hasFunction(from, one))
+    return noOwnerFor(index, lacking)
+  }
+
+  #present(): Declarer[] {
+    return [...this.#serving.peers].filter(({ isGone, isClosing }) => !isGone && !isClosing)
+  }
+
+  #claimOf(from: Declarer, named: IndexName): Claim | undefined {
+    const claim = this.#claims.get(from)?.get(indexKey(named))
+    return claim?.knownSpace.state === 'dropped' ? undefined : claim
+  }
+
+  #declarationsOf(from: Declarer): Declaration[] {
+    const claims = this.#claims.get(from) ?? new Map<string, Claim>()
+    for (const [key, { knownSpace }] of claims) if (knownSpace.state === 'dropped') claims.delete(key)
+    return [...claims.values()].filter((claim): claim is Declaration => claim.index !== undefined)
+  }
+
+  #suspendedOf(from: Declarer): Declaration[] {
+    return this.#declarationsOf(from).filter(
+      ({ index }) => !this.#of(index).maintains(index) && (!this.#forgetful.has(from) || this.#isStored(index))
+    )
+  }
+
+  #isStored(index: SentIndex): boolean {
+    return this.#of(index).recordFor(index) !== undefined
+  }
+
+  #of({ space }: Pick<IndexName, 'space'>): IndexedSpace {
     const { spaces } = this.#components
     return IndexedSpace.of(this.#components, space === '' ? spaces.default : spaces.of(space))
   }
 
-  /** Whether the process has all functions of the owner. */
-  areMaintainedBy(other: Declarer): boolean {
-    return this.#own.functions.every((index) => hasFunction(other, index))
-  }
-
-  /** With 'if stored' it neither creates an index nor replaces one of another declaration. */
-  async declare(index: SentIndex, from: Declarer, when: 'always' | 'if stored'): Promise<LiveIndex | undefined> {
-    for (let waitedMs = 0; !from.isGone; waitedMs += pauseMs) {
-      const indexed = this.of(index.space)
-      if (when === 'if stored' && indexed.recordFor(index) === undefined) break
-      const definition = this.#definitionOf(index)
-      if (definition !== undefined) return indexed.declare(definition)
-      // The process has dropped or replaced the index since.
-      if (!hasFunction(from, index)) break
-      const offered = new Set(from.functions.map(indexKey))
-      const lacking = this.#own.functions.find((one) => !offered.has(indexKey(one)))
-      const isAble = lacking === undefined && from.rank !== ranks.unable
-      if (isAble && waitedMs > 0) from.takeOver()
-      if (!isAble && waitedMs >= this.#components.settings.ownerTimeoutMs) throw noOwnerFor(index, lacking)
-      await sleep(timers, pauseMs)
-    }
-    return undefined
-  }
-
   #definitionOf(index: SentIndex): Definition | undefined {
-    const onProgress = (done: number, total: number): void => this.#announce({ notice: 'progress', index, done, total })
+    const onProgress = (done: number, total: number): void =>
+      this.#serving.announce({ notice: 'progress', index, done, total })
     const options = { ...index.options, onProgress }
     if (index.fields !== undefined) return new Definition(index.name, index.fields, options, fieldEncodings)
     const own = this.#own.definitionOf(index)
@@ -73,8 +297,25 @@ export class OwnerIndexes {
   }
 }
 
-const hasFunction = ({ functions }: Declarer, index: SentIndex): boolean =>
-  functions.some((one) => indexKey(one) === indexKey(index) && one.fingerprint === index.fingerprint)
+// The owner's own calls have no socket that keeps the process alive.
+const pauseFor = ({ isLocal }: Declarer): Promise<void> => sleep(isLocal ? keepAliveTimers : timers, pauseMs)
+
+const hasFunction = ({ functions }: Declarer, { space, name, fingerprint }: SentIndex): boolean =>
+  functions.some((one) => one.space === space && one.name === name && one.fingerprint === fingerprint)
+
+function deedOf(index: SentIndex | undefined): string {
+  if (index === undefined) return 'has dropped it'
+  const source = index.fields === undefined ? 'a function' : JSON.stringify(index.fields)
+  return `has replaced it with another declaration (${source}, ${JSON.stringify(index.options)})`
+}
+
+function suspendedError({ name, options }: SentIndex, { wire }: Declarer, deed: string): VarveError {
+  const refused = options.unique === true ? 'can neither read it nor put entries into its space' : 'cannot read it'
+  return new VarveError(
+    'VARVE_CLOSED',
+    `The index '${name}' is suspended, because process ${wire.peerPid} ${deed}. This process ${refused} until that one has closed the database. End one of the two releases.`
+  )
+}
 
 function noOwnerFor(wanted: SentIndex, lacking: SentIndex | undefined): VarveError {
   const reason = lacking === undefined ? 'has failed to take over' : `has not declared that of '${lacking.name}'`

@@ -42,7 +42,7 @@ interface Peer extends Declarer {
   receivedBytes: number
   isClosing: boolean
   isGone: boolean
-  /** The messages that wait for the declaration of an index. */
+  /** The messages that wait for the declaration or drop of an index. */
   held: [ToOwner, Buffer][] | undefined
 }
 
@@ -67,13 +67,18 @@ export class Owner {
   constructor(components: Components, declared: DeclaredIndexes, rank: number) {
     this.#rank = rank
     this.components = components
-    this.#indexes = new OwnerIndexes(components, declared, (news) => this.announce(news))
+    this.#indexes = new OwnerIndexes(components, declared, {
+      peers: this.#peers,
+      announce: (news) => this.announce(news),
+      answered: () => this.#requests.answered
+    })
     this.#requests = new OwnerRequests(components, {
       post: (peer, message, bytes) => {
         if (peer.durability === 'interval' && components.settings.durability === 'os') components.log.syncSoon()
         send(peer, message, bytes)
       },
       dismiss: ({ wire }) => wire.destroy(),
+      refusalsFor: (peer) => this.#indexes.refusalsFor(peer),
       beforeCommit: (peer) => this.#commitLeases.wait(peer),
       watchWait: (peer, wait) => (peer.isLocal ? undefined : (isIdle) => noteIdle(peer, wait, isIdle))
     })
@@ -138,6 +143,8 @@ export class Owner {
       () => {
         this.#peers.delete(peer)
         this.#forget(peer)
+        // The owner's own process disconnects just before the owner leaves.
+        if (!isLocal) this.#indexes.restore()
       }
     )
   }
@@ -180,6 +187,7 @@ export class Owner {
     if (!('functions' in message)) return
     peer.functions = message.functions
     if (message.notice === 'hello') this.#greet(peer, message)
+    else this.#indexes.note(peer, message.claims ?? [])
     if (peer.rank > this.#rank && this.#indexes.areMaintainedBy(peer)) peer.takeOver()
   }
 
@@ -187,6 +195,7 @@ export class Owner {
   #release(peer: Peer): void {
     const { history, log, isClosed } = this.components
     peer.isClosing = true
+    this.#indexes.restore()
     const end = async (): Promise<void> => (this.components.isClosed ? undefined : peer.wire.end())
     if (!isClosed) void history.sync(log.state().index).then(end, end)
   }
@@ -197,8 +206,7 @@ export class Owner {
       this.leaveInBackground()
     peer.rank = message.rank
     peer.durability = message.durability
-    const declaring = message.functions.map((index) => this.#indexes.declare(index, peer, 'if stored'))
-    this.#hold(peer, Promise.allSettled(declaring))
+    this.#hold(peer, this.#indexes.greet(peer, message.claims))
   }
 
   // A write that passed the declaration of an index would leave it incomplete, or break its uniqueness.
@@ -216,7 +224,7 @@ export class Owner {
 
   async #answer(peer: Peer, question: number, task: Task): Promise<void> {
     const running = this.#requests.begun.then(() => (peer.isGone ? undefined : this.#run(peer, task)))
-    if (task?.type === 'declare') this.#hold(peer, running)
+    if (task?.type === 'declare' || task?.type === 'dropIndex') this.#hold(peer, running)
     const [outcome] = await Promise.allSettled([running])
     if (peer.isGone) return
     if (task?.type !== 'takeTurn' && task?.type !== 'endTurn') this.#sendStats(peer)
@@ -255,11 +263,11 @@ export class Owner {
       case 'unpin':
         return this.#unpin(peer, task.copy)
       case 'declare':
-        return this.#indexes.declare(task.index, peer, 'always')
+        return this.#indexes.declare(task.index, peer)
       case 'build':
-        return (await this.#indexes.declare(task.index, peer, 'if stored'))?.built
+        return this.#indexes.build(task.index, peer)
       case 'dropIndex':
-        return this.#indexes.of(task.space).drop(task.name)
+        return this.#indexes.drop(task, peer)
     }
   }
 

@@ -22,7 +22,7 @@ import { receivedError } from '../rpc/messages.ts'
 import { emptyState, remoteFactories } from '../rpc/remote-factories.ts'
 import { RemoteSource } from '../rpc/remote-source.ts'
 import { DeclaredIndexes } from './declared-indexes.ts'
-import type { News, SentIndex, Task, TaskCall } from './messages.ts'
+import type { IndexClaim, News, SentIndex, Task, TaskCall } from './messages.ts'
 import { Mirror } from './mirror.ts'
 import { Outbox } from './outbox.ts'
 import { type Candidacy, OwnerElection } from './owner-election.ts'
@@ -133,19 +133,19 @@ class SharingProcess implements AccessRules {
     return this.#ownership
   }
 
-  announceFunctions(functions: SentIndex[]): void {
-    this.outbox.notify({ notice: 'functions', functions })
+  announceFunctions(functions: SentIndex[], claims: IndexClaim[]): void {
+    this.outbox.notify({ notice: 'functions', functions, claims })
   }
 
   noteOwner(wire: Wire, isOwner: boolean): void {
     const ownership = { isOwner, ownerPid: wire.peerPid }
-    const { functions } = this.declarations
+    const { functions, claims } = this.declarations
     const { rank } = this.#election
     const { durability } = this.#components.settings
     const isOpening = this.#ownership.ownerPid === 0
     this.#ownership = ownership
     this.#mirror.closePosition()
-    this.outbox.connect(wire, { notice: 'hello', functions, durability, rank, isOpening })
+    this.outbox.connect(wire, { notice: 'hello', functions, claims, durability, rank, isOpening })
     callListener(() => this.#components.emit('owner-changed', ownership))
   }
 

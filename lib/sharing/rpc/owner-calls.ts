@@ -46,6 +46,9 @@ export interface ReceivedRequest {
   readonly payload: Uint8Array
 }
 
+/** The spaces into which a sender must not put entries, each with the error to answer. */
+export type Refusals = ReadonlyMap<KnownSpace, Error>
+
 /** The operations of a request with the owner's ids, and their spaces. */
 interface Copied {
   readonly batch: Batch
@@ -95,12 +98,27 @@ export class OwnerCalls {
     return conditional.putIf(place, expected, first.value, first.expiresAt ?? never, sync)
   }
 
+  async checkNotRefused(request: ReceivedRequest, refusals: Refusals): Promise<void> {
+    const { type } = request.call
+    if (type !== 'write' && type !== 'commit' && type !== 'writeIf' && type !== 'increment') return
+    for (const operation of operationsOf(request.payload, true)) {
+      const isPut = type === 'increment' || (operation.type === 'put' && !operation.isTyped)
+      const refusal = isPut ? refusals.get(this.#spaceOf(operation.space, request)) : undefined
+      if (refusal !== undefined) throw refusal
+      // Its second operation only carries the expected value.
+      if (type === 'writeIf') return
+      const pause = this.#context.turn.spend(1)
+      if (pause !== undefined) await pause
+    }
+  }
+
   /** Writes a put or a delete. Those of one write group share their promise. */
-  single(operation: LoggedOperation, sync: boolean): Promise<void> {
+  single(operation: LoggedOperation, sync: boolean, refusals?: Refusals): Promise<void> {
     const { writer, spaces } = this.#context
     try {
       this.#context.checkWritable()
       const space = this.#storedSpace(operation.space)
+      if (refusals?.has(space) === true && operation.type === 'put') throw refusals.get(space)
       if (operation.type === 'put' && isPlain(space))
         return writer.put(space.id, operation.key, operation.value as Uint8Array, sync, operation.expiresAt ?? never)
       return spaces.write((batch, into) => {

@@ -14,7 +14,7 @@ import {
   type SentWait,
   sentError
 } from './messages.ts'
-import { OwnerCalls, type OwnerCallsContext, type ReceivedRequest } from './owner-calls.ts'
+import { OwnerCalls, type OwnerCallsContext, type ReceivedRequest, type Refusals } from './owner-calls.ts'
 import { OwnerSource } from './owner-source.ts'
 
 export interface OwnerRequestsContext extends OwnerCallsContext {
@@ -25,6 +25,7 @@ interface Senders<Sender> {
   post(to: Sender, message: Replies | Answer, bytes: Uint8Array): void
   /** Returns a promise if a commit of the sender has to wait. */
   beforeCommit?(from: Sender): Promise<void> | undefined
+  refusalsFor?(from: Sender): Refusals | undefined
   /** The sender's message is not valid. */
   dismiss?(from: Sender): void
   /** Returns `onIdle` for the wait of another process (collections/calls/waits.ts). */
@@ -49,6 +50,7 @@ export class OwnerRequests<Sender> {
   /** The waits of each sender, by their questions. */
   readonly #waits = new Map<Sender, Map<number, AbortController>>()
   #starting: Promise<void> = Promise.resolve()
+  #answering: Promise<void> = Promise.resolve()
   #isClosed = false
 
   constructor(context: OwnerRequestsContext, senders: Senders<Sender>) {
@@ -65,6 +67,11 @@ export class OwnerRequests<Sender> {
   /** Resolves when all received requests have begun, and before any later one does. */
   get begun(): Promise<void> {
     return this.#starting
+  }
+
+  /** Resolves when all received requests are answered, apart from the outcomes of waits. */
+  get answered(): Promise<void> {
+    return this.#starting.then(() => this.#answering)
   }
 
   receive(from: Sender, message: Requests | Question, bytes: Buffer): void {
@@ -95,13 +102,14 @@ export class OwnerRequests<Sender> {
   // Resolves when all calls of the message have begun.
   async #start(from: Sender, { id, calls, names }: Requests, bytes: Buffer): Promise<void> {
     const results = new Results()
+    const refusals = this.#senders.refusalsFor?.(from)
     let start = 0
     for (const [call, sync, end, isShrinking] of calls) {
       const payload = bytes.subarray(start, end)
       start = end
       if (call.type === 'singles') {
         for (const operation of operationsOf(payload, true)) {
-          results.add(this.#calls.single(operation, sync))
+          results.add(this.#calls.single(operation, sync, refusals))
           const pause = this.#context.turn.spend(2)
           if (pause !== undefined) await pause
         }
@@ -114,6 +122,7 @@ export class OwnerRequests<Sender> {
       }
       const request = { call, sync, isShrinking, names, payload }
       try {
+        if (refusals !== undefined) await this.#calls.checkNotRefused(request, refusals)
         const long = payload.length > shortBatchBytesMax ? call.type : undefined
         const copied = long === 'write' || long === 'commit' ? await this.#calls.copy(request) : undefined
         const operands = long === 'collection' ? await operandsInSlices(request.payload, this.#context.turn) : undefined
@@ -134,6 +143,7 @@ export class OwnerRequests<Sender> {
       this.#replying.delete(replying)
     })
     this.#replying.add(replying)
+    this.#answering = this.#answering.then(() => replying)
   }
 
   // Only the answers of collections are texts, which together may exceed the longest string.

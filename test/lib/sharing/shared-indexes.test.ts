@@ -61,7 +61,7 @@ test('of the puts in one message, only the duplicate fails, although their proce
   expect(puts.map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'fulfilled', 'fulfilled'])
 })
 
-test('a new version of the program replaces an index for good', async () => {
+test('a new version of the program replaces an index while it runs', async () => {
   const { owner, db } = await pair()
   await owner.put('a', 'Ada')
   const old = owner.index('name', lower)
