@@ -9,10 +9,16 @@ import { realEnvironment, settingsOf } from '../../../lib/options/options.ts'
 import { openSharingProcess } from '../../../lib/sharing/processes/sharing-process.ts'
 
 /** Opens a shared database. As the owner it soon refuses a function that it lacks, while no call of it times out. */
-export async function openRelease<Value>(path: string): Promise<Database<string, Value>> {
+export async function openRelease<Value>(path: string, options: OpenOptions = {}): Promise<Database<string, Value>> {
   const openOwned = async (directory: string, given: OpenOptions): Promise<Components> =>
     Reflect.get(await openIn(directory, { ...given, ownerTimeoutMs: 50 }, realEnvironment), 'components')
-  const settings = settingsOf({ shared: true, valueEncoding: 'json', durability: 'os', ownerTimeoutMs: 600_000 })
+  const settings = settingsOf({
+    shared: true,
+    valueEncoding: 'json',
+    durability: 'os',
+    ownerTimeoutMs: 600_000,
+    ...options
+  })
   return new Database(await openSharingProcess(path, settings, { openOwned, isGuest: false }))
 }
 

@@ -111,6 +111,13 @@ export const mixedMutants: readonly MixedMutant[] = [
     'void 0'
   ),
   mutant(
+    'accepts the puts of a release whose unique index another one has replaced',
+    ['a declared index holds or rejects'],
+    'lib/sharing/processes/owner-indexes.ts',
+    'if (refusals.size > 0) return refusals',
+    ''
+  ),
+  mutant(
     'skips ties between pages',
     [scan],
     'lib/indexes/selection.ts',
@@ -133,6 +140,7 @@ export const readMixedSources = (): Map<string, string> =>
     [
       'test/lib/support/databases.ts',
       'test/lib/support/machine.ts',
+      'test/lib/support/releases.ts',
       'test/server/cli/support/in-process.ts',
       'test/support/cleanup.ts',
       'test/support/directory.ts',

@@ -5,6 +5,7 @@ export type Promised =
   | 'a feed continues while its history is kept'
   | 'an index equals a scan'
   | 'a unique index refuses exactly the duplicates'
+  | 'a declared index holds or rejects'
   | 'a transaction is serializable'
   | 'stored options stay in force'
   | 'the files follow the data'

@@ -5,6 +5,7 @@ import { checkIndex, declare, dropIndex, transact } from './indexes.ts'
 import type { Mirror } from './mirror.ts'
 import { type Stored, spaceIn } from './model.ts'
 import { check, Violation } from './promises.ts'
+import { overlapReleases, shareProcesses } from './sharing.ts'
 import { type Crash, historyBytes, World } from './world.ts'
 import { burst, changeExpiry, clear, compressSpace, deleteLargeRange, dropSpace, write } from './writes.ts'
 
@@ -55,6 +56,8 @@ const steps: readonly Step[] = [
   [8, 'a mirror follows or leaves', followOrLeave],
   [4, 'compare everything', checkAll],
   [1, 'read beside the writer', readBeside],
+  [1, 'share between processes', shareProcesses],
+  [1, 'overlap two releases', overlapReleases],
   [4, 'restart', restart],
   [1, 'start many times', startManyTimes],
   [3, 'kill', (world) => crash(world, 'kill')],

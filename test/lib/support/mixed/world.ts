@@ -49,6 +49,8 @@ export class World {
   readonly story: string[] = []
   /** The indexes by function that this start has declared, by space. */
   readonly declared = new Map<string, readonly Index[]>()
+  /** Writes without the function of a unique index cause warnings. */
+  readonly logger = { info: this.tell.bind(this), warn: this.tell.bind(this), error: this.tell.bind(this) }
   path: string
   stored: Stored = {}
   /** Whether `logExpiries` was on for every put. */
@@ -121,6 +123,16 @@ export class World {
     if (sync || this.#isSync) life.durable = Math.max(life.durable, at)
   }
 
+  /** Lets `work` use a process of a shared database. REQUIRES: the database is closed. */
+  async through(db: Db, work: (world: World) => Promise<unknown>): Promise<void> {
+    this.#db = db
+    try {
+      await work(this)
+    } finally {
+      this.#db = undefined
+    }
+  }
+
   /** Notes a call that is not acknowledged as a write. */
   assume(next: State): void {
     this.#life.states.push(next)
@@ -139,7 +151,7 @@ export class World {
     this.tell(`open ${this.path} ${JSON.stringify({ ...options, events: undefined })}`)
     const opening = openIn<string, unknown>(
       this.path,
-      { ...options, valueEncoding: 'json' },
+      { ...options, valueEncoding: 'json', logger: this.logger },
       this.host.machine.environment
     )
     this.#db = await this.host.run(opening)
