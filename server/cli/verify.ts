@@ -1,15 +1,17 @@
-// `varve verify <dir>`: reads and checks every byte of a data directory, of backups or of an archive. It writes
-// nothing and needs no server.
+// `varve verify <dir>`: reads and checks every byte of a data directory, of backups or of an archive. It changes
+// none of them, and needs no server.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { Command } from 'commander'
+import { Command, InvalidArgumentError } from 'commander'
 import type { BucketOptions } from '../../lib/index.ts'
+import { durationMs } from '../config/readers.ts'
+import { type DrillFlags, drill } from './copies/drill.ts'
 import { placesIn } from './copies/places.ts'
 import { addBucketFlags, type BucketFlags, bucketOptionsOf } from './local/bucket.ts'
 import { plural } from './local/copying.ts'
 import { databaseExit } from './local/database-errors.ts'
 import { CollectionProgress, collectionJson, collectionText } from './terminal/damaged-collections.ts'
-import { exitCodes } from './terminal/exit.ts'
+import { exit, exitCodes } from './terminal/exit.ts'
 import { examples, print, printJson, say } from './terminal/output.ts'
 import { isBucketUrl } from './terminal/paths.ts'
 import { Progress } from './terminal/progress.ts'
@@ -22,6 +24,10 @@ export const verifyCommand = (): Command =>
       'check every file and collection of a data directory, of backups or of an archive; exit code 1 if one is damaged'
     )
     .argument('<dir|bucket>', 'backup directory, s3://bucket/prefix, or data directory that is closed or shared')
+    .option('--restore', 'restore the newest state to a temporary directory, check and open it, and print its age')
+    .option('--max-age <duration>', 'with --restore: exit code 1 if the state is older, such as 10m or 26h', parseAge)
+    .option('--temp-dir <dir>', 'with --restore: where the temporary directory is made (default: that of the system)')
+    .option('--unsharded', 'with --restore: take the copies from before or after the time with shards')
     .option('--json', 'print the result as one line of JSON')
     .addHelpText(
       'after',
@@ -29,10 +35,15 @@ export const verifyCommand = (): Command =>
         'varve verify ./data',
         'varve verify ./data --json',
         'varve verify /mnt/backups',
-        'varve verify s3://bucket/orders'
+        'varve verify s3://bucket/orders',
+        'varve verify s3://bucket/orders --restore --max-age 10m'
       )
     )
-    .action(async (dir: string, flags: BucketFlags & { json?: boolean }) => {
+    .action(async (dir: string, flags: BucketFlags & DrillFlags & { restore?: boolean }) => {
+      if (flags.restore)
+        return drill(dir, await bucketOptionsOf(dir, flags), flags, (copy) => verifyWithProgress(copy, {}))
+      if ((flags.maxAge ?? flags.tempDir ?? flags.unsharded) !== undefined)
+        throw exit(exitCodes.usage, '--max-age, --temp-dir and --unsharded need --restore.')
       const result = await verifyAll(dir, await bucketOptionsOf(dir, flags))
       if (flags.json) printJson(jsonOf(result))
       else for (const line of linesOf(result, isBucketUrl(dir))) print(line)
@@ -42,6 +53,11 @@ export const verifyCommand = (): Command =>
       else say(!isMember ? advice : result.files.every(({ ok }) => ok) ? memberCollectionAdvice : memberAdvice)
       process.exitCode = exitCodes.failed
     })
+
+function parseAge(text: string): number {
+  if (durationMs(text) > 0) return durationMs(text)
+  throw new InvalidArgumentError('It must be a duration such as 90s, 10m, 26h or 7d.')
+}
 
 const advice =
   'Copy the directory first. Then restore a backup with "varve restore", or save what is readable with "varve repair".'

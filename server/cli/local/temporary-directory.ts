@@ -20,8 +20,8 @@ function removeAll(path: string, attempts = 10): void {
 export class TemporaryDirectory {
   readonly path: string
 
-  constructor(parent: string = tmpdir()) {
-    this.path = mkdtempSync(join(parent, 'varve-import-'))
+  constructor(parent: string = tmpdir(), command = 'import') {
+    this.path = mkdtempSync(join(parent, `varve-${command}-`))
     process.on('exit', this.remove)
     for (const signal of signals) process.on(signal, exitBy)
   }
