@@ -65,10 +65,12 @@ export class ExpiryLogger {
     const store = this.#store
     const { time, turn } = store.context
     const position = Number(store.entryNow(systemSpace, positionKey)?.value.toString() ?? 0)
-    const { start } = this.#history
+    const { start, lineage } = this.#history
+    // A restored history begins before the skipped sequences.
+    const isCopy = Math.max(start, lineage.fork?.sequence ?? 0) - position >= gapMin
     const cursor = new Cursor(this.#history, Math.max(position, start))
     try {
-      if (start - position >= gapMin) await this.#noteEntries(position, start)
+      if (isCopy && start > position) await this.#noteEntries(position, start)
       for (;;) {
         const nowMs = time.now()
         const due = await store.page({ space: systemSpace, span: dueSpan(nowMs) }, stepEntries)

@@ -110,7 +110,7 @@ export class ChangeFeed<Key = string, Value = string, Other = never> {
 
   /**
    * `position` together with the lineage. A feed that begins with it as `since` fails with VARVE_HISTORY_GONE if
-   * the database was restored, repaired or replaced by a copy meanwhile.
+   * the database lacks this position or the changes after it, as after a repair or in a copy.
    */
   get token(): string {
     const { lineage, sequence } = this.#held ?? this.#reader.position

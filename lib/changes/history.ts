@@ -72,6 +72,8 @@ export class History {
   get lineage(): Lineage {
     const { version } = this.context.tree
     if (version.member === undefined) return lineageOf(version)
+    // A snapshot may have brought the ancestors.
+    if (this.#memberLineage?.ancestors !== version.lineage?.ancestors) this.#memberLineage = undefined
     this.#memberLineage ??= lineageOf(version)
     return this.#memberLineage
   }

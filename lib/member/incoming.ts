@@ -91,7 +91,10 @@ async function switchTo(
   const restart = keepsLog ? undefined : await components.log.prepareRestart(flushed)
   const remove = tree.version.levels.flatMap((files, level) => files.map(({ number }) => ({ level, number })))
   const added = moved.map(({ table }) => table)
-  const lineage = ofSender && withOrigins(tree.version.lineage, ancestryOf(ofSender))
+  const lineage = ofSender && {
+    ...withOrigins(tree.version.lineage, ancestryOf(ofSender)),
+    ancestors: ofSender.ancestors
+  }
   await installer.install({ add: moved, remove, flushed, lineage }, added, [], {
     before: () => keepForReaders(components),
     after: () => {

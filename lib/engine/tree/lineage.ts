@@ -9,18 +9,20 @@
 // 3. Each open for writing begins a *session* with a random id. A position names the session that has written its
 //    sequence. That reveals a directory that was copied or rolled back without varve, and writes that a crash has lost.
 //    A cluster has no sessions, because it never takes back a committed write.
+// 4. `restoreIfMissing` also restores the end of the log. The lineages that have written it are the *ancestors*, and
+//    their positions stay valid.
 
 import native from '#native'
 import { VarveError } from '../../base/errors.ts'
 import { encodeToken, type ResumePoint, unnamed } from '../../base/resume-token.ts'
-import type { FlushedState, Lineage, Version } from './version.ts'
+import type { Ancestor, FlushedState, Lineage, Version } from './version.ts'
 
 export type { Lineage }
 
 type Random = (bytes: number) => Uint8Array
 
 /** Bounds the manifest. The sessions of older positions are not checked. */
-const sessionsMax = 256
+export const sessionsMax = 256
 const originsMax = 64
 /** Above this sequence no more are skipped, so that they stay safe integers. That takes over 4 000 copies of copies. */
 const skippingSequenceMax = 2 ** 52
@@ -36,7 +38,11 @@ const ofEarlierVersions: Lineage = { line: unnamed, sessions: [] }
 
 export function lineageOf({ member, lineage = ofEarlierVersions }: Version): Lineage {
   if (member === undefined) return lineage
-  return { line: `c${(native.crc32c(Buffer.from(member.clusterId)) >>> 0).toString(16)}`, sessions: [] }
+  return {
+    line: `c${(native.crc32c(Buffer.from(member.clusterId)) >>> 0).toString(16)}`,
+    sessions: [],
+    ancestors: lineage.ancestors
+  }
 }
 
 /** The lineage itself, and the known lineages that its data has come from. */
@@ -86,7 +92,14 @@ export function pointAt({ line, sessions }: Lineage, sequence: number): ResumePo
   return { line, session: sessions.findLast(([, after]) => after < sequence)?.[0] ?? unnamed, sequence }
 }
 
-export const tokenAt = (lineage: Lineage, sequence: number): string => encodeToken(pointAt(lineage, sequence))
+const ancestorAt = ({ ancestors }: Lineage, sequence: number): Ancestor | undefined =>
+  ancestors?.find(({ next }) => sequence < next)
+
+/** Like `pointAt`, but it names an ancestor if that has written the sequence. */
+const writtenAt = (lineage: Lineage, sequence: number): ResumePoint =>
+  pointAt(ancestorAt(lineage, sequence) ?? lineage, sequence)
+
+export const tokenAt = (lineage: Lineage, sequence: number): string => encodeToken(writtenAt(lineage, sequence))
 
 function names(point: ResumePoint, { line, session, sequence }: ResumePoint): boolean {
   if (point.sequence !== sequence) return false
@@ -102,7 +115,11 @@ export function isInHistory(point: ResumePoint, lineage: Lineage, lastSequence: 
 export function sequenceOf(point: ResumePoint, lineage: Lineage, lastSequence: number): number {
   const { fork } = lineage
   if (fork !== undefined && names(point, fork.origin)) return fork.sequence
-  if (isInHistory(point, lineage, lastSequence)) return point.sequence
+  const ancestor = ancestorAt(lineage, point.sequence)
+  if (isInHistory(point, ancestor ?? lineage, ancestor?.last ?? lastSequence)) {
+    // If a lineage has written nothing, its first state is its last one, too.
+    return (lineage.ancestors ?? []).reduce((at, { last, next }) => (at === last ? next : at), point.sequence)
+  }
   const position = point.line === unnamed ? `Sequence ${point.sequence}` : `The token ${encodeToken(point)}`
   throw new VarveError(
     'VARVE_HISTORY_GONE',
@@ -113,5 +130,5 @@ export function sequenceOf(point: ResumePoint, lineage: Lineage, lastSequence: n
 
 /** `sequenceOf` for a position that was reached under an earlier lineage of the same directory. */
 export function carriedOver(sequence: number, before: Lineage, lineage: Lineage, lastSequence: number): number {
-  return before === lineage ? sequence : sequenceOf(pointAt(before, sequence), lineage, lastSequence)
+  return before === lineage ? sequence : sequenceOf(writtenAt(before, sequence), lineage, lastSequence)
 }

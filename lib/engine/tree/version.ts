@@ -66,6 +66,12 @@ export interface MemberIdentity {
   readonly sinceIndex: number
 }
 
+/** A lineage up to its `last` restored sequence. `next` is the sequence of the same state in the lineage after it. */
+export interface Ancestor extends Pick<Lineage, 'line' | 'sessions'> {
+  readonly last: number
+  readonly next: number
+}
+
 /** The history that the data belongs to: see lineage.ts. */
 export interface Lineage {
   readonly line: string
@@ -78,6 +84,8 @@ export interface Lineage {
    * lineage keeps it in `fork`.
    */
   readonly seal?: number
+  /** After `restoreIfMissing`: the earlier lineages whose records the log may have, the oldest first. */
+  readonly ancestors?: readonly Ancestor[] | undefined
   /** If the data has been in a cluster: the lineages that it has come from, the newest first. */
   readonly origins?: readonly string[]
   /** Why the next open for writing begins a new lineage. */

@@ -72,7 +72,7 @@ export const mixedMutants: readonly MixedMutant[] = [
     'logs no expiries for the last puts before a copy',
     [mirror],
     'lib/changes/expiry-logger.ts',
-    'if (start - position >= gapMin)',
+    'if (isCopy && start > position)',
     'if (false)'
   ),
   mutant(
