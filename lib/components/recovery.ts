@@ -281,7 +281,7 @@ export async function loadState(
   const name = await currentManifest(disk, directory)
   if (name === undefined) {
     if (names.includes(restoringName)) {
-      const text = `The restore into ${directory} is not complete. Open it with archive.restoreIfMissing, or remove it.`
+      const text = `The restore into ${directory} is not complete. Repeat it, or open the directory with archive.restoreIfMissing.`
       throw new VarveError('VARVE_NOT_FOUND', text, { file: directory })
     }
     const left = names.filter((one) => ['table', 'manifest'].includes(parseName(one).kind))

@@ -22,12 +22,18 @@ export const isSocketName = (name: string): boolean => /^SOCKET(-[0-9a-f]{24,48}
 export const positionName = 'POSITION'
 /** Describes the cluster that a member belongs to; the server writes it. */
 export const clusterFileName = 'cluster.json'
-/** Exists while `open` restores the database from its archive. */
+/** Exists while the database is restored. */
 export const restoringName = 'RESTORE.tmp'
 export const walName = (number: number): string => `${digits(number)}.wal`
 export const tableName = (number: number): string => `${digits(number)}.sst`
 export const manifestName = (number: number): string => `MANIFEST-${digits(number)}`
 export const temporaryName = (name: string): string => `${name}.tmp`
+
+const ofVolumes = ['lost+found', 'System Volume Information', '$RECYCLE.BIN']
+
+/** A directory counts as empty despite such names: those of a new volume, hidden ones, and those of a failed `open`. */
+export const isIgnorable = (name: string): boolean =>
+  name.startsWith('.') || [...ofVolumes, lockName, positionName].includes(name) || isSocketName(name)
 
 const fixed: Readonly<Record<string, FileKind>> = { CURRENT: 'current', LOCK: 'lock', IDENTITY: 'identity' }
 

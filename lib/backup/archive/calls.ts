@@ -20,13 +20,12 @@ import {
   verifyBackupIn
 } from '../copies/backups.ts'
 import { Cancellation, checkOptions, checkPath } from '../copies/cancellation.ts'
-import { narrowed } from '../copies/catalogue.ts'
 import { withDisk } from '../copies/environment.ts'
 import { type Restored, type RestoreOptions, restoreIn } from '../copies/restore.ts'
 import { Target } from '../copies/target.ts'
 import { type Archive, withArchive } from './archive.ts'
 import { pruneArchive } from './prune.ts'
-import { momentOf, restoreRoute } from './restore.ts'
+import { momentOf, Restoration } from './restore.ts'
 import { routeTo, spansOf } from './spans.ts'
 import type { ArchiveSpan } from './types.ts'
 import { verifyArchive } from './verify.ts'
@@ -81,13 +80,21 @@ export function restoreAny(
       archive: async (archive, cancellation) => {
         if (options.backup !== undefined)
           return restoreIn(archive.chain.bucket, path, ofPlain, realEnvironment, onlyKey)
-        const whole = await routeTo(archive, moment)
-        const route = { ...whole, base: narrowed(whole.base, onlyKey) }
+        const route = await routeTo(archive, moment)
         const target = await Target.make(disk, path, 'restore')
-        return restoreRoute(archive, { route, moment, target, random }, options, cancellation).catch(async (error) => {
+        try {
+          const { onProgress } = options
+          const restoration = new Restoration(
+            { archive, moment, target, random, cancellation, onProgress, onlyKey },
+            route
+          )
+          await restoration.load()
+          await target.finish(restoration.version, random(16))
+          return restoration.result
+        } catch (error) {
           await target.discard()
           throw error
-        })
+        }
       }
     })
   })

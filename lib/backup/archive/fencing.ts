@@ -27,8 +27,10 @@ export function conflict({ bucket }: Chain, cause: keyof typeof causes): VarveEr
 /** Rejects with VARVE_ARCHIVE_CONFLICT unless the database may begin a timeline after this log object. */
 export async function checkSuccessor(chain: Chain, tail: Link, local: LocalLog, database: string): Promise<void> {
   const { lineage } = local
-  // Of several containers that have restored the same state, a slower one would discard the writes of the first.
-  if ((lineage.fork?.seal ?? tail.number) !== tail.number) throw conflict(chain, 'replaced')
+  const { seal = tail.number, origin } = lineage.fork ?? {}
+  // `restoreIfMissing` must not discard what a faster container, or the former writer, has uploaded after its fence.
+  const isAtOrigin = tail.lineage.line === origin?.line && tail.last.sequence === origin.sequence
+  if (seal !== tail.number && !isAtOrigin) throw conflict(chain, 'replaced')
   const origins = ancestryOf(local.version.lineage)
   let isSuccessor = false
   for await (const { link } of chain.stretches(tail.number)) {

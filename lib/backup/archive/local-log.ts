@@ -137,6 +137,9 @@ export class LocalLog {
   /** Drops the segments that a flush has left because they were not uploaded. */
   async trim(): Promise<void> {
     const { log, writer } = this.#context
-    if (writer.failure === undefined) await log.dropReleased(this.version.flushed.index)
+    const { flushed, lineage } = this.version
+    // Like unflushed writes, a restored history stays at least until the first flush.
+    if (flushed.sequence === lineage?.ancestors?.at(-1)?.next) return
+    if (writer.failure === undefined) await log.dropReleased(flushed.index)
   }
 }

@@ -26,7 +26,7 @@ import type { Lineage } from '../../engine/tree/version.ts'
  * - 'records': the entries after the previous log object, up to `last`.
  * - 'base': announces a base backup, which may never be completed.
  * - 'gap': the entries up to `last` were lost before their upload.
- * - 'seal': a *fence*, which ends the timeline and so stops its writer. Only a 'start' may follow.
+ * - 'seal': a *fence*, which pauses the writer so that a 'start' can follow (fence.ts).
  */
 const kinds = ['start', 'records', 'base', 'gap', 'seal'] as const
 
@@ -101,6 +101,8 @@ export interface LogObjectHeader {
   readonly logBytes: number
   /** Of earlier log objects since a base. With it, a listing shows the next writer whether one was truncated. */
   readonly logSize?: LogSize | undefined
+  /** The latest 'seal' that expires. Version 0.3.0 writes its fence before the download, and without this field. */
+  readonly expiring?: number
   readonly allowsCollections: boolean
   readonly last: Position
   readonly records?: PackedFacts | undefined

@@ -1,27 +1,31 @@
 // The option `restoreIfMissing`: fills a directory that has no database from the archive, while `open` holds its lock.
 //
-//   RESTORE.tmp → fence the timeline → tables → manifest → CURRENT
+//   RESTORE.tmp → tables and log → fence (fence.ts) → the rest of the log → manifest → CURRENT
 //
-// Without CURRENT, RESTORE.tmp shows that the other files are left over from an interrupted restore. With CURRENT,
-// recovery removes it. The fence comes first, so the restore has everything that the former writer ever uploads.
+// RESTORE.tmp shows that the other files are left over from an interrupted restore, and recovery removes it. The former
+// writer uploads until the fence, and the restore has all of that.
 
 import { VarveError } from '../../base/errors.ts'
+import { timers } from '../../base/timers.ts'
 import { currentName, join, parentOf, parseName, restoringName, tableName } from '../../disk/files.ts'
 import { Disk } from '../../disk/fs.ts'
-import { lineageOf } from '../../engine/tree/lineage.ts'
+import { lineageOf, withNewLineage } from '../../engine/tree/lineage.ts'
+import { currentManifest, readManifest } from '../../engine/tree/manifest.ts'
 import type { ArchiveSettings } from '../../options/archive.ts'
 import { parseLocation } from '../../options/bucket.ts'
 import type { Environment, Settings } from '../../options/options.ts'
 import { Cancellation } from '../copies/cancellation.ts'
-import { finishCopy } from '../copies/target.ts'
+import { beginRestore, finishCopy, removeRestored, versionOfCopy } from '../copies/target.ts'
 import { type Archive, withArchive } from './archive.ts'
 import type { Chain } from './chain.ts'
-import { following } from './log-object.ts'
-import type { ReplayContext } from './replay.ts'
-import { restoreRoute } from './restore.ts'
+import { busyWriter, Fence, fenceTimeoutMs } from './fence.ts'
+import { RestoredHistory } from './history/history.ts'
+import type { SegmentsContext } from './history/segments.ts'
+import { Restoration } from './restore.ts'
 import { routeTo } from './spans.ts'
 
-const fenceAttemptsMax = 100
+/** Limits the rounds that catch up with the writer, both before and after the fence. */
+const roundsMax = 4
 
 const holdsData = (name: string): boolean => ['table', 'wal', 'manifest'].includes(parseName(name).kind)
 
@@ -33,7 +37,7 @@ export async function restoreMissing(
   { fs, executor, random }: Environment
 ): Promise<void> {
   const names = await disk.list(directory)
-  if (names.includes(currentName)) return
+  if (names.includes(currentName) && !(names.includes(restoringName) && (await isUnopened(disk, directory)))) return
   const options = settings.archive as ArchiveSettings
   const outside = new Disk(fs, executor)
   const cancellation = new Cancellation('The restore', options.signal)
@@ -46,19 +50,9 @@ export async function restoreMissing(
     const text = `${directory} holds files of a database but no CURRENT. Repair it, or empty it to restore the archive.`
     return unlessEmpty(() => Promise.reject(new VarveError('VARVE_CORRUPTION', text, { file: directory })))
   }
-  await disk.writeFile(join(directory, restoringName), new Uint8Array(0))
-  await removeData(disk, directory)
+  await beginRestore(disk, directory)
   try {
-    await unlessEmpty(async (archive) => {
-      // A writer must not be stopped before it has completed a base that its log needs.
-      await routeTo(archive, {})
-      const target = targetOf(disk, directory, await fenceTimeline(archive.chain, settings.clock))
-      const context = { route: await routeTo(archive, {}), moment: {}, target, random }
-      const onProgress = (done: number, total: number) => options.onProgress?.(done, total)
-      const { sequence, timeMs = 0 } = await restoreRoute(archive, context, { onProgress }, cancellation)
-      const moment = `sequence ${sequence} of ${new Date(timeMs).toISOString()}`
-      settings.logger?.info(`varve: restored ${directory} from ${archive.repository.place} up to ${moment}.`)
-    })
+    await unlessEmpty((archive) => takeOver(archive, { disk, directory, random }, settings, cancellation))
   } catch (error) {
     await cleanUp(disk, directory).catch(() => undefined)
     throw error
@@ -66,23 +60,66 @@ export async function restoreMissing(
   await cleanUp(disk, directory)
 }
 
-function targetOf(disk: Disk, directory: string, fence: number): ReplayContext['target'] {
-  return {
-    disk,
-    pathOf: ({ number }) => join(directory, tableName(number)),
-    finish: (version, identity) =>
-      finishCopy(disk, directory, { ...version, lineage: { ...lineageOf(version), seal: fence } }, identity)
-  }
+// A restore that no `open` has completed has no writes of its own, and the former writer may have continued since.
+async function isUnopened(disk: Disk, directory: string): Promise<boolean> {
+  const path = join(directory, (await currentManifest(disk, directory)) as string)
+  const { fork, sessions } = lineageOf(readManifest(path, await disk.readFile(path)).version)
+  return fork?.seal !== undefined && sessions.length === 0
 }
 
-async function removeData(disk: Disk, directory: string): Promise<void> {
-  for (const name of await disk.list(directory)) if (holdsData(name)) await disk.unlink(join(directory, name))
-  await disk.syncDirectory(directory)
+async function takeOver(
+  archive: Archive,
+  place: SegmentsContext,
+  settings: Settings,
+  cancellation: Cancellation
+): Promise<void> {
+  const [{ chain }, { disk, directory, random }] = [archive, place]
+  const route = await routeTo(archive, {})
+  // Credentials that cannot write fail before the download.
+  await chain.bucket.checkConditionalWrites({ signal: chain.signal })
+  const target = { disk, directory, pathOf: ({ number }: { number: number }) => join(directory, tableName(number)) }
+  const history = new RestoredHistory(place, chain, settings)
+  const fence = new Fence(chain, settings.clock)
+  // A slow callback must not use up the time of the fence.
+  const onProgress = (done: number, total: number): void => {
+    if (!fence.isSet) settings.archive?.onProgress?.(done, total)
+  }
+  const restoration = new Restoration({ archive, moment: {}, target, random, cancellation, onProgress, history }, route)
+  await restoration.load()
+  try {
+    const seal = await catchUpToFence(chain, restoration, fence)
+    const copy = versionOfCopy(restoration.version)
+    const version = await history.finish(withNewLineage({ ...copy, lineage: { ...lineageOf(copy), seal } }, random))
+    cancellation.check()
+    await finishCopy(disk, directory, version, random(16))
+  } catch (error) {
+    await fence.lift()
+    throw error
+  }
+  const { sequence, timeMs = 0 } = restoration.result
+  const moment = `sequence ${sequence} of ${new Date(timeMs).toISOString()}`
+  settings.logger?.info(`varve: restored ${directory} from ${archive.repository.place} up to ${moment}.`)
+}
+
+// Returns the number of the fence.
+async function catchUpToFence(chain: Chain, restoration: Restoration, fence: Fence): Promise<number> {
+  for (let round = 0, before = 0; round < roundsMax && before !== restoration.lastNumber; round++) {
+    before = restoration.lastNumber
+    await restoration.catchUp()
+  }
+  for (let round = 1; round <= roundsMax; round++) {
+    await fence.set(restoration.lastNumber)
+    const setMs = timers.monotonicMs()
+    const { kind, number } = await restoration.catchUp()
+    // The rest of the fence's time is for opening the database.
+    if (kind === 'seal' && (timers.monotonicMs() - setMs < fenceTimeoutMs / 4 || round === roundsMax)) return number
+  }
+  throw busyWriter(chain)
 }
 
 async function cleanUp(disk: Disk, directory: string): Promise<void> {
   if ((await disk.statIfThere(join(directory, currentName))) !== undefined) return
-  await removeData(disk, directory)
+  await removeRestored(disk, directory)
   await disk.unlink(join(directory, restoringName))
 }
 
@@ -92,16 +129,4 @@ async function checkMounted(outside: Disk, url: string): Promise<void> {
   if (location.kind !== 'file' || (await outside.statIfThere(parentOf(location.path))) !== undefined) return
   const text = `The archive ${location.url} cannot be reached: ${parentOf(location.path)} is missing. Mount or create it.`
   throw new VarveError('VARVE_BUCKET', text)
-}
-
-// Returns the number of the fence.
-async function fenceTimeline(chain: Chain, clock: () => number): Promise<number> {
-  for (let attempt = 0, number = 0; attempt < fenceAttemptsMax; attempt++) {
-    number = (await chain.findEnd(number)).number
-    const link = await chain.readLast(number)
-    if (link.kind === 'seal') return number
-    if ((await chain.create(following(link, 'seal', clock()))) !== undefined) return number + 1
-  }
-  const text = `The archive ${chain.bucket.url} cannot be taken over while its writer uploads without pause. Stop that writer.`
-  throw new VarveError('VARVE_ARCHIVE_CONFLICT', text)
 }

@@ -1,5 +1,5 @@
 // Replays log objects onto a restored base. The records go into a memtable, and each full memtable becomes a table of
-// level 0. So a restore has no log of its own, and becomes valid with its manifest like any other copy.
+// level 0. So a restore needs no log of its own, and becomes valid with its manifest like any other copy.
 
 import native from '#native'
 import { outcome } from '../../disk/jobs.ts'
@@ -29,9 +29,11 @@ export interface ReplayContext {
   readonly chain: Chain
   readonly route: Route
   readonly moment: Moment
-  readonly target: Pick<Target, 'disk' | 'pathOf' | 'finish'>
+  readonly target: Pick<Target, 'disk' | 'pathOf'>
   readonly random: (bytes: number) => Uint8Array
   readonly progress: Progress
+  /** Receives each log object that was replayed to its end. */
+  readonly onObject: (object: LogObject) => Promise<void> | undefined
 }
 
 /** Resolves to the version at the moment. Its new tables are in the target. */
@@ -45,6 +47,7 @@ export async function replay(context: ReplayContext, listed: readonly ListedObje
       checkFollows(chain, object.link, before)
       before = object.link
       if (await state.add(object)) break
+      await context.onObject(object)
       progress.add(bytes)
     }
     return await state.flush()

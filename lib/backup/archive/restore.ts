@@ -1,14 +1,19 @@
 // Restores a moment of an archive: the newest base before it, and the whole records from there on.
 
 import { types } from 'node:util'
-import { invalid } from '../../base/errors.ts'
-import { bytesOf } from '../../engine/tree/version.ts'
+import { invalid, isCorruption, VarveError } from '../../base/errors.ts'
+import { join, parseName } from '../../disk/files.ts'
+import { bytesOf, emptyVersion, type Version } from '../../engine/tree/version.ts'
 import { type Cancellation, type CopyOptions, Progress } from '../copies/cancellation.ts'
-import type { Restored, RestoreOptions } from '../copies/restore.ts'
+import { type Catalogue, idText, narrowed } from '../copies/catalogue.ts'
+import { attemptsMax, prunedMeanwhile, type Restored, type RestoreOptions } from '../copies/restore.ts'
+import type { Target } from '../copies/target.ts'
 import type { Archive } from './archive.ts'
-import { bytesOfObjects } from './chain.ts'
+import { bytesOfObjects, type ListedObject } from './chain.ts'
+import type { RestoredHistory } from './history/history.ts'
+import { clockOf, type Link } from './log-object.ts'
 import { type ReplayContext, replay } from './replay.ts'
-import type { Moment } from './spans.ts'
+import { type Moment, type Route, routeTo } from './spans.ts'
 
 /** Without a zone, the moment would depend on the machine. */
 const timePattern = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/i
@@ -36,25 +41,137 @@ export function momentOf({ time, sequence, backup }: RestoreOptions): Moment {
   )
 }
 
-/** Fills the target and makes it a database. After a failure, the caller removes its files. */
-export async function restoreRoute(
-  { chain, repository }: Archive,
-  context: Omit<ReplayContext, 'chain' | 'progress'>,
-  options: CopyOptions,
-  cancellation: Cancellation
-): Promise<Restored> {
-  const { route, target, random } = context
-  const { base, span, lastNumber } = route
-  const listed = await chain.listExpected(Math.max(1, base.id), lastNumber)
-  const total = bytesOf(base.tables.map(({ table }) => table)) + bytesOfObjects(listed)
-  const progress = new Progress(total, options)
-  await repository.restoreTables(base, target, progress, cancellation)
-  const version = await replay({ ...context, chain, progress }, listed)
-  options.onProgress?.(total, total)
-  cancellation.check()
-  await target.finish(version, random(16))
-  const tables = version.levels.flat()
-  const { sequence, timeMs } = version.flushed
-  const reached = { sequence, timeMs: route.timeMs ?? Math.max(timeMs, span.first.timeMs), series: span.series }
-  return { id: base.id, tables: tables.length, bytes: bytesOf(tables), ...reached }
+export interface RestorationContext extends Pick<ReplayContext, 'moment' | 'random'> {
+  readonly archive: Archive
+  readonly target: Pick<Target, 'disk' | 'directory' | 'pathOf'>
+  readonly cancellation: Cancellation
+  readonly onProgress: CopyOptions['onProgress']
+  readonly history?: RestoredHistory
+  /** A stored key. The result is valid only for that key. */
+  readonly onlyKey?: Buffer | undefined
+}
+
+/** Fills a directory with the tables of a moment. The caller makes it a database, or removes its files. */
+export class Restoration {
+  readonly #context: RestorationContext
+  /** The ids of the complete tables from bases, by their numbers. */
+  readonly #downloaded = new Map<number, string>()
+  #doneBytes = 0
+  #route: Route
+  #version = emptyVersion
+
+  constructor(context: RestorationContext, route: Route) {
+    this.#context = context
+    this.#route = route
+  }
+
+  get version(): Version {
+    return this.#version
+  }
+
+  /** The last log object of the route. */
+  get lastNumber(): number {
+    return this.#route.lastNumber
+  }
+
+  get result(): Restored {
+    const { base, span } = this.#route
+    const tables = this.#version.levels.flat()
+    const { sequence, timeMs } = this.#version.flushed
+    const reached = { sequence, timeMs: this.#route.timeMs ?? Math.max(timeMs, span.first.timeMs), series: span.series }
+    return { id: base.id, tables: tables.length, bytes: bytesOf(tables), ...reached }
+  }
+
+  /** If the base is pruned meanwhile, it goes on with a later one, and keeps the tables that both have. */
+  async load(): Promise<void> {
+    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+      try {
+        return await this.#loadRoute()
+      } catch (error) {
+        await this.#reroute(error)
+      }
+    }
+    const advice = 'Keep its moments for longer than a restore takes, or stop its writer.'
+    throw prunedMeanwhile(this.#context.archive.repository.place, 'Each base backup', advice)
+  }
+
+  // Rejects with the error, unless it comes from a base that is not needed any more.
+  async #reroute(error: unknown): Promise<void> {
+    const { archive, moment } = this.#context
+    if (!isCorruption(error)) throw error
+    const route = await routeTo(archive, moment).catch((cause: unknown) => {
+      if (!(cause instanceof VarveError && cause.code === 'VARVE_NOT_FOUND')) throw cause
+      throw prunedMeanwhile(archive.repository.place, 'The moment', cause.message)
+    })
+    if (route.base.id === this.#route.base.id) throw error
+    this.#route = route
+  }
+
+  async #loadRoute(): Promise<void> {
+    const { archive, target, cancellation, history, onlyKey } = this.#context
+    const base = narrowed(this.#route.base, onlyKey)
+    await this.#removeTablesExcept(base)
+    const lacking = base.tables.filter(({ table }) => !this.#downloaded.has(table.number))
+    const listed = await archive.chain.listExpected(Math.max(1, base.id), this.lastNumber)
+    await this.#withProgress(bytesOf(lacking.map(({ table }) => table)) + bytesOfObjects(listed), async (progress) => {
+      for (const one of lacking) {
+        await archive.repository.restoreTables({ ...base, tables: [one] }, target, progress, cancellation)
+        this.#downloaded.set(one.table.number, idText(one.table.id))
+      }
+      await history?.begin(this.#route)
+      await this.#replay(base, listed, progress)
+    })
+  }
+
+  async #removeTablesExcept({ tables }: Catalogue): Promise<void> {
+    const { disk, directory } = this.#context.target
+    const wanted = new Map(tables.map(({ table }) => [table.number, idText(table.id)]))
+    for (const [number, id] of this.#downloaded) if (wanted.get(number) !== id) this.#downloaded.delete(number)
+    for (const name of await disk.list(directory)) {
+      const { kind, number } = parseName(name)
+      if (kind === 'table' && !this.#downloaded.has(number)) await disk.unlink(join(directory, name))
+    }
+  }
+
+  /** Adds what the writer has uploaded since, and resolves to the last log object. REQUIRES: the newest moment is loaded. */
+  async catchUp(): Promise<Link> {
+    const { archive } = this.#context
+    const [{ chain }, id] = [archive, this.lastNumber]
+    const tail = await chain.readLast((await chain.findEnd(id)).number)
+    if (tail.number === id) return tail
+    if (tail.basesFrom > id || tail.number < id) this.#route = await routeTo(archive, {})
+    else {
+      const { levels, ...state } = this.#version
+      const tables = levels.flatMap((files, level) => files.map((table) => ({ level, table, checksum: 0 })))
+      const listed = await chain.listExpected(id, tail.number)
+      try {
+        const base = { ...this.#route.base, ...state, id, tables }
+        await this.#withProgress(bytesOfObjects(listed), (progress) => this.#replay(base, listed, progress))
+        this.#route = { ...this.#route, lastNumber: tail.number, timeMs: clockOf(tail).lastMs }
+        return tail
+      } catch (error) {
+        await this.#reroute(error)
+      }
+    }
+    await this.load()
+    return chain.readLast(this.lastNumber)
+  }
+
+  async #replay(base: Catalogue, listed: readonly ListedObject[], progress: Progress): Promise<void> {
+    const { archive, history } = this.#context
+    const context = { ...this.#context, chain: archive.chain, route: { ...this.#route, base }, progress }
+    this.#version = await replay({ ...context, onObject: (object) => history?.add(object) }, listed)
+  }
+
+  // Further work raises the total, so the count of bytes never goes back.
+  async #withProgress(bytes: number, work: (progress: Progress) => Promise<void>): Promise<void> {
+    const before = this.#doneBytes
+    const onProgress = (done: number): void => {
+      this.#doneBytes = before + done
+      this.#context.onProgress?.(before + done, before + bytes)
+    }
+    await work(new Progress(bytes, { onProgress }))
+    onProgress(bytes)
+    this.#context.cancellation.check()
+  }
 }

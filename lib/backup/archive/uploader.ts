@@ -14,6 +14,7 @@ import { decodeCatalogue } from '../copies/catalogue.ts'
 import { catalogueName, isUnreadable } from '../copies/repository/repository.ts'
 import { Audit, stampOf } from './audit.ts'
 import type { Chain } from './chain.ts'
+import { FenceWait } from './fence.ts'
 import { checkSuccessor, conflict, startOf } from './fencing.ts'
 import { Lag } from './lag.ts'
 import type { LocalLog } from './local-log.ts'
@@ -44,6 +45,7 @@ function unlessUnreadable(error: unknown): undefined {
 
 export class Uploader {
   readonly #context: UploaderContext
+  readonly #fence = new FenceWait(() => this.#context.clock())
   readonly #openedMs: number
   readonly counts = { chunks: 0, bytes: 0, gaps: 0, losses: 0 }
   readonly #audit = new Audit()
@@ -245,7 +247,7 @@ export class Uploader {
     if (tail?.lineage.line !== local.lineage.line) {
       if (!(await this.#begin(chain, tail))) return false
     } else {
-      if (tail.kind === 'seal') throw conflict(chain, 'replaced')
+      if (await this.#fence.holds(chain, tail, this.#tail === undefined)) return false
       if (local.isUnapplied(tail.last.index)) return false
       if (local.isMember && tail.last.index > local.end.index && tail.last.term > local.end.term) {
         throw new VarveError('VARVE_BUCKET', `The archive ${chain.bucket.url} has entries of a later leader.`)

@@ -3,9 +3,9 @@
 import type native from '#native'
 import { type VerifiedBackup, type VerifyBackupOptions, verifyListed } from '../copies/backups.ts'
 import { type Cancellation, Progress } from '../copies/cancellation.ts'
-import { isUnreadable } from '../copies/repository/repository.ts'
+import { isUnreadable, type Listed } from '../copies/repository/repository.ts'
 import type { Archive } from './archive.ts'
-import { bytesOfObjects, logObjectName } from './chain.ts'
+import { bytesOfObjects, type Chain, logObjectName } from './chain.ts'
 import type { Link } from './log-object.ts'
 import { checkFollows } from './replay.ts'
 import { unpack } from './unpack.ts'
@@ -17,8 +17,7 @@ export async function verifyArchive(
   cancellation: Cancellation
 ): Promise<VerifiedBackup> {
   const bases = await repository.list()
-  // Other log objects before the oldest base are left over from pruning.
-  const first = (await chain.has(1)) ? 1 : (bases[0]?.id ?? 1)
+  const first = await firstNeeded(chain, bases)
   const listed = await chain.listExpected(first, (await chain.findEnd()).number)
   const logBytes = bytesOfObjects(listed)
   let tableBytes = 0
@@ -48,5 +47,14 @@ export async function verifyArchive(
     }
     progress.add(bytes)
   }
-  return { ok: files.every((file) => file.ok), files }
+  if (files.every((file) => file.ok)) return { ok: true, files }
+  const firstKept = await firstNeeded(chain, await repository.list())
+  const pruned = new Set(listed.filter(({ number }) => number < firstKept).map(({ number }) => logObjectName(number)))
+  const kept = files.filter(({ name }) => !pruned.has(name))
+  return { ok: kept.every((file) => file.ok), files: kept }
+}
+
+// Other log objects before the oldest base are left over from pruning.
+async function firstNeeded(chain: Chain, bases: readonly Listed[]): Promise<number> {
+  return (await chain.has(1)) ? 1 : (bases[0]?.id ?? 1)
 }

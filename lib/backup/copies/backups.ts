@@ -219,7 +219,17 @@ export async function verifyListed(
   }
   // A cancelled read of the last table is no damage.
   cancellation.check()
-  return { ok: files.every((file) => file.ok), files }
+  const kept = files.every((file) => file.ok) ? files : withoutPruned(files, await repository.list())
+  return { ok: kept.every((file) => file.ok), files: kept }
+}
+
+// A bucket has no lock for readers, so backups may be pruned during their verification.
+function withoutPruned(files: VerifiedBackup['files'], listed: readonly Listed[]): VerifiedBackup['files'] {
+  const tables = listed.flatMap(({ catalogue }) => catalogue?.tables ?? [])
+  const needed = new Set([...listed.map(({ name }) => name), ...tables.map(({ table }) => storedName(table))])
+  const kept = files.filter(({ name }) => needed.has(name))
+  if (kept.some(({ name }) => listed.some((one) => one.name === name))) return kept
+  throw new VarveError('VARVE_NOT_FOUND', 'The backups were pruned during their verification. Verify the newer ones.')
 }
 
 const told = (error: unknown): { readonly error?: string } =>

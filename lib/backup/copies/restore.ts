@@ -3,14 +3,15 @@
 // The copied bytes are compared with the checksums of the catalogue. A backup in a directory is also verified before
 // anything is written; one in a bucket is downloaded only once.
 
+import { isCorruption, VarveError } from '../../base/errors.ts'
 import { bytesOf } from '../../engine/tree/version.ts'
 import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
 import type { Environment } from '../../options/options.ts'
 import { catalogueOf } from './backups.ts'
 import { Cancellation, type CopyOptions, checkOptions, checkPath, Progress } from './cancellation.ts'
-import { narrowed, versionOf } from './catalogue.ts'
+import { type Catalogue, narrowed, versionOf } from './catalogue.ts'
 import { withDisk } from './environment.ts'
-import { checkDestination, type Destination, withRepository } from './repository/repository.ts'
+import { type BackupRepository, checkDestination, type Destination, withRepository } from './repository/repository.ts'
 import { Target } from './target.ts'
 
 /** Options of `restore`. */
@@ -36,6 +37,13 @@ export interface Restored {
   readonly series?: number
 }
 
+/** How many backups a restore tries if each is pruned before it is complete. @internal */
+export const attemptsMax = 5
+
+/** @internal */
+export const prunedMeanwhile = (file: string, what: string, advice: string): VarveError =>
+  new VarveError('VARVE_NOT_FOUND', `${what} was pruned from ${file} during the restore. ${advice}`, { file })
+
 /**
  * `restore` with a file system and executor that the caller provides.
  * @internal
@@ -54,8 +62,7 @@ export async function restoreIn(
   cancellation.check()
   return withDisk(async (disk, environment) => {
     const path = disk.absolute(directory)
-    return withRepository(disk, dest, 'read', options, async (repository) => {
-      const catalogue = narrowed(catalogueOf(repository.place, await repository.list(), options.backup), onlyKey)
+    const restoreOne = async (repository: BackupRepository, catalogue: Catalogue): Promise<Restored> => {
       const bytes = bytesOf(catalogue.tables.map(({ table }) => table))
       const progress = new Progress(repository.isLocal ? bytes * 2 : bytes, options)
       if (repository.isLocal) await repository.restoreTables(catalogue, undefined, progress, cancellation)
@@ -68,6 +75,25 @@ export async function restoreIn(
         throw error
       }
       return { id: catalogue.id, tables: catalogue.tables.length, bytes, sequence: catalogue.flushed.sequence }
+    }
+    return withRepository(disk, dest, 'read', options, async (repository) => {
+      let listed = await repository.list()
+      for (let attempt = 1; ; attempt++) {
+        const catalogue = narrowed(catalogueOf(repository.place, listed, options.backup), onlyKey)
+        try {
+          return await restoreOne(repository, catalogue)
+        } catch (error) {
+          if (isCorruption(error)) listed = await repository.list()
+          if (listed.some(({ id }) => id === catalogue.id)) throw error
+          if (options.backup === undefined && attempt < attemptsMax && listed.some(({ id }) => id > catalogue.id))
+            continue
+          throw prunedMeanwhile(
+            repository.place,
+            `Backup ${catalogue.id}`,
+            'Restore another one, or keep more backups.'
+          )
+        }
+      }
     })
   }, environmentOf).catch((error) => Promise.reject(cancellation.reason(error)))
 }

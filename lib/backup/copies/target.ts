@@ -4,12 +4,22 @@
 //
 // The directory is a database only once CURRENT exists, so `open` refuses the incomplete files that a crash leaves
 // behind. The copy is a separate database: it has its own identity, and its log begins after the last write in its
-// tables.
+// tables. A restore marks its files with RESTORE.tmp, so that the next one may replace them after a crash.
 
 import native from '#native'
 import { invalid } from '../../base/errors.ts'
 import { lockDirectory, makeDirectories, removeLock } from '../../disk/directory.ts'
-import { currentName, identityName, join, lockName, manifestName, tableName, temporaryName } from '../../disk/files.ts'
+import {
+  currentName,
+  identityName,
+  isIgnorable,
+  join,
+  manifestName,
+  parseName,
+  restoringName,
+  tableName,
+  temporaryName
+} from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { writeIdentity } from '../../disk/identity.ts'
 import { refuseOtherStore } from '../../disk/other-stores.ts'
@@ -40,8 +50,28 @@ const manifestNumberOf = ({ levels }: Version): number => 1 + Math.max(0, ...lev
 export async function finishCopy(disk: Disk, directory: string, version: Version, identity: Uint8Array): Promise<void> {
   const number = manifestNumberOf(version)
   await writeIdentity(disk, directory, identity)
-  await disk.writeFile(join(directory, manifestName(number)), encodeState(versionOfCopy(version), number + 1))
+  await disk.writeFile(join(directory, manifestName(number)), encodeState(version, number + 1))
   await putInForce(disk, directory, manifestName(number))
+}
+
+const isRestored = (name: string): boolean =>
+  name !== restoringName && !['foreign', 'lock'].includes(parseName(name).kind)
+
+/** Removes the files of an incomplete restore, except RESTORE.tmp. */
+export async function removeRestored(disk: Disk, directory: string): Promise<void> {
+  const names = (await disk.list(directory)).filter(isRestored)
+  if (names.includes(currentName)) {
+    await disk.unlink(join(directory, currentName))
+    await disk.syncDirectory(directory)
+  }
+  for (const name of names) if (name !== currentName) await disk.unlink(join(directory, name))
+  await disk.syncDirectory(directory)
+}
+
+/** REQUIRES: the directory is locked, and has no data but that of an incomplete restore. */
+export async function beginRestore(disk: Disk, directory: string): Promise<void> {
+  await disk.writeFile(join(directory, restoringName), new Uint8Array(0))
+  await removeRestored(disk, directory)
 }
 
 export class Target {
@@ -51,6 +81,7 @@ export class Target {
   readonly #lock: native.Lock
   readonly #made: MadeDirectories
   readonly #names: string[] = []
+  #isRestore = false
 
   private constructor(disk: Disk, lock: native.Lock, made: MadeDirectories) {
     this.disk = disk
@@ -63,7 +94,7 @@ export class Target {
    * Creates the directory, or takes over an empty one. The path must be absolute. `what` is the name of the call, for
    * errors.
    */
-  static async make(outside: Disk, directory: string, what: string): Promise<Target> {
+  static async make(outside: Disk, directory: string, what: 'restore' | 'checkpoint'): Promise<Target> {
     await refuseOtherStore(outside, directory)
     const isThere = (await outside.statIfThere(directory)) !== undefined
     const made = { outside, directory, paths: isThere ? [] : await makeDirectories(outside, directory) }
@@ -73,6 +104,7 @@ export class Target {
       disk = await outside.hold(directory)
       target = new Target(disk, await lockDirectory(disk, directory, true), made)
       await target.#checkEmpty(what)
+      if (what === 'restore') await target.#beginRestore()
       return target
     } catch (error) {
       if (target !== undefined) await removeLock(target.disk, directory, target.#lock)
@@ -81,9 +113,15 @@ export class Target {
     }
   }
 
+  #beginRestore(): Promise<void> {
+    this.#isRestore = true
+    return beginRestore(this.disk, this.directory)
+  }
+
   async #checkEmpty(what: string): Promise<void> {
-    // LOCK exists because the directory is locked. A failed copy may also have left it.
-    const names = (await this.disk.list(this.directory)).filter((name) => name !== lockName)
+    const all = (await this.disk.list(this.directory)).filter((name) => !isIgnorable(name))
+    const isRepeated = what === 'restore' && all.includes(restoringName) && !all.includes(currentName)
+    const names = isRepeated ? all.filter((name) => parseName(name).kind === 'foreign') : all
     const [first] = names
     if (first === undefined) return
     const rest = names.length > 1 ? ` and ${names.length - 1} more` : ''
@@ -102,7 +140,8 @@ export class Target {
     const { disk } = this
     const name = manifestName(manifestNumberOf(version))
     this.#names.push(identityName, name, temporaryName(identityName), temporaryName(currentName))
-    await finishCopy(disk, this.directory, version, identity)
+    await finishCopy(disk, this.directory, versionOfCopy(version), identity)
+    if (this.#isRestore) await disk.unlink(join(this.directory, restoringName))
     native.release(this.#lock)
     disk.release()
   }
@@ -116,6 +155,7 @@ export class Target {
       const current = join(this.directory, currentName)
       if ((await disk.statIfThere(current)) !== undefined) await disk.unlink(current)
       for (const name of this.#names) await disk.unlink(join(this.directory, name)).catch(() => undefined)
+      if (this.#isRestore) await disk.unlink(join(this.directory, restoringName))
     } catch {
       // The caller reports the error that led here.
     }

@@ -25,6 +25,11 @@ async function filled(world: ArchiveWorld, ...keys: string[]): Promise<string> {
   return db.path
 }
 
+function denyAfterFence({ s3 }: ArchiveWorld): void {
+  let uploads = 0
+  s3.fault = ({ method, key }) => (method === 'PUT' && key.includes('/log/') && uploads++ > 0 ? denied : undefined)
+}
+
 test('invalid options are refused before anything is created', async () => {
   const url = pathToFileURL(scratch()).href
   const path = scratch()
@@ -81,7 +86,7 @@ test('a store without conditional writes gets no log object', async () => {
 })
 
 describe('restoreIfMissing', () => {
-  test('stops the old writer before the download, and continues without a new base', async () => {
+  test('replaces the old writer, and continues without a new base', async () => {
     const world = await archiveWorld()
     const old = await world.open(await filled(world, 'a'))
     await old.flushArchive()
@@ -95,11 +100,8 @@ describe('restoreIfMissing', () => {
     }
     const path = scratch()
     mkdirSync(join(path, 'lost+found'))
-    const stop = new AbortController()
-    const aborted = world.open(path, { restoreIfMissing, signal: stop.signal, onProgress: () => stop.abort() })
-    await expect(aborted).rejects.toMatchObject({ code: 'VARVE_ABORTED' })
-    await expect(world.write(old, 'lost')).rejects.toMatchObject(conflict)
     await world.write(await world.open(path, { restoreIfMissing }), 'c')
+    await expect(world.write(old, 'lost')).rejects.toMatchObject(conflict)
     await old.close()
     await expect(world.write(await world.open(old.path, { restoreIfMissing }), 'x')).rejects.toMatchObject(conflict)
     expect([await world.keysAt(), world.names('backups')]).toEqual([[...'abc'], bases])
@@ -108,10 +110,8 @@ describe('restoreIfMissing', () => {
   test('does not let the slower of two new containers discard the writes of the other', async () => {
     const world = await archiveWorld({ restoreIfMissing })
     await filled(world, 'a')
-    const onProgress = () => {
-      world.s3.fault = ({ method }) => (method === 'PUT' ? denied : undefined)
-    }
-    const slow = await world.open(scratch(), { onProgress })
+    denyAfterFence(world)
+    const slow = await world.open()
     await slow.close()
     world.s3.fault = undefined
     await filled(world, 'b')
@@ -187,10 +187,8 @@ describe('restoreIfMissing', () => {
   test('keeps the times of writes from before a restart, if the bucket failed after the restore', async () => {
     const world = await archiveWorld({ restoreIfMissing })
     await filled(world, 'a')
-    const onProgress = (): void => {
-      world.s3.fault = ({ method }) => (method === 'PUT' ? denied : undefined)
-    }
-    const db = await world.open(scratch(), { onProgress })
+    denyAfterFence(world)
+    const db = await world.open()
     world.time.nowMs += 1000
     await db.put('b', '')
     await db.close()

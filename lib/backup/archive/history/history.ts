@@ -1,0 +1,114 @@
+// RestoredHistory: gives a database of `restoreIfMissing` the last records of its archive as its log, so that the feeds
+// of the former writer can resume. An empty record stands for the sequences that each new lineage has skipped.
+//
+// The tables have all of these writes. So a log object that is lost or does not fit only shortens the history.
+
+import { noBytes } from '../../../base/empty.ts'
+import { sessionsMax } from '../../../engine/tree/lineage.ts'
+import type { Ancestor, Version } from '../../../engine/tree/version.ts'
+import type { Settings } from '../../../options/options.ts'
+import { optionsAtOpen, settingsWith } from '../../../options/stored-options.ts'
+import { isUnreadable } from '../../copies/repository/repository.ts'
+import type { Chain } from '../chain.ts'
+import type { Link, LogObject, Position } from '../log-object.ts'
+import type { Route } from '../spans.ts'
+import { unpack } from '../unpack.ts'
+import { blocksOf } from './packed-records.ts'
+import { HistorySegments, type SegmentsContext } from './segments.ts'
+
+/** Without `historyBytes`, the former writer still had its unflushed writes in the log. */
+const bytesMin = 4 << 20
+/** Limits the requests for log objects that the restore itself does not need. */
+const objectsMax = { withHistory: 10_000, without: 1_000 } as const
+/** About the size of a log object without its records. */
+const overheadBytes = 400
+const ancestorsMax = 16
+
+export class RestoredHistory {
+  readonly #context: SegmentsContext
+  readonly #chain: Chain
+  readonly #settings: Settings
+  readonly #segments: HistorySegments
+  #ancestors: Ancestor[] = []
+  readonly #sessions = new Map<string, number>()
+  #last: Link | undefined
+  #nextNumber = 0
+
+  constructor(context: SegmentsContext, chain: Chain, settings: Settings) {
+    this.#context = context
+    this.#chain = chain
+    this.#settings = settings
+    this.#segments = new HistorySegments(context)
+  }
+
+  /** Chooses the first log object of the history, and adds those before the base. */
+  async begin({ base, span, lastNumber }: Route): Promise<void> {
+    const [chain, { disk, directory }] = [this.#chain, this.#context]
+    const { historyBytes } = settingsWith(this.#settings, optionsAtOpen(base.options, this.#settings))
+    const freeBytes = await disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY)
+    this.#segments.bytesMax = Math.min(Math.max(historyBytes, bytesMin), freeBytes / 8)
+    const count = historyBytes > 0 ? objectsMax.withHistory : objectsMax.without
+    const first = Math.max(1, span.bases[0]?.id ?? 1, Math.min(base.id, lastNumber - count))
+    const listed = await chain.listExpected(first, lastNumber)
+    let at = listed.length
+    for (let bytes = 0; at > 0 && bytes < this.#segments.bytesMax; ) {
+      bytes += Math.max(0, (listed[--at]?.bytes ?? 0) - overheadBytes)
+    }
+    this.#last = undefined
+    this.#nextNumber = listed[at]?.number ?? lastNumber
+    for (const [, read] of chain.readAhead(listed.slice(at).filter(({ number }) => number < base.id))) {
+      const object = await read.then((one) => this.#checked(one)).catch(unlessLost)
+      if (object !== undefined) await this.add(object)
+    }
+  }
+
+  async #checked(object: LogObject): Promise<LogObject> {
+    const { records } = object.link
+    const before = records && { index: records.firstIndex - 1, term: 0, sequence: 0, timeMs: 0 }
+    if (before !== undefined) await unpack(this.#chain, this.#context.disk.executor, object, before)
+    return object
+  }
+
+  /** Ignores a log object that it has, or that is too old. REQUIRES: `unpack` has accepted its records. */
+  async add({ link, body }: LogObject): Promise<void> {
+    if (link.number < this.#nextNumber) return
+    if (link.previous !== this.#last?.checksum || link.basesFrom === link.number) await this.#clear()
+    else if (link.kind === 'start') await this.#endLineage(this.#last, link.last)
+    for (const [id, after] of link.lineage.sessions) this.#sessions.set(id, after)
+    for await (const records of blocksOf(body)) for (const record of records) await this.#segments.append(record)
+    this.#last = link
+    this.#nextNumber = link.number + 1
+  }
+
+  #clear(): Promise<void> {
+    this.#ancestors = []
+    this.#sessions.clear()
+    return this.#segments.clear()
+  }
+
+  async #endLineage({ lineage: { line }, last }: Link, next: Position): Promise<void> {
+    const sessions = [...this.#sessions].slice(-sessionsMax)
+    this.#ancestors.push({ line, sessions, last: last.sequence, next: next.sequence })
+    this.#sessions.clear()
+    if (this.#ancestors.length > ancestorsMax) await this.#segments.dropThrough(this.#ancestors.shift()?.next ?? 0)
+    if (this.#segments.last === undefined) return
+    await this.#segments.append({ ...next, count: 0, firstSequence: next.sequence + 1, payload: noBytes })
+    await this.#segments.flush()
+  }
+
+  /** Completes the log for a version that has just begun its lineage, and returns that version with its ancestors. */
+  async finish(version: Version): Promise<Version> {
+    const { lineage, flushed } = version
+    if (this.#last === undefined || this.#last.last.sequence !== lineage?.fork?.origin.sequence) {
+      await this.#clear()
+      return version
+    }
+    await this.#endLineage(this.#last, flushed)
+    return { ...version, lineage: { ...lineage, ancestors: this.#ancestors } }
+  }
+}
+
+function unlessLost(error: unknown): undefined {
+  if (!isUnreadable(error)) throw error
+  return undefined
+}

@@ -1,0 +1,28 @@
+// For how long a fence pauses the writer of an archive.
+import { expect, test } from 'vitest'
+import type { Chain } from '../../../../lib/backup/archive/chain.ts'
+import { FenceWait } from '../../../../lib/backup/archive/fence.ts'
+import type { Link } from '../../../../lib/backup/archive/log-object.ts'
+import { holdTime } from '../../../support/buckets/time.ts'
+
+// The signal skips the pauses.
+const chain = { signal: AbortSignal.abort(), bucket: { url: 's3://bucket' } } as Chain
+
+test.each([-1e6, 1e6])(
+  'a running writer waits ten seconds for a fence whose date is off by %s ms',
+  async (createdMs) => {
+    const [time, wait] = [holdTime(), new FenceWait(() => 0)]
+    const holds: boolean[] = []
+    for (const ms of [0, 9_999, 1]) {
+      time.advance(ms)
+      holds.push(await wait.holds(chain, { kind: 'seal', number: 5, expiring: 5, createdMs } as Link, false))
+    }
+    expect(holds).toEqual([true, true, false])
+  }
+)
+
+test('a fence of 0.3.0 stops the writer until its restart', async () => {
+  const [wait, fence] = [new FenceWait(() => 10_000), { kind: 'seal', number: 5, createdMs: 0 } as Link]
+  await expect(wait.holds(chain, fence, false)).rejects.toMatchObject({ code: 'VARVE_ARCHIVE_CONFLICT' })
+  expect([await wait.holds(chain, fence, true), await wait.holds(chain, fence, false)]).toEqual([false, false])
+})

@@ -1,0 +1,188 @@
+// What a restore meets in production: a writer that goes on, pruning, a new volume, and the feeds of the former writer.
+import { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, test } from 'vitest'
+import { type Database, open, pruneBackups, restore, verify, verifyBackup } from '../../../../lib/index.ts'
+import { errorReply, type Fault } from '../../../support/buckets/mock-s3.ts'
+import { scratch } from '../../../support/directory.ts'
+import { type ArchiveWorld, archiveWorld } from '../../support/archives.ts'
+import { read } from '../../support/feeds.ts'
+
+const restoreIfMissing = true
+const denied = errorReply(403, 'AccessDenied')
+const gone = 'VARVE_HISTORY_GONE'
+
+/** Writes in a session of its own, so that a due base is complete. */
+async function written(world: ArchiveWorld, path: string, keys: string): Promise<string> {
+  await using db = await world.open(path)
+  await world.write(db, ...keys)
+  return path
+}
+
+/** Acts before the next such request is executed. */
+function before({ s3 }: ArchiveWorld, method: string, folder: string, act: () => unknown): void {
+  s3.fault = async (request): Promise<Fault> => {
+    if (request.method !== method || !request.key.includes(`/${folder}/`)) return
+    s3.fault = undefined
+    await act()
+    return undefined
+  }
+}
+
+describe('the former writer', () => {
+  test('uploads during the download, and the new container gets those writes', async () => {
+    const world = await archiveWorld({ baseIntervalMs: 1 })
+    const old = await world.open(await written(world, scratch(), 'a'), { baseIntervalMs: 1e9 })
+    await old.flushArchive()
+    before(world, 'GET', 'tables', () => world.write(old, 'b'))
+    const db = await world.open(scratch(), { restoreIfMissing })
+    await world.write(db, 'c')
+    await expect(world.write(old, 'x')).rejects.toMatchObject({ code: 'VARVE_ARCHIVE_CONFLICT' })
+    expect([await db.keys().all(), await world.keysAt()]).toEqual([[...'abc'], [...'abc']])
+  })
+
+  test.each(['download', 'fence'])('goes on if the restore is cancelled after its %s', async (step) => {
+    const world = await archiveWorld()
+    const old = await world.open(await written(world, scratch(), 'a'))
+    await old.flushArchive()
+    const stop = new AbortController()
+    const onProgress = (done: number, total: number) => step === 'download' && done === total && stop.abort()
+    if (step === 'fence') before(world, 'PUT', 'log', () => before(world, 'GET', 'log', () => stop.abort()))
+    const opening = world.open(scratch(), { restoreIfMissing, signal: stop.signal, onProgress })
+    await expect(opening).rejects.toMatchObject({ code: 'VARVE_ABORTED' })
+    await world.write(old, 'b')
+    expect([await world.keysAt(), world.errors]).toEqual([[...'ab'], []])
+  })
+
+  test('passes an expired fence, and a restore that was never opened is repeated', async () => {
+    const world = await archiveWorld({ restoreIfMissing })
+    const [old, path] = [await written(world, scratch(), 'a'), scratch()]
+    await expect(world.open(path, {}, { errorIfExists: true })).rejects.toMatchObject({ code: 'VARVE_EXISTS' })
+    world.time.nowMs += 10_000
+    await written(world, old, 'b')
+    await written(world, path, 'c')
+    expect([await world.keysAt(), world.errors]).toEqual([[...'abc'], []])
+  })
+
+  test('keeps the archive if it has uploaded before the restored database could', async () => {
+    const world = await archiveWorld({ restoreIfMissing })
+    const old = await written(world, scratch(), 'a')
+    before(world, 'PUT', 'log', () => {
+      world.s3.fault = ({ method }) => (method === 'PUT' ? denied : undefined)
+    })
+    const path = await written(world, scratch(), '')
+    world.s3.fault = undefined
+    world.time.nowMs += 10_000
+    await written(world, old, 'b')
+    await expect(written(world, path, 'x')).rejects.toMatchObject({ code: 'VARVE_ARCHIVE_CONFLICT' })
+  })
+})
+
+describe('pruning during the download', () => {
+  const pruned = { code: 'VARVE_NOT_FOUND', message: expect.stringContaining('was pruned') }
+
+  test('of an archive is no damage', async () => {
+    const world = await archiveWorld({ baseIntervalMs: 1 })
+    const path = await written(world, scratch(), 'a')
+    const pruneAfter = (key: string) =>
+      before(world, 'GET', 'tables', async () => {
+        await written(world, path, key)
+        await pruneBackups(world.url, { ...world.bucket, keep: 1 })
+      })
+    pruneAfter('b')
+    expect(await world.keysAt()).toEqual([...'ab'])
+    pruneAfter('c')
+    await expect(world.keysAt({ sequence: 2 })).rejects.toMatchObject(pruned)
+    await written(world, path, 'd')
+    before(world, 'GET', 'tables', () => pruneBackups(world.url, { ...world.bucket, keep: 1 }))
+    expect((await verifyBackup(world.url, world.bucket)).ok).toBe(true)
+    pruneAfter('e')
+    expect(await (await world.open(scratch(), { restoreIfMissing })).keys().all()).toEqual([...'abcde'])
+  })
+
+  test('of a backup is no damage', async () => {
+    const world = await archiveWorld()
+    const replace = async (key: string): Promise<void> => {
+      await db.put('a', key)
+      await db.put(key, '')
+      await db.compact()
+      await db.backup(world.url, world.bucket)
+      await pruneBackups(world.url, { ...world.bucket, keep: 1 })
+    }
+    await using db = await open(scratch())
+    await replace('a')
+    before(world, 'GET', 'tables', () => replace('b'))
+    expect(await world.keysAt()).toEqual([...'ab'])
+    before(world, 'GET', 'tables', () => replace('c'))
+    await expect(world.keysAt({ backup: 2 })).rejects.toMatchObject(pruned)
+  })
+})
+
+test('a restore takes a linked volume with the remains of a killed restore, but no other files', async () => {
+  const world = await archiveWorld({ baseIntervalMs: 1 })
+  await written(world, scratch(), 'a')
+  const [first, volume, link] = [join(scratch(), 'var', 'db'), scratch(), join(scratch(), 'link')]
+  await restore(world.url, first, { ...world.bucket, onProgress: () => cpSync(first, volume, { recursive: true }) })
+  mkdirSync(join(volume, 'lost+found'))
+  writeFileSync(join(volume, '.keep'), '')
+  symlinkSync(volume, link)
+  await expect(open(link)).rejects.toThrow('is not complete')
+  await restore(world.url, link, world.bucket)
+  expect(readdirSync(volume).sort()).toEqual([...readdirSync(first), 'lost+found', '.keep'].sort())
+  writeFileSync(join(volume, 'RESTORE.tmp'), '')
+  await expect(restore(world.url, link, world.bucket)).rejects.toThrow('empty or missing')
+  await using db = await open(link)
+  expect(await db.get('a')).toBe('a')
+})
+
+describe('a feed of the former writer', () => {
+  const tokenOf = (db: Database): string => db.changes({ follow: false }).token
+  const resumed = async (db: Database, since: number | string): Promise<string> => {
+    try {
+      return (await read(db.changes({ since, follow: false }))).join('').replaceAll('put ', '')
+    } catch (error) {
+      return (error as { code: string }).code
+    }
+  }
+
+  test.each([0, 1 << 20])('resumes in each later container with historyBytes %s', async (historyBytes) => {
+    const world = await archiveWorld({ restoreIfMissing, ...(historyBytes > 0 && { baseIntervalMs: 1 }) })
+    const [tokens, lost]: [string[], (number | string)[]] = [[], []]
+    for (const keys of ['ab', '', 'cd']) {
+      await using db = await world.open(scratch(), {}, { historyBytes })
+      for (const key of keys) tokens.push(await world.write(db, key).then(() => tokenOf(db)))
+      await db.close()
+      await using offline = await open(db.path)
+      await offline.put('lost', '')
+      lost.push(tokenOf(offline), offline.stats().log.lastSequence)
+    }
+    const db = await world.open()
+    await world.write(db, 'e')
+    const otherSession = tokens[0]?.replace(/-\w+-/, '-1-') as string
+    const check = async (one: Database): Promise<void> => {
+      const results = await Promise.all([...tokens, otherSession, ...lost].map((since) => resumed(one, since)))
+      expect(results).toEqual(['bcde', 'cde', 'de', 'e', ...Array(7).fill(gone)])
+    }
+    await check(db)
+    using feed = db.changes({ since: tokens[0] as string })
+    await feed.next()
+    expect(feed.token).toBe(tokens[1])
+    await db.close()
+    expect([(await verify(db.path)).ok, await world.keysAt(), world.errors]).toEqual([true, [...'abcde'], []])
+    if (historyBytes > 0) await check(await world.open(db.path))
+  })
+
+  test('gets the same values, as far back as the size of the history allows', async () => {
+    const world = await archiveWorld({ restoreIfMissing })
+    const old = await world.open()
+    const values = Array.from({ length: 200 }, (_, at) => `${'x'.repeat(at)}${7 ** at}`.repeat(at % 9 ? 40 : 2500))
+    for (const value of values) await old.put('key', value)
+    await old.close()
+    const db = await world.open()
+    const found: unknown[] = []
+    for await (const change of db.changes({ since: 'start', follow: false }))
+      found.push('value' in change && change.value)
+    expect([found.length > 50, await resumed(db, 1)]).toEqual([true, gone])
+    expect(found.join() === values.slice(-found.length).join()).toBe(true)
+  })
+})
