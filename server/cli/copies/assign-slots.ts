@@ -2,6 +2,7 @@
 import { readdir } from 'node:fs/promises'
 import { open } from '../../../lib/index.ts'
 import { ownerOf } from '../../../lib/internal/member.ts'
+import { isIgnorable } from '../../../lib/internal/tools.ts'
 import {
   type Assignment,
   assignSlotsInCluster,
@@ -73,7 +74,7 @@ async function newDirsIn(dirs: readonly string[], { empty = [] }: RejoinFlags): 
   if (empty.length > dirs.length) throw exit(exitCodes.usage, 'Name a new directory for each shard of --empty.')
   const newDirs = dirs.slice(dirs.length - empty.length)
   for (const dir of newDirs) {
-    if ((await readdir(dir).catch(() => [])).some((name) => name !== 'lost+found'))
+    if (!(await readdir(dir).catch(() => [])).every(isIgnorable))
       throw exit(exitCodes.usage, `${dir} is not empty. --empty needs a new directory.`)
   }
   return newDirs

@@ -1,21 +1,22 @@
 // Restores the copies of all shards as a new sharded cluster. It reads their records first, so a set is refused before
 // its data is copied, and each machine can restore only its own shard.
 import { createHash, randomBytes } from 'node:crypto'
-import { mkdir, readdir, rename, rm, rmdir } from 'node:fs/promises'
+import { mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { join, relative } from 'node:path'
 import {
   archiveSpans,
   type BackupInfo,
   backups,
   type ListBackupsOptions,
+  open,
   type Restored,
   type RestoreOptions,
   restore
 } from '../../../lib/index.ts'
-import { restoreSystemRecord } from '../../../lib/internal/tools.ts'
+import { isIgnorable, restoreSystemRecord } from '../../../lib/internal/tools.ts'
 import { syncDirectory } from '../../files/sync-directory.ts'
 import { type Assignment, assignSlotsInSet, shardNameOf } from '../../shards/copies/assign-slots.ts'
-import { recordAt, refuseRestoredSet, stagingName } from '../../shards/copies/directory.ts'
+import { recordAt, stagingName } from '../../shards/copies/directory.ts'
 import { fileNameOf } from '../../shards/copies/folders.ts'
 import { mergeMaps, slotsIn } from '../../topology/shards/map.ts'
 import { type ShardRecord, shardRecordKey } from '../../topology/shards/record.ts'
@@ -49,6 +50,9 @@ interface Copy {
   readonly record: ShardRecord
 }
 
+const lockName = '.lock'
+const removal = { recursive: true, force: true } as const
+
 const advice =
   'Add the folder of a missing shard, or choose a moment without a move with --time; "varve backups" lists the copies. ' +
   'If the cluster runs, make a new set with "varve backup". With --accept-loss, a slot goes to its later owner, and one ' +
@@ -62,19 +66,26 @@ export async function restoreSet(
   options: ListBackupsOptions
 ): Promise<RestoredShard[]> {
   const isNew = (await mkdir(dir, { recursive: true, mode: 0o700 })) !== undefined
-  const names = async () => (await readdir(dir)).filter((name) => name !== 'lost+found')
-  await refuseRestoredSet(dir)
-  if ((await names()).length > 0) throw exit(exitCodes.usage, `${dir} is not empty. Restore into a new directory.`)
+  const names = async () => (await readdir(dir)).filter((name) => !isIgnorable(name))
+  const [other] = await names()
+  if (other !== undefined)
+    throw exit(exitCodes.usage, `${dir} is not empty: it holds ${other}. Empty it, or restore into a new directory.`)
   const staging = join(dir, stagingName)
-  await mkdir(staging)
+  // The lock of an empty database tells a running restore from the remains of a killed one.
+  const lock = await open(join(staging, lockName))
+  const removeStaging = () => lock.close().finally(() => rm(staging, removal))
   try {
+    for (const name of await readdir(staging)) if (name !== lockName) await rm(join(staging, name), removal)
     const copies = await copiesOf(set, join(staging, '.record'), flags, options)
     const restored = await restoreCopies(copies, staging, flags, options)
     await moveEntries(staging, dir)
+    await removeStaging()
+    await syncDirectory(dir)
     return restored.map((shard) => ({ ...shard, dir: join(dir, relative(staging, shard.dir)) }))
   } catch (error) {
-    for (const name of await names()) await rm(join(dir, name), { recursive: true, force: true })
-    if (isNew) await rmdir(dir)
+    for (const name of await names()) await rm(join(dir, name), removal)
+    await removeStaging()
+    if (isNew) await rm(dir, removal)
     throw error
   }
 }
@@ -82,9 +93,7 @@ export async function restoreSet(
 /** With --shard, the entries are the files of one database. It exists from CURRENT on, so that comes last. */
 async function moveEntries(from: string, to: string): Promise<void> {
   const names = (await readdir(from)).sort((a, b) => Number(a === 'CURRENT') - Number(b === 'CURRENT'))
-  for (const name of names) await rename(join(from, name), join(to, name))
-  await rmdir(from)
-  await syncDirectory(to)
+  for (const name of names) if (name !== lockName) await rename(join(from, name), join(to, name))
 }
 
 async function copiesOf(
@@ -96,7 +105,7 @@ async function copiesOf(
   const copies: Copy[] = []
   for (const place of await shardPlacesOf(set, options)) {
     const copy = await copyAt(place, scratch, time, options).catch(unlessMissing)
-    await rm(scratch, { recursive: true, force: true })
+    await rm(scratch, removal)
     if (copy === undefined) continue
     const twin = copies.find(
       ({ record }) => record.shardId === copy.record.shardId || record.map.id !== copy.record.map.id

@@ -50,9 +50,7 @@ export async function refuseUnassigned(directory: string): Promise<void> {
 export async function refuseRestoredSet(directory: string): Promise<void> {
   const names = existsSync(join(directory, 'CURRENT')) ? [] : await readdir(directory).catch(() => [])
   if (names.includes(stagingName))
-    throw invalid(
-      `A restore into ${directory} is running or was interrupted. If it has ended, delete ${directory} and repeat it.`
-    )
+    throw invalid(`A restore into ${directory} is running or was interrupted. If it has ended, repeat it.`)
   const shard = names.map((name) => join(directory, name)).find((path) => existsSync(join(path, markName)))
   if (shard !== undefined)
     throw invalid(

@@ -202,18 +202,19 @@ test('a set can have any name, and a restore tells of its damaged and missing co
   })
 })
 
-test('a restored shard appears only when all are complete, and the remains of a killed restore are refused', async () => {
+test('a restored shard appears only when all are complete, and the remains of a killed restore are replaced', async () => {
   const [place, dir] = [scratch(), scratch()]
   for (const record of [source.done, target.done]) await backUp(place, record, Date.now())
-  mkdirSync(join(dir, '.incomplete'))
-  expect(await run(['restore', place, dir])).toMatchObject(failure('was interrupted'))
+  for (const name of ['.incomplete/a/left', '.snapshot', 'lost+found']) mkdirSync(join(dir, name), { recursive: true })
+  const running = await open(join(dir, '.incomplete/.lock'))
+  expect(await run(['restore', place, dir])).toMatchObject(failure('is open already'))
+  await running.close()
   await expect(serve({ path: dir })).rejects.toThrow('was interrupted')
-  rmSync(dir, { recursive: true })
   const restored = run(['restore', place, dir])
   await until(() => existsSync(join(dir, 'a')))
   expect(['.incomplete/b', 'b'].some((path) => existsSync(join(dir, path, 'shard.settled')))).toBe(true)
   expect((await restored).stdout).toContain(`${join(dir, 'b')}: shard b`)
-  expect(readdirSync(dir)).toEqual(['a', 'b'])
+  expect(readdirSync(dir)).toEqual(['.snapshot', 'a', 'b', 'lost+found'])
 })
 
 test('the copy of one shard can be checked and exported, and is served only once it is detached', async () => {
@@ -272,4 +273,13 @@ test('a group without data does not restore an archive that may be that of anoth
   await expect(restoreMissing(scratch(), archive, false)).rejects.toThrow('varve restore')
   await first.put('still', 'uploaded')
   await first.flushArchive()
+})
+
+test('the drill needs all shards, and has the age of the oldest', async () => {
+  const [place, timeMs] = [scratch(), Date.now() - 86_400_000]
+  const drill = async () => JSON.parse((await run(['verify', place, '--restore', '--json'])).stdout)
+  await backUp(place, source.done, Date.now())
+  expect(await drill()).toEqual({ ok: false, error: expect.stringContaining('8192-16383') })
+  await backUp(place, target.done, timeMs)
+  expect(await drill()).toMatchObject({ ok: true, timeMs, shards: [{ name: 'a' }, { name: 'b' }] })
 })
