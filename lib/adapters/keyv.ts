@@ -117,6 +117,9 @@ export class KeyvVarve extends EventEmitter {
   async #remove(keys: string[]): Promise<boolean[]> {
     const stored = keys.map(this.#stored)
     const space = await this.#source.space()
+    // Only the owner knows which of several processes came first. A database of an older copy of varve lacks the method.
+    const atOwner = stored.length === 0 ? undefined : space.delAtOwner?.(stored)
+    if (atOwner !== undefined) return atOwner
     // A conditional write could wait for the disk, and then remove what a later `set` has stored.
     const reads = stored.map((key) => space.has(key))
     const [existed] = await Promise.all([

@@ -14,7 +14,7 @@ import type { History } from '../changes/history.ts'
 import type { ChangeSource } from '../changes/source.ts'
 import type { CollectionCalls } from '../collections/calls/calls.ts'
 import type { Pins, PinsOptions, Point } from '../engine/read/pins.ts'
-import type { Conditional, ConditionalContext } from '../engine/write/conditional.ts'
+import type { Conditional, ConditionalContext, SpaceKey } from '../engine/write/conditional.ts'
 import type { KnownSpace, Spaces, SpacesContext } from '../engine/write/spaces/spaces.ts'
 import type { Transactions, TransactionsContext } from '../engine/write/transactions/transactions.ts'
 import type { Writer, WriterContext } from '../engine/write/writer.ts'
@@ -36,7 +36,10 @@ export interface OpenMode {
   readonly close?: () => Promise<void>
 }
 
-export type ConditionalWrites = Pick<Conditional, keyof Conditional>
+export interface ConditionalWrites extends Pick<Conditional, keyof Conditional> {
+  /** Lets the owner delete the keys in one batch, in the order of the calls. Resolves to whether each existed. */
+  delMany?(space: KnownSpace, keys: readonly SpaceKey[]): Promise<boolean[]>
+}
 
 /** Creates the components that have several implementations. Each function is called at most once. */
 export interface Factories {

@@ -73,7 +73,9 @@ export class PointReads {
       if (blocked !== undefined) return blocked.then(() => this.get(key, options))
       const { writer } = this.#components
       if (writer.drain() !== undefined) {
-        return writer.inOrder(() => this.#getSettled(snapshot, keyed, valueEncoding, sequence, nowMs), snapshot)
+        return writer.inOrder(() => this.#getSettled(snapshot, keyed, valueEncoding, sequence, nowMs), snapshot, [
+          keyed
+        ])
       }
       return this.#getSettled(snapshot, keyed, valueEncoding, sequence, nowMs)
     } catch (error) {
@@ -167,7 +169,7 @@ export class PointReads {
         const value = this.#getSlowly(size, snapshot, keyed, valueEncodingOf('buffer'))
         return value.then((bytes) => copyInto(keyed, bytes as Buffer | undefined, target))
       }
-      return writer.drain() === undefined ? read() : writer.inOrder(read, snapshot)
+      return writer.drain() === undefined ? read() : writer.inOrder(read, snapshot, [keyed])
     } catch (error) {
       return Promise.reject(error)
     }
@@ -288,10 +290,11 @@ export class PointReads {
     read: SliceRead<Found>
   ): Promise<Found[]> {
     const { writer, turn, settings } = this.#components
-    const found = await writer.inOrder(() => {
+    const readSlice = (): Promise<Found[]> => {
       if (settings.attach) this.checkReadable()
       return read(this.#readerAt(snapshot), slice, at)
-    }, snapshot)
+    }
+    const found = await writer.inOrder(readSlice, snapshot, slice)
     return turn.answer(found, slice.length)
   }
 
@@ -318,7 +321,7 @@ export class PointReads {
       const answer = reader.has(keyed, sequence, nowMs, tiers.noWait)
       return answer === diskNeeded ? reader.hasOnDisk(keyed, sequence, nowMs) : turn.answer(answer)
     }
-    return writer.drain() === undefined ? read() : writer.inOrder(read, options?.snapshot)
+    return writer.drain() === undefined ? read() : writer.inOrder(read, options?.snapshot, [keyed])
   }
 
   hasMany(keys: readonly unknown[], options: AnyReadOptions | undefined): Promise<boolean[]> {
@@ -352,7 +355,7 @@ export class PointReads {
       if (entry !== diskNeeded) return whole(entry) ?? turn.answer(entry, 1 + weightOf(entry?.value.length ?? 0))
       return entries.getFromDisk(id, key, sequence, nowMs, wantsValue).then((found) => whole(found) ?? found)
     }
-    return writer.drain() === undefined ? read() : writer.inOrder(read, snapshot)
+    return writer.drain() === undefined ? read() : writer.inOrder(read, snapshot, [key])
   }
 }
 

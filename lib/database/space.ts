@@ -715,6 +715,15 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     return this.knownSpace.state === 'stored' ? this.knownSpace.id : undefined
   }
 
+  /** See `ConditionalWrites.delMany`. Returns undefined, and does nothing, if this thread writes the files. @internal */
+  delAtOwner(keys: readonly Input<Key>[]): Promise<boolean[]> | undefined {
+    this.components.checkWritable()
+    return this.components.conditional.delMany?.(
+      this.knownSpace,
+      keys.map((key) => this.#place(key, this.encodings))
+    )
+  }
+
   #place(key: unknown, { keyEncoding }: Encodings): SpaceKey {
     return { space: this.knownSpace, key: kept(encodeKey(keyEncoding, key)) }
   }

@@ -64,7 +64,7 @@ const manifest = {
 
 /** The number of keys that `clear` with a snapshot removes in one batch. */
 const clearedKeysMax = 1000
-/** `getMany` of varve reads so many keys at the state of the call. */
+/** `getMany` and `hasMany` of varve read so many keys at the state of the call. */
 const oneStepKeysMax = 1000
 
 /**
@@ -309,7 +309,10 @@ export class VarveLevel<Key = string, Value = string> extends AbstractLevel<Data
 
   /** @internal */
   _hasMany(keys: Data[], options: CallOptions): Promise<boolean[]> {
-    return this.#atSnapshot(options, (db, at) => db.hasMany(keys.map(storable), at))
+    const stored = keys.map(storable)
+    const isOneStep = !options.snapshot && keys.length <= oneStepKeysMax
+    if (isOneStep) return this.#run((db) => db.hasMany(stored, readOptionsOf(options))).catch(rethrow)
+    return this.#atSnapshot(options, (db, at) => db.hasMany(stored, at))
   }
 
   // Level promises the state at the call, and varve may read many keys in several turns of the event loop.

@@ -165,6 +165,8 @@ export interface Backend {
   monotonicMs(): number
   /** Whether a write that has failed in this way may have been executed, and the caller can go on. */
   isReplyLost?(error: unknown): boolean
+  /** If a paused owner has caused the error: resolves when the pause ends, at the signal, or at `close`. */
+  outlastPause?(error: unknown, signal: AbortSignal): Promise<unknown> | undefined
   /** The error for an invalid argument. */
   invalid(message: string): Error
 }

@@ -44,6 +44,7 @@ export function spaceBackend(context: BackendContext, space: KnownSpace): Backen
     iterate: (request, options) => context.collections.iterate(space, request, snapshotOf(options)),
     spend: (count) => context.turn.spend(count),
     monotonicMs: () => timers.monotonicMs(),
+    outlastPause: (error, signal) => context.collections.outlastPause(error, signal),
     isReplyLost: (error) => (error as VarveError).code === 'VARVE_OUTCOME_UNKNOWN',
     invalid
   }

@@ -103,6 +103,11 @@ export class CollectionCalls {
     return this.waits.run(space, request, sync, limits)
   }
 
+  /** @see Backend.outlastPause */
+  outlastPause(_error: unknown, _signal: AbortSignal): Promise<unknown> | undefined {
+    return undefined
+  }
+
   /** Ends all waits, also later ones, because the database closes. */
   endWaits(): void {
     this.waits.close()

@@ -283,7 +283,11 @@ export class Writer {
    * because `drainSync` may apply later writes before the awaiting code continues. REQUIRES: `drain` has just returned
    * a promise.
    */
-  inOrder<Result>(read: () => Result | Promise<Result>, _snapshot: object | undefined): Promise<Result> {
+  inOrder<Result>(
+    read: () => Result | Promise<Result>,
+    _snapshot: object | undefined,
+    _keys?: readonly (string | Uint8Array)[]
+  ): Promise<Result> {
     return this.#queue.inOrder(read)
   }
 

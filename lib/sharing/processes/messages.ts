@@ -78,12 +78,13 @@ export type News =
 export type ToOwner = Requests | Question | Question<TaskCall> | NoticeToOwner
 
 /**
- * `idle`: whether a wait has certainly taken nothing. `farewell`: the owner executes no request that it has not answered,
+ * `idle`: whether a wait has certainly taken nothing. With `leftMs`, the owner promises not to serve it after that time.
+ * `farewell`: the owner executes no request that it has not answered,
  * and closes the connection when the lock is free. `defers`: another process should take over.
  */
 export type FromOwner =
   | Replies
   | Answer
   | News
-  | { readonly notice: 'idle'; readonly wait: number; readonly isIdle: boolean }
   | { readonly notice: 'farewell'; readonly defers: boolean; readonly hasBacklog?: boolean }
+  | { readonly notice: 'idle'; readonly wait: number; readonly isIdle: boolean; readonly leftMs?: number }

@@ -3,11 +3,14 @@
 // | the owner       | sent requests       | questions           | idle waits      | unsent requests     |
 // | says farewell   | go to the next one  | go to the next one  | begin again     | go to the next one  |
 // | is gone         | outcome unknown     | go to the next one  | begin again     | go to the next one  |
-// | does not answer | outcome unknown     | time out            | outcome unknown | wait, then time out |
+// | does not answer | outcome unknown     | time out, or stay   | stay            | wait, then time out |
 //
 // The connection to a silent owner stays open. So if it continues, it runs the old requests before any later one.
+// The questions of feeds and indexes stay as long as an owner is only paused, and time out if no process can take over.
 
+import type { Cancel } from '../../base/clock.ts'
 import { noBytes } from '../../base/empty.ts'
+import type { VarveError } from '../../base/errors.ts'
 import { timers } from '../../base/timers.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
 import type { Carrier } from '../rpc/link.ts'
@@ -23,7 +26,7 @@ export interface OutboxOptions {
   /** There is no connection. `defers`: the last owner has chosen another process. */
   readonly onVacant: (defers: boolean) => void
   /** Why no owner was found. */
-  readonly obstacle: () => Error | undefined
+  readonly obstacle: () => VarveError | undefined
 }
 
 interface Unanswered {
@@ -31,6 +34,16 @@ interface Unanswered {
   readonly bytes: Uint8Array
   /** For how many ticks it has waited for an owner; undefined if it is sent. */
   ticks: number | undefined
+  readonly outlastsPause: (() => boolean) | undefined
+}
+
+/** A wait that was sent to the owner. */
+interface Wait {
+  isIdle: boolean
+  /** Its caller has asked the owner to end it. */
+  isEnding: boolean
+  /** After this time, the owner does not begin to serve it. */
+  endMs: number
 }
 
 const tickMsMax = 500
@@ -44,6 +57,17 @@ const waitsOf = (message: Unanswered['message']): number[] =>
     ? message.calls.flatMap(([call]) => (call.type === 'collection' && call.wait ? call.wait.question : []))
     : []
 
+const endsOf = (message: Unanswered['message']): number[] =>
+  'id' in message ? message.calls.flatMap(([call]) => (call.type === 'endWait' ? call.question : [])) : []
+
+/** For each result of the requests, the question of its wait, if it has one. */
+const waitsByResult = ({ calls }: Requests): (number | undefined)[] =>
+  calls.flatMap(([call]) =>
+    call.type === 'singles'
+      ? Array(call.count).fill(undefined)
+      : [call.type === 'collection' ? call.wait?.question : undefined]
+  )
+
 export class Outbox implements Carrier {
   /** Whether a caller waits for an answer. */
   isNeeded = false
@@ -53,14 +77,18 @@ export class Outbox implements Carrier {
   hasBacklog = false
   readonly #options: OutboxOptions
   readonly #unanswered = new Map<number, Unanswered>()
-  /** The waits that the owner has got, by their questions, and whether they are idle. */
-  readonly #waits = new Map<number, boolean>()
+  /** By their questions. */
+  readonly #waits = new Map<number, Wait>()
+  /** `waitsByResult` of the requests that a silent owner has not answered. It may still refuse these waits. */
+  readonly #unconfirmed = new Map<number, (number | undefined)[]>()
+  readonly #afterPause = new Set<() => void>()
   // Time is counted in ticks, so that a pause of this process is not taken for one of the owner.
   readonly #alarm = new Alarm(() => this.#tick())
   readonly #ticksMax: number
   #wire: Wire | undefined
   #state: 'vacant' | 'open' | 'silent' | 'leaving' = 'vacant'
   #silentTicks = 0
+  #lastTickMs = 0
   #defers = false
   #hasWritten = false
   #onClosed: (() => void) | undefined
@@ -78,6 +106,25 @@ export class Outbox implements Carrier {
     return this.#state === 'open'
   }
 
+  get isOwnerPaused(): boolean {
+    return this.#silentTicks > this.#ticksMax && this.#expectsOwner
+  }
+
+  get #expectsOwner(): boolean {
+    const obstacle = this.isVacant ? this.#options.obstacle() : undefined
+    return obstacle === undefined || obstacle.code === 'VARVE_OWNER_TIMEOUT'
+  }
+
+  afterPause(call: () => void): Cancel {
+    this.#afterPause.add(call)
+    return () => void this.#afterPause.delete(call)
+  }
+
+  #endPause(): void {
+    for (const call of this.#afterPause) call()
+    this.#afterPause.clear()
+  }
+
   connect(wire: Wire, hello: NoticeToOwner): void {
     this.#wire = wire
     this.#silentTicks = 0
@@ -92,11 +139,20 @@ export class Outbox implements Carrier {
     this.#setAlarm()
   }
 
-  post(message: Unanswered['message'], bytes: Uint8Array): void {
-    const unanswered = { message, bytes: Buffer.from(bytes), ticks: 0 }
+  post(message: Unanswered['message'], bytes: Uint8Array, outlastsPause?: () => boolean): void {
+    const unanswered = { message, bytes: Buffer.from(bytes), ticks: 0, outlastsPause }
     this.posts++
     this.#unanswered.set(keyOf(message), unanswered)
     if (this.#state === 'open') this.#send(unanswered)
+    else this.#noteEnds(message)
+  }
+
+  #noteEnds(message: Unanswered['message']): void {
+    if (this.#waits.size === 0) return
+    for (const question of endsOf(message)) {
+      const wait = this.#waits.get(question)
+      if (wait !== undefined) wait.isEnding = true
+    }
   }
 
   keepAlive(isOn: boolean): void {
@@ -112,7 +168,8 @@ export class Outbox implements Carrier {
 
   #open(): void {
     this.#state = 'open'
-    for (const unanswered of this.#unanswered.values()) this.#send(unanswered)
+    for (const unanswered of this.#unanswered.values()) if (unanswered.ticks !== undefined) this.#send(unanswered)
+    this.#endPause()
   }
 
   #send(unanswered: Unanswered): void {
@@ -121,16 +178,36 @@ export class Outbox implements Carrier {
     if (this.#wire?.isWritable !== true) return
     unanswered.ticks = undefined
     this.#hasWritten ||= 'id' in unanswered.message
-    for (const question of waitsOf(unanswered.message)) this.#waits.set(question, false)
+    for (const question of waitsOf(unanswered.message))
+      this.#waits.set(question, { isIdle: false, isEnding: false, endMs: Number.POSITIVE_INFINITY })
+    this.#noteEnds(unanswered.message)
   }
 
   #receive(message: FromOwner, bytes: Buffer): void {
-    this.#silentTicks = 0
+    if (this.#state !== 'leaving') this.#silentTicks = 0
     if (this.#state === 'silent') this.#open()
+    if ('id' in message) this.#confirmWaits(message)
     if (!('notice' in message)) this.#answer(message, bytes)
     else if (message.notice === 'farewell') this.#noteFarewell(message.defers, message.hasBacklog)
     else if (message.notice !== 'idle') this.#options.onNews(message)
-    else if (this.#waits.has(message.wait)) this.#waits.set(message.wait, message.isIdle)
+    else this.#noteIdle(message)
+  }
+
+  #noteIdle({ wait: question, isIdle, leftMs }: Extract<FromOwner, { notice: 'idle' }>): void {
+    const wait = this.#waits.get(question)
+    if (wait === undefined) return
+    wait.isIdle = isIdle
+    if (leftMs !== undefined) wait.endMs = timers.monotonicMs() + leftMs
+  }
+
+  #confirmWaits({ id, results }: Replies): void {
+    const questions = this.#unconfirmed.get(id)
+    if (questions === undefined) return
+    this.#unconfirmed.delete(id)
+    for (const [i, question] of questions.entries()) {
+      const error = results[i]
+      if (question !== undefined && typeof error === 'object' && error !== null) this.#answer({ question, error })
+    }
   }
 
   #answer(message: Replies | Answer, bytes: Buffer = noBytes): void {
@@ -142,8 +219,11 @@ export class Outbox implements Carrier {
   #fail({ message }: Unanswered, error: SentError): void {
     if ('question' in message) this.#answer({ question: message.question, error })
     else {
-      const count = message.calls.reduce((sum, [call]) => sum + (call.type === 'singles' ? call.count : 1), 0)
-      this.#answer({ id: message.id, results: Array(count).fill(error), timeMs: 0 })
+      // A wait that stays counts as begun, so that the reads behind it go on.
+      const questions = waitsByResult(message)
+      const results = questions.map((question) => (question !== undefined && this.#waits.has(question) ? null : error))
+      if (results.includes(null)) this.#unconfirmed.set(message.id, questions)
+      this.#answer({ id: message.id, results, timeMs: 0 })
     }
   }
 
@@ -162,7 +242,8 @@ export class Outbox implements Carrier {
     const unknown = this.#unknown('has ended before it answered')
     this.#wire = undefined
     this.#state = 'vacant'
-    for (const [question, isIdle] of this.#waits)
+    this.#unconfirmed.clear()
+    for (const [question, { isIdle }] of this.#waits)
       this.#answer({ question, error: isIdle && isAllRead ? interrupted : unknown })
     for (const unanswered of this.#unanswered.values()) {
       if (unanswered.ticks === undefined && 'id' in unanswered.message) this.#fail(unanswered, unknown)
@@ -178,25 +259,38 @@ export class Outbox implements Carrier {
 
   #tick(): void {
     this.#setAlarm()
-    if (this.#state !== 'open') {
-      for (const unanswered of this.#unanswered.values()) {
-        unanswered.ticks = (unanswered.ticks ?? 0) + 1
-        if (unanswered.ticks > this.#ticksMax) this.#fail(unanswered, this.#timeout())
-      }
-    } else if (++this.#silentTicks === 1) this.notify({ notice: 'ping' })
-    else if (this.#silentTicks > this.#ticksMax) this.#noteSilence()
+    this.#silentTicks++
+    if (this.#state !== 'open') this.#expireUnsent()
+    else if (this.#silentTicks === 1) this.notify({ notice: 'ping' })
+    else if (this.#silentTicks > this.#ticksMax) this.#state = 'silent'
+    if (this.#state === 'silent') this.#expireSent()
+    if (!this.isOwnerPaused) this.#endPause()
+    this.#lastTickMs = timers.monotonicMs()
   }
 
-  #noteSilence(): void {
-    this.#state = 'silent'
+  #expireUnsent(): void {
+    for (const one of this.#unanswered.values()) {
+      if (one.ticks === undefined) continue
+      one.ticks = this.#expectsOwner && one.outlastsPause?.() === true ? 0 : one.ticks + 1
+      if (one.ticks > this.#ticksMax) this.#fail(one, this.#timeout())
+    }
+  }
+
+  #expireSent(): void {
     const unknown = this.#unknown(`has not answered for ${this.#options.timeoutMs} ms (ownerTimeoutMs)`)
     const ends: Requests = { id: Number.MAX_SAFE_INTEGER, calls: [], names: {} }
-    for (const question of this.#waits.keys()) {
+    for (const [question, { isIdle, isEnding, endMs }] of this.#waits) {
+      // The socket was read since the last tick, so a notice from before `endMs` would have arrived.
+      const isOver = isIdle && endMs < this.#lastTickMs
+      if (!isOver && !isEnding) continue
       ends.calls.push([{ type: 'endWait', question }, false, 0, false])
-      this.#answer({ question, error: unknown })
+      this.#answer({ question, error: isOver ? interrupted : unknown })
     }
-    this.#wire?.send(JSON.stringify(ends), noBytes)
-    for (const one of this.#unanswered.values()) this.#fail(one, 'id' in one.message ? unknown : this.#timeout())
+    if (ends.calls.length > 0) this.#wire?.send(JSON.stringify(ends), noBytes)
+    for (const one of this.#unanswered.values()) {
+      if (one.ticks === undefined && one.outlastsPause?.() !== true)
+        this.#fail(one, 'id' in one.message ? unknown : this.#timeout())
+    }
   }
 
   #unknown(what: string): SentError {

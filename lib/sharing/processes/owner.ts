@@ -3,6 +3,7 @@
 import { noBytes, noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { bytesOf } from '../../base/key-text.ts'
+import { timers } from '../../base/timers.ts'
 import { closeComponents } from '../../components/closing.ts'
 import type { Components } from '../../components/components.ts'
 import { flushVisible } from '../../components/copying.ts'
@@ -12,7 +13,7 @@ import type { PinnedVersion } from '../../engine/tree/lsm-tree.ts'
 import { encodeState } from '../../engine/tree/manifest.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Durability } from '../../options/options.ts'
-import { type Question, type Requests, sentError } from '../rpc/messages.ts'
+import { type Question, type Requests, type SentWait, sentError } from '../rpc/messages.ts'
 import { OwnerRequests } from '../rpc/owner-requests.ts'
 import { CommitLeases } from './commit-leases.ts'
 import type { DeclaredIndexes } from './declared-indexes.ts'
@@ -80,7 +81,7 @@ export class Owner {
       dismiss: ({ wire }) => wire.destroy(),
       refusalsFor: (peer) => this.#indexes.refusalsFor(peer),
       beforeCommit: (peer) => this.#commitLeases.wait(peer),
-      watchWait: (peer, wait) => (peer.isLocal ? undefined : (isIdle) => noteIdle(peer, wait, isIdle))
+      watchWait: (peer, wait) => (peer.isLocal ? undefined : watchWait(peer, wait))
     })
   }
 
@@ -349,9 +350,21 @@ function send({ wire }: Peer, message: FromOwner, bytes: Uint8Array = noBytes): 
 }
 
 // A process repeats an idle wait if the owner is killed. So the wait may take something only when the operating system
-// has the notice. Otherwise it ends, and the process begins it again.
-function noteIdle(peer: Peer, wait: number, isIdle: boolean): void {
-  send(peer, { notice: 'idle', wait, isIdle })
-  if (!isIdle && (peer.wire.queuedBytes > 0 || !peer.wire.isWritable))
-    throw new VarveError('VARVE_ABORTED', 'The process is behind.')
+// has the notice. Otherwise it ends, and the process begins it again. A process also ends an idle wait whose time
+// runs out while the owner is paused, so the clock is read after the notice is sent.
+function watchWait(peer: Peer, { question, waitMs }: SentWait): (isIdle: boolean) => void {
+  let endMs: number | undefined
+  return (isIdle) => {
+    if (waitMs !== null) endMs ??= timers.monotonicMs() + waitMs
+    send(peer, {
+      notice: 'idle',
+      wait: question,
+      isIdle,
+      ...(endMs !== undefined && { leftMs: endMs - timers.monotonicMs() })
+    })
+    if (isIdle) return
+    if (endMs !== undefined && timers.monotonicMs() > endMs) throw new VarveError('VARVE_ABORTED', 'The wait is over.')
+    if (peer.wire.queuedBytes > 0 || !peer.wire.isWritable)
+      throw new VarveError('VARVE_ABORTED', 'The process is behind.')
+  }
 }

@@ -161,7 +161,9 @@ class SharingProcess implements AccessRules {
 
   /** Resolves when the owner has done the task, and the mirror shows its effect. */
   async ask(task: Task): Promise<Buffer> {
-    const [, bytes] = await this.#link.ask<undefined, TaskCall>({ type: 'task', task })
+    // A timeout of these tasks would fail all later queries of the index.
+    const outlastsPause = (): boolean => task.type === 'declare' || task.type === 'build'
+    const [, bytes] = await this.#link.ask<undefined, TaskCall>({ type: 'task', task }, outlastsPause)
     this.checkView()
     return bytes
   }

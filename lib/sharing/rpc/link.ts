@@ -1,5 +1,6 @@
 // Link: the calls of a thread or process to the owner. The requests of one turn of the event loop share a message.
 
+import type { Cancel } from '../../base/clock.ts'
 import { noBytes, noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { Batch } from '../../bytes/batch.ts'
@@ -15,11 +16,16 @@ import {
   type Answer as SourceAnswer,
   type SourceCall
 } from './messages.ts'
+import { WaitingReads } from './waiting-reads.ts'
 
 /** Takes the messages of a link to the owner. */
 export interface Carrier {
-  /** The bytes are only valid during the call. */
-  post(message: Requests | Question<unknown>, bytes: Uint8Array): void
+  /** Whether the owner has not answered for `ownerTimeoutMs`, but may still continue. */
+  readonly isOwnerPaused?: boolean
+  /** Calls back once, when `isOwnerPaused` has become false. */
+  afterPause?(call: () => void): Cancel
+  /** The bytes are only valid during the call. While `outlastsPause` is true, a paused owner causes no timeout. */
+  post(message: Requests | Question<unknown>, bytes: Uint8Array, outlastsPause?: () => boolean): void
   /** While on, the thread does not end. */
   keepAlive(isOn: boolean): void
 }
@@ -46,7 +52,11 @@ interface OpenQuestion {
 export const ownerClosed = (): VarveError =>
   new VarveError('VARVE_CLOSED', 'The database is closed: the thread that owns it has closed it, or has ended.')
 
+const writesNothing = ([call]: Requests['calls'][number]): boolean =>
+  call.type === 'endWait' || (call.type === 'collection' && call.request.name === 'readAfter')
+
 export class Link {
+  readonly reads = new WaitingReads()
   readonly #options: LinkOptions
   #batch = new Batch()
   #open: Requests = { id: 0, calls: [], names: {} }
@@ -58,10 +68,18 @@ export class Link {
   #whenNoneLater: (() => void) | undefined
   #nextQuestion = 0
   #answered: Promise<unknown> = Promise.resolve()
+  /** The ids in `#sent` for which `drain` does not wait. */
+  readonly #withoutWrites = new Set<number>()
+  /** Resolves when the messages that wait for `reads` are posted; undefined if there are none. */
+  #held: Promise<void> | undefined
   #refusal: Error | undefined
 
   constructor(options: LinkOptions) {
     this.#options = options
+  }
+
+  get carrier(): Carrier {
+    return this.#options.carrier
   }
 
   /** Sends a call with the operations that `each` writes. `begun` is a batch that already contains operations. */
@@ -108,17 +126,18 @@ export class Link {
     return answer as Promise<Answer>
   }
 
-  /** Sends a question, after the earlier requests. The thread may end while it only waits for a write. */
+  /** Sends a question, after the earlier requests. The thread may end while it only waits for a write or closes a reader. */
   ask<Answer, Asked extends { readonly type: string } = SourceCall>(
-    call: Asked
+    call: Asked,
+    outlastsPause?: () => boolean
   ): Promise<[result: Answer, bytes: Buffer]> {
     if (this.#refusal !== undefined) return Promise.reject(this.#refusal)
     const { carrier } = this.#options
     this.#send()
     const message = { question: this.#nextQuestion++, call }
-    const keepsAlive = call.type !== 'wait'
+    const keepsAlive = call.type !== 'wait' && call.type !== 'close'
     if (keepsAlive) carrier.keepAlive(true)
-    carrier.post(message, noBytes)
+    this.#post(message, noBytes, outlastsPause)
     const answer = new Promise((resolve, reject) => this.#asked.set(message.question, { resolve, reject, keepsAlive }))
     return answer as Promise<[Answer, Buffer]>
   }
@@ -153,19 +172,40 @@ export class Link {
     if (waiters.length === 0) return
     this.#open = { id: requests.id + 1, calls: [], names: {} }
     this.#waiters = []
-    const answered = new Promise((resolve) => waiters.push({ resolve, reject: resolve }))
-    this.#answered = this.#answered.then(() => answered)
+    if (requests.calls.every(writesNothing)) this.#withoutWrites.add(requests.id)
+    else {
+      const answered = new Promise((resolve) => waiters.push({ resolve, reject: resolve }))
+      this.#answered = this.#answered.then(() => answered)
+    }
     if (this.#sent.size === 0) carrier.keepAlive(true)
     this.#sent.set(requests.id, waiters)
     const payload = batch.frame.subarray(frameStartBytes, frameStartBytes + batch.payloadBytes)
-    carrier.post(requests, payload)
+    this.#post(requests, payload)
     batch.reset()
   }
 
-  /** Resolves when all earlier requests are answered; undefined if there are none. */
+  #post(message: Requests | Question<unknown>, bytes: Uint8Array, outlastsPause?: () => boolean): void {
+    const { carrier } = this.#options
+    const reading = this.reads.before(bytes)
+    if (reading === undefined && this.#held === undefined) {
+      carrier.post(message, bytes, outlastsPause)
+      return
+    }
+    const copy = Buffer.from(bytes)
+    const held: Promise<void> = Promise.resolve(this.#held).then(async () => {
+      // Beside a paused owner, the timeouts of the held messages would add up.
+      if (carrier.isOwnerPaused !== true) await reading
+      if (this.#held === held) this.#held = undefined
+      const isAwaited = 'id' in message ? this.#sent.has(message.id) : this.#asked.has(message.question)
+      if (isAwaited) carrier.post(message, copy, outlastsPause)
+    })
+    this.#held = held
+  }
+
+  /** Resolves when all earlier writes are answered; undefined if there are none. */
   drain(): Promise<unknown> | undefined {
     if (this.#waiters.length > 0) this.#send()
-    return this.#sent.size === 0 ? undefined : this.#answered
+    return this.#sent.size === this.#withoutWrites.size ? undefined : this.#answered
   }
 
   receive(message: Replies | SourceAnswer, bytes: Buffer): void {
@@ -202,6 +242,7 @@ export class Link {
       else resolve(result)
     })
     this.#sent.delete(id)
+    this.#withoutWrites.delete(id)
   }
 
   /** Rejects all calls, because the owner has closed. */
@@ -209,6 +250,7 @@ export class Link {
     this.#refusal = ownerClosed()
     for (const { reject } of [...this.#sent.values(), this.#waiters.splice(0)].flat()) reject(this.#refusal)
     this.#sent.clear()
+    this.#withoutWrites.clear()
     for (const { reject } of this.#later.values()) reject(this.#refusal)
     this.#later.clear()
     this.#rejectQuestions(this.#refusal)

@@ -26,12 +26,13 @@ export interface SentWait {
 
 /**
  * `singles` stands for consecutive puts and deletes, each of which has a result of its own. The calls from `writeIf` on
- * concern the key of the first operation of their batch.
+ * concern the key of the first operation of their batch. `reportsExistence` asks which deleted keys existed
+ * (existence.ts); an owner of 0.3.0 ignores it.
  */
 export type Call =
   | { readonly type: 'attach' }
   | { readonly type: 'prepareCollections' }
-  | { readonly type: 'write' }
+  | { readonly type: 'write'; readonly reportsExistence?: true }
   | { readonly type: 'singles'; count: number }
   | { readonly type: 'collection'; readonly request: SentRequest; readonly wait?: SentWait }
   | { readonly type: 'endWait'; readonly question: number }

@@ -8,12 +8,13 @@ import { type LoggedOperation, operationsOf } from '../../bytes/batch-reader.ts'
 import type { CollectionRequest } from '../../collections/api/backend.ts'
 import type { ConditionalWrites } from '../../components/open-mode.ts'
 import type { Time } from '../../engine/log/time.ts'
-import type { Turn } from '../../engine/read/turn.ts'
+import type { SpaceKey } from '../../engine/write/conditional.ts'
 import type { Decisions } from '../../engine/write/decisions.ts'
 import { never } from '../../engine/write/expiry.ts'
 import { isPlain, type KnownSpace, type Spaces } from '../../engine/write/spaces/spaces.ts'
 import type { Writer } from '../../engine/write/writer.ts'
 import { type Operands, operandsAtOnce, sentAnswer } from './collection-messages.ts'
+import { type ExistenceContext, existenceAt } from './existence.ts'
 import { type Call, type Requests, receivedCheck } from './messages.ts'
 
 interface WaitLimits {
@@ -22,13 +23,12 @@ interface WaitLimits {
   readonly onIdle: ((isIdle: boolean) => void) | undefined
 }
 
-export interface OwnerCallsContext {
+export interface OwnerCallsContext extends ExistenceContext {
   readonly writer: Writer
   readonly spaces: Spaces
   readonly conditional: ConditionalWrites
   readonly decisions: Decisions
   readonly time: Time
-  readonly turn: Turn
   readonly allowsCollections: boolean
   readonly collections: {
     write(space: KnownSpace, request: CollectionRequest, sync: boolean): Promise<unknown>
@@ -76,7 +76,8 @@ export class OwnerCalls {
     const { writer, spaces, conditional } = this.#context
     const { call, sync } = request
     this.#context.checkWritable()
-    if (call.type === 'write') return this.#write(request, copied)
+    if (call.type === 'write')
+      return call.reportsExistence ? this.#delMany(request, copied) : this.#write(request, copied)
     if (call.type === 'commit') return this.#commit(request, call, copied)
     if (call.type === 'collection') {
       const { space, ...bytes } = operands ?? operandsAtOnce(request.payload)
@@ -154,6 +155,22 @@ export class OwnerCalls {
         addOperation(batch, space.id, operation, request.isShrinking)
       }
     }, request.sync)
+  }
+
+  // A decision could wait for the disk, and then delete what a later request has stored.
+  async #delMany(request: ReceivedRequest, copied: Copied | undefined): Promise<string> {
+    const before = this.#context.snapshot(this.#delMany)
+    try {
+      await this.#write(request, copied)
+      return await existenceAt(this.#context, before, this.#deletedKeys(request))
+    } finally {
+      before.close()
+    }
+  }
+
+  *#deletedKeys(request: ReceivedRequest): Generator<SpaceKey> {
+    for (const operation of operationsOf(request.payload))
+      if (operation.type === 'del') yield { space: this.#spaceOf(operation.space, request), key: operation.key }
   }
 
   // Resolves to false after a conflict.

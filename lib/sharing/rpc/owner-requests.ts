@@ -29,7 +29,7 @@ interface Senders<Sender> {
   /** The sender's message is not valid. */
   dismiss?(from: Sender): void
   /** Returns `onIdle` for the wait of another process (collections/calls/waits.ts). */
-  watchWait?(from: Sender, question: number): ((isIdle: boolean) => void) | undefined
+  watchWait?(from: Sender, wait: SentWait): ((isIdle: boolean) => void) | undefined
 }
 
 /** A longer batch is copied in slices, between which the event loop continues. */
@@ -169,7 +169,7 @@ export class OwnerRequests<Sender> {
     if (!this.#attached.has(from)) return
     const ending = new AbortController()
     const waits = this.#waits.get(from) ?? new Map<number, AbortController>()
-    const onIdle = this.#senders.watchWait?.(from, question)
+    const onIdle = this.#senders.watchWait?.(from, { question, waitMs })
     const limits = { waitMs: waitMs ?? Number.POSITIVE_INFINITY, signal: ending.signal, onIdle }
     // The wait must not keep the bytes of the whole message.
     const replying: Promise<void> = this.#calls

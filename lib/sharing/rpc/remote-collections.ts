@@ -1,21 +1,30 @@
 // RemoteCollectionCalls: the calls of collections in an attached thread or a sharing process. It reads from snapshots.
 // The owner runs its writes, so they have no conflicts, however many threads use a collection.
-import { abortedError, checkSignal, onAbort } from '../../base/abort.ts'
+import { checkSignal, onAbort, unlessAborted } from '../../base/abort.ts'
+import { afterAnyTime, type Cancel } from '../../base/clock.ts'
 import { noop } from '../../base/empty.ts'
 import type { VarveError } from '../../base/errors.ts'
-import { timers } from '../../base/timers.ts'
+import { keepAliveTimers, timers } from '../../base/timers.ts'
 import { Batch } from '../../bytes/batch.ts'
 import type { CollectionRequest, Item } from '../../collections/api/backend.ts'
 import { type Call, CollectionCalls } from '../../collections/calls/calls.ts'
 import { closedWhileWaiting, type WaitLimits } from '../../collections/calls/waits.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
-import { addItem, addKeys, receivedAnswer } from './collection-messages.ts'
+import { addItem, addKeys, receivedAnswer, sentAnswer } from './collection-messages.ts'
+import type { Link } from './link.ts'
 import type { SentWait } from './messages.ts'
 import type { RemoteSpaces } from './remote-writes.ts'
 
+/** For how long after its `waitMs` a read still waits for the answer of the owner. */
+const graceMs = 250
+
 export class RemoteCollectionCalls extends CollectionCalls {
-  /** They ask the owner to end the waits of this thread. */
+  /** They end the waits of this thread. */
   readonly #ends = new Set<() => void>()
+
+  get #link(): Link {
+    return (this.context.spaces as RemoteSpaces).link
+  }
 
   /** An owner that leaves a shared database ends its waits. They continue at the next one. */
   override async wait(
@@ -26,14 +35,53 @@ export class RemoteCollectionCalls extends CollectionCalls {
   ): Promise<unknown> {
     const endMs = timers.monotonicMs() + wait.waitMs
     for (let { waitMs, signal } = wait; ; waitMs = Math.max(1, endMs - timers.monotonicMs())) {
+      // A request to a paused owner would hold up the reads of this process.
+      const isPaused = this.#link.carrier.isOwnerPaused === true
       try {
-        return await this.write(space, request, sync, { wait: { waitMs, signal } })
+        if (!isPaused) return await this.write(space, request, sync, { wait: { waitMs, signal } })
+        if ((await this.#awaitOwner({ waitMs, signal })) === 'timeout') return undefined
       } catch (error) {
         const { code } = error as VarveError
-        if (code !== 'VARVE_ABORTED' && !(code === 'VARVE_OUTCOME_UNKNOWN' && request.name === 'readAfter')) throw error
-        if (signal?.aborted === true) throw abortedError('The wait', signal)
-        if (this.context.isClosed) throw closedWhileWaiting()
+        const mayRepeat =
+          code === 'VARVE_ABORTED' ||
+          (code === 'VARVE_OUTCOME_UNKNOWN' && request.name === 'readAfter') ||
+          (code === 'VARVE_OWNER_TIMEOUT' && this.#link.carrier.isOwnerPaused === true)
+        if (!mayRepeat) throw error
       }
+      checkSignal('The wait', signal)
+      if (this.context.isClosed) throw closedWhileWaiting()
+    }
+  }
+
+  override outlastPause(error: unknown, signal: AbortSignal): Promise<unknown> | undefined {
+    const { code } = error as VarveError
+    if (code !== 'VARVE_OUTCOME_UNKNOWN' && code !== 'VARVE_OWNER_TIMEOUT') return undefined
+    return this.#link.carrier.isOwnerPaused ? this.#awaitOwner({ waitMs: Number.POSITIVE_INFINITY, signal }) : undefined
+  }
+
+  /** Resolves when the pause of the owner ends, at the limits, or when the database closes. */
+  async #awaitOwner({ waitMs, signal }: WaitLimits): Promise<'timeout' | undefined> {
+    if (signal?.aborted === true || this.context.isClosed) return undefined
+    let cancels: (Cancel | undefined)[] = []
+    const outcome = await new Promise<'timeout' | undefined>((resolve) => {
+      const end = (): void => resolve(undefined)
+      cancels = [
+        afterAnyTime(keepAliveTimers, waitMs, () => resolve('timeout')),
+        this.#link.carrier.afterPause?.(end),
+        this.#onEnd(signal, end)
+      ]
+    })
+    for (const cancel of cancels) cancel?.()
+    return outcome
+  }
+
+  /** Calls `end` at the signal or when the database closes, until the returned function is called. */
+  #onEnd(signal: AbortSignal | undefined, end: () => void): () => void {
+    const stopListening = signal && onAbort(signal, end)
+    this.#ends.add(end)
+    return () => {
+      stopListening?.()
+      this.#ends.delete(end)
     }
   }
 
@@ -83,27 +131,36 @@ export class RemoteCollectionCalls extends CollectionCalls {
         sync,
         prepared
       )
-    const answered = wait === undefined ? send() : this.#wait(wait, send)
+    const answered = wait === undefined ? send() : this.#wait(wait, name === 'readAfter', send)
     answered.then((text) => resolve(receivedAnswer(text)), reject)
   }
 
-  /** Only the owner can end a wait, because only it knows whether the call has taken something. */
-  async #wait({ waitMs, signal }: WaitLimits, send: (wait: SentWait) => Promise<unknown>): Promise<string> {
+  /** A read ends by itself. Only the owner can end another wait, because only it knows what the call has taken. */
+  async #wait(
+    { waitMs, signal }: WaitLimits,
+    isRead: boolean,
+    send: (wait: SentWait) => Promise<unknown>
+  ): Promise<string> {
     checkSignal('The call', signal)
     if (this.context.isClosed) throw closedWhileWaiting()
-    const { link } = this.context.spaces as RemoteSpaces
+    const link = this.#link
     let end = noop
     const answered = link.later<string>((question) => {
       end = () => void link.request({ type: 'endWait', question }, false).catch(noop)
       return send({ question, waitMs: Number.isFinite(waitMs) ? waitMs : null })
     })
-    const stopListening = signal && onAbort(signal, end)
-    this.#ends.add(end)
-    try {
-      return await answered
-    } finally {
-      stopListening?.()
-      this.#ends.delete(end)
-    }
+    const stopListening = this.#onEnd(signal, end)
+    if (!isRead) return answered.finally(stopListening)
+    let cancelTimer: Cancel = noop
+    const late = new Promise<string>((resolve) => {
+      cancelTimer = afterAnyTime(timers, waitMs + graceMs, () => {
+        end()
+        resolve(sentAnswer(undefined))
+      })
+    })
+    return unlessAborted('The wait', signal, Promise.race([answered, late])).finally(() => {
+      stopListening()
+      cancelTimer()
+    })
   }
 }

@@ -16,10 +16,11 @@ import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spac
 import type { Attempt } from '../../engine/write/transactions/attempt.ts'
 import { conflictsMax } from '../../engine/write/transactions/transactions.ts'
 import type { Writer } from '../../engine/write/writer.ts'
+import { type ExistenceContext, existenceAt } from './existence.ts'
 import { type Call, type SentCheck, sentCheck } from './messages.ts'
 import type { RemoteSpaces } from './remote-writes.ts'
 
-interface RemoteContext extends ConditionalContext {
+interface RemoteContext extends ConditionalContext, ExistenceContext {
   readonly spaces: RemoteSpaces
   readonly writer: Writer
   checkOpen(): void
@@ -67,6 +68,26 @@ export class RemoteConditional implements ConditionalWrites {
 
   delIf(place: SpaceKey, expected: Expected, sync: boolean): Promise<boolean> {
     return this.#writeIf(place, expected, sync, (batch) => batch.del(place.space.id, place.key))
+  }
+
+  async delMany(space: KnownSpace, keys: readonly SpaceKey[]): Promise<boolean[]> {
+    const each = (batch: Batch, into: Into): void => {
+      into(space)
+      for (const { key } of keys) batch.del(space.id, key)
+    }
+    // The state at the call stands in for the answer that an owner of 0.3.0 does not give.
+    const before = this.#context.snapshot(this.delMany)
+    try {
+      const reported = await this.#request<string | undefined>(
+        space,
+        { type: 'write', reportsExistence: true },
+        each,
+        false
+      )
+      return Array.from(reported ?? (await existenceAt(this.#context, before, keys)), (digit) => digit === '1')
+    } finally {
+      before.close()
+    }
   }
 
   #writeIf(

@@ -33,7 +33,14 @@ export function remoteFactories(components: Components, connection: OwnerConnect
     writer: (context) => new RemoteWriter(context, link, checkView),
     spaces: (context) => new RemoteSpaces(context, link),
     conditional: (context) =>
-      new RemoteConditional({ ...context, spaces: spaces(), writer: components.writer, checkOpen, withCommitLease }),
+      new RemoteConditional({
+        ...context,
+        spaces: spaces(),
+        writer: components.writer,
+        snapshot: (opened) => components.snapshot(opened),
+        checkOpen,
+        withCommitLease
+      }),
     transactions: (context) =>
       new Transactions({
         ...context,

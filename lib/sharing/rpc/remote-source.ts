@@ -17,6 +17,8 @@ export interface RemoteSourceContext {
   checkOpen(): void
 }
 
+const always = (): boolean => true
+
 export class RemoteSource implements ChangeSource {
   readonly #link: Link
   readonly #context: RemoteSourceContext
@@ -47,27 +49,37 @@ export class RemoteSource implements ChangeSource {
 
   open(since: Position | 'start'): LogReader {
     let reader = this.#nextReader++
-    const close = (): void => void this.#link.ask({ type: 'close', reader }).catch(noop)
+    let isOpen = true
+    // A reader that begins and ends within a pause of the owner leaves no message behind.
+    let isKnownToOwner = this.#link.carrier.isOwnerPaused !== true
+    const close = (): void => void this.#link.ask({ type: 'close', reader }, () => isKnownToOwner).catch(noop)
     let position = since === 'start' ? since : since.sequence
     // If the reader cannot be opened, `next` reports that.
-    this.#link.ask({ type: 'open', reader, since: position }).catch(noop)
+    this.#link.ask({ type: 'open', reader, since: position }).then(() => {
+      isKnownToOwner = true
+    }, noop)
     return {
       next: async (keptIndex) => {
-        const slice = await this.#next({ type: 'next', reader, since: position, keptIndex }).catch((error: unknown) => {
+        const call: SourceCall = { type: 'next', reader, since: position, keptIndex }
+        const slice = await this.#next(call, () => isOpen).catch((error: unknown) => {
           // The reader may have passed a slice that has not arrived.
           close()
           reader = this.#nextReader++
           throw error
         })
+        isKnownToOwner = true
         position = slice.sequence
         return slice
       },
-      close
+      close: () => {
+        isOpen = false
+        close()
+      }
     }
   }
 
-  async #next(call: SourceCall): Promise<Slice> {
-    const [{ places, ...rest }, bytes] = await this.#link.ask<SentSlice>(call)
+  async #next(call: SourceCall, outlastsPause: () => boolean): Promise<Slice> {
+    const [{ places, ...rest }, bytes] = await this.#link.ask<SentSlice>(call, outlastsPause)
     // The operations may have created a space, whose id this thread has to learn.
     this.checkOpen()
     const operations = Array.from(operationsOf(bytes, true), (operation, i) => {
@@ -78,11 +90,11 @@ export class RemoteSource implements ChangeSource {
   }
 
   async sync(index: number): Promise<void> {
-    await this.#link.ask({ type: 'sync', index })
+    await this.#link.ask({ type: 'sync', index }, always)
   }
 
   async wait(sequence: number): Promise<void> {
-    await this.#link.ask({ type: 'wait', sequence })
+    await this.#link.ask({ type: 'wait', sequence }, always)
   }
 
   checkOpen(): void {

@@ -1,6 +1,7 @@
 // The writer and the spaces of an attached thread. They send the writes to the owner instead of logging them.
 
 import native from '#native'
+import { noop } from '../../base/empty.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import { firstProvisionalId } from '../../engine/write/spaces/space-records.ts'
 import { checkNotDropped, type KnownSpace, Spaces, type SpacesContext } from '../../engine/write/spaces/spaces.ts'
@@ -42,11 +43,18 @@ export class RemoteWriter extends Writer {
     return drained
   }
 
-  // The owner applies writes while this thread runs, so the read may also see later ones. A snapshot needs no
-  // unanswered write, and its state would be lost if the caller closed it during the wait.
-  override async inOrder<Result>(read: () => Result | Promise<Result>, snapshot: object | undefined): Promise<Result> {
-    if (snapshot === undefined) await this.drain()
-    return read()
+  // The owner applies writes while this thread runs, so a read without `keys` may also see later ones. A snapshot needs
+  // no unanswered write, and its state would be lost if the caller closed it during the wait.
+  override async inOrder<Result>(
+    read: () => Result | Promise<Result>,
+    snapshot: object | undefined,
+    keys?: readonly Bytes[]
+  ): Promise<Result> {
+    const drained = snapshot === undefined ? this.drain() : undefined
+    if (drained === undefined) return read()
+    const result = drained.then(read)
+    if (keys !== undefined) this.#link.reads.add(keys, drained.then(noop, noop))
+    return result
   }
 
   override lastSequence(): number {

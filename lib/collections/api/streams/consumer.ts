@@ -137,9 +137,11 @@ export class Consumer<Fields extends object = Record<string, string>> {
           if (backend.monotonicMs() >= claimAtMs) idle = beforeAll
         }
       } catch (error) {
+        const pause = backend.outlastPause?.(error, signal)
+        if (pause !== undefined) await pause
+        else if (signal.aborted || own !== undefined || backend.isReplyLost?.(error) !== true) throw error
         // What the lost reply held is pending for this consumer.
-        if (signal.aborted || own !== undefined || backend.isReplyLost?.(error) !== true) throw error
-        own = lastId
+        own ??= lastId
       }
       yield rows
     }
