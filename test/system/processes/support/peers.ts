@@ -24,8 +24,10 @@ export class Peer {
   readonly #exited: Promise<unknown>
   readonly #waiting: ((answer: Omit<Answer, 'id'>) => void)[] = []
 
-  static async open(path: string, options: OpenOptions = {}, account?: Account): Promise<Peer> {
+  /** `cleanUp` registers the end of the process. */
+  static async open(path: string, options: OpenOptions = {}, account?: Account, cleanUp = atEnd): Promise<Peer> {
     const peer = new Peer(JSON.stringify({ path, options: { ...patient, ...options }, account }))
+    cleanUp(() => peer.kill())
     await peer.run(() => undefined)
     return peer
   }
@@ -36,7 +38,6 @@ export class Peer {
     this.#exited = once(this.child, 'exit').then(() => {
       for (const answer of this.#waiting) answer({ error: { message: 'The process has ended.' } })
     })
-    atEnd(() => this.kill())
   }
 
   /** The function is sent as text, so it can use only its parameters. `kept` lasts from call to call. */
