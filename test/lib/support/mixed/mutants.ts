@@ -145,6 +145,7 @@ export const readMixedSources = (): Map<string, string> =>
       'test/support/cleanup.ts',
       'test/support/directory.ts',
       'test/support/other-stores.ts',
-      'test/support/random.mjs'
+      'test/support/random.mjs',
+      'test/support/skip.ts'
     ]
   )
