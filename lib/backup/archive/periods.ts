@@ -4,6 +4,7 @@
 import type native from '#native'
 import { VarveError } from '../../base/errors.ts'
 import { systemClock } from '../../options/options.ts'
+import { isUnreadable } from '../copies/repository/repository.ts'
 import type { Chain } from './chain.ts'
 import { isReversed, isSetback, largeJumpMs, sizeOf, toleranceMs } from './jumps.ts'
 import { clockOf, type DateRange, datesOf, type Jump, type Link, type LogObject } from './log-object.ts'
@@ -54,13 +55,31 @@ export function checkNotSkipped(chain: Chain, jumps: readonly Jump[], timeMs: nu
   }
 }
 
+/** The damage of a log object that is only looked at must not end a restore. */
+export const linkIfReadable = (chain: Chain, number: number): Promise<Link | undefined> =>
+  chain.read(number).then(
+    ({ link }) => link,
+    (error: unknown) => (isUnreadable(error) ? undefined : Promise.reject(error))
+  )
+
+async function firstReadable(chain: Chain, first: number, last: number): Promise<Link | undefined> {
+  const link = await linkIfReadable(chain, first)
+  if (link !== undefined) return link
+  for await (const { number } of chain.list(first + 1, last)) {
+    const later = await linkIfReadable(chain, number)
+    if (later !== undefined) return later
+  }
+  return undefined
+}
+
 /** The first log object from `first` to `last` for which `holds` is true, or else the last one. */
 async function bisect(chain: Chain, first: number, last: number, holds: (link: Link) => boolean): Promise<LogObject> {
   let [low, high] = [first, last]
   while (low < high) {
     const middle = Math.floor((low + high) / 2)
-    if (holds((await chain.read(middle)).link)) high = middle
-    else low = middle + 1
+    const link = await firstReadable(chain, middle, high)
+    if (link === undefined || holds(link)) high = middle
+    else low = Math.min(link.number + 1, high)
   }
   return chain.read(high)
 }
@@ -89,7 +108,8 @@ export async function findIn({ begin, end }: Period, search: Search): Promise<Fo
   const object = await bisect(chain, Math.max(oldest, begin.number), Math.min(end.number, lastNumber), isLater)
   const { link } = object
   if (link.number === oldest && isLater(link)) return undefined
-  const before = link.number === oldest ? link : (await chain.read(link.number - 1)).link
+  const isWhole = link.number < end.number && !isLater(link)
+  const before = isWhole ? link : (await chain.read(link.number - 1)).link
   let reachedMs = before.number < begin.number ? 0 : clockOf(before).lastMs
   const found = (sequence: number, sequenceMax = sequence): Found => ({
     sequence,
@@ -121,12 +141,8 @@ export async function findIn({ begin, end }: Period, search: Search): Promise<Fo
  */
 export async function checkUndated(chain: Chain, link: Link, lastNumber: number, at: ArchiveMoment): Promise<void> {
   if (link.clock?.index === link.last.index) return
-  // The restore does not need these log objects, so their damage must not end it.
-  const read = (number: number): Promise<Link> =>
-    chain.read(Math.min(number, lastNumber)).then(
-      (object) => object.link,
-      (error: VarveError) => (error.code === 'VARVE_CORRUPTION' ? link : Promise.reject(error))
-    )
+  const read = async (number: number): Promise<Link> =>
+    (await linkIfReadable(chain, Math.min(number, lastNumber))) ?? link
   const leadOf = async ({ number, createdMs }: Link): Promise<number> => createdMs - (await chain.receivedMs(number))
   const [next, last, leadMs] = await Promise.all([read(link.number + 1), read(lastNumber), leadOf(link)])
   const standsStill = [next, last].some(

@@ -7,7 +7,7 @@ import type { Catalogue } from '../copies/catalogue.ts'
 import type { Archive } from './archive.ts'
 import { isReversed, isSetback, jumpsUpTo } from './jumps.ts'
 import { clockOf, type Jump, type Link } from './log-object.ts'
-import { checkNotSkipped, checkShown, dateOf, type Found, findIn, uncertainTime } from './periods.ts'
+import { checkNotSkipped, checkShown, dateOf, type Found, findIn, linkIfReadable, uncertainTime } from './periods.ts'
 import type { ArchiveMoment, ArchiveSpan } from './types.ts'
 
 export interface Span extends ArchiveSpan {
@@ -98,7 +98,7 @@ export async function routeTo(archive: Archive, moment: Moment): Promise<Route> 
     const route = routeIn(span, moment)
     if (!isIrregular(span)) return route
     if (moment.sequence === undefined) return { ...route, timeMs: span.last.timeMs }
-    // The search also reads log objects that the restore does not need.
+    // A base may have the moment although its log object is lost.
     const timeMs = await dateOf(archive.chain, oldestOf(span), span.link.number, moment.sequence).catch((error) =>
       isCorruption(error) ? undefined : Promise.reject(error)
     )
@@ -145,7 +145,7 @@ async function statesIn(archive: Archive, span: Span, bounds: readonly Jump[], t
   const { first, last, link, lastNumber, untilMs } = span
   if (first.sequence > link.last.sequence) return timeMs === untilMs ? [{ ...last, sequenceMax: last.sequence }] : []
   const next = bounds.find(({ number }) => number > lastNumber)
-  const isGap = next !== undefined && (await archive.chain.read(next.number)).link.kind === 'gap'
+  const isGap = next !== undefined && (await linkIfReadable(archive.chain, next.number))?.kind !== 'start'
   const close = { number: lastNumber + 1, sequence: last.sequence, fromMs: next && !isGap ? next.fromMs : untilMs }
   const inner = bounds.filter(({ number }) => number > span.firstNumber && number <= lastNumber)
   const search = { ...archive, timeMs, oldest: oldestOf(span), lastNumber }

@@ -5,10 +5,10 @@ import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { decodeLogObject, encodeLogObject } from '../../../../lib/backup/archive/log-object.ts'
 import { type ArchiveOptions, archiveSpans, backups, restore } from '../../../../lib/index.ts'
+import { archiveWorld } from '../../../lib/support/archives.ts'
 import { errorReply, type MockObject } from '../../../support/buckets/mock-s3.ts'
 import { holdTime } from '../../../support/buckets/time.ts'
 import { scratch } from '../../../support/directory.ts'
-import { archiveWorld } from '../../../lib/support/archives.ts'
 
 const minuteMs = 60_000
 const dayMs = 86_400_000
@@ -139,6 +139,20 @@ describe('a restore by time', () => {
     const known = await put('d')
     await put('e')
     expect([await at(lost), await at(known)]).toEqual(['a sequence from 1 to 3', 'abcd'])
+  })
+
+  test('passes over lost log objects that it does not need', async () => {
+    const { put, at, clock, db, s3, names, restart } = await writer()
+    clock.offMs = dayMs
+    await put('a')
+    clock.offMs = 0
+    await restart()
+    for (const key of 'bcdef') await put(key).then(() => db().flushArchive())
+    for (const name of names('log').slice(-5)) s3.objects.delete(name)
+    await db().flushArchive()
+    const time = await put('g')
+    await put('h')
+    expect(await at(time)).toBe('abcdefg')
   })
 
   test('copes with more jumps and more dates than a header holds', async () => {
