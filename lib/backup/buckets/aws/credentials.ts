@@ -53,7 +53,7 @@ export class Credentials {
   }
 
   #leftMs({ expiration }: BucketCredentials): number {
-    return expiration === undefined ? 2 * renewalMs : expiration.getTime() - this.#context.clock()
+    return expiration === undefined ? 2 * renewalMs : expiration.getTime() - this.#context.time.nowMs()
   }
 
   async #renew(): Promise<BucketCredentials> {

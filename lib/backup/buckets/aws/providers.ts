@@ -6,7 +6,8 @@ import { invalid } from '../../../base/errors.ts'
 import type { Disk } from '../../../disk/fs.ts'
 import { type BucketCredentials, parseCredentials, parseEndpoint } from '../../../options/bucket.ts'
 import { bucketError } from '../store.ts'
-import { bodyText, type HttpRequest, reasonOf, send } from './http.ts'
+import { bodyText, type HttpReply, type HttpRequest, reasonOf, send } from './http.ts'
+import type { ServerTime } from './server-time.ts'
 import { type AwsSettings, readText, stsEndpoint, variable } from './settings.ts'
 import { secretsOf, sign } from './signing.ts'
 import { describeError, fieldOf } from './xml.ts'
@@ -16,8 +17,7 @@ export interface Context {
   readonly settings: AwsSettings
   readonly timeoutMs: number
   readonly signal: AbortSignal
-  /** Milliseconds since 1970, by the clock of the server. */
-  readonly clock: () => number
+  readonly time: ServerTime
 }
 
 /** The parameters of STS that describe a role. */
@@ -61,7 +61,13 @@ function fromJson(source: string, text: string): BucketCredentials {
   return fromFields(source, (name) => fields?.[name])
 }
 
-async function ask(source: string, request: HttpRequest, secrets: readonly (string | undefined)[]): Promise<string> {
+/** `corrects` returns whether it has removed the cause of a refusal. */
+async function ask(
+  source: string,
+  request: HttpRequest,
+  secrets: readonly (string | undefined)[],
+  corrects?: (reply: HttpReply) => boolean
+): Promise<string> {
   const { origin } = request.url
   const reply = await send(request).catch((error) => {
     throw noCredentials(source, `${origin} cannot be reached (${reasonOf(error)})`, true)
@@ -70,7 +76,11 @@ async function ask(source: string, request: HttpRequest, secrets: readonly (stri
   if (status === 200) return text
   const isPassing =
     status >= 500 || status === 429 || /^(Throttling|IDPCommunication)/.test(fieldOf(text, 'Code') ?? '')
-  throw noCredentials(source, `${origin} answered ${describeError(status, text, secrets)}`, isPassing)
+  throw noCredentials(
+    source,
+    `${origin} answered ${describeError(status, text, secrets)}`,
+    isPassing || corrects?.(reply)
+  )
 }
 
 // The file is read each time, because Kubernetes replaces it.
@@ -89,11 +99,11 @@ async function fromSts(context: Context, role: Role, signer?: BucketCredentials)
   const body = form.toString()
   const url = stsEndpoint(settings)
   const plain = { method: 'POST', url, headers: { 'content-type': 'application/x-www-form-urlencoded' } } as const
-  const headers = signer
-    ? await sign({ ...plain, service: 'sts', region, body }, signer, context.clock())
-    : plain.headers
+  const signedMs = context.time.nowMs()
+  const headers = signer ? await sign({ ...plain, service: 'sts', region, body }, signer, signedMs) : plain.headers
   const secrets = signer ? secretsOf(signer) : [role['WebIdentityToken']]
-  const xml = await ask(source, { ...plain, headers, body: [Buffer.from(body)], timeoutMs, signal }, secrets)
+  const corrects = signer && ((reply: HttpReply): boolean => context.time.learn(reply, signedMs))
+  const xml = await ask(source, { ...plain, headers, body: [Buffer.from(body)], timeoutMs, signal }, secrets, corrects)
   return fromFields(source, (name) => fieldOf(xml, name))
 }
 

@@ -1,5 +1,5 @@
 // S3Client: addresses, signs and repeats the requests to one bucket. It learns the region and the time from the server's
-// refusals.
+// replies.
 
 import native from '#native'
 import { checkSignal, unlessAborted } from '../../../base/abort.ts'
@@ -9,11 +9,12 @@ import { keepAliveTimers } from '../../../base/timers.ts'
 import type { Disk } from '../../../disk/fs.ts'
 import { outcome as outcomeOfJob } from '../../../disk/jobs.ts'
 import { type BucketCredentials, type BucketOptions, isRegion, parseEndpoint } from '../../../options/bucket.ts'
-import { type Environment, systemClock } from '../../../options/options.ts'
+import type { Environment } from '../../../options/options.ts'
 import { bucketError, type Call } from '../store.ts'
 import { Credentials } from './credentials.ts'
 import { bodyText, type HttpReply, type HttpRequest, reasonOf, send } from './http.ts'
 import { mayPass } from './providers.ts'
+import { ServerTime } from './server-time.ts'
 import {
   type AwsSettings,
   amazonEndpoint,
@@ -48,8 +49,6 @@ type Outcome<Result> =
 const backoff: Backoff = { firstMs: 200, mostMs: 10_000, jitter: 0.5 }
 /** The region, the time and the credentials may all be wrong. */
 const correctionsMax = 3
-/** S3 tolerates 15 minutes, and STS 5. */
-const skewMsMax = 240_000
 const passingCodes = /^(RequestTimeout|BadDigest|IncompleteBody|OperationAborted|ConditionalRequestConflict)$/
 const credentialCodes = /^(ExpiredToken|InvalidToken|TokenRefreshRequired|InvalidAccessKeyId|SignatureDoesNotMatch)$/
 
@@ -87,9 +86,8 @@ export class S3Client {
   readonly #timeoutMs: number
   readonly #credentials: Credentials
   readonly #signingKeys = new Map<string, ArrayBuffer>()
-  readonly #clock = (): number => systemClock() + this.#skewMs
+  readonly #time = new ServerTime()
   #address: Address | undefined
-  #skewMs = 0
 
   constructor(bucket: string, options: BucketOptions, disk: Disk, random: Environment['random'], closing: AbortSignal) {
     this.#bucket = bucket
@@ -101,7 +99,7 @@ export class S3Client {
       disk,
       timeoutMs: this.#timeoutMs,
       signal: closing,
-      clock: this.#clock
+      time: this.#time
     })
   }
 
@@ -134,7 +132,7 @@ export class S3Client {
       return { kind: mayPass(error) ? 'passing' : 'lasting', error }
     }
     const url = requestUrl(address, key, query)
-    const signedMs = this.#clock()
+    const signedMs = this.#time.nowMs()
     const unsigned = { method, url, headers: { ...request.headers }, region: address.region, cache: this.#signingKeys }
     const headers = await sign({ service: 's3', ...unsigned }, credentials, signedMs)
     const what = `${method} s3://${address.bucket}/${query?.['prefix'] ?? key} failed: ${url.origin}`
@@ -145,6 +143,7 @@ export class S3Client {
       return { kind: 'passing', error: bucketError(`${what} cannot be reached (${reasonOf(error)}).`) }
     }
     const { status } = reply
+    const isSkewed = this.#time.learn(reply, signedMs)
     // The completion of an upload reports its errors with the status 200.
     const xml = status >= 300 || method === 'POST' ? bodyText(reply) : ''
     const code = fieldOf(xml, 'Code')
@@ -155,18 +154,15 @@ export class S3Client {
     if (isPassing(status, code)) return { kind: 'passing', error }
     const isStale = credentialCodes.test(code ?? '')
     if (isStale) this.#credentials.discard(credentials)
-    return { kind: this.#learn(reply, xml, address, signedMs) || isStale ? 'corrected' : 'lasting', error }
+    return { kind: this.#learnRegion(reply, xml, address) || isSkewed || isStale ? 'corrected' : 'lasting', error }
   }
 
-  // Returns whether the refused request had another region or time than the server.
-  #learn({ headers }: HttpReply, xml: string, address: Address, signedMs: number): boolean {
+  // Returns whether the refused request had another region than the server.
+  #learnRegion({ headers }: HttpReply, xml: string, address: Address): boolean {
     const region = headers['x-amz-bucket-region'] ?? fieldOf(xml, 'Region')
     const isElsewhere = isRegion(region) && region !== address.region
     if (isElsewhere) this.#address = { ...address, region }
-    const serverMs = Date.parse(headers.date ?? '')
-    const isSkewed = Math.abs(serverMs - signedMs) > skewMsMax
-    if (isSkewed) this.#skewMs = serverMs - systemClock()
-    return isElsewhere || isSkewed
+    return isElsewhere
   }
 }
 

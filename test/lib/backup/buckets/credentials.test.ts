@@ -45,7 +45,10 @@ function fieldsOf(name: string, tokenField: string): Record<string, string> {
 
 function answerSts(request: Received): Reply {
   const form = Object.fromEntries(new URLSearchParams(request.body.toString()))
-  const { accessKeyId, isBy } = signatureOf(request)
+  const { accessKeyId, isBy, timeMs } = signatureOf(request)
+  const nowMs = Date.now() + s3.skewMs
+  if (form['Action'] === 'AssumeRole' && Math.abs(timeMs - nowMs) > 300_000)
+    return { ...errorReply(403, 'SignatureDoesNotMatch'), headers: { date: new Date(nowMs).toUTCString() } }
   if (form['Version'] !== '2011-06-15' || !form['RoleSessionName']) return errorReply(400, 'ValidationError')
   const signer = form['Action'] === 'AssumeRole' && isBy(`hush-${accessKeyId}`) && accessKeyId
   const caller = form['Action'] === 'AssumeRoleWithWebIdentity' ? form['WebIdentityToken'] : signer
@@ -149,6 +152,16 @@ test.each(['utf8', 'utf16le'] as const)(
     expect([await signer(), s3.requests.length]).toEqual(['saved', 1])
   }
 )
+
+test.each([20, -20])('a role is assumed with a clock that is %d minutes off, and after its correction', async (off) => {
+  setVariables({ AWS_CONFIG_FILE: fileWith(`[default]\nrole_arn = a\nsource_profile = default\n${keysOf('own')}`) })
+  const bucket = opened()
+  for (const skewMs of [off * 60_000, 0]) {
+    s3.skewMs = skewMs
+    expect(await signer(bucket)).toBe('a-by-own')
+    time.advance(2 * hourMs)
+  }
+})
 
 test('profiles assume roles and run programs, or say why they cannot', async () => {
   const printing = (text: string) => `${process.platform === 'win32' ? 'type' : 'cat'} "${fileWith(text)}"`
