@@ -272,7 +272,7 @@ export class Server {
 
   /** Checks the time limits of all connections; cheaper than a timer for each. */
   #tick(): void {
-    const nowMs = this.#clock.dateMs()
+    const nowMs = this.#clock.monotonicMs()
     for (const connection of this.#connections.values()) connection.tick(nowMs)
     this.#clusterClients?.tick()
     this.#activity.tick()
@@ -352,7 +352,7 @@ export class Server {
       server: () => this.#view,
       forwards: forwardsWrites,
       onStale,
-      nowMs: this.#clock.dateMs,
+      nowMs: this.#clock.monotonicMs,
       after: this.#clock.after
     })
   }
@@ -425,6 +425,7 @@ export class Server {
       runId,
       version: version(),
       startedMs: this.#clock.dateMs(),
+      upSinceMs: this.#clock.monotonicMs(),
       clients,
       commands,
       broker: this.#broker,
@@ -467,6 +468,7 @@ export class Server {
       loadingMs,
       stalls,
       nowMs: this.#clock.dateMs,
+      monotonicMs: this.#clock.monotonicMs,
       cursors: new CursorTable(random),
       random,
       status: () => store.status(),

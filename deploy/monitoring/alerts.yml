@@ -82,7 +82,9 @@ groups:
           summary: "The disk of {{ $labels.instance }} will be full within a day."
           description: "Free space, delete keys, or give it a larger disk."
       - alert: VarveBackupOverdue
-        expr: time() - varve_backup_newest_timestamp_seconds > 2 * (varve_backup_interval_seconds > 0)
+        expr: >-
+          (varve_backup_age_seconds or time() - varve_backup_newest_timestamp_seconds)
+          > 2 * (varve_backup_interval_seconds > 0)
         for: 30m
         labels: { severity: warning }
         annotations:

@@ -34,6 +34,7 @@ export type Login =
 export interface UsersOptions {
   /** Where users are stored; undefined: they are only in memory and end with the process. */
   readonly records?: SystemRecords | undefined
+  /** A monotonic clock. */
   readonly nowMs?: () => number
   readonly throttle?: Throttle
 }
@@ -86,7 +87,7 @@ export class Users {
   /** The end of the queue of changes, which run one after the other. */
   #lastChange: Promise<unknown> = Promise.resolve()
 
-  constructor({ records, nowMs = Date.now, throttle }: UsersOptions = {}) {
+  constructor({ records, nowMs = () => Math.floor(performance.now()), throttle }: UsersOptions = {}) {
     this.#records = records
     this.#throttle = throttle ?? new Throttle({ nowMs })
     this.#guesses = new Throttle({ nowMs, address: { burst: 100, refillMs: 5_000 } })

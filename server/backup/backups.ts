@@ -41,13 +41,15 @@ export interface BackupStatus {
   readonly everyMs: number | undefined
   /** The progress of the current run in bytes; undefined if there is none. */
   readonly running: { readonly done: number; readonly total: number } | undefined
-  /** When the current run began; undefined if none has. */
+  /** When the current run began, by `performance.now`; undefined if none has. */
   readonly beganMs?: number | undefined
   /** The newest backup contains the writes up to this sequence; undefined if there is none. */
   readonly newestSequence?: number | undefined
   readonly last: BackupOutcome | undefined
   /** When the newest backup in `dir` was completed; undefined if there is none. */
   readonly newestMs: number | undefined
+  /** The same by `performance.now`, so that its age does not depend on the date. */
+  readonly newestAtMs?: number | undefined
   readonly successes: number
   readonly failures: number
 }
@@ -93,8 +95,11 @@ export class Backups {
     const newest = listed.findLast(({ error }) => error === undefined)
     const newestMs = newest?.createdMs
     const opened = new Backups(options, newestMs)
-    opened.#update({ dir, newestSequence: newest?.sequence })
-    opened.#schedule((newestMs ?? 0) + (options.everyMs ?? 0) - Date.now())
+    const [passedMs, everyMs] = [Date.now() - (newestMs ?? 0), options.everyMs ?? 0]
+    // The age of a backup with a date in the future is unknown, so the next one is due.
+    const ageMs = passedMs < 0 ? everyMs : passedMs
+    opened.#update({ dir, newestSequence: newest?.sequence, newestAtMs: newest && performance.now() - ageMs })
+    opened.#schedule(everyMs - ageMs)
     return opened
   }
 
@@ -140,7 +145,7 @@ export class Backups {
     if (!this.#isClosed) this.#abort = new AbortController()
     const { signal } = this.#abort
     const start = performance.now()
-    this.#update({ beganMs: Date.now() })
+    this.#update({ beganMs: start })
     const result = await this.#copy(isFull, this.#abort).then(
       (backup) => ({ backup }),
       (error: unknown) => ({ error: messageOf(signal.aborted ? signal.reason : error) })
@@ -149,7 +154,7 @@ export class Backups {
     const { successes, failures } = this.#status
     const isMade = last.error === undefined
     this.#update(isMade ? { successes: successes + 1, newestMs: Date.now() } : { failures: failures + 1 })
-    if (last.backup !== undefined) this.#update({ newestSequence: last.backup.sequence })
+    if (last.backup !== undefined) this.#update({ newestSequence: last.backup.sequence, newestAtMs: performance.now() })
     this.#update({ last, beganMs: undefined, running: this.#waiting === undefined ? undefined : { done: 0, total: 0 } })
     this.#schedule(isMade ? Number.POSITIVE_INFINITY : retryMs)
     this.#options.onEnd?.(last, this.#status.dir)

@@ -22,11 +22,25 @@ const silenceMs = 60_000
 const folderOf = (dataDir: string): string => join(dataDir, 'requests')
 const remove = (path: string): Promise<void> => rm(path, { recursive: true, force: true })
 const touch = (path: string): Promise<void> => utimes(path, new Date(), new Date()).catch(() => {})
-const isTouched = (path: string): Promise<boolean> =>
-  stat(path).then(
-    ({ mtimeMs }) => Date.now() - mtimeMs < silenceMs,
-    () => false
-  )
+
+/** Watches files that are touched. The date counts only at the first look at a file, because it may jump. */
+class Touches {
+  readonly #seen = new Map<string, { readonly mtimeMs: number; readonly atMs: number }>()
+
+  async isRecent(path: string): Promise<boolean> {
+    const mtimeMs = (await stat(path).catch(() => undefined))?.mtimeMs
+    if (mtimeMs === undefined) return false
+    const nowMs = performance.now()
+    const seen = this.#seen.get(path) ?? { mtimeMs, atMs: nowMs - Math.max(0, Date.now() - mtimeMs) }
+    const atMs = seen.mtimeMs === mtimeMs ? seen.atMs : nowMs
+    this.#seen.set(path, { mtimeMs, atMs })
+    return nowMs - atMs < silenceMs
+  }
+
+  keepOnly(paths: readonly string[]): void {
+    for (const path of this.#seen.keys()) if (!paths.includes(path)) this.#seen.delete(path)
+  }
+}
 
 /** Touches the path regularly while `work` runs. */
 async function touching<Result>(path: string, work: () => Promise<Result>): Promise<Result> {
@@ -46,10 +60,11 @@ export async function answerRequests(
   const folder = folderOf(source.database.path)
   const stopping = new AbortController()
   const { signal } = stopping
+  const touches = new Touches()
   let hasFailed = false
   const poll = async (): Promise<void> => {
     try {
-      await answerAll(source, folder, signal)
+      await answerAll(source, folder, touches, signal)
       hasFailed = false
     } catch (error) {
       if (!hasFailed) onError(error)
@@ -67,11 +82,12 @@ export async function answerRequests(
   }
 }
 
-async function answerAll(source: BackupSource, folder: string, signal: AbortSignal): Promise<void> {
+async function answerAll(source: BackupSource, folder: string, touches: Touches, signal: AbortSignal): Promise<void> {
   const names: string[] = await readdir(folder).catch(() => mkdir(folder, { mode: 0o700 }).then(() => []))
+  touches.keepOnly(names.map((name) => join(folder, name)))
   for (const name of names) {
     const id = name.replace(/\.\w+$/, '')
-    if (!(await isTouched(join(folder, `${id}.request`)))) await remove(join(folder, name))
+    if (!(await touches.isRecent(join(folder, `${id}.request`)))) await remove(join(folder, name))
     else if (name.endsWith('.request') && !names.includes(`${id}.answer`)) {
       await touching(folder, () => answer(source, join(folder, id), signal))
     }
@@ -107,11 +123,13 @@ export async function withRequestedCheckpoint<Result>(
   const folder = folderOf(dataDir)
   const path = join(folder, randomUUID())
   const request = `${path}.request`
+  const touches = new Touches()
   await writeFile(request, '', { flag: 'wx' })
   try {
     return await touching(request, async () => {
       while (!existsSync(`${path}.answer`)) {
-        if (!(await isTouched(folder))) throw new RequestError(`The server of ${dataDir} does not answer. See its log.`)
+        if (!(await touches.isRecent(folder)))
+          throw new RequestError(`The server of ${dataDir} does not answer. See its log.`)
         await sleep(pollMs / 5, undefined, { signal })
       }
       const fault = await readFile(`${path}.answer`, 'utf8')

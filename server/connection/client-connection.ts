@@ -165,7 +165,7 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
   }
 
   get activeMs(): number {
-    return this.#isActive ? this.#context.server.nowMs() : this.#activeMs
+    return this.#isActive ? this.#context.server.monotonicMs() : this.#activeMs
   }
 
   get heldBytes(): number {

@@ -32,10 +32,10 @@ export class KeyCount {
   }
 
   poll(): KeyTotal {
-    const [nowMs, sequence] = [this.#server.nowMs(), this.#server.engineStats()?.log.lastSequence]
+    const [nowMs, sequence] = [this.#server.monotonicMs(), this.#server.engineStats()?.log.lastSequence]
     const all = this.#summaries
     const isCurrent = sequence === this.#sequence && all?.every(({ isExact, expiring }) => isExact && expiring === 0)
-    if (!isCurrent && !this.#isCounting && Math.abs(nowMs - this.#countedMs) >= pauseMs) {
+    if (!isCurrent && !this.#isCounting && nowMs - this.#countedMs >= pauseMs) {
       this.#countedMs = nowMs
       void this.#count(sequence)
     }
@@ -48,8 +48,8 @@ export class KeyCount {
 
   /** Lets the next count read as much as DBSIZE would. Later ones then read only what has changed. */
   complete(): void {
-    const nowMs = this.#server.nowMs()
-    if (Math.abs(nowMs - this.#completedMs) < completionPauseMs) return
+    const nowMs = this.#server.monotonicMs()
+    if (nowMs - this.#completedMs < completionPauseMs) return
     this.#completedMs = nowMs
     this.#isCompletionWanted = true
   }

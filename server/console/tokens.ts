@@ -45,7 +45,11 @@ export class Tokens {
     const own = [...this.#logins].filter(([, each]) => each.name === name)
     for (const [token] of own.slice(0, 1 - loginsPerUserMax)) this.logOut(token)
     const token = randomBytes(32).toString('base64url')
-    this.#logins.set(token, { name, hashes: this.#users.get(name)?.hashes.join(), untilMs: Date.now() + lifetimeMs })
+    this.#logins.set(token, {
+      name,
+      hashes: this.#users.get(name)?.hashes.join(),
+      untilMs: performance.now() + lifetimeMs
+    })
     return token
   }
 
@@ -56,7 +60,7 @@ export class Tokens {
   /** The user with its present rights. A login ends when the user is removed or disabled, or its passwords change. */
   identityOf(token: string): Identity | undefined {
     const login = this.#logins.get(token)
-    if (login === undefined || Date.now() > login.untilMs) return undefined
+    if (login === undefined || performance.now() > login.untilMs) return undefined
     const user = this.#users.get(login.name)
     return user?.isOn && user.hashes.join() === login.hashes ? this.#users.identityOf(login.name) : undefined
   }

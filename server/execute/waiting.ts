@@ -155,8 +155,8 @@ class WaitingRequest implements QueuedWait<Reply>, ClientWait {
 
   /** Sets the timer for the expiry of a key, unless an earlier one is set. */
   #expect({ expiresInMs = Number.POSITIVE_INFINITY }: Wait): void {
-    const { waits, nowMs } = this.#caller.server
-    const atMs = nowMs() + expiresInMs
+    const { waits, monotonicMs } = this.#caller.server
+    const atMs = monotonicMs() + expiresInMs
     if (atMs >= (this.#expiry?.atMs ?? Number.POSITIVE_INFINITY)) return
     this.#expiry?.cancel()
     this.#expiry = { atMs, cancel: waits.after(Math.max(1, expiresInMs), () => this.#wake()) }

@@ -15,6 +15,7 @@ export interface ForwarderContext {
    * redirects. It always executes writes that other members forward to it.
    */
   readonly forwards: boolean | 'auto'
+  /** A monotonic clock. */
   readonly nowMs: () => number
   readonly after: (ms: number, call: () => void) => () => void
 }

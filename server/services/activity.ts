@@ -39,8 +39,8 @@ export class Activity {
     this.monitors = new Monitors(clock.dateMs)
     this.pause = new Pause(clock)
     this.quota = new Quota(store)
-    this.crossSlots = new CrossSlots(clock.dateMs)
-    this.usage = new KeyUsage(clock.dateMs)
+    this.crossSlots = new CrossSlots(clock.monotonicMs)
+    this.usage = new KeyUsage(clock.monotonicMs)
     this.expiries = new Expiries(store, { ...clock, dateMs: () => store.cluster?.time?.clientMs() ?? clock.dateMs() })
     this.notifications = new Notifications(broker, this.expiries, store.cluster, deliveries, store.library?.changes)
   }

@@ -29,7 +29,7 @@ export class Pause {
   begin(mode: PauseMode, ms: number): void {
     if (this.#isClosed) return
     if (this.#mode !== 'ALL') this.#mode = mode
-    const untilMs = this.#clock.dateMs() + ms
+    const untilMs = this.#clock.monotonicMs() + ms
     if (untilMs < this.#untilMs) return
     this.#untilMs = untilMs
     this.#cancel?.()

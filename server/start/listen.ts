@@ -63,8 +63,8 @@ export async function listen(
         if (isStale) log.warn({ event: 'stale' }, 'this member is not up to date: check its network and its disk')
         else log.info({ event: 'fresh' }, 'this member is up to date again')
       },
-      onSlow: slowCommandLogger(log, Date.now),
-      onScriptLog: scriptLogger(log, Date.now)
+      onSlow: slowCommandLogger(log, () => performance.now()),
+      onScriptLog: scriptLogger(log, () => performance.now())
     })
   } catch (error) {
     const { clusterPort } = error as { clusterPort?: number }

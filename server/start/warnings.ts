@@ -70,10 +70,10 @@ export function expiryWarning({ path, expiresMs }: CertificateExpiry, nowMs: num
 export function watchCertificates(log: Log): () => void {
   const warnedMs = new Map<string, number>()
   const check = (): void => {
-    const nowMs = Date.now()
+    const nowMs = performance.now()
     for (const [warning, atMs] of warnedMs) if (nowMs - atMs >= dayMs) warnedMs.delete(warning)
     for (const expiry of CertificateFiles.expiries()) {
-      const warning = expiryWarning(expiry, nowMs)
+      const warning = expiryWarning(expiry, Date.now())
       if (warning === undefined || warnedMs.has(warning)) continue
       warnedMs.set(warning, nowMs)
       log.warn(warning)

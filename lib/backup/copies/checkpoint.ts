@@ -4,6 +4,7 @@
 // The checkpoint contains everything that was visible at the call. It may also contain later writes, if they were
 // flushed together with earlier ones.
 
+import { timers } from '../../base/timers.ts'
 import { join, tableName } from '../../disk/files.ts'
 import { bytesOf } from '../../engine/tree/version.ts'
 import { Cancellation, type CopyOptions, checkOptions, checkPath, Progress } from './cancellation.ts'
@@ -37,7 +38,7 @@ export async function checkpoint(
   cancellation.check()
   try {
     return await withPinned(source, cancellation, async ({ version }, flushMs) => {
-      const start = source.clock()
+      const start = timers.monotonicMs()
       const tables = version.levels.flat()
       const bytes = bytesOf(tables)
       const progress = new Progress(bytes, options)
@@ -57,7 +58,7 @@ export async function checkpoint(
         await target.discard()
         throw error
       }
-      const linkMs = Math.max(0, source.clock() - start)
+      const linkMs = Math.round(timers.monotonicMs() - start)
       return { tables: tables.length, bytes, flushMs, linkMs, sequence: version.flushed.sequence }
     })
   } catch (error) {

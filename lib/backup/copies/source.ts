@@ -1,6 +1,7 @@
 // CopySource: the components of an open database that a checkpoint or backup uses.
 
 import type native from '#native'
+import { timers } from '../../base/timers.ts'
 import type { Disk } from '../../disk/fs.ts'
 import type { LsmTree, PinnedVersion } from '../../engine/tree/lsm-tree.ts'
 import type { Cancellation } from './cancellation.ts'
@@ -33,11 +34,11 @@ export async function withPinned<Result>(
   cancellation: Cancellation,
   use: (pinned: PinnedVersion, flushMs: number) => Promise<Result>
 ): Promise<Result> {
-  const start = source.clock()
+  const start = timers.monotonicMs()
   await cancellation.race(source.flush())
   const pinned = source.tree.pin()
   try {
-    return await use(pinned, Math.max(0, source.clock() - start))
+    return await use(pinned, Math.round(timers.monotonicMs() - start))
   } finally {
     pinned.unpin()
     source.collectFiles()

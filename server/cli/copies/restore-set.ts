@@ -150,6 +150,11 @@ function backupAt(listed: readonly BackupInfo[], time: number | undefined): Back
     if (time === undefined) throw exit(exitCodes.damaged, `${error} Choose earlier backups with --time.`)
     say(`Warning: ${error}`)
   }
+  const later = listed.find(({ createdMs }, i) => i < at && createdMs > (time ?? createdMs))
+  if (later !== undefined) {
+    const order = `Backup ${listed[at]?.id} has an earlier date than backup ${later.id}, so a clock was wrong.`
+    say(`Warning: ${order} It may have writes from after this time.`)
+  }
   return listed[at]
 }
 

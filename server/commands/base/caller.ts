@@ -38,7 +38,7 @@ export interface Link {
   readonly socketPath?: string | undefined
   /** The client connected to `server.cluster_port`, where a follower answers MOVED and forwards nothing. */
   readonly isOnClusterPort: boolean
-  /** The time when the client last sent data. */
+  /** The monotonic time when the client last sent data. */
   readonly activeMs: number
   /** Bytes of input that is being served or is incomplete. */
   readonly heldBytes: number
@@ -105,7 +105,7 @@ export class Caller implements Subscriber, ObservedClient {
     this.id = id
     this.server = server
     this.link = link
-    this.connectedMs = server.nowMs()
+    this.connectedMs = server.monotonicMs()
     this.#identity = identity
   }
 
@@ -183,7 +183,9 @@ export interface ServerView {
   /** A random id of this process. */
   readonly runId: string
   readonly version: string
+  /** The start as a date, and by the monotonic clock. */
   readonly startedMs: number
+  readonly upSinceMs: number
   readonly activeConnections: number
   readonly host: string
   /** 0 if there is no TCP port. */
@@ -225,7 +227,10 @@ export interface ServerView {
   readonly forwarding: Forwarding | undefined
   /** The cursors of all connections' scans. */
   readonly cursors: CursorTable
+  /** The date, in milliseconds since 1970. */
   nowMs(): number
+  /** The clock for durations and time limits, which a change of the date does not affect. */
+  monotonicMs(): number
   /** A random number from 0 to below 1. */
   random(): number
   status(): StoreStatus

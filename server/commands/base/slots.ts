@@ -95,12 +95,12 @@ export async function pastFence<Result>(caller: Caller, attempt: () => Result | 
       if (error !== fenced) throw error
     }
     if (link.activeMs < (gaveUpMs.get(caller) ?? 0)) throw new SlotError(tryAgain)
-    untilMs ??= server.nowMs() + fenceWaitMs
-    const leftMs = Math.min(untilMs - server.nowMs(), fenceWaitMs)
+    untilMs ??= server.monotonicMs() + fenceWaitMs
+    const leftMs = Math.min(untilMs - server.monotonicMs(), fenceWaitMs)
     if (leftMs <= 0) break
     await nextRecord(caller, server.store.shard?.ownership?.isFenced === true ? leftMs : recheckMs)
   }
-  gaveUpMs.set(caller, server.nowMs())
+  gaveUpMs.set(caller, server.monotonicMs())
   throw new SlotError(tryAgain)
 }
 

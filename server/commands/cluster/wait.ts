@@ -43,10 +43,10 @@ async function runWait(caller: Caller, replicas: number, timeoutMs: number): Pro
   const { server } = caller
   const { cluster, forwarding } = server
   const index = cluster?.view.lastIndex ?? 0
-  const endMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : server.nowMs() + timeoutMs
+  const endMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : server.monotonicMs() + timeoutMs
   // A server without a cluster has no replicas to wait for.
   while (cluster !== undefined && leads(cluster.view) && countOf(cluster, index) < replicas) {
-    if (server.nowMs() >= endMs || caller.link.isGone) break
+    if (server.monotonicMs() >= endMs || caller.link.isGone) break
     await setTimeout(lookEveryMs)
   }
   if (forwarding !== undefined && caller.forwardsWrites) return waitAtLeader(forwarding, caller, replicas, endMs)
@@ -56,7 +56,7 @@ async function runWait(caller: Caller, replicas: number, timeoutMs: number): Pro
 /** Waits in steps, because a forwarded request has a time limit and the leader may change. */
 async function waitAtLeader(forwarding: Forwarding, caller: Caller, replicas: number, endMs: number): Promise<Reply> {
   for (;;) {
-    const leftMs = Math.ceil(endMs - caller.server.nowMs())
+    const leftMs = Math.ceil(endMs - caller.server.monotonicMs())
     const args = [Math.max(0, Math.min(replicas, 2 ** 31)), Math.max(1, Math.min(leftMs, stepMs))].map((n) =>
       Buffer.from(String(n))
     )

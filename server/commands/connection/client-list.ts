@@ -11,7 +11,7 @@ import { wholeNumberOf } from '../base/number.ts'
 import { redirectOf } from './client-tracking.ts'
 
 export function lineOf(caller: Caller, server: ServerView): string {
-  const nowMs = server.nowMs()
+  const nowMs = server.monotonicMs()
   const seconds = (sinceMs: number) => Math.max(0, Math.floor((nowMs - sinceMs) / 1_000))
   const { transaction } = caller
   const fields: readonly (readonly [string, string | number])[] = [

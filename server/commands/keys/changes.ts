@@ -79,18 +79,18 @@ async function nextPage(log: ChangeLog, now: number, caller: Caller, options: Op
   const { since, range, blockMs, withMoves } = options
   const request = { database, range, withMoves, countMax: since === 'NOW' && blockMs === 0 ? 0 : options.countMax }
   let position = since === 'NOW' ? now : since === 'START' ? await log.start(database) : log.sequenceOf(since, now)
-  let checkedMs = server.nowMs()
+  let checkedMs = server.monotonicMs()
   for (const endMs = checkedMs + blockMs; ; ) {
     const page = await log.page(position, request)
     // The rights of the user may have changed while the request waited.
     if (!canRun(caller.access, changes) || !canAccessRange(caller.access, range)) throw new NotGranted()
-    const leftMs = endMs - server.nowMs()
+    const leftMs = endMs - server.monotonicMs()
     const isOver = leftMs <= 0 && (page.position >= now || blockMs > 0)
     if (page.changes.length > 0 || isOver || caller.link.hasEnded) return page
     position = await log.wait(page, request, Math.min(leftMs, checkMs))
-    if (server.nowMs() - checkedMs < checkMs) continue
+    if (server.monotonicMs() - checkedMs < checkMs) continue
     await log.now()
-    checkedMs = server.nowMs()
+    checkedMs = server.monotonicMs()
   }
 }
 

@@ -187,7 +187,7 @@ async function withSnapshot(
   caller.keptSnapshot ??= new KeptSnapshot()
   const kept = caller.keptSnapshot
   if (snapshot === 'taken') await kept.take(pin)
-  const reply = await kept.read(caller.server.nowMs, read)
+  const reply = await kept.read(caller.server.monotonicMs, read)
   // The connection may have ended while the snapshot was taken.
   if (caller.link.isGone) await kept.close()
   return reply ?? errorReply('this connection has no snapshot: begin again with PIN')

@@ -128,10 +128,7 @@ export function backupFields(server: ServerView): Fields {
     ['rdb_last_save_time', lastSaveSeconds(server)],
     ['rdb_last_bgsave_status', last?.error === undefined ? 'ok' : 'err'],
     ['rdb_last_bgsave_time_sec', last === undefined ? -1 : Math.round(last.durationMs / 1_000)],
-    [
-      'rdb_current_bgsave_time_sec',
-      beganMs === undefined ? -1 : Math.max(0, Math.floor((server.nowMs() - beganMs) / 1_000))
-    ],
+    ['rdb_current_bgsave_time_sec', beganMs === undefined ? -1 : Math.floor((performance.now() - beganMs) / 1_000)],
     ['rdb_saves', successes]
   ]
 }

@@ -30,7 +30,7 @@ export function modeOf({ server: { cluster }, link, isClusterClient, isSentinelC
 }
 
 function server(view: ServerView, caller: Caller): Fields {
-  const uptime = Math.floor((view.nowMs() - view.startedMs) / 1_000)
+  const uptime = Math.floor((view.monotonicMs() - view.upSinceMs) / 1_000)
   return [
     ['redis_version', redisVersion],
     ['varve_version', view.version],

@@ -59,7 +59,7 @@ export class Follower {
 
   /** A page is open. */
   watch(): void {
-    this.#watchedUntilMs = this.#clock.dateMs() + watchedMs
+    this.#watchedUntilMs = this.#clock.monotonicMs() + watchedMs
   }
 
   async catchUp(): Promise<void> {
@@ -80,7 +80,7 @@ export class Follower {
 
   #tick(): void {
     const nowMs = this.#clock.dateMs()
-    if (nowMs < this.#watchedUntilMs || this.history.isDue(nowMs)) void this.#follow()
+    if (this.#clock.monotonicMs() < this.#watchedUntilMs || this.history.isDue(nowMs)) void this.#follow()
   }
 
   #follow(): Promise<void> | undefined {

@@ -14,6 +14,12 @@ export function exposeBackups(to: Exposition, status: BackupStatus): void {
     'The time of the newest backup; 0 if there is none.',
     newestMs / 1000
   )
+  const ageMs = status.newestAtMs === undefined ? Date.now() : Math.round(performance.now() - status.newestAtMs)
+  to.gauge(
+    'varve_backup_age_seconds',
+    'The age of the newest backup; the time since 1970 if there is none.',
+    ageMs / 1000
+  )
   to.gauge('varve_backup_interval_seconds', 'The time between scheduled backups; 0 without a schedule.', everyMs / 1000)
 }
 

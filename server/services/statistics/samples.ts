@@ -5,6 +5,7 @@ import { type Recorded, Trends } from './trends.ts'
 
 /** The part of ServerView that is sampled. */
 interface Sampled extends Recorded {
+  monotonicMs(): number
   readonly statistics: Recorded['statistics'] & {
     readonly counts: { readonly bytesReceived: number; readonly bytesSent: number }
   }
@@ -90,5 +91,13 @@ function sampleOf(server: Sampled): Sample {
   }
   const { user, system } = process.cpuUsage()
   const cpuMicros = user + system
-  return { atMs: server.nowMs(), commands, bytesReceived, bytesSent, cpuMicros, inputBytes, outputBytes }
+  return {
+    atMs: Math.floor(server.monotonicMs()),
+    commands,
+    bytesReceived,
+    bytesSent,
+    cpuMicros,
+    inputBytes,
+    outputBytes
+  }
 }

@@ -128,6 +128,14 @@ describe('the schedule', () => {
     expect(own.status.failures).toBe(1)
   })
 
+  test('does not wait for the date of a backup from the future', async () => {
+    await source.database.backup(at('own'))
+    vi.useFakeTimers({ toFake: ['Date', 'setTimeout', 'clearTimeout'], now: Date.now() - 86_400_000 })
+    const own = await openBackups({ everyMs: 3_600_000 })
+    vi.advanceTimersByTime(1)
+    expect(own.status.running).toBeDefined()
+  })
+
   test('counts from the newest backup, not from the start of the server', async () => {
     await source.database.backup(at('own'))
     const hourMs = 3_600_000

@@ -28,7 +28,12 @@ test('the reads of several connections in one turn, and those of the line protoc
 async function withClock() {
   const clock = new FakeClock()
   const startMs = Date.now() - clock.dateMs()
-  const shifted = { ...systemClock, dateMs: () => startMs + clock.dateMs(), everySecond: clock.everySecond.bind(clock) }
+  const shifted = {
+    ...systemClock,
+    monotonicMs: clock.monotonicMs,
+    dateMs: () => startMs + clock.dateMs(),
+    everySecond: clock.everySecond.bind(clock)
+  }
   const server = await served({ store: await databaseStore(), clock: shifted })
   const ask = await connectTo(server.address)
   const send = (lines: string) => ask.peer.ask(lines.split('; ').map((line) => requestOf(...line.split(' '))))

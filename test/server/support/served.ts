@@ -44,12 +44,14 @@ export function clientOf(server: Server): Promise<RawClient> {
 
 /** A clock that the test advances. */
 export class FakeClock implements ServerClock {
+  /** Moves only the date. */
+  offMs = 0
   #nowMs = 1_000_000
   readonly #calls = new Set<() => void>()
   #timers: { readonly atMs: number; readonly call: () => void }[] = []
 
   readonly monotonicMs = (): number => this.#nowMs
-  readonly dateMs = (): number => this.#nowMs
+  readonly dateMs = (): number => this.#nowMs + this.offMs
 
   everySecond(call: () => void): () => void {
     this.#calls.add(call)

@@ -22,6 +22,21 @@ tests:
       - { eval_time: 5m, alertname: VarveNoLeader }
       - { eval_time: 5m, alertname: VarveLeaderChangesOften }
 
+  - name: backups stop after one with a date in the future
+    interval: 1m
+    input_series:
+      - { series: 'varve_backup_newest_timestamp_seconds{instance="a"}', values: "86400x200" }
+      - { series: 'varve_backup_age_seconds{instance="a"}', values: "0+60x200" }
+      - { series: 'varve_backup_interval_seconds{instance="a"}', values: "3600x200" }
+    alert_rule_test:
+      - eval_time: 3h
+        alertname: VarveBackupOverdue
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations:
+              summary: "a has missed a scheduled backup."
+              description: "Its log has the reason. Run varve backup to try again."
+
   - name: backups stop and a certificate gets old
     interval: 1m
     input_series:

@@ -3,9 +3,10 @@ import { type ServerClock, systemClock } from '../../../../server/net/clock.ts'
 
 export class Ticks implements ServerClock {
   #nowMs = Date.now()
+  #passedMs = 0
   readonly #calls = new Set<() => void>()
 
-  readonly monotonicMs = systemClock.monotonicMs
+  readonly monotonicMs = (): number => this.#passedMs
   readonly after = systemClock.after
   readonly dateMs = (): number => this.#nowMs
 
@@ -14,9 +15,10 @@ export class Ticks implements ServerClock {
     return () => void this.#calls.delete(call)
   }
 
-  /** Changes the time without a tick, like a stopped process or a clock that is set. */
+  /** Changes the time without a tick, like a stopped process or a clock that is set back. */
   jump(ms: number): void {
     this.#nowMs += ms
+    this.#passedMs += Math.max(0, ms)
   }
 
   pass(seconds: number): void {
