@@ -10,6 +10,7 @@ const outcomes = [
   'a crash loses writes',
   'a crash interrupts an open',
   'the files are replaced by an older copy',
+  'a time is restored after a jump',
   'a duplicate is refused',
   'a build reports old duplicates',
   'an index by field is declared again',

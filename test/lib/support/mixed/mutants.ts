@@ -125,6 +125,20 @@ export const mixedMutants: readonly MixedMutant[] = [
     "this.after.term + '\\xff'"
   ),
   mutant(
+    'takes the time of expiry for the date of an archived write',
+    ['an archive restores its moments'],
+    'lib/components/archiving.ts',
+    'components.time.onRecord = local.dates.noteRecord',
+    ''
+  ),
+  mutant(
+    'confirms an upload to an archive that has lost objects',
+    ['an archive restores its moments'],
+    'lib/backup/archive/archiver.ts',
+    'this.#wait({ needsAudit: true })',
+    'this.#wait({ needsAudit: false })'
+  ),
+  mutant(
     'repairs a directory of LevelDB',
     ['another store stays unchanged'],
     'lib/backup/copies/environment.ts',

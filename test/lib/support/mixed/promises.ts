@@ -9,6 +9,7 @@ export type Promised =
   | 'a transaction is serializable'
   | 'stored options stay in force'
   | 'the files follow the data'
+  | 'an archive restores its moments'
   | 'a tool does its work'
   | 'another store stays unchanged'
   | 'no call fails'

@@ -1,5 +1,6 @@
 // One run of the mixed model test: random steps of all kinds, and the checks between them.
 import { openIn } from '../../../../lib/database/open.ts'
+import { Archiving } from './archive.ts'
 import { Copies } from './copies.ts'
 import { checkIndex, declare, dropIndex, transact } from './indexes.ts'
 import type { Mirror } from './mirror.ts'
@@ -10,7 +11,11 @@ import { type Crash, historyBytes, World } from './world.ts'
 import { burst, changeExpiry, clear, compressSpace, deleteLargeRange, dropSpace, write } from './writes.ts'
 
 type Work = (world: World) => Promise<unknown>
-type Step = readonly [weight: number, name: string, run: (world: World, copies: Copies) => Promise<unknown>]
+type Step = readonly [
+  weight: number,
+  name: string,
+  run: (world: World, copies: Copies, archiving: Archiving) => Promise<unknown>
+]
 
 export interface Run {
   readonly seed: number
@@ -68,6 +73,13 @@ const steps: readonly Step[] = [
     [1, verb, (_, copies) => copies[verb]('library')],
     [1, `${verb} with the command line`, (_, copies) => copies[verb]('command line')]
   ]),
+  [2, 'flush the archive', (_, __, archiving) => archiving.flush()],
+  [1, 'restore a time', (_, __, archiving) => archiving.restore('time')],
+  [1, 'restore a sequence', (_, __, archiving) => archiving.restore('sequence')],
+  [1, 'restore a lost disk', (_, __, archiving) => archiving.loseDisk()],
+  [1, 'lose objects of the archive', (_, __, archiving) => archiving.loseObjects()],
+  [1, 'the clock jumps ahead', (_, __, archiving) => archiving.jump('ahead')],
+  [1, 'the clock jumps back', (_, __, archiving) => archiving.jump('back')],
   [1, 'compact with the command line', (_, copies) => copies.compact()],
   [1, 'import and export', (_, copies) => copies.importAndExport()],
   [1, 'mistake a directory', (_, copies) => copies.mistakeDirectory()]
@@ -239,13 +251,14 @@ async function startManyTimes(world: World): Promise<void> {
 export async function runMixed({ seed, steps: stepCount, counts = new Map() }: Run): Promise<Outcome> {
   const world = new World(seed, counts)
   const copies = new Copies(world)
+  const archiving = new Archiving(world)
   try {
     await world.open({ historyBytes, logExpiries: world.logsAllExpiries })
     const rounds = roundsOf(world)
     for (let i = 1; i <= stepCount; i++) {
       const [, name, run] = rounds.next().value
       world.story.push(`${i}. ${name}`)
-      await run(world, copies)
+      await run(world, copies, archiving)
       world.count(name)
     }
     world.story.push('The last checks')

@@ -21,7 +21,7 @@ import {
   spaceIn,
   storedNames
 } from './model.ts'
-import { check, checkSame, codeOf, differenceOf } from './promises.ts'
+import { check, checkSame, codeOf, differenceOf, type Promised } from './promises.ts'
 
 const KiB = 1024
 /** More than any run writes. */
@@ -53,6 +53,8 @@ export class World {
   readonly logger = { info: this.tell.bind(this), warn: this.tell.bind(this), error: this.tell.bind(this) }
   path: string
   stored: Stored = {}
+  /** Called before each open. */
+  moreOptions = async (): Promise<OpenOptions> => ({})
   /** Whether `logExpiries` was on for every put. */
   logsAllExpiries: boolean
   #db: Db | undefined
@@ -145,6 +147,7 @@ export class World {
       memtableBytes: this.oneOf([16, 16, 64, 1024]) * KiB,
       blockCacheBytes: this.oneOf([0, 256 * KiB]),
       events: { flush: () => this.count('a flush'), compaction: () => this.count('a compaction') },
+      ...(await this.moreOptions()),
       ...given
     }
     if (Object.keys(given).length === 0 && this.below(5) === 0) await this.#crashInOpen(options)
@@ -176,7 +179,7 @@ export class World {
     const [kind, turns] = [this.#wasKilled ? 'kill' : 'power cut', this.below(60)] as const
     this.tell(`${kind} after ${turns} turns of an open`)
     this.count('a crash interrupts an open')
-    const opening = openIn(this.path, options, this.host.machine.environment)
+    const opening = openIn(this.path, { ...options, logger: this.logger }, this.host.machine.environment)
     opening.catch(() => undefined)
     await this.host.advance(turns)
     await this.#die(kind, async () => (await opening).close())
@@ -196,10 +199,12 @@ export class World {
   async checkContent(db: Db, what: string): Promise<void> {
     const found = await this.host.run(describe(db))
     const wanted = linesOf(this.state)
-    const isOption = (line: string): boolean => line.startsWith('compression')
-    const data = (lines: string[]): string[] => lines.filter((line) => !isOption(line))
     checkSame('the database equals the model', what, data(found), data(wanted))
     checkSame('stored options stay in force', what, found.filter(isOption), wanted.filter(isOption))
+  }
+
+  async checkData(promised: Promised, copy: Db, state: State): Promise<void> {
+    checkSame(promised, 'The copy', data(await this.host.run(describe(copy))), data(linesOf(state)))
   }
 
   async close(): Promise<void> {
@@ -244,6 +249,9 @@ export class World {
 }
 
 const componentsOf = (db: Db): Components => Reflect.get(db, 'components')
+
+const isOption = (line: string): boolean => line.startsWith('compression')
+const data = (lines: string[]): string[] => lines.filter((line) => !isOption(line))
 
 const headOf = (name: string, indexes: readonly string[], compression: string | null | undefined): string[] => [
   `space '${name}' with the indexes [${indexes}]`,
