@@ -2,9 +2,9 @@
 // from a file and from variables as a server does. No flag takes a secret, because other accounts can see arguments.
 import type { Command } from 'commander'
 import type { ArchiveSpan, BucketOptions } from '../../../lib/index.ts'
-import { parseDuration } from '../terminal/duration.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 import { isBucketUrl } from '../terminal/paths.ts'
+import { parseDuration } from './duration.ts'
 import { effectiveConfig } from './server-config.ts'
 
 export interface BucketFlags {
