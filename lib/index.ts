@@ -44,6 +44,7 @@ export type {
   ScoredMember,
   SortedSet,
   SortedSetAddOptions,
+  SortedSetCombineOptions,
   SortedSetRange,
   SortedSetSelection
 } from './collections/api/sorted-set.ts'
@@ -67,6 +68,7 @@ export type {
   StreamReadOptions,
   StreamTrim
 } from './collections/api/streams/stream.ts'
+export type { TypedHash } from './collections/api/typed-hash.ts'
 export type { MemberEncoding } from './collections/calls/collections.ts'
 export { createMemoryBudget } from './components/memory-budget.ts'
 export type { Stats } from './components/stats.ts'

@@ -1,6 +1,8 @@
-// Refuses unknown options of calls in which a misspelt one would select the wrong entries.
+// Checks the names of a call's options. Most calls refuse an unknown one. The writes of keys have always accepted any, so
+// they only warn.
 
 import { invalid } from './errors.ts'
+import { nearest } from './nearest.ts'
 
 /** `what` begins the message of the error. */
 export function checkOptions(what: string, options: object, names: readonly string[]): void {
@@ -9,4 +11,61 @@ export function checkOptions(what: string, options: object, names: readonly stri
   }
   const unknown = Object.keys(options).find((name) => !names.includes(name))
   if (unknown !== undefined) throw invalid(`${what} has no option '${unknown}'. Options: ${names.join(', ')}.`)
+}
+
+/** The end of a sentence about an unknown name; empty if no known name is close. */
+export function suggestion(name: string, names: readonly string[]): string {
+  const near = names.find((other) => other.startsWith(name) || name.startsWith(other)) ?? nearest(name, names)
+  return near === undefined ? '' : `; did you mean '${near}'`
+}
+
+/** For each call, the options that were reported. */
+const warned = new Map<string, Set<string>>()
+/** A program may pass its data as options, with ever new names. */
+const warningsPerCallMax = 16
+
+/** Emits a process warning, unless this option of this call has had one. `rest` continues the sentence. */
+export function warnOfOption(call: string, option: string, rest: () => string): void {
+  const options = warned.get(call) ?? new Set()
+  if (options.has(option) || options.size === warningsPerCallMax) return
+  warned.set(call, options.add(option))
+  process.emitWarning(`varve: ${call} ignores ${rest()}.`, { code: 'VARVE_IGNORED_OPTION' })
+}
+
+function warnOfName(call: string, name: string, names: readonly string[]): void {
+  warnOfOption(call, name, () => `the option '${name}'${suggestion(name, names)}. Options: ${names.join(', ')}`)
+}
+
+function warnOfType(call: string, type: string, names: readonly string[]): void {
+  warnOfOption(call, '', () => `a ${type} in place of its options. Pass an object with some of: ${names.join(', ')}`)
+}
+
+/** Warns of the options that have a value and are not among `names`. */
+export function warnOfIgnored(call: string, options: unknown, names: readonly string[]): void {
+  if (typeof options === 'object') {
+    for (const name in options)
+      if (!names.includes(name) && options[name as keyof object] !== undefined) warnOfName(call, name, names)
+  } else if (options !== undefined) warnOfType(call, typeof options, names)
+}
+
+export const rangeNames: readonly string[] = ['gt', 'gte', 'lt', 'lte', 'prefix']
+
+/** The options of each type of operation. */
+export type OperationOptions = Readonly<Record<string, readonly string[]>>
+
+/** `warnOfIgnored` for an operation of a batch. One without options costs only the comparisons of its three names. */
+export function warnOfIgnoredIn(operation: { readonly type: string }, known: OperationOptions): void {
+  for (const name in operation) {
+    if (name === 'type' || name === 'key' || name === 'value') continue
+    const given: unknown = operation[name as keyof object]
+    const names = known[operation.type]
+    // The caller refuses an unknown type.
+    if (given === undefined || !Array.isArray(names) || names.includes(name)) continue
+    if (name === 'range' && operation.type === 'deleteRange') warnOfIgnoredBounds(given)
+    else warnOfName(`the operation '${operation.type}' of a batch`, name, names)
+  }
+}
+
+export function warnOfIgnoredBounds(range: unknown): void {
+  warnOfIgnored('the range of deleteRange', range, rangeNames)
 }

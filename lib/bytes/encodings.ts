@@ -2,6 +2,7 @@
 
 import { invalid } from '../base/errors.ts'
 import { describeType, type Encoding } from './codec.ts'
+import { type CounterCodec, detectCounterCodec } from './counters.ts'
 import type { Input } from './input.ts'
 import { loadMsgpack } from './msgpack.ts'
 import { decodeOrdered, encodeOrdered, encodeOrderedPrefix, type OrderedKey } from './ordered.ts'
@@ -167,6 +168,19 @@ export function valueEncodingOf(asked: unknown): Encoding {
   if (asked === 'msgpack') return msgpack()
   return codecOf('valueEncoding', asked, "'utf8', 'json', 'buffer', 'view', 'msgpack'")
 }
+
+const counterCodecs = new WeakMap<Encoding, CounterCodec | undefined>()
+
+/** Returns undefined if the counters of the encoding are decimal text. @internal */
+export function counterCodecOf(encoding: Encoding): CounterCodec | undefined {
+  if (encoding.kind !== 'codec') return undefined
+  if (!counterCodecs.has(encoding))
+    counterCodecs.set(encoding, detectCounterCodec(encoding, encoding === values.get('msgpack')))
+  return counterCodecs.get(encoding)
+}
+
+/** @internal */
+export const msgpackCounterCodec = (): CounterCodec | undefined => counterCodecOf(valueEncodingOf('msgpack'))
 
 function msgpack(): Encoding {
   const { encode, decode } = loadMsgpack()

@@ -6,7 +6,7 @@ import type { CopyOptions } from '../backup/copies/cancellation.ts'
 import { type Checkpoint, checkpoint } from '../backup/copies/checkpoint.ts'
 import { invalid } from '../base/errors.ts'
 import { checkListener, type EventName, type Events, type HealthState } from '../base/events.ts'
-import { checkOptions } from '../base/known-options.ts'
+import { checkOptions, warnOfIgnored } from '../base/known-options.ts'
 import type { Batch } from '../bytes/batch.ts'
 import { describeType } from '../bytes/codec.ts'
 import {
@@ -31,7 +31,7 @@ import { compressionOf } from '../options/options.ts'
 import { flag } from '../options/values.ts'
 import { describeTree } from './describe.ts'
 import { Space } from './space.ts'
-import type { SpaceOptions } from './space-options.ts'
+import { batchOptions, type SpaceOptions } from './space-options.ts'
 import { Transaction } from './transaction.ts'
 
 /**
@@ -206,6 +206,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
    */
   async dropSpace(name: string, options?: { readonly sync?: boolean }): Promise<void> {
     this.components.checkWritable()
+    warnOfIgnored('dropSpace', options, batchOptions)
     await this.components.admin.dropSpace(name, options?.sync === true)
   }
 
@@ -272,6 +273,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   ): Promise<Result> {
     this.components.checkWritable()
     if (typeof work !== 'function') throw invalid(`transaction takes a function, not ${describeType(work)}.`)
+    warnOfIgnored('transaction', options, ['retries', 'sync'])
     checkRetries(options.retries)
     return this.components.transactions.run(
       async (attempt) => work(new Transaction<Key, Value>(this.components, attempt, this)),

@@ -1,5 +1,6 @@
-// Option and result types of the calls of a space.
+// Option and result types of the calls of a space, and the names of the options of its writes.
 
+import { type OperationOptions, rangeNames } from '../base/known-options.ts'
 import type { CallEncodings, KeyEncoding, KeyOf, ValueEncoding, ValueOf } from '../bytes/encodings.ts'
 import type { Input } from '../bytes/input.ts'
 import type { RangeOptions } from '../engine/read/bounds.ts'
@@ -104,3 +105,22 @@ export type CountIn<Key, Value, Indexes, AskedKey extends KeyEncoding, AskedValu
   AskedKey
 > &
   Conditions<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>, Indexes> & { readonly valueEncoding?: AskedValue }
+
+/** @internal */
+export const encodingOptions: readonly string[] = ['keyEncoding', 'valueEncoding']
+/** @internal */
+export const entryOptions: readonly string[] = ['ttl', 'expiresAt', ...encodingOptions]
+/** @internal */
+export const batchOptions: readonly string[] = ['sync']
+/** @internal */
+export const writeOptions: readonly string[] = ['sync', ...encodingOptions]
+/** @internal */
+export const putOptions: readonly string[] = ['sync', ...entryOptions]
+/** @internal */
+export const clearOptions: readonly string[] = [...rangeNames, 'limit', 'reverse', ...writeOptions]
+/** @internal */
+export const operationOptions: OperationOptions = {
+  put: ['space', ...entryOptions],
+  del: ['space', ...encodingOptions],
+  deleteRange: ['space', ...encodingOptions]
+}

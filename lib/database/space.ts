@@ -3,11 +3,13 @@
 
 import { noBytes } from '../base/empty.ts'
 import { invalid, VarveError } from '../base/errors.ts'
+import { warnOfIgnored, warnOfIgnoredBounds, warnOfIgnoredIn } from '../base/known-options.ts'
 import type { Spans } from '../base/spans.ts'
 import type { Batch } from '../bytes/batch.ts'
 import { describeType, encodeKey, encodeValue } from '../bytes/codec.ts'
 import {
   type carried,
+  counterCodecOf,
   type Encodings,
   encodingsOf,
   type KeyEncoding,
@@ -30,7 +32,7 @@ import type { RespOutput } from '../engine/read/reader.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
 import type { Expected } from '../engine/write/checks.ts'
 import type { SpaceKey } from '../engine/write/conditional.ts'
-import { expiresAtOf, never } from '../engine/write/expiry.ts'
+import { expiresAtOf, never, touchedExpiryOf } from '../engine/write/expiry.ts'
 import type { AnyOperation, CheckedOperations } from '../engine/write/operations.ts'
 import { defaultSpaceId } from '../engine/write/spaces/space-records.ts'
 import { checkNotDropped, foreignSpaceError, isPlain, type KnownSpace } from '../engine/write/spaces/spaces.ts'
@@ -46,18 +48,23 @@ import type { AnyIndexes, Explanation, IndexFields, IndexKeys, IndexOptions, Que
 import { limits } from '../options/options.ts'
 import { PointReads, toEntry } from './point-reads.ts'
 import { RangeReads } from './range-reads.ts'
-import type {
-  ClearOptions,
-  Condition,
-  CountIn,
-  Decided,
-  Entry,
-  FirstOptions,
-  PutOptions,
-  QueryIn,
-  ReadIntoOptions,
-  ReadOptions,
-  WriteOptions
+import {
+  batchOptions,
+  type ClearOptions,
+  type Condition,
+  type CountIn,
+  clearOptions,
+  type Decided,
+  type Entry,
+  type FirstOptions,
+  operationOptions,
+  type PutOptions,
+  putOptions,
+  type QueryIn,
+  type ReadIntoOptions,
+  type ReadOptions,
+  type WriteOptions,
+  writeOptions
 } from './space-options.ts'
 
 /**
@@ -451,6 +458,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     try {
       const { components } = this
       components.checkWritable()
+      if (options !== undefined) warnOfIgnored('put', options, putOptions)
       const { keyEncoding, valueEncoding } = encodingsOf(options, this.encodings)
       const keyed = encodeKey(keyEncoding, key)
       const valued = encodeValue(valueEncoding, value)
@@ -486,6 +494,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   ): Promise<void> {
     try {
       this.components.checkWritable()
+      if (options !== undefined) warnOfIgnored('del', options, writeOptions)
       const keyed = encodeKey(encodingsOf(options, this.encodings).keyEncoding, key)
       const sync = options?.sync === true
       const { id } = this.knownSpace
@@ -506,6 +515,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   ): Promise<void> {
     try {
       this.components.checkWritable()
+      warnOfIgnored('batch', options, batchOptions)
       if (!Array.isArray(operations))
         throw invalid(`batch takes an array of operations, not ${describeType(operations)}.`)
       return this.components.spaces.write((batch, into) => {
@@ -528,6 +538,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
       operation.space === undefined ? this : this.#ownSpace(operation.space)
     const { keyEncoding, valueEncoding } = encodingsOf(operation, space.encodings)
     const { id } = space.knownSpace
+    warnOfIgnoredIn(operation, operationOptions)
     into(space.knownSpace)
     if (operation.type === 'put') {
       const key = encodeKey(keyEncoding, operation.key)
@@ -554,7 +565,9 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options?: WriteOptions<AskedKey, ValueEncoding>
   ): Promise<void> {
     this.components.checkWritable()
+    warnOfIgnored('deleteRange', options, writeOptions)
     const { start, end } = boundsOfSome(range, encodingsOf(options, this.encodings).keyEncoding)
+    warnOfIgnoredBounds(range)
     return this.#write((batch) => batch.deleteRange(this.knownSpace.id, start ?? noBytes, end), options?.sync === true)
   }
 
@@ -567,6 +580,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   ): Promise<void> {
     const { limit, reverse, sync, ...range } = options
     this.components.checkWritable()
+    warnOfIgnored('clear', options, clearOptions)
     const { keyEncoding } = encodingsOf(options, this.encodings)
     const { start, end } = boundsOf(range, keyEncoding)
     const { id } = this.knownSpace
@@ -602,6 +616,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options?: PutOptions<AskedKey, AskedValue>
   ): Promise<boolean> {
     this.components.checkWritable()
+    warnOfIgnored('putIf', options, putOptions)
     const encodings = encodingsOf(options, this.encodings)
     const encoded = kept(encodeValue(encodings.valueEncoding, value))
     const expiresAtMs = expiresAtOf(options, this.components.time.now)
@@ -620,23 +635,30 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options?: WriteOptions<AskedKey, AskedValue>
   ): Promise<boolean> {
     this.components.checkWritable()
+    warnOfIgnored('delIf', options, writeOptions)
     const encodings = encodingsOf(options, this.encodings)
     const expected = expectedOf(condition, encodings)
     return this.components.conditional.delIf(this.#place(key, encodings), expected, options?.sync === true)
   }
 
   /**
-   * Adds `by` to the whole number that is stored at a key as decimal text, and resolves to the sum. Concurrent calls do
-   * not overwrite each other. A missing key counts as 0. The expiry of the entry does not change.
+   * Adds `by` to the whole number at a key, and resolves to the sum. Concurrent calls do not overwrite each other. A
+   * missing key counts as 0. `ttl` and `expiresAt` apply only then: an existing entry keeps its expiry.
+   *
+   * @example
+   * const isAllowed = (await db.increment('requests:ada', 1, { ttl: 60_000 })) <= 100
    */
   async increment<AskedKey extends KeyEncoding = KeyEncoding>(
     key: Input<KeyOf<AskedKey, Key>>,
     by = 1,
-    options?: WriteOptions<AskedKey, ValueEncoding>
+    options?: PutOptions<AskedKey, ValueEncoding>
   ): Promise<number> {
     this.components.checkWritable()
-    const place = this.#place(key, encodingsOf(options, this.encodings))
-    return this.components.conditional.increment(place, by, options?.sync === true)
+    warnOfIgnored('increment', options, putOptions)
+    const encodings = encodingsOf(options, this.encodings)
+    const expiresAtMs = expiresAtOf(options, this.components.time.now)
+    const increment = { by, codec: counterCodecOf(encodings.valueEncoding), expiresAtMs }
+    return this.components.conditional.increment(this.#place(key, encodings), increment, options?.sync === true)
   }
 
   /** Changes the expiry of an entry, but not its value. Resolves to whether the entry exists. */
@@ -645,10 +667,8 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options: PutOptions<AskedKey, ValueEncoding>
   ): Promise<boolean> {
     this.components.checkWritable()
-    if (options?.ttl === undefined && options?.expiresAt === undefined) {
-      throw invalid('touch takes { ttl } or { expiresAt }; persist(key) makes an entry stay.')
-    }
-    const expiresAtMs = expiresAtOf(options, this.components.time.now)
+    warnOfIgnored('touch', options, putOptions)
+    const expiresAtMs = touchedExpiryOf(options, this.components.time.now)
     const place = this.#place(key, encodingsOf(options, this.encodings))
     return this.components.conditional.expireAt(place, expiresAtMs, options.sync === true)
   }
@@ -659,6 +679,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options?: WriteOptions<AskedKey, ValueEncoding>
   ): Promise<boolean> {
     this.components.checkWritable()
+    warnOfIgnored('persist', options, writeOptions)
     const place = this.#place(key, encodingsOf(options, this.encodings))
     return this.components.conditional.expireAt(place, never, options?.sync === true)
   }
@@ -686,6 +707,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options?: WriteOptions
   ): Promise<Result> {
     this.components.checkWritable()
+    warnOfIgnored('decide', options, batchOptions)
     if (!Array.isArray(keys)) throw invalid(`decide takes an array of keys, not ${describeType(keys)}.`)
     if (typeof decide !== 'function') throw invalid(`decide takes a function, not ${describeType(decide)}.`)
     const { valueEncoding } = this.encodings

@@ -3,9 +3,12 @@
 
 import { invalid } from '../base/errors.ts'
 import { textOf } from '../base/key-text.ts'
+import { warnOfIgnored, warnOfIgnoredBounds } from '../base/known-options.ts'
+import { putFlags } from '../base/source.ts'
 import { describeType, encodeKey, encodeValue, keyBytes, textOfKey } from '../bytes/codec.ts'
 import {
   type CallEncodings,
+  counterCodecOf,
   type Encodings,
   encodingsOf,
   type KeyEncoding,
@@ -15,25 +18,32 @@ import {
 } from '../bytes/encodings.ts'
 import { decodeValueAt, holdsCollection } from '../bytes/explained.ts'
 import type { Input } from '../bytes/input.ts'
-import { transactionBackend } from '../collections/calls/backends.ts'
+import { transactionBackend, transactionCalls } from '../collections/calls/backends.ts'
 import { Collections } from '../collections/calls/collections.ts'
+import type { Update } from '../collections/calls/transaction-calls.ts'
 import type { Components } from '../components/components.ts'
 import { boundsOf, type RangeOptions } from '../engine/read/bounds.ts'
 import type { StoredEntry } from '../engine/read/entry.ts'
 import type { CollectionsOption, IteratorOptions } from '../engine/read/iterator.ts'
-import { type ExpiryOptions, expiresAtOf } from '../engine/write/expiry.ts'
+import { checkAddend, incremented } from '../engine/write/conditional.ts'
+import { type ExpiryOptions, expiresAtOf, never, touchedExpiryOf } from '../engine/write/expiry.ts'
 import type { InSpace } from '../engine/write/operations.ts'
 import type { Access, Accessible } from '../engine/write/transactions/access.ts'
 import type { Attempt } from '../engine/write/transactions/attempt.ts'
 import { TransactionIterator } from '../engine/write/transactions/iterator.ts'
-import { isPendingHead, type Pending, type PendingWrites } from '../engine/write/transactions/pending.ts'
+import {
+  isPendingHead,
+  isTouchedPaged,
+  type Pending,
+  type PendingWrites
+} from '../engine/write/transactions/pending.ts'
 import { countMatches, hasConditions, queryEntries, queryPage } from '../indexes/query.ts'
 import type { Scope } from '../indexes/reading.ts'
 import { type Index, IndexReads } from '../indexes/secondary-index.ts'
 import type { AnyQuery } from '../indexes/selection.ts'
 import type { AnyIndexes, QueryPage } from '../indexes/types.ts'
 import type { Space } from './space.ts'
-import type { CountIn, QueryIn } from './space-options.ts'
+import { type CountIn, encodingOptions, entryOptions, type QueryIn } from './space-options.ts'
 
 /** @internal */
 type UsedSpace = Accessible & { readonly scope: Scope }
@@ -99,6 +109,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
     const own = state === undefined ? this.#pending.get(text) : state.write
     if (own === undefined) return this.#attempt.read(this.#access, key, text)
     const value = this.#ownValue(own)
+    if (value !== undefined && isTouchedPaged(own)) return this.#attempt.read(this.#access, key, text)
     return value && { value, isTyped: isPendingHead(own) || undefined }
   }
 
@@ -116,6 +127,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
     options?: ExpiryOptions & CallEncodings<AskedKey, AskedValue>
   ): void {
     this.#attempt.check()
+    if (options !== undefined) warnOfIgnored('put of a transaction', options, entryOptions)
     const { keyEncoding, valueEncoding } = this.#encodings(options)
     const encoded = encodeValue(valueEncoding, value)
     // A copy, because the caller may change the bytes before the commit.
@@ -130,6 +142,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
     options?: CallEncodings<AskedKey, ValueEncoding>
   ): void {
     this.#attempt.check()
+    if (options !== undefined) warnOfIgnored('del of a transaction', options, encodingOptions)
     this.#pending.set(textOfKey(encodeKey(this.#encodings(options).keyEncoding, key)), { type: 'del' })
   }
 
@@ -139,11 +152,63 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
     options?: CallEncodings<AskedKey, ValueEncoding>
   ): void {
     this.#attempt.check()
+    warnOfIgnored('deleteRange of a transaction', options, encodingOptions)
+    warnOfIgnoredBounds(range)
     const { start, end } = boundsOf(range, this.#encodings(options).keyEncoding)
     this.#pending.deleteRange({
       start: start === null ? '' : textOf(start),
       end: end === null ? undefined : textOf(end)
     })
+  }
+
+  /** Like `increment` of a space. It reads the key, so another write to it is a conflict. */
+  async increment<AskedKey extends KeyEncoding = KeyEncoding>(
+    key: Input<KeyOf<AskedKey, Key>>,
+    by = 1,
+    options?: ExpiryOptions & CallEncodings<AskedKey, ValueEncoding>
+  ): Promise<number> {
+    warnOfIgnored('increment of a transaction', options, entryOptions)
+    checkAddend(by)
+    const { keyEncoding, valueEncoding } = this.#encodings(options)
+    const bytes = keyBytes(keyEncoding, key)
+    const increment = { by, codec: counterCodecOf(valueEncoding), expiresAtMs: expiresAtOf(options, this.#attempt.now) }
+    return this.#update(bytes, (entry) => {
+      const { sum, value, expiresAtMs } = incremented(bytes, entry, increment)
+      return { result: sum, put: { value, expiresAtMs, flags: 0 } }
+    })
+  }
+
+  /** Changes the expiry of an entry or a collection. Resolves to whether the key exists. */
+  async touch<AskedKey extends KeyEncoding = KeyEncoding>(
+    key: Input<KeyOf<AskedKey, Key>>,
+    options: ExpiryOptions & CallEncodings<AskedKey, ValueEncoding>
+  ): Promise<boolean> {
+    warnOfIgnored('touch of a transaction', options, entryOptions)
+    return this.#expireAt(
+      keyBytes(this.#encodings(options).keyEncoding, key),
+      touchedExpiryOf(options, this.#attempt.now)
+    )
+  }
+
+  /** Removes the expiry of an entry or a collection. Resolves to whether the key exists. */
+  async persist<AskedKey extends KeyEncoding = KeyEncoding>(
+    key: Input<KeyOf<AskedKey, Key>>,
+    options?: CallEncodings<AskedKey, ValueEncoding>
+  ): Promise<boolean> {
+    warnOfIgnored('persist of a transaction', options, encodingOptions)
+    return this.#expireAt(keyBytes(this.#encodings(options).keyEncoding, key), never)
+  }
+
+  #expireAt(key: Uint8Array, expiresAtMs: number): Promise<boolean> {
+    return this.#update(key, (entry) => {
+      if (entry === undefined || (entry.expiresAt ?? never) === expiresAtMs) return { result: entry !== undefined }
+      return { result: true, put: { value: entry.value, expiresAtMs, flags: entry.isTyped ? putFlags.typed : 0 } }
+    })
+  }
+
+  #update<Result>(key: Uint8Array, update: Update<Result>): Promise<Result> {
+    const { space } = this.#access
+    return transactionCalls(this.#components, space, this.#attempt).update(space, key, update)
   }
 
   /** Iterates over the entries of a range in key order. */

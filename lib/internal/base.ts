@@ -11,7 +11,15 @@ export { cacheBucketOf, cacheBuckets, fnv1a } from '../base/hash.ts'
 export { intersection, isEmpty, keyAfter, prefixEnd, rangeAfter, rangeOfPrefix } from '../base/key-ranges.ts'
 export { textOf } from '../base/key-text.ts'
 export { keyBytesMax } from '../base/keys.ts'
-export { checkOptions } from '../base/known-options.ts'
+export {
+  checkOptions,
+  type OperationOptions,
+  rangeNames,
+  warnOfIgnored,
+  warnOfIgnoredBounds,
+  warnOfIgnoredIn,
+  warnOfOption
+} from '../base/known-options.ts'
 export { availableMemoryBytes, freedBytesMin } from '../base/memory.ts'
 export { nearest } from '../base/nearest.ts'
 export { barePoint, encodeToken, type ResumePoint, resumePointOf, unnamed } from '../base/resume-token.ts'

@@ -26,6 +26,7 @@ export {
   type ScoredMember,
   SortedSet,
   type SortedSetAddOptions,
+  type SortedSetCombineOptions,
   type SortedSetRange,
   type SortedSetSelection
 } from '../collections/api/sorted-set.ts'
@@ -60,3 +61,4 @@ export {
   type StreamReadOptions,
   type StreamTrim
 } from '../collections/api/streams/stream.ts'
+export type { TypedHash } from '../collections/api/typed-hash.ts'

@@ -3,8 +3,8 @@
 import native from '#native'
 import { invalid } from '../base/errors.ts'
 import { checkListener, type EventListeners } from '../base/events.ts'
+import { suggestion } from '../base/known-options.ts'
 import { availableMemoryBytes } from '../base/memory.ts'
-import { nearest } from '../base/nearest.ts'
 import {
   type CallEncodings,
   defaultEncodings,
@@ -399,11 +399,6 @@ function limitsOf(given: LimitOptions = {}): Limits {
     snapshotAgeMaxMs: bytesOption('limits.snapshotAgeMaxMs', snapshotAgeMaxMs, 600_000, 0, 2 ** 31 - 1),
     checkedEntriesMax: bytesOption('limits.checkedEntriesMax', checkedEntriesMax, 10_000, 1, 2 ** 31 - 1)
   })
-}
-
-function suggestion(name: string, names: readonly string[]): string {
-  const near = names.find((other) => other.startsWith(name) || name.startsWith(other)) ?? nearest(name, names)
-  return near === undefined ? '' : `; did you mean '${near}'`
 }
 
 function choice<Choice extends string>(

@@ -28,6 +28,7 @@ import { checkLocation, notOpen, rethrow, rethrowOpening } from './errors.ts'
 import { EntryIterator, type Inner, KeyIterator, ValueIterator } from './iterators.ts'
 import {
   type CallOptions,
+  clearOptionsOf,
   type Data,
   type Format,
   type LevelOperation,
@@ -335,7 +336,7 @@ export class VarveLevel<Key = string, Value = string> extends AbstractLevel<Data
 
   /** @internal */
   _put(key: Data, value: Data, options?: CallOptions): Promise<void> {
-    return this.#convert(this.#run((db) => db.put(storable(key), storable(value), putOptionsOf(options))))
+    return this.#convert(this.#run((db) => db.put(storable(key), storable(value), options && putOptionsOf(options))))
   }
 
   // The writes of one turn share a promise, so they can also share the conversion of its error.
@@ -360,7 +361,7 @@ export class VarveLevel<Key = string, Value = string> extends AbstractLevel<Data
   _clear(options: ScanOptions): Promise<void> {
     const cleared = options.snapshot
       ? this.#clearSnapshot(options)
-      : this.#run((db) => db.clear({ ...scanOptionsOf(options), sync: options.sync === true }))
+      : this.#run((db) => db.clear(clearOptionsOf(options)))
     return cleared.catch(rethrow)
   }
 

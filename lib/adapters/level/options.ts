@@ -63,9 +63,12 @@ function within(size: number | undefined, least: number, most: number): number |
 export const storable = <Given extends Data | undefined>(data: Given): Given =>
   typeof data === 'string' ? (toWellFormed(data) as Given) : data
 
-/** @internal */
-export const putOptionsOf = <Options extends ExpiryOptions | undefined>(options: Options): Options =>
+const withExpiry = <Options extends ExpiryOptions | undefined>(options: Options): Options =>
   options?.ttl === undefined ? options : { ...options, ttl: undefined, ...expiryAfter(options.ttl) }
+
+/** @internal */
+export const putOptionsOf = ({ keyEncoding, valueEncoding, sync, ttl, expiresAt }: CallOptions): CallOptions =>
+  withExpiry({ keyEncoding, valueEncoding, sync, ttl, expiresAt } as CallOptions)
 
 // The declarations of abstract-level lack the parameter of this constructor.
 const OwnedSnapshot: new (options: object) => AbstractSnapshot = AbstractSnapshot
@@ -157,6 +160,12 @@ export function scanOptionsOf(options: ScanOptions): Omit<ScanOptions, 'snapshot
 }
 
 /** @internal */
+export function clearOptionsOf(options: ScanOptions): ScanOptions {
+  const { gt, gte, lt, lte, reverse, limit, keyEncoding } = scanOptionsOf(options)
+  return { gt, gte, lt, lte, reverse, limit, keyEncoding, sync: options.sync === true } as ScanOptions
+}
+
+/** @internal */
 export function operationOf({
   type,
   key,
@@ -168,5 +177,5 @@ export function operationOf({
 }: LevelOperation): AnyOperation {
   if (type === 'del') return { type, key: storable(key), keyEncoding }
   const put = { type, key: storable(key), value: storable(value), keyEncoding, valueEncoding, ttl, expiresAt }
-  return putOptionsOf(put as ExpiryOptions) as AnyOperation
+  return withExpiry(put as ExpiryOptions) as AnyOperation
 }

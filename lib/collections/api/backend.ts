@@ -1,5 +1,7 @@
 // Backend: what the classes of collections need of the library or of a client. A request names one atomic operation, and
 // has only bytes, numbers and flags, so it can also be sent to another thread.
+
+import type { CounterCodec } from '../../bytes/counters.ts'
 import type { Row, StreamArguments, StreamReads, StreamWrites } from './streams/requests.ts'
 
 /** The types of collections. */
@@ -40,6 +42,7 @@ export interface Reads extends StreamReads {
   count: number
   /** A count. */
   random: Elements
+  /** For sorted sets, the weight of each key, or none. */
   union: Elements
   intersection: Elements
   difference: Elements
@@ -85,6 +88,9 @@ export interface Flags {
   readonly excludesMin?: boolean
   readonly excludesMax?: boolean
   readonly repeats?: boolean
+  readonly aggregate?: 'sum' | 'min' | 'max' | undefined
+  /** For `increment` of a hash. It is the only flag that cannot be sent to another thread. */
+  readonly codec?: CounterCodec | undefined
   readonly stream?: StreamArguments
 }
 
@@ -175,6 +181,8 @@ export interface Backend {
 export interface Coder<Type> {
   encode(value: unknown): Buffer
   decode(bytes: Buffer): Type
+  /** Without one, counters are decimal text. */
+  counterCodec?(): CounterCodec | undefined
 }
 
 /** Where a collection is. @internal */

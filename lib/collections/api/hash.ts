@@ -79,9 +79,10 @@ export class Hash<Field = string, Value = string> {
     return this.#handle.write('delete', this.#handle.itemsOf(fields, this.#fields.encode), options)
   }
 
-  /** Adds to the whole number that a field holds as decimal text, and resolves to the sum. A missing field counts as 0. */
+  /** Adds to the whole number of a field, and resolves to the sum. A missing field counts as 0. */
   async increment(field: Input<Field>, by = 1, options?: CollectionWriteOptions): Promise<number> {
-    return this.#handle.write('increment', [this.#fields.encode(field), this.#handle.index(by, 'an addend')], options)
+    const items = [this.#fields.encode(field), this.#handle.index(by, 'an addend')]
+    return this.#handle.write('increment', items, options, { codec: this.#values.counterCodec?.() })
   }
 
   /** Resolves to a random `[field, value]`, or to undefined if the hash is empty. */

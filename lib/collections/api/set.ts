@@ -27,6 +27,11 @@ export class MemberSet<Member = string> {
     this.#member = itemBy(members)
   }
 
+  /** Returns undefined for anything but a set. @internal */
+  static handleOf(set: unknown): Handle | undefined {
+    return set instanceof MemberSet ? set.#handle : undefined
+  }
+
   /** Resolves to the number of members. */
   async size(options?: CollectionReadOptions): Promise<number> {
     return this.#handle.read('size', [], options)
@@ -122,9 +127,7 @@ export class MemberSet<Member = string> {
     options: CollectionReadOptions | undefined
   ): Promise<Member[]> {
     const handle = this.#handle
-    const keys = handle.keysWith(
-      [others].flat().map((other) => (other instanceof MemberSet ? other.#handle : undefined))
-    )
+    const keys = handle.keysWith([others].flat().map(MemberSet.handleOf))
     return handle.decodeAll(this.#member, await handle.read(name, [], options, {}, [], keys))
   }
 }

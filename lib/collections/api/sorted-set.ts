@@ -10,6 +10,7 @@ import type {
   Item
 } from './backend.ts'
 import { type CollectionIterator, type Decode, firstOf, Handle, itemBy, type RandomOptions } from './handle.ts'
+import { MemberSet } from './set.ts'
 
 /** A member with its score. */
 export type ScoredMember<Member> = [member: Member, score: number]
@@ -47,6 +48,20 @@ export interface SortedSetAddOptions extends CollectionWriteOptions {
   readonly only?: 'new' | 'existing'
   /** The score of an existing member changes only in this direction. */
   readonly direction?: 'up' | 'down'
+}
+
+/** One or several sorted sets or sets of the same space, transaction or client. The members of a set have the score 1. */
+export type OtherSortedSets<Member> =
+  | SortedSet<Member>
+  | MemberSet<Member>
+  | readonly (SortedSet<Member> | MemberSet<Member>)[]
+
+/** Options of `union` and `intersection` of a sorted set. */
+export interface SortedSetCombineOptions extends CollectionReadOptions {
+  /** The factors for the scores of this set and of each other one. Default: all 1. */
+  readonly weights?: readonly number[]
+  /** How the scores of a member are combined. Default: 'sum'. */
+  readonly aggregate?: 'sum' | 'min' | 'max'
 }
 
 const [lowest, highest]: [Flags, Flags] = [{ isLast: false }, { isLast: true }]
@@ -185,6 +200,26 @@ export class SortedSet<Member = string> {
     return this.#handle.range(this.#scored, items, options, flags, rangeOptions)
   }
 
+  /**
+   * Resolves to the members that are in this set or in one of the others, in the order of their combined scores.
+   *
+   * @example
+   * await today.union(yesterday, { weights: [1, 0.5] })
+   */
+  union(others: OtherSortedSets<Member>, options?: SortedSetCombineOptions): Promise<ScoredMember<Member>[]> {
+    return this.#combine('union', others, options)
+  }
+
+  /** Resolves to the members that are in this set and in all of the others, in the order of their combined scores. */
+  intersection(others: OtherSortedSets<Member>, options?: SortedSetCombineOptions): Promise<ScoredMember<Member>[]> {
+    return this.#combine('intersection', others, options)
+  }
+
+  /** Resolves to the members that are in this set and in none of the others, with their scores. */
+  difference(others: OtherSortedSets<Member>, options?: CollectionReadOptions): Promise<ScoredMember<Member>[]> {
+    return this.#combine('difference', others, options)
+  }
+
   /** Resolves to a random member with its score, or to undefined if the set is empty. */
   async random(options?: CollectionReadOptions): Promise<ScoredMember<Member> | undefined> {
     return (await this.randomMany(1, options))[0]
@@ -219,6 +254,25 @@ export class SortedSet<Member = string> {
   /** Deletes the key, whatever it holds. */
   async clear(options?: CollectionWriteOptions): Promise<void> {
     return this.#handle.write('clear', [], options)
+  }
+
+  async #combine(
+    name: 'union' | 'intersection' | 'difference',
+    others: OtherSortedSets<Member>,
+    options: SortedSetCombineOptions | undefined
+  ): Promise<ScoredMember<Member>[]> {
+    const handle = this.#handle
+    const keys = handle.keysWith(
+      [others].flat().map((other) => (other instanceof SortedSet ? other.#handle : MemberSet.handleOf(other)))
+    )
+    const weights: number[] = Array.isArray(options?.weights) ? [...options.weights] : []
+    const isValid =
+      weights.length === keys.length && weights.every((one) => typeof one === 'number' && !Number.isNaN(one))
+    if (options?.weights !== undefined && !isValid)
+      throw handle.invalid(`takes ${keys.length} numbers as weights: one for this set, and one for each other`)
+    const aggregate = handle.oneOf('aggregate', options?.aggregate, ['sum', 'min', 'max'])
+    const own = name === 'difference' ? [] : ['weights', 'aggregate']
+    return handle.decodeAll(this.#scored, await handle.read(name, weights, options, { aggregate }, own, keys))
   }
 
   #score(score: unknown): number {

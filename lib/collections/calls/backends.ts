@@ -50,13 +50,16 @@ export function spaceBackend(context: BackendContext, space: KnownSpace): Backen
   }
 }
 
+/** Throws if the transaction, the database or the space has ended. */
+export function transactionCalls(context: BackendContext, space: KnownSpace, attempt: Attempt): TransactionCalls {
+  attempt.check()
+  context.checkOpen()
+  checkNotDropped(space)
+  return TransactionCalls.of(context, attempt)
+}
+
 export function transactionBackend(context: BackendContext, space: KnownSpace, attempt: Attempt): Backend {
-  const calls = (): TransactionCalls => {
-    attempt.check()
-    context.checkOpen()
-    checkNotDropped(space)
-    return TransactionCalls.of(context, attempt)
-  }
+  const calls = (): TransactionCalls => transactionCalls(context, space, attempt)
   return {
     scope: attempt.pendingOf(space),
     readOptions: [],

@@ -6,6 +6,7 @@ import { checkOptions } from '../../base/known-options.ts'
 import { describeType, type Encoding, encodeKey, encodeValue, isWellFormed } from '../../bytes/codec.ts'
 import {
   type Codec,
+  counterCodecOf,
   defaultEncodings,
   type Encodings,
   type EncodingsFor,
@@ -26,6 +27,7 @@ import { List } from '../api/list.ts'
 import { MemberSet } from '../api/set.ts'
 import { SortedSet } from '../api/sorted-set.ts'
 import { Stream } from '../api/streams/stream.ts'
+import type { TypedHash } from '../api/typed-hash.ts'
 
 /** The encoding of fields or members: any encoding of keys or values. */
 export type MemberEncoding = KeyEncoding | ValueEncoding
@@ -69,12 +71,19 @@ export class Collections<Key, Value> {
     key: Input<Key>,
     options?: { readonly fieldEncoding?: AskedField; readonly valueEncoding?: AskedValue }
   ): Hash<MemberOf<AskedField>, ValueOf<AskedValue, Value>>
+  /** Returns the hash at a key, with a type for each field: `db.hash<User>('user:1', { valueEncoding: 'json' })`. */
+  hash<Fields extends object>(
+    key: Input<Key>,
+    ...options: OptionsFor<
+      MembersFor<'fieldEncoding', string> & ValuesFor<Exclude<Fields[keyof Fields], undefined>, Value>
+    >
+  ): TypedHash<Fields>
   /** Returns the hash at a key, with explicit types: `db.hash<string, User>('users', { valueEncoding: 'json' })`. */
   hash<Field, ItsValue>(
     key: Input<Key>,
     ...options: OptionsFor<MembersFor<'fieldEncoding', Field> & ValuesFor<ItsValue, Value>>
   ): Hash<Field, ItsValue>
-  hash(key: unknown, options: Given = {}): Hash<unknown, unknown> {
+  hash(key: unknown, options: Given = {}): unknown {
     checkOptions('hash', options, ['fieldEncoding', 'valueEncoding'])
     const place = this.#place(key)
     return new Hash(place, membersOf(place, 'field', options.fieldEncoding), this.#values(place, options))
@@ -190,7 +199,8 @@ function coderOf(place: BoundKey, what: string, encoding: Encoding): Coder<unkno
       }
     },
     // The caller gets a copy, because the bytes may be a view into a page of the collection.
-    decode: (bytes) => decodeValueAt(place.key, encoding, isText ? bytes : Buffer.from(bytes))
+    decode: (bytes) => decodeValueAt(place.key, encoding, isText ? bytes : Buffer.from(bytes)),
+    counterCodec: () => counterCodecOf(encoding)
   }
 }
 

@@ -6,10 +6,11 @@
 // (running.ts).
 import { invalid } from '../../base/errors.ts'
 import type { Steps } from '../../base/source.ts'
+import { addToCounter } from '../../bytes/counters.ts'
 import { shownKey } from '../../bytes/explained.ts'
 import type { Answers, CollectionRequest, Elements, Item } from '../api/backend.ts'
 import type { Row } from '../api/streams/requests.ts'
-import { combine, type SetOperation } from '../structures/algebra.ts'
+import { combine, inOrder, type Operand, type SetOperation } from '../structures/algebra.ts'
 import { classes, deleteSubEntriesAt, type PlainCollection } from '../structures/any.ts'
 import { StoredHash } from '../structures/hash.ts'
 import { typeOf } from '../structures/head.ts'
@@ -176,12 +177,22 @@ function rangeReader(store: CollectionStore, request: CollectionRequest): Reader
   return collection.reader(ranksOf(collection, request), request.flags.isLast)
 }
 
+/** As in Redis, a set can take the place of a sorted set. */
+function operandAt(store: CollectionStore, request: CollectionRequest, key: Buffer, index: number): Operand {
+  const entry = store.get(key, true)
+  const isSet = request.type === 'set' || (entry !== undefined && typeOf(entry) === 'set')
+  const collection = isSet ? new StoredSet(store, key, entry) : new StoredSortedSet(store, key, entry)
+  return { collection, weight: numberAt(request, index) ?? 1 }
+}
+
 const combined = (operation: SetOperation) =>
   function* (store: CollectionStore, request: CollectionRequest): Steps<Elements> {
-    const operands: { collection: StoredSet; weight: number }[] = []
-    yield* each(store, request.keys, (key) => operands.push({ collection: open(store, request, key), weight: 1 }))
+    const operands: Operand[] = []
+    yield* each(store, request.keys, (key, i) => operands.push(operandAt(store, request, key, i)))
+    const read = (): Reader<Scored> => combine({ operation, operands, aggregate: request.flags.aggregate ?? 'sum' })
+    if (request.type === 'sortedSet') return yield* collect(store, inOrder(store, read))
     const members: Buffer[] = []
-    yield* drain(combine({ operation, operands, aggregate: 'sum' }), ({ member }) => members.push(member))
+    yield* drain(read(), ({ member }) => members.push(member))
     return members
   }
 
@@ -207,26 +218,18 @@ function add(store: CollectionStore, request: CollectionRequest): Outcome<number
   })
 }
 
-const decimalBytes = (number: number): Buffer => Buffer.from(String(number))
-
 function increment(store: CollectionStore, request: CollectionRequest): number {
   const collection = open<StoredHash | StoredSortedSet>(store, request)
   const [name, by] = [bytesAt(request, 0), numberAt(request, 1)]
-  const refusal = (what: string, fault: string): Error =>
-    invalid(`The ${what} ${shownKey(name)} at the key ${shownKey(collection.key)} ${fault}.`)
   if (collection instanceof StoredSortedSet) {
     const { outcome, score } = collection.add(name, by, { isIncrement: true })
-    if (outcome === 'invalid') throw refusal('member', 'has the opposite infinite score. Set its score with add')
-    return saved(collection, score)
+    if (outcome !== 'invalid') return saved(collection, score)
+    throw invalid(
+      `The member ${shownKey(name)} at the key ${shownKey(collection.key)} has the opposite infinite score. Set its score with add.`
+    )
   }
-  const sum = collection.increment(name, decimalBytes, (value) => {
-    const text = value.toString('latin1', 0, 20)
-    if (!/^(0|-?[1-9]\d*)$/.test(text) || !Number.isSafeInteger(Number(text)))
-      throw refusal('field', 'is not a whole number that can be added to. Set one, or delete the field')
-    const after = Number(text) + by
-    if (!Number.isSafeInteger(after)) throw refusal('field', `would be ${after}, which is not a safe integer`)
-    return after
-  })
+  const { sum, value } = addToCounter(collection.get(name), by, request.flags.codec, collection.key, name)
+  collection.set(name, Buffer.from(value))
   return saved(collection, sum)
 }
 

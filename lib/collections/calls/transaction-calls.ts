@@ -1,6 +1,6 @@
 // TransactionCalls: runs the calls of collections within one attempt of a transaction, in the order in which they were
 // made. A call runs at once if it can. One that is long or needs the disk runs in slices, and later calls queue behind
-// it.
+// it. `increment`, `touch` and `persist` also read before they write, so they take their place in the same order.
 //
 // The writes are kept in two places until the commit. Heads join the transaction's pending writes, so that its `get`,
 // `put` and `del` see them. Sub-entries stay in a workspace until `close`. Only heads are checked for conflicts, which
@@ -20,6 +20,12 @@ import { cursorOn, type Frozen } from './cursor.ts'
 import { begin } from './operations.ts'
 import { runAtOnce, runInSlices, slicesAtOnceMax, tooLong } from './running.ts'
 import { LocalStore, sourceOf } from './store.ts'
+
+/** Derives a result, and perhaps a new entry, from the entry of a key. */
+export type Update<Result> = (entry: Entry | undefined) => {
+  readonly result: Result
+  readonly put?: { readonly value: string | Uint8Array; readonly expiresAtMs: number; readonly flags: number }
+}
 
 const ofAttempts = new WeakMap<Attempt, TransactionCalls>()
 const sliceWrites = 256
@@ -52,8 +58,26 @@ export class TransactionCalls {
   }
 
   run(space: KnownSpace, request: CollectionRequest, isWrite: boolean): Promise<unknown> {
+    return this.#run(space, request.keys, isWrite, Array.isArray(request.items), (store) => begin(store, request))
+  }
+
+  update<Result>(space: KnownSpace, key: Uint8Array, update: Update<Result>): Promise<Result> {
+    return this.#run(space, [key], false, true, (store) => {
+      const { result, put } = update(store.get(key))
+      if (put !== undefined) store.putHead(key, Buffer.from(put.value), put.expiresAtMs, put.flags)
+      return result
+    }) as Promise<Result>
+  }
+
+  #run(
+    space: KnownSpace,
+    keys: readonly Uint8Array[],
+    writesSubEntries: boolean,
+    mayRunAtOnce: boolean,
+    operation: (store: LocalStore) => unknown
+  ): Promise<unknown> {
     const { turn } = this.#context
-    const states = this.#statesOf(space, request)
+    const states = this.#statesOf(space, keys)
     // Each try gets a new store. `keep` passes its heads to the transaction, so a try that fails leaves none behind.
     const attempt = (): [LocalStore, (answer: unknown) => unknown] => {
       const heads = this.#headsOf(states)
@@ -62,22 +86,22 @@ export class TransactionCalls {
           this.#attempt.pendingOf(space).setState(text, states.get(text) as KeyState, write)
         return answer
       }
-      return [new LocalStore(this.#context, space, this.#top(isWrite), heads), keep]
+      return [new LocalStore(this.#context, space, this.#top(writesSubEntries), heads), keep]
     }
-    if (this.#last === undefined && Array.isArray(request.items)) {
+    if (this.#last === undefined && mayRunAtOnce) {
       const [store, keep] = attempt()
-      const answer = runAtOnce(store, () => begin(store, request), slicesAtOnceMax)
+      const answer = runAtOnce(store, () => operation(store), slicesAtOnceMax)
       if (answer !== tooLong && !(answer instanceof CacheMiss)) return turn.answer(keep(answer), 4 + store.units)
     }
     return this.#queue(states, async () => {
       const [store, keep] = attempt()
-      return keep(await runInSlices(store, turn, () => begin(store, request)))
+      return keep(await runInSlices(store, turn, () => operation(store)))
     })
   }
 
   /** The cursor shows the collection with the transaction's earlier writes, and without its later ones. */
   iterate(space: KnownSpace, request: CollectionRequest): Cursor {
-    const states = this.#statesOf(space, request)
+    const states = this.#statesOf(space, request.keys)
     const freeze = async (): Promise<Frozen> => {
       const copies = new Map([...states].map(([text, state]) => [text, { ...state }]))
       const store = new LocalStore(this.#context, space, this.#top(false), this.#headsOf(copies))
@@ -130,7 +154,7 @@ export class TransactionCalls {
    * The pending state of each key at the time of the call. A later `put` or `del` gives the key a new state, so a
    * queued call neither sees nor overwrites that write.
    */
-  #statesOf(space: KnownSpace, { keys }: CollectionRequest): Map<string, KeyState> {
+  #statesOf(space: KnownSpace, keys: readonly Uint8Array[]): Map<string, KeyState> {
     const pending = this.#attempt.pendingOf(space)
     return new Map(keys.map(textOf).map((text) => [text, pending.stateOf(text)]))
   }
@@ -162,6 +186,6 @@ export class TransactionCalls {
 function entryOf(write: Pending, nowMs: number): Entry | undefined {
   if (write.type === 'del' || (write.expiresAtMs !== never && write.expiresAtMs <= nowMs)) return undefined
   const expiresAt = write.expiresAtMs === never ? undefined : write.expiresAtMs
-  // A plain put may hold a string. The cast is safe, because the calls use only the values of heads.
-  return { value: write.value as Buffer, sequence: unwritten, expiresAt, isTyped: isPendingHead(write) || undefined }
+  const value = Buffer.isBuffer(write.value) ? write.value : Buffer.from(write.value)
+  return { value, sequence: unwritten, expiresAt, isTyped: isPendingHead(write) || undefined }
 }

@@ -21,8 +21,7 @@ export class StoredHash extends Table<Pair> {
 
   /**
    * Stores and returns the sum that `add` makes of a field's value, which is 0 if the field is missing. The caller
-   * gives the arithmetic, because the library has safe integers, and commands have 64 bits or fractions. `add` may
-   * throw.
+   * gives the arithmetic, which has 64 bits or fractions. `add` may throw.
    */
   increment<Sum>(field: Uint8Array, encode: (sum: Sum) => Uint8Array, add: (value: Buffer) => Sum): Sum {
     const sum = add(this.get(field) ?? zero)

@@ -2,9 +2,10 @@
 // several (decide). Each decision and its write are one atomic step. Only the resulting puts and deletes are logged.
 
 import { invalid } from '../../base/errors.ts'
-import { CacheMiss, putFlags } from '../../base/source.ts'
+import { CacheMiss, type Entry, putFlags } from '../../base/source.ts'
 import type { Batch } from '../../bytes/batch.ts'
-import { holdsCollection, shownKey } from '../../bytes/explained.ts'
+import { addToCounter, type CounterCodec } from '../../bytes/counters.ts'
+import { holdsCollection } from '../../bytes/explained.ts'
 import { isPaged } from '../../collections/structures/head.ts'
 import type { Time } from '../log/time.ts'
 import type { EntryReader, StoredEntry } from '../read/entry.ts'
@@ -34,6 +35,14 @@ export interface ConditionalOutcome<Result> {
   readonly result: Result
   /** Writes the operations to a batch; undefined if there is nothing to write. */
   readonly writeTo: ((batch: Batch, into: (space: KnownSpace) => void) => void) | undefined
+}
+
+/** The arguments of `increment`. */
+export interface Increment {
+  readonly by: number
+  readonly codec: CounterCodec | undefined
+  /** Applies only if the key is missing. */
+  readonly expiresAtMs: number
 }
 
 interface Decided<Result> {
@@ -83,18 +92,13 @@ export class Conditional {
     )
   }
 
-  /**
-   * Adds to the whole number at a key and resolves to the sum. A missing key counts as 0. The expiry does not change.
-   */
-  async increment(place: SpaceKey, by: number, sync: boolean): Promise<number> {
-    checkAddend(by)
+  /** Adds to the whole number at a key and resolves to the sum. */
+  async increment(place: SpaceKey, increment: Increment, sync: boolean): Promise<number> {
+    checkAddend(increment.by)
     return this.#whenWritten(
       await this.#onEntry(place, (entry): Decided<number> => {
-        // The head of a paged string is no number either.
-        if (entry?.isTyped && !isPaged(entry)) throw holdsCollection(place.key)
-        const sum = (entry === undefined ? 0 : wholeNumber(place.key, entry.value)) + by
-        if (!Number.isSafeInteger(sum)) throw invalid(`The sum ${sum} is not a safe integer.`)
-        return { result: sum, done: this.#put(place, String(sum), entry?.expiresAt ?? never, sync) }
+        const { sum, value, expiresAtMs } = incremented(place.key, entry, increment)
+        return { result: sum, done: this.#put(place, value, expiresAtMs, sync) }
       })
     )
   }
@@ -183,11 +187,14 @@ export function checkAddend(by: number): void {
   if (!Number.isSafeInteger(by)) throw invalid(`increment takes a whole number, not ${String(by)}.`)
 }
 
-function wholeNumber(key: string | Uint8Array, value: Buffer): number {
-  const text = value.latin1Slice(0, Math.min(value.length, 20))
-  const number = /^-?\d{1,16}$/.test(text) ? Number(text) : Number.NaN
-  if (Number.isSafeInteger(number)) return number
-  throw invalid(
-    `The value at the key ${shownKey(key)} is not a whole number that can be added to. Put one, or delete the key.`
-  )
+/** The sum of an increment, and the entry that stores it. */
+export function incremented(
+  key: string | Uint8Array,
+  entry: Entry | undefined,
+  { by, codec, expiresAtMs }: Increment
+): { readonly sum: number; readonly value: string | Buffer; readonly expiresAtMs: number } {
+  if (entry?.isTyped && !isPaged(entry)) throw holdsCollection(key)
+  // The head of a paged string is no decimal text, but a codec might take it for a number.
+  const { sum, value } = addToCounter(entry?.value, by, entry?.isTyped ? undefined : codec, key)
+  return { sum, value, expiresAtMs: entry === undefined ? expiresAtMs : (entry.expiresAt ?? never) }
 }

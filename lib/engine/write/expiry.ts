@@ -33,6 +33,15 @@ export function expiresAtOf(options: ExpiryOptions | undefined, now: () => numbe
   return momentOf(now() + Math.ceil(ttl))
 }
 
+/**
+ * `expiresAtOf` for `touch`, which needs one of the options.
+ * @internal
+ */
+export function touchedExpiryOf(options: ExpiryOptions | undefined, now: () => number): number {
+  if (options?.ttl !== undefined || options?.expiresAt !== undefined) return expiresAtOf(options, now)
+  throw invalid('touch takes { ttl } or { expiresAt }; persist(key) makes an entry stay.')
+}
+
 function momentOf(moment: number | Date): number {
   const ms = moment instanceof Date ? moment.getTime() : moment
   if (typeof ms !== 'number' || !Number.isFinite(ms) || ms < 1 || ms > Number.MAX_SAFE_INTEGER) {

@@ -3,10 +3,21 @@ import { noBytes } from '../../base/empty.ts'
 import { textOf } from '../../base/key-text.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import { operationsOf } from '../../bytes/batch-reader.ts'
+import { msgpackCounterCodec } from '../../bytes/encodings.ts'
 import type { CollectionRequest, Item } from '../../collections/api/backend.ts'
 import type { Turn } from '../../engine/read/turn.ts'
 
-export type SentRequest = Pick<CollectionRequest, 'name' | 'type' | 'flags'>
+type Described = Pick<CollectionRequest, 'name' | 'type' | 'flags'>
+
+/** An owner of 0.3.0 would ignore a flag for MessagePack, but it refuses an unknown name. */
+export type SentRequest = Described | (Omit<Described, 'name'> & { readonly name: 'incrementMsgpack' })
+
+/** REQUIRES: the request has no custom codec. */
+export const sentRequest = ({ name, type, flags }: Described): SentRequest =>
+  flags.codec === undefined ? { name, type, flags } : { name: 'incrementMsgpack', type, flags: {} }
+
+export const receivedRequest = (sent: SentRequest): Described =>
+  sent.name === 'incrementMsgpack' ? { ...sent, name: 'increment', flags: { codec: msgpackCounterCodec() } } : sent
 
 /** The space and the bytes of a request. */
 export interface Operands extends Pick<CollectionRequest, 'keys' | 'items'> {

@@ -24,6 +24,13 @@ export interface SentWait {
   readonly waitMs: number | null
 }
 
+/** An owner of 0.3.0 would ignore further fields beside `by`. It refuses this form, in which it finds no addend. */
+export interface SentIncrement {
+  readonly by: number
+  readonly isMsgpack: boolean
+  readonly expiresAtMs: number
+}
+
 /**
  * `singles` stands for consecutive puts and deletes, each of which has a result of its own. The calls from `writeIf` on
  * concern the key of the first operation of their batch. `reportsExistence` asks which deleted keys existed
@@ -40,6 +47,7 @@ export type Call =
   | { readonly type: 'drop'; readonly name: string }
   | { readonly type: 'writeIf'; readonly expected: SentExpected }
   | { readonly type: 'increment'; readonly by: number }
+  | { readonly type: 'increment'; readonly extended: SentIncrement }
   | { readonly type: 'expireAt'; readonly timeMs: number }
 
 export interface Requests {

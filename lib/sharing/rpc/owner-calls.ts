@@ -5,6 +5,7 @@ import { VarveError } from '../../base/errors.ts'
 import { CacheMiss, putFlags } from '../../base/source.ts'
 import { Batch } from '../../bytes/batch.ts'
 import { type LoggedOperation, operationsOf } from '../../bytes/batch-reader.ts'
+import { msgpackCounterCodec } from '../../bytes/encodings.ts'
 import type { CollectionRequest } from '../../collections/api/backend.ts'
 import type { ConditionalWrites } from '../../components/open-mode.ts'
 import type { Time } from '../../engine/log/time.ts'
@@ -13,7 +14,7 @@ import type { Decisions } from '../../engine/write/decisions.ts'
 import { never } from '../../engine/write/expiry.ts'
 import { isPlain, type KnownSpace, type Spaces } from '../../engine/write/spaces/spaces.ts'
 import type { Writer } from '../../engine/write/writer.ts'
-import { type Operands, operandsAtOnce, sentAnswer } from './collection-messages.ts'
+import { type Operands, operandsAtOnce, receivedRequest, sentAnswer } from './collection-messages.ts'
 import { type ExistenceContext, existenceAt } from './existence.ts'
 import { type Call, type Requests, receivedCheck } from './messages.ts'
 
@@ -82,7 +83,7 @@ export class OwnerCalls {
     if (call.type === 'collection') {
       const { space, ...bytes } = operands ?? operandsAtOnce(request.payload)
       const { collections } = this.#context
-      const given = [this.#spaceOf(space, request), { ...call.request, ...bytes }, sync] as const
+      const given = [this.#spaceOf(space, request), { ...receivedRequest(call.request), ...bytes }, sync] as const
       const written = limits === undefined ? collections.write(...given) : collections.wait(...given, limits)
       return written.then(sentAnswer)
     }
@@ -92,7 +93,15 @@ export class OwnerCalls {
     if (call.type === 'prepareCollections') return this.#context.prepareCollections()
     const [first, second] = [...operationsOf(request.payload, true)] as [Put | Del, Put]
     const place = { space: this.#spaceOf(first.space, request), key: first.key }
-    if (call.type === 'increment') return conditional.increment(place, call.by, sync)
+    if (call.type === 'increment') {
+      const { by, isMsgpack, expiresAtMs } =
+        'extended' in call ? call.extended : { by: call.by, isMsgpack: false, expiresAtMs: never }
+      return conditional.increment(
+        place,
+        { by, codec: isMsgpack ? msgpackCounterCodec() : undefined, expiresAtMs },
+        sync
+      )
+    }
     if (call.type === 'expireAt') return conditional.expireAt(place, call.timeMs, sync)
     const expected = call.expected === 'value' ? { value: second.value } : call.expected
     if (first.type === 'del') return conditional.delIf(place, expected, sync)

@@ -8,11 +8,17 @@ import { keepAliveTimers, timers } from '../../base/timers.ts'
 import { Batch } from '../../bytes/batch.ts'
 import type { CollectionRequest, Item } from '../../collections/api/backend.ts'
 import { type Call, CollectionCalls } from '../../collections/calls/calls.ts'
+import type { CollectionsContext } from '../../collections/calls/context.ts'
+import { TransactionCalls } from '../../collections/calls/transaction-calls.ts'
 import { closedWhileWaiting, type WaitLimits } from '../../collections/calls/waits.ts'
+import { Snapshot } from '../../engine/read/snapshot.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
-import { addItem, addKeys, receivedAnswer, sentAnswer } from './collection-messages.ts'
+import { Attempt } from '../../engine/write/transactions/attempt.ts'
+import { ReadSet } from '../../engine/write/transactions/read-set.ts'
+import { addItem, addKeys, receivedAnswer, sentAnswer, sentRequest } from './collection-messages.ts'
 import type { Link } from './link.ts'
 import type { SentWait } from './messages.ts'
+import { commitRemotely, type OptimisticWrites, untilCommitted } from './remote-decisions.ts'
 import type { RemoteSpaces } from './remote-writes.ts'
 
 /** For how long after its `waitMs` a read still waits for the answer of the owner. */
@@ -21,6 +27,29 @@ const graceMs = 250
 export class RemoteCollectionCalls extends CollectionCalls {
   /** They end the waits of this thread. */
   readonly #ends = new Set<() => void>()
+  readonly #optimistic: OptimisticWrites
+
+  constructor(context: CollectionsContext, optimistic: OptimisticWrites) {
+    super(context)
+    this.#optimistic = optimistic
+  }
+
+  override write(
+    space: KnownSpace,
+    request: CollectionRequest,
+    sync: boolean,
+    more?: Pick<Call, 'begin' | 'wait'>
+  ): Promise<unknown> {
+    const written = super.write(space, request, sync, more)
+    const { codec } = request.flags
+    if (codec?.isMsgpack !== true) return written
+    return written.catch((error: VarveError) => {
+      // An owner of 0.3.0 fails to look up the operation.
+      const isOwnerUnable = error.code === 'VARVE_MISSING_PACKAGE' || error.message.endsWith('is not a function')
+      if (!isOwnerUnable) throw error
+      return super.write(space, { ...request, flags: { codec: { ...codec, isMsgpack: false } } }, sync)
+    })
+  }
 
   get #link(): Link {
     return (this.context.spaces as RemoteSpaces).link
@@ -92,6 +121,7 @@ export class RemoteCollectionCalls extends CollectionCalls {
   protected override start(call: Call): boolean {
     const { items } = call.request
     if (call.kind === 'write') {
+      if (call.request.flags.codec?.isMsgpack === false) return false
       if (Array.isArray(items)) this.#send(call, items)
       return Array.isArray(items)
     }
@@ -107,6 +137,8 @@ export class RemoteCollectionCalls extends CollectionCalls {
   }
 
   protected override async startLong(call: Call): Promise<void> {
+    if (call.request.flags.codec !== undefined)
+      return call.resolve(await untilCommitted(() => this.#writeHere(call), this.#optimistic.withCommitLease))
     const { items } = call.request
     const batch = new Batch()
     batch.beginBatch()
@@ -118,20 +150,41 @@ export class RemoteCollectionCalls extends CollectionCalls {
     this.#send(call, [], batch)
   }
 
+  /** The owner lacks the codec of the call, so it runs here as a transaction. Resolves to undefined after a conflict. */
+  async #writeHere({ space, request, sync }: Call): Promise<{ readonly result: unknown } | undefined> {
+    const { context } = this
+    await context.writer.drain()
+    this.#optimistic.checkView()
+    const snapshot = new Snapshot(context.pins, context.now(), this.#writeHere)
+    try {
+      const attempt = new Attempt(
+        new ReadSet(request.keys.length),
+        snapshot,
+        context.spaces,
+        () => snapshot.timeMs,
+        context.turn
+      )
+      const result = await TransactionCalls.of(context, attempt).run(space, request, true)
+      await attempt.end()
+      return (await commitRemotely(context.spaces as RemoteSpaces, attempt, sync)) ? { result } : undefined
+    } finally {
+      snapshot.close()
+    }
+  }
+
   #send({ space, request, sync, wait, resolve, reject }: Call, items: readonly Item[], prepared?: Batch): void {
-    const { name, type, keys, flags } = request
     const send = (sentWait?: SentWait): Promise<string> =>
       (this.context.spaces as RemoteSpaces).request<string>(
-        { type: 'collection', request: { name, type, flags }, ...(sentWait && { wait: sentWait }) },
+        { type: 'collection', request: sentRequest(request), ...(sentWait && { wait: sentWait }) },
         (batch, into) => {
           into(space)
           for (const item of items) addItem(batch, item)
-          addKeys(batch, space.id, keys)
+          addKeys(batch, space.id, request.keys)
         },
         sync,
         prepared
       )
-    const answered = wait === undefined ? send() : this.#wait(wait, name === 'readAfter', send)
+    const answered = wait === undefined ? send() : this.#wait(wait, request.name === 'readAfter', send)
     answered.then((text) => resolve(receivedAnswer(text)), reject)
   }
 

@@ -1,6 +1,7 @@
 // The writes of an attached thread that depend on existing entries. The owner decides those of one key. The functions
 // of transactions and of `decide` run in the attached thread, and the owner checks what they have read.
 
+import type { VarveError } from '../../base/errors.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import { textOfKey } from '../../bytes/codec.ts'
 import type { ConditionalWrites } from '../../components/open-mode.ts'
@@ -10,8 +11,11 @@ import {
   type ConditionalContext,
   type ConditionalOutcome,
   checkAddend,
+  type Increment,
+  incremented,
   type SpaceKey
 } from '../../engine/write/conditional.ts'
+import { never } from '../../engine/write/expiry.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Attempt } from '../../engine/write/transactions/attempt.ts'
 import { conflictsMax } from '../../engine/write/transactions/transactions.ts'
@@ -20,14 +24,34 @@ import { type ExistenceContext, existenceAt } from './existence.ts'
 import { type Call, type SentCheck, sentCheck } from './messages.ts'
 import type { RemoteSpaces } from './remote-writes.ts'
 
-interface RemoteContext extends ConditionalContext, ExistenceContext {
+/** What a thread needs to read by itself, and to let the owner check and commit the result. */
+export interface OptimisticWrites {
+  /** Precedes the reads that have waited for writes. Throws if the engine cannot show these. */
+  readonly checkView: () => void
+  /** Runs the attempt of a transaction or decision that has had several conflicts. */
+  readonly withCommitLease: WithCommitLease
+}
+
+interface RemoteContext extends ConditionalContext, ExistenceContext, OptimisticWrites {
   readonly spaces: RemoteSpaces
   readonly writer: Writer
   checkOpen(): void
-  withCommitLease<Result>(attempt: () => Promise<Result>): Promise<Result>
 }
 
 type Into = (space: KnownSpace) => void
+type Decide<Result> = (entries: readonly (StoredEntry | undefined)[], nowMs: number) => ConditionalOutcome<Result>
+type WithCommitLease = <Result>(attempt: () => Promise<Result>) => Promise<Result>
+
+/** Repeats an attempt, which resolves to undefined after a conflict. */
+export async function untilCommitted<Result>(
+  once: () => Promise<{ readonly result: Result } | undefined>,
+  withCommitLease: WithCommitLease
+): Promise<Result> {
+  for (let conflicts = 0; ; conflicts++) {
+    const outcome = await (conflicts < conflictsMax ? once() : withCommitLease(once))
+    if (outcome !== undefined) return outcome.result
+  }
+}
 
 /** Resolves to false after a conflict. */
 export function commitRemotely(
@@ -105,9 +129,33 @@ export class RemoteConditional implements ConditionalWrites {
     return this.#request(space, { type: 'writeIf', expected: isValue ? 'value' : expected }, each, sync)
   }
 
-  increment(place: SpaceKey, by: number, sync: boolean): Promise<number> {
+  increment(place: SpaceKey, increment: Increment, sync: boolean): Promise<number> {
+    const { by, codec, expiresAtMs } = increment
     checkAddend(by)
-    return this.#onKey({ type: 'increment', by }, place, sync)
+    if (codec === undefined && expiresAtMs === never) return this.#onKey({ type: 'increment', by }, place, sync)
+    if (codec?.isMsgpack === false) return this.#incrementHere(place, increment, sync)
+    const extended = { by, isMsgpack: codec !== undefined, expiresAtMs }
+    return this.#onKey<number>({ type: 'increment', extended }, place, sync).catch((error: VarveError) => {
+      const isOwnerUnable =
+        error.code === 'VARVE_MISSING_PACKAGE' || error.message.startsWith('increment takes a whole')
+      if (!isOwnerUnable) throw error
+      return this.#incrementHere(place, increment, sync)
+    })
+  }
+
+  /** Computes the sum in this thread. Its later calls on the key wait meanwhile, and so does `close`. */
+  #incrementHere(place: SpaceKey, increment: Increment, sync: boolean): Promise<number> {
+    const { space, key } = place
+    const { blocked } = this.#context.spaces
+    const text = textOfKey(key)
+    const add: Decide<number> = ([entry]) => {
+      const { sum, value, expiresAtMs } = incremented(key, entry, increment)
+      return { result: sum, writeTo: (batch) => batch.put(space.id, key, value, expiresAtMs) }
+    }
+    return new Promise((resolve, reject) => {
+      void blocked.hold(() => this.#decide(space, [place], add, sync, this.#context.checkView).then(resolve, reject))
+      blocked.claim(space, [text])
+    })
   }
 
   expireAt(place: SpaceKey, timeMs: number, sync: boolean): Promise<boolean> {
@@ -134,16 +182,26 @@ export class RemoteConditional implements ConditionalWrites {
   }
 
   /** Calls `decide` again if another thread has changed an entry. Decisions of this thread run one after the other. */
-  decide<Result>(
+  decide<Result>(space: KnownSpace, keys: readonly SpaceKey[], decide: Decide<Result>, sync: boolean): Promise<Result> {
+    const decided = this.#deciding.then(async () => {
+      await this.#context.spaces.blocked.lastOf()
+      return this.#decide(space, keys, decide, sync, this.#context.checkOpen)
+    })
+    this.#deciding = decided.catch(() => undefined)
+    return decided
+  }
+
+  #decide<Result>(
     space: KnownSpace,
     keys: readonly SpaceKey[],
-    decide: (entries: readonly (StoredEntry | undefined)[], nowMs: number) => ConditionalOutcome<Result>,
-    sync: boolean
+    decide: Decide<Result>,
+    sync: boolean,
+    beforeRead: () => void
   ): Promise<Result> {
     const { spaces, writer, time, turn } = this.#context
     const once = async (): Promise<{ readonly result: Result } | undefined> => {
       await writer.drain()
-      this.#context.checkOpen()
+      beforeRead()
       checkNotDropped(space)
       const nowMs = time.now()
       const entries = await this.#read(keys, nowMs)
@@ -156,15 +214,7 @@ export class RemoteConditional implements ConditionalWrites {
       }
       return (await spaces.request({ type: 'commit', checks, timeMs: nowMs }, each, sync)) ? { result } : undefined
     }
-    const decided = this.#deciding.then(async () => {
-      await spaces.blocked.lastOf()
-      for (let conflicts = 0; ; conflicts++) {
-        const outcome = await (conflicts < conflictsMax ? once() : this.#context.withCommitLease(once))
-        if (outcome !== undefined) return outcome.result
-      }
-    })
-    this.#deciding = decided.catch(() => undefined)
-    return decided
+    return untilCommitted(once, this.#context.withCommitLease)
   }
 
   // All reads begin in one step, so they see the same state.

@@ -11,17 +11,13 @@ import { emptyVersion } from '../../engine/tree/version.ts'
 import { Transactions } from '../../engine/write/transactions/transactions.ts'
 import type { Link } from './link.ts'
 import { RemoteCollectionCalls } from './remote-collections.ts'
-import { commitRemotely, RemoteConditional } from './remote-decisions.ts'
+import { commitRemotely, type OptimisticWrites, RemoteConditional } from './remote-decisions.ts'
 import type { RemoteSource } from './remote-source.ts'
 import { RemoteSpaces, RemoteWriter } from './remote-writes.ts'
 
-interface OwnerConnection {
+interface OwnerConnection extends OptimisticWrites {
   readonly link: Link
   readonly source: RemoteSource
-  /** Precedes the reads that have waited for writes. Throws if the engine cannot show these. */
-  readonly checkView: () => void
-  /** Runs the attempt of a transaction or decision that has had several conflicts. */
-  readonly withCommitLease: <Result>(attempt: () => Promise<Result>) => Promise<Result>
 }
 
 export function remoteFactories(components: Components, connection: OwnerConnection): Factories {
@@ -39,6 +35,7 @@ export function remoteFactories(components: Components, connection: OwnerConnect
         writer: components.writer,
         snapshot: (opened) => components.snapshot(opened),
         checkOpen,
+        checkView,
         withCommitLease
       }),
     transactions: (context) =>
@@ -47,7 +44,7 @@ export function remoteFactories(components: Components, connection: OwnerConnect
         withCommitLease,
         commit: (attempt, sync, prepared) => commitRemotely(spaces(), attempt, sync, prepared)
       }),
-    collections: () => new RemoteCollectionCalls(components),
+    collections: () => new RemoteCollectionCalls(components, connection),
     changeSource: () => source
   }
 }

@@ -149,3 +149,30 @@ test('types of a batch are checked for each operation', async () => {
   expect(await users.get('ada')).toEqual({ name: 'Ada', tags: ['x'] })
   expect(await days.keys({ limit: 1 }).all()).toEqual([new Date(0)])
 })
+
+test('each field of a hash can have its own type', async () => {
+  await using db = await open(scratch())
+  const user = db.hash<User & { visits?: number }>('user', { valueEncoding: 'json' })
+  await user.setMany([
+    ['name', 'Ada'],
+    ['tags', []]
+  ])
+  await user.increment('visits')
+  const found = await user.getMany(['name', 'visits'])
+  expect(found).toEqual(['Ada', 1])
+  expectTypeOf(found).toEqualTypeOf<[string | undefined, number | undefined]>()
+  expectTypeOf(await user.get('tags')).toEqualTypeOf<string[] | undefined>()
+  for await (const [field, value] of user) if (field === 'visits') expectTypeOf(value).toEqualTypeOf<number>()
+  // @ts-expect-error a name is no counter
+  await expect(user.increment('name')).rejects.toThrow('not a whole number')
+  // @ts-expect-error a name is no number
+  await user.set('name', 1)
+  // @ts-expect-error misspelt
+  await user.get('nmae')
+  // @ts-expect-error utf8 holds no array
+  db.hash<User>('user')
+  expectTypeOf(await db.hash<string, User>('users', { valueEncoding: 'json' }).get('a')).toEqualTypeOf<
+    User | undefined
+  >()
+  expectTypeOf(await db.hash<'utf8'>('users').get('a')).toEqualTypeOf<string | undefined>()
+})

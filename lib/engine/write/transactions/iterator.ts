@@ -14,7 +14,7 @@ import { type EntryIterator, headsOf, type IteratorOptions } from '../../read/it
 import type { Turn } from '../../read/turn.ts'
 import type { RangeCheck } from '../checks.ts'
 import type { Access } from './access.ts'
-import { isPendingHead, type PendingWrites } from './pending.ts'
+import { isPendingHead, isTouchedPaged, type PendingWrites } from './pending.ts'
 import type { ReadSet } from './read-set.ts'
 
 const pageEntries = 64
@@ -137,6 +137,7 @@ export class TransactionIterator<Item> {
     const write = this.#pending.get(key)
     if (write === undefined) return entry === undefined ? hidden : [key, entry[1]]
     const isGone = write.type === 'del' || (write.expiresAtMs !== 0 && write.expiresAtMs <= this.#reads.timeMs)
+    if (!isGone && entry !== undefined && isTouchedPaged(write)) return [key, entry[1]]
     return isGone || (isPendingHead(write) && !this.#withHeads) ? hidden : [key, write.value]
   }
 

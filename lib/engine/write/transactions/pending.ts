@@ -10,6 +10,7 @@
 import { bytesOf, isAscii, textOf } from '../../../base/key-text.ts'
 import { putFlags } from '../../../base/source.ts'
 import type { Batch } from '../../../bytes/batch.ts'
+import { isPaged } from '../../../collections/structures/head.ts'
 import type { Write } from '../workspace/write-set.ts'
 import { KeyMap } from './key-map.ts'
 
@@ -19,6 +20,10 @@ export type Pending =
 
 export const isPendingHead = (write: Pending): boolean =>
   write.type === 'put' && ((write.flags ?? 0) & putFlags.typed) !== 0
+
+/** Whether the write only changes the expiry of a paged string, whose value is then still that of the snapshot. */
+export const isTouchedPaged = (write: Pending): boolean =>
+  write.type === 'put' && isPendingHead(write) && isPaged({ value: write.value as Uint8Array, isTyped: true })
 
 /**
  * A key as the calls of collections see it. A later put or delete detaches this object from the key. Calls that have
