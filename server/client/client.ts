@@ -1,4 +1,6 @@
 // Client: the API of varve/client, with the calls of a database over the network.
+
+import { warnOfIgnored, warnOfIgnoredBounds } from '../../lib/internal/base.ts'
 import {
   type BoundKey,
   type Coder,
@@ -8,7 +10,8 @@ import {
   List,
   MemberSet,
   SortedSet,
-  Stream
+  Stream,
+  type TypedHash
 } from '../../lib/internal/client.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestArgument } from '../protocol/resp-requests.ts'
@@ -23,6 +26,17 @@ import {
   statusOf
 } from './answers.ts'
 import type { CallOptions } from './call.ts'
+import {
+  batchOptions,
+  type CallEncodings,
+  clearOptions,
+  type Encodings,
+  encodingsOf,
+  type KeyIn,
+  putOptions,
+  type ValueIn,
+  writeOptions
+} from './call-options.ts'
 import { ChangeFeed, type ChangesOptions, type CollectionChange } from './changes.ts'
 import { type ClearOptions, clear } from './clear.ts'
 import { ClientBackend, coderOf } from './collections.ts'
@@ -40,7 +54,18 @@ import {
   type ValueOf
 } from './encoding.ts'
 import { ClientError, forStrings, invalid } from './errors.ts'
-import { type Condition, conditionOf, type ExpiryOptions, expiryOf, type Operation, wordsOf } from './operations.ts'
+import { incrementExpiring } from './increment.ts'
+import {
+  type Condition,
+  conditionOf,
+  type EncodedOperation,
+  type Expiry,
+  type ExpiryOptions,
+  expiryOf,
+  type Operation,
+  wordsOf,
+  wordsOfBatch
+} from './operations.ts'
 import { type ClientOptions, type Settings, settingsOf } from './options.ts'
 import { entriesIn, type PageEntry } from './pages.ts'
 import { type RangeOptions, rangeOf } from './ranges.ts'
@@ -158,80 +183,116 @@ export class Client<Key = string, Value = string> {
   }
 
   /** Returns the value of a key, or undefined if the key does not exist. */
-  async get(key: Input<Key>, options?: CallOptions): Promise<Value | undefined> {
-    const keyed = this.#key(key)
+  async get<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+    key: Input<KeyIn<K, Key>>,
+    options?: CallOptions & CallEncodings<K, V>
+  ): Promise<ValueIn<V, Value> | undefined> {
+    const keyed = this.#key(key, options)
     try {
-      return this.#value(bytesOrNone(await this.send(['GET', keyed], true, options)))
+      return this.#value(bytesOrNone(await this.send(['GET', keyed], true, options)), options)
     } catch (error) {
       throw forStrings(error, [keyed])
     }
   }
 
   /** Returns the values in the order of the keys, undefined for each key that does not exist. */
-  async getMany(keys: readonly Input<Key>[], options?: CallOptions): Promise<(Value | undefined)[]> {
+  async getMany<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+    keys: readonly Input<KeyIn<K, Key>>[],
+    options?: CallOptions & CallEncodings<K, V>
+  ): Promise<(ValueIn<V, Value> | undefined)[]> {
     if (keys.length === 0) return []
     try {
-      return (await this.#entries(keys, options)).entries.map((entry) => this.#value(entry?.value))
+      return (await this.#entries(keys, options)).entries.map((entry) => this.#value(entry?.value, options))
     } catch (error) {
       if (!(error instanceof ClientError && error.reply === 'NOPERM' && /command/.test(error.message))) throw error
     }
     // For a user who may not run ENTRIES. MGET cannot tell a collection from a missing key.
-    const reply = await this.send(['MGET', ...keys.map((key) => this.#key(key))], true, options)
-    return listOf(reply).map((value) => this.#value(bytesOrNone(value)))
+    const reply = await this.send(['MGET', ...keys.map((key) => this.#key(key, options))], true, options)
+    return listOf(reply).map((value) => this.#value(bytesOrNone(value), options))
   }
 
   /** Returns whether a key exists. */
-  async has(key: Input<Key>, options?: CallOptions): Promise<boolean> {
-    return numberOf(await this.send(['EXISTS', this.#key(key)], true, options)) > 0
+  async has<K extends KeyEncoding = KeyEncoding>(
+    key: Input<KeyIn<K, Key>>,
+    options?: CallOptions & CallEncodings<K>
+  ): Promise<boolean> {
+    return numberOf(await this.send(['EXISTS', this.#key(key, options)], true, options)) > 0
   }
 
   /** Returns for each key whether it exists. */
-  async hasMany(keys: readonly Input<Key>[], options?: CallOptions): Promise<boolean[]> {
+  async hasMany<K extends KeyEncoding = KeyEncoding>(
+    keys: readonly Input<KeyIn<K, Key>>[],
+    options?: CallOptions & CallEncodings<K>
+  ): Promise<boolean[]> {
     return Promise.all(keys.map((key) => this.has(key, options)))
   }
 
   /** Returns the value of a key with its sequence and expiry. */
-  async getEntry(key: Input<Key>, options?: CallOptions): Promise<Entry<Value> | undefined> {
+  async getEntry<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+    key: Input<KeyIn<K, Key>>,
+    options?: CallOptions & CallEncodings<K, V>
+  ): Promise<Entry<ValueIn<V, Value>> | undefined> {
     const [entry] = await this.getEntries([key], options)
     return entry
   }
 
   /** Returns the entries in the order of the keys, undefined for each key that does not exist. */
-  async getEntries(keys: readonly Input<Key>[], options?: CallOptions): Promise<(Entry<Value> | undefined)[]> {
-    return this.#shown(await this.#entries(keys, options))
+  async getEntries<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+    keys: readonly Input<KeyIn<K, Key>>[],
+    options?: CallOptions & CallEncodings<K, V>
+  ): Promise<(Entry<ValueIn<V, Value>> | undefined)[]> {
+    return this.#shown(await this.#entries(keys, options), options)
   }
 
   /**
    * Returns the remaining lifetime in milliseconds: Infinity if the entry does not expire, undefined if it does not
    * exist.
    */
-  async ttl(key: Input<Key>, options?: CallOptions): Promise<number | undefined> {
-    const ms = numberOf(await this.send(['PTTL', this.#key(key)], true, options))
+  async ttl<K extends KeyEncoding = KeyEncoding>(
+    key: Input<KeyIn<K, Key>>,
+    options?: CallOptions & CallEncodings<K>
+  ): Promise<number | undefined> {
+    const ms = numberOf(await this.send(['PTTL', this.#key(key, options)], true, options))
     return ms === -2 ? undefined : ms === -1 ? Number.POSITIVE_INFINITY : ms
   }
 
   /** Stores a value under a key. Resolves when the write is as durable as the server is configured to make it. */
-  async put(key: Input<Key>, value: Input<Value>, options: PutOptions = {}): Promise<void> {
-    if (options.sync === true) return this.batch([{ ...options, type: 'put', key, value }], options)
+  async put<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+    key: Input<KeyIn<K, Key>>,
+    value: Input<ValueIn<V, Value>>,
+    options: PutOptions & CallEncodings<K, V> = {}
+  ): Promise<void> {
+    warnOfIgnored('put of the client', options, putOptions)
+    if (options.sync === true) return void (await this.#write({ ...options, type: 'put', key, value }, options))
     const expiry = expiryOf(options)
     const expiring = expiry === undefined ? [] : [expiry.word, expiry.ms]
-    await this.send(['SET', this.#key(key), this.#bytes(value), ...expiring], false, options)
+    await this.send(['SET', this.#key(key, options), this.#bytes(value, options), ...expiring], false, options)
   }
 
   /** Deletes a key. It is not an error if the key does not exist. */
-  del(key: Input<Key>, options?: WriteOptions): Promise<void> {
-    return this.batch([{ type: 'del', key }], options)
+  async del<K extends KeyEncoding = KeyEncoding>(
+    key: Input<KeyIn<K, Key>>,
+    options?: WriteOptions & CallEncodings<K>
+  ): Promise<void> {
+    warnOfIgnored('del of the client', options, writeOptions)
+    await this.#write({ type: 'del', key }, options)
   }
 
   /** Executes all operations atomically. */
-  async batch(operations: readonly Operation<Key, Value>[], options: WriteOptions = {}): Promise<void> {
+  async batch(operations: readonly EncodedOperation<Key, Value>[], options: WriteOptions = {}): Promise<void> {
     if (!Array.isArray(operations)) throw invalid('batch takes an array of operations.')
-    await this.#apply([], operations, options)
+    warnOfIgnored('batch of the client', options, batchOptions)
+    await this.#apply(wordsOfBatch(operations, this.#settings), options)
   }
 
   /** Deletes all keys of a range in one small write, however many there are. At least one bound is required. */
-  deleteRange(range: RangeOptions<Key>, options?: WriteOptions): Promise<void> {
-    return this.batch([{ type: 'deleteRange', range }], options)
+  async deleteRange<K extends KeyEncoding = KeyEncoding>(
+    range: RangeOptions<KeyIn<K, Key>>,
+    options?: WriteOptions & CallEncodings<K>
+  ): Promise<void> {
+    warnOfIgnored('deleteRange of the client', options, writeOptions)
+    warnOfIgnoredBounds(range)
+    await this.#write({ type: 'deleteRange', range }, options)
   }
 
   /**
@@ -239,27 +300,35 @@ export class Client<Key = string, Value = string> {
    * or the last ones if `reverse` is set. That takes several requests, each with its own time limit, so await it before
    * a call that depends on it.
    */
-  async clear(range: ClearOptions<Key> = {}, options?: WriteOptions): Promise<void> {
-    const { keyEncoding } = this.#settings
+  async clear<K extends KeyEncoding = KeyEncoding>(
+    range: ClearOptions<KeyIn<K, Key>> & CallEncodings<K> = {},
+    options?: WriteOptions & CallEncodings<K>
+  ): Promise<void> {
     const all = { ...range, ...options }
+    warnOfIgnored('clear of the client', all, clearOptions)
+    const { keyEncoding } = this.#encodings(all)
     await clear(this.send, () => this.#router.shards !== undefined, rangeOf(range, keyEncoding), all)
   }
 
   /** Atomically checks the condition and stores the value if it holds. Returns whether the value was stored. */
-  async putIf(
-    key: Input<Key>,
-    value: Input<Value>,
-    condition: Condition<Value>,
-    options: PutOptions = {}
+  async putIf<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+    key: Input<KeyIn<K, Key>>,
+    value: Input<ValueIn<V, Value>>,
+    condition: Condition<ValueIn<V, Value>>,
+    options: PutOptions & CallEncodings<K, V> = {}
   ): Promise<boolean> {
-    const checks = conditionOf(key, condition as Condition<unknown>, this.#settings)
-    return this.#onStrings([key], this.#apply(checks, [{ ...options, type: 'put', key, value }], options))
+    warnOfIgnored('putIf of the client', options, putOptions)
+    return this.#writeIf({ ...options, type: 'put', key, value }, condition, options)
   }
 
   /** Atomically checks the condition and deletes the key if it holds. Returns whether the condition held. */
-  async delIf(key: Input<Key>, condition: Condition<Value>, options: WriteOptions = {}): Promise<boolean> {
-    const checks = conditionOf(key, condition as Condition<unknown>, this.#settings)
-    return this.#onStrings([key], this.#apply(checks, [{ type: 'del', key }], options))
+  async delIf<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+    key: Input<KeyIn<K, Key>>,
+    condition: Condition<ValueIn<V, Value>>,
+    options: WriteOptions & CallEncodings<K, V> = {}
+  ): Promise<boolean> {
+    warnOfIgnored('delIf of the client', options, writeOptions)
+    return this.#writeIf({ type: 'del', key }, condition, options)
   }
 
   /**
@@ -280,67 +349,103 @@ export class Client<Key = string, Value = string> {
   ): Promise<Result> {
     if (typeof make !== 'function') throw invalid('decide takes an array of keys and a function.')
     const { timeoutMs = this.#settings.timeoutMs } = options
+    warnOfIgnored('decide of the client', options, batchOptions)
+    const keyed = keys.map((key) => this.#key(key))
     const decided = decide(
       { ...this.#deciding, timeoutMs },
-      keys.map((key) => this.#key(key)),
+      keyed,
       (seen) => {
         const { operations = [], result } = make(this.#shown(seen), seen.nowMs)
-        return { words: operations.flatMap((operation) => wordsOf(operation, this.#settings)), result }
+        return { words: wordsOfBatch(operations, this.#settings), result }
       },
       options
     )
-    return this.#onStrings(keys, decided)
+    return this.#onStrings(keyed, decided)
   }
 
   /**
-   * Adds to the integer value of a key, which counts as 0 if it does not exist, and returns the sum. The expiry stays.
+   * Adds to the integer value of a key, which counts as 0 if it does not exist, and returns the sum. `ttl` and
+   * `expiresAt` apply only to a new key: an existing entry keeps its expiry.
    */
-  async increment(key: Input<Key>, by = 1, options?: CallOptions): Promise<number> {
+  async increment<K extends KeyEncoding = KeyEncoding>(
+    key: Input<KeyIn<K, Key>>,
+    by = 1,
+    options: PutOptions & CallEncodings<K> = {}
+  ): Promise<number> {
+    warnOfIgnored('increment of the client', options, putOptions)
     if (!Number.isSafeInteger(by)) throw invalid(`increment takes a whole number, not ${String(by)}.`)
-    return numberOf(await this.#onStrings([key], this.send(['INCRBY', this.#key(key), by], false, options)))
+    const keyed = this.#key(key, options)
+    const expiry = expiryOf(options)
+    if (expiry !== undefined)
+      return this.#onStrings([keyed], incrementExpiring(this.#deciding, keyed, by, expiry, options))
+    const sum = this.#onStrings([keyed], this.send(['INCRBY', keyed, by], false, options))
+    if (options.sync === true)
+      await Promise.all([sum, this.send(['APPLY', 'SYNC'], false, options, Buffer.from(keyed))])
+    return numberOf(await sum)
   }
 
   /** Changes the expiry of an entry but not its value. Returns whether the entry exists. */
-  async touch(key: Input<Key>, options: PutOptions): Promise<boolean> {
+  async touch<K extends KeyEncoding = KeyEncoding>(
+    key: Input<KeyIn<K, Key>>,
+    options: PutOptions & CallEncodings<K>
+  ): Promise<boolean> {
+    warnOfIgnored('touch of the client', options, putOptions)
     if (options?.ttl === undefined && options?.expiresAt === undefined) {
       throw invalid('touch takes { ttl } or { expiresAt }; persist(key) makes an entry stay.')
     }
-    return this.#setExpiry(key, expiryOf(options), options)
+    return this.#setExpiry(this.#key(key, options), expiryOf(options), options)
   }
 
   /** Removes the expiry of an entry. Returns whether the entry exists. */
-  async persist(key: Input<Key>, options: WriteOptions = {}): Promise<boolean> {
-    return this.#setExpiry(key, undefined, options)
+  async persist<K extends KeyEncoding = KeyEncoding>(
+    key: Input<KeyIn<K, Key>>,
+    options: WriteOptions & CallEncodings<K> = {}
+  ): Promise<boolean> {
+    warnOfIgnored('persist of the client', options, writeOptions)
+    return this.#setExpiry(this.#key(key, options), undefined, options)
   }
 
   /**
    * Iterates over the entries of a range in key order. It reads page by page, so this is not one snapshot, but no key
    * appears twice.
    */
-  async *iterator(options: IterationOptions<Key> = {}): AsyncGenerator<[Key, Value], void, undefined> {
-    for await (const [key, value] of this.#range(options, true)) yield [this.#keyOf(key), this.#value(value)]
+  async *iterator<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+    options: IterationOptions<KeyIn<K, Key>> & CallEncodings<K, V> = {}
+  ): AsyncGenerator<[KeyIn<K, Key>, ValueIn<V, Value>], void, undefined> {
+    for await (const [key, value] of this.#range(options, true))
+      yield [this.#keyOf(key, options), this.#value(value, options)]
   }
 
-  async *keys(options: KeysOptions<Key> = {}): AsyncGenerator<Key, void, undefined> {
-    for await (const [key] of this.#range(options, false)) yield this.#keyOf(key)
+  async *keys<K extends KeyEncoding = KeyEncoding>(
+    options: KeysOptions<KeyIn<K, Key>> & CallEncodings<K> = {}
+  ): AsyncGenerator<KeyIn<K, Key>, void, undefined> {
+    for await (const [key] of this.#range(options, false)) yield this.#keyOf(key, options)
   }
 
-  async *values(options: IterationOptions<Key> = {}): AsyncGenerator<Value, void, undefined> {
-    for await (const [, value] of this.#range(options, true)) yield this.#value(value)
+  async *values<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+    options: IterationOptions<KeyIn<K, Key>> & CallEncodings<K, V> = {}
+  ): AsyncGenerator<ValueIn<V, Value>, void, undefined> {
+    for await (const [, value] of this.#range(options, true)) yield this.#value(value, options)
   }
 
   /** Returns the first entry of a range, or undefined. */
-  first(options: FirstOptions<Key> = {}): Promise<[Key, Value] | undefined> {
+  first<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+    options: FirstOptions<KeyIn<K, Key>> & CallEncodings<K, V> = {}
+  ): Promise<[KeyIn<K, Key>, ValueIn<V, Value>] | undefined> {
     return this.#one(options, false)
   }
 
   /** Returns the last entry of a range, or undefined. */
-  last(options: FirstOptions<Key> = {}): Promise<[Key, Value] | undefined> {
+  last<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+    options: FirstOptions<KeyIn<K, Key>> & CallEncodings<K, V> = {}
+  ): Promise<[KeyIn<K, Key>, ValueIn<V, Value>] | undefined> {
     return this.#one(options, true)
   }
 
   /** Returns the number of keys in a range. It reads them all. */
-  async count(options: KeysOptions<Key> = {}): Promise<number> {
+  async count<K extends KeyEncoding = KeyEncoding>(
+    options: KeysOptions<KeyIn<K, Key>> & CallEncodings<K> = {}
+  ): Promise<number> {
     let count = 0
     for await (const _ of this.#range(options, false)) count++
     return count
@@ -351,12 +456,17 @@ export class Client<Key = string, Value = string> {
     key: Input<Key>,
     options?: { readonly fieldEncoding?: F; readonly valueEncoding?: V }
   ): Hash<In<F, string>, In<V, Value>>
+  /** Returns the hash at a key, with a type for each field: `client.hash<User>('user:1', { valueEncoding: 'json' })`. */
+  hash<Fields extends object>(
+    key: Input<Key>,
+    options?: { readonly fieldEncoding?: 'utf8' | 'json'; readonly valueEncoding?: ValueEncoding }
+  ): TypedHash<Fields>
   /** Returns the hash at a key, with explicit types: `client.hash<string, User>('users', { valueEncoding: 'json' })`. */
   hash<Field, ItsValue>(
     key: Input<Key>,
     options?: { readonly fieldEncoding?: ValueEncoding; readonly valueEncoding?: ValueEncoding }
   ): Hash<Field, ItsValue>
-  hash(key: Input<Key>, options: object = {}): Hash<unknown, unknown> {
+  hash(key: Input<Key>, options: object = {}): unknown {
     const place = this.#place(key)
     const fields = coderOf(place, 'hash', options, 'fieldEncoding', 'utf8')
     return new Hash(place, fields, coderOf(place, 'hash', options, 'valueEncoding', this.#settings.valueEncoding))
@@ -486,42 +596,45 @@ export class Client<Key = string, Value = string> {
     }
   }
 
-  async #apply(
-    checks: readonly RequestArgument[],
-    operations: readonly Operation<Key, Value>[],
-    { sync = false, ...options }: WriteOptions
-  ): Promise<boolean> {
-    const words = operations.flatMap((operation) => wordsOf(operation, this.#settings))
-    if (words.length === 0) return true
-    return appliedOf(await this.send(['APPLY', ...(sync ? ['SYNC'] : []), ...checks, ...words], false, options))
+  #write(operation: Operation<unknown, unknown>, options: WriteOptions & CallEncodings = {}): Promise<boolean> {
+    return this.#apply(wordsOf(operation, this.#encodings(options)), options)
   }
 
-  async #setExpiry(key: Input<Key>, expiry: ReturnType<typeof expiryOf>, options: DecideOptions): Promise<boolean> {
+  #writeIf(
+    operation: Operation<unknown, unknown> & { readonly key: unknown },
+    condition: Condition<unknown>,
+    options: WriteOptions & CallEncodings
+  ): Promise<boolean> {
+    const encodings = this.#encodings(options)
+    const words = [...conditionOf(operation.key, condition, encodings), ...wordsOf(operation, encodings)]
+    return this.#onStrings([this.#key(operation.key, options)], this.#apply(words, options))
+  }
+
+  async #apply(words: readonly RequestArgument[], options: WriteOptions): Promise<boolean> {
+    if (words.length === 0) return true
+    return appliedOf(await this.send(['APPLY', ...(options.sync ? ['SYNC'] : []), ...words], false, options))
+  }
+
+  async #setExpiry(keyed: string | Uint8Array, expiry: Expiry | undefined, options: DecideOptions): Promise<boolean> {
     try {
-      return await this.#rewrite(key, expiry, options)
+      return await this.#rewrite(keyed, expiry, options)
     } catch (error) {
       if (!(error instanceof ClientError && error.reply === 'WRONGTYPE')) throw error
     }
     // Only servers that have collections know these words.
-    const keyed = this.#key(key)
     const words = expiry === undefined ? ['PERSIST', keyed] : [`TOUCH${expiry.word}`, keyed, expiry.ms]
-    const { sync = false, ...others } = options
-    return appliedOf(await this.send(['APPLY', ...(sync ? ['SYNC'] : []), 'IFEXISTS', keyed, ...words], false, others))
+    return this.#apply(['IFEXISTS', keyed, ...words], options)
   }
 
   /** Explains the failure of a call for strings if one of its keys holds a collection. */
-  #onStrings<Result>(keys: readonly Input<Key>[], call: Promise<Result>): Promise<Result> {
+  #onStrings<Result>(keys: readonly (string | Uint8Array)[], call: Promise<Result>): Promise<Result> {
     return call.catch((error: unknown) => {
-      throw forStrings(
-        error,
-        keys.map((key) => this.#key(key))
-      )
+      throw forStrings(error, keys)
     })
   }
 
   /** Writes the same string again with another expiry. */
-  #rewrite(key: Input<Key>, expiry: ReturnType<typeof expiryOf>, options: DecideOptions): Promise<boolean> {
-    const keyed = this.#key(key)
+  #rewrite(keyed: string | Uint8Array, expiry: Expiry | undefined, options: DecideOptions): Promise<boolean> {
     const { timeoutMs = this.#settings.timeoutMs } = options
     const words = ({ entries: [entry] }: Entries): readonly RequestArgument[] => {
       if (entry === undefined) return []
@@ -535,26 +648,30 @@ export class Client<Key = string, Value = string> {
     )
   }
 
-  async #entries(keys: readonly Input<Key>[], options?: CallOptions): Promise<Entries> {
-    const request = ['ENTRIES', ...keys.map((key) => this.#key(key))]
-    return entriesOf(await this.#onStrings(keys, this.send(request, true, options)))
+  async #entries(keys: readonly unknown[], options?: CallOptions & CallEncodings): Promise<Entries> {
+    const keyed = keys.map((key) => this.#key(key, options))
+    return entriesOf(await this.#onStrings(keyed, this.send(['ENTRIES', ...keyed], true, options)))
   }
 
-  #shown({ entries }: Entries): (Entry<Value> | undefined)[] {
-    return entries.map((entry) => entry && { ...entry, value: this.#value(entry.value) })
+  #shown<Found>({ entries }: Entries, options?: CallEncodings): (Entry<Found> | undefined)[] {
+    return entries.map((entry) => entry && { ...entry, value: this.#value(entry.value, options) })
   }
 
-  async #one(options: FirstOptions<Key>, reverse: boolean): Promise<[Key, Value] | undefined> {
-    for await (const entry of this.iterator({ ...options, reverse, limit: 1 })) return entry
+  async #one<ItsKey, ItsValue>(
+    options: FirstOptions<unknown> & CallEncodings,
+    reverse: boolean
+  ): Promise<[ItsKey, ItsValue] | undefined> {
+    for await (const [key, value] of this.#range({ ...options, reverse, limit: 1 }, true))
+      return [this.#keyOf(key, options), this.#value(value, options)]
     return undefined
   }
 
-  #range(options: KeysOptions<Key>, values: boolean): AsyncGenerator<PageEntry, void, undefined> {
+  #range(options: KeysOptions<unknown> & CallEncodings, values: boolean): AsyncGenerator<PageEntry, void, undefined> {
     const { reverse = false, limit = -1, collections = false, timeoutMs, signal } = options
     if (collections && values)
       throw invalid('A collection has no value, so only keys() and count() take the option collections.')
     const call = { ...(timeoutMs === undefined ? {} : { timeoutMs }), ...(signal === undefined ? {} : { signal }) }
-    const range = rangeOf(options, this.#settings.keyEncoding)
+    const range = rangeOf(options, this.#encodings(options).keyEncoding)
     return entriesIn(this.send, range, limit < 0 ? Number.MAX_SAFE_INTEGER : limit, {
       ...call,
       reverse,
@@ -563,24 +680,27 @@ export class Client<Key = string, Value = string> {
     })
   }
 
-  #key(key: Input<Key>): string | Uint8Array {
-    return encodeKey(this.#settings.keyEncoding, key)
+  #encodings(options: CallEncodings | undefined): Encodings {
+    return encodingsOf(options, this.#settings)
+  }
+
+  #key(key: unknown, options?: CallEncodings): string | Uint8Array {
+    return encodeKey(this.#encodings(options).keyEncoding, key)
   }
 
   #place(key: Input<Key>): BoundKey {
     return this.#collections.placeOf(keyBytes(this.#settings.keyEncoding, key))
   }
 
-  #bytes(value: Input<Value>): string | Uint8Array {
-    return encodeValue(this.#settings.valueEncoding, value)
+  #bytes(value: unknown, options: CallEncodings): string | Uint8Array {
+    return encodeValue(this.#encodings(options).valueEncoding, value)
   }
 
-  #keyOf(bytes: Buffer): Key {
-    return decodeKey(this.#settings.keyEncoding, bytes) as Key
+  #keyOf<Found>(bytes: Buffer, options: CallEncodings): Found {
+    return decodeKey(this.#encodings(options).keyEncoding, bytes) as Found
   }
 
-  #value<Bytes extends Buffer | undefined>(bytes: Bytes): Bytes extends undefined ? undefined : Value {
-    const value = bytes === undefined ? undefined : decodeValue(this.#settings.valueEncoding, bytes)
-    return value as Bytes extends undefined ? undefined : Value
+  #value<Found>(bytes: Buffer | undefined, options: CallEncodings | undefined): Found {
+    return (bytes && decodeValue(this.#encodings(options).valueEncoding, bytes)) as Found
   }
 }

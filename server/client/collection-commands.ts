@@ -12,9 +12,8 @@ type Commands = { readonly [Name in keyof Answers]: (request: CollectionRequest)
 /** The commands that any member of a cluster can answer. */
 export const collectionReads: readonly string[] =
   `TYPE HLEN HMGET HEXISTS HRANDFIELD HSCAN LLEN LPOS LRANGE SCARD SMISMEMBER SMEMBERS SRANDMEMBER SSCAN SUNION
-   SINTER SDIFF ZCARD ZMSCORE ZRANK ZREVRANK ZRANGE ZCOUNT ZLEXCOUNT ZRANDMEMBER XLEN XRANGE XREVRANGE XREAD`.split(
-    /\s+/
-  )
+   SINTER SDIFF ZCARD ZMSCORE ZRANK ZREVRANK ZRANGE ZCOUNT ZLEXCOUNT ZRANDMEMBER XLEN XRANGE XREVRANGE XREAD
+   ZUNION ZINTER ZDIFF`.split(/\s+/)
 
 const sizeCommands = { hash: 'HLEN', list: 'LLEN', set: 'SCARD', sortedSet: 'ZCARD', stream: 'XLEN' } as const
 const rangeWords = { rank: 'BYRANK', score: 'BYSCORE', member: 'BYLEX' } as const
@@ -91,6 +90,14 @@ function add(request: CollectionRequest): Command<number> {
   return [withItems('ZADD', { ...request, items: scoresFirst }, ...options), numberOf]
 }
 
+function combined(name: 'UNION' | 'INTER' | 'DIFF', request: CollectionRequest): Command<Elements> {
+  const { type, keys, items, flags } = request
+  if (type === 'set') return elements(request, [`S${name}`, ...keys])
+  const weights = items.length === 0 ? [] : ['WEIGHTS', ...keys.map((_, i) => toArgument(items.at(i)))]
+  const aggregate = flags.aggregate === undefined ? [] : ['AGGREGATE', flags.aggregate]
+  return elements(request, [`Z${name}`, keys.length, ...keys, ...weights, ...aggregate, 'WITHSCORES'])
+}
+
 const nothing = (): undefined => undefined
 const sideOf = (isLast = false): string => (isLast ? 'RIGHT' : 'LEFT')
 
@@ -146,9 +153,9 @@ const commands: Commands = {
     const [name, word] = type === 'hash' ? ['HRANDFIELD', 'WITHVALUES'] : ['ZRANDMEMBER', 'WITHSCORES']
     return elements(request, [name, keys[0], count, word])
   },
-  union: (request) => elements(request, ['SUNION', ...request.keys]),
-  intersection: (request) => elements(request, ['SINTER', ...request.keys]),
-  difference: (request) => elements(request, ['SDIFF', ...request.keys]),
+  union: (request) => combined('UNION', request),
+  intersection: (request) => combined('INTER', request),
+  difference: (request) => combined('DIFF', request),
   clear: ({ keys }) => [['DEL', keys[0]], nothing],
   add,
   delete: (request) => [

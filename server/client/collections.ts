@@ -20,6 +20,7 @@ import type {
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestArgument } from '../protocol/resp-requests.ts'
 import { listOf } from './answers.ts'
+import { encodingNames } from './call-options.ts'
 import { commandOf, elementsOf, waitingCommandOf } from './collection-commands.ts'
 import { decodeValue, encodeValue, type ValueEncoding } from './encoding.ts'
 import { ClientError, invalid } from './errors.ts'
@@ -36,7 +37,6 @@ type Send = (
 const pageElements = 256
 /** So many elements are decoded in about a millisecond. */
 const sliceElements = 2_000
-const encodings: readonly unknown[] = ['utf8', 'json', 'buffer']
 
 /** @internal */
 export class ClientBackend implements Backend {
@@ -219,6 +219,7 @@ export function coderOf(
   if (typeof options !== 'object' || options === null || Object.keys(options).some((given) => !names.includes(given)))
     throw invalid(`${call} takes a key and the options ${names.join(', ')}. put(key, value) stores a value.`)
   const encoding = (options as Record<string, ValueEncoding>)[name] ?? otherwise
+  const encodings = encodingNames.valueEncoding
   if (!encodings.includes(encoding)) throw invalid(`${name} must be one of '${encodings.join("', '")}'.`)
   return {
     encode: (value) => atKey(key, () => Buffer.from(encodeValue(encoding, value))),

@@ -38,6 +38,7 @@ export type {
   ScoredMember,
   SortedSet,
   SortedSetAddOptions,
+  SortedSetCombineOptions,
   SortedSetRange,
   SortedSetSelection,
   Stream,
@@ -47,13 +48,15 @@ export type {
   StreamPosition,
   StreamRange,
   StreamReadOptions,
-  StreamTrim
+  StreamTrim,
+  TypedHash
 } from '../../lib/internal/client.ts'
 export type { Push, ReplyValue } from '../protocol/resp-replies.ts'
 export { ReplyError } from '../protocol/resp-replies.ts'
 export type { RequestArgument as RequestPart } from '../protocol/resp-requests.ts'
 export type { ServerStatus } from './answers.ts'
 export type { CallOptions } from './call.ts'
+export type { CallEncodings } from './call-options.ts'
 export type { Change, ChangeFeed, ChangesOptions, CollectionChange } from './changes.ts'
 export type { ClearOptions } from './clear.ts'
 export {

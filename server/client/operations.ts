@@ -1,7 +1,18 @@
 // The types of operations and conditions, and their encoding as arguments of APPLY.
+
+import { warnOfIgnoredIn } from '../../lib/internal/base.ts'
 import type { RequestArgument } from '../protocol/resp-requests.ts'
 import { ifWithEpoch } from '../protocol/shard-scopes.ts'
-import { encodeKey, encodeValue, type Input, type KeyEncoding, type ValueEncoding } from './encoding.ts'
+import { type CallEncodings, type Encodings, encodingsOf, operationOptions } from './call-options.ts'
+import {
+  encodeKey,
+  encodeValue,
+  type Input,
+  type KeyEncoding,
+  type KeyOf,
+  type ValueEncoding,
+  type ValueOf
+} from './encoding.ts'
 import { invalid } from './errors.ts'
 import { boundsOf, type RangeOptions, rangeOfSome } from './ranges.ts'
 
@@ -23,11 +34,30 @@ export type Condition<Value> =
   | { readonly sequence: number; readonly epoch?: number | undefined }
   | { readonly value: Input<Value> }
 
+type WithValueEncoding<Key, Value> =
+  | Operation<Key, Value>
+  | { [V in ValueEncoding]: Operation<Key, ValueOf<V>> & { readonly valueEncoding: V } }[ValueEncoding]
+
+/** An operation that may name its own encodings. */
+export type EncodedOperation<Key, Value> =
+  | WithValueEncoding<Key, Value>
+  | { [K in KeyEncoding]: WithValueEncoding<KeyOf<K>, Value> & { readonly keyEncoding: K } }[KeyEncoding]
+
 /** @internal */
-export interface Encodings {
-  readonly keyEncoding: KeyEncoding
-  readonly valueEncoding: ValueEncoding
+export interface Expiry {
+  readonly word: 'PX' | 'PXAT'
+  readonly ms: number
 }
+
+/** `wordsOf` for the operations that a program has passed. @internal */
+export const wordsOfBatch = (
+  operations: readonly (Operation<unknown, unknown> & CallEncodings)[],
+  encodings: Encodings
+): RequestArgument[] =>
+  operations.flatMap((operation) => {
+    warnOfIgnoredIn(operation, operationOptions)
+    return wordsOf(operation, encodingsOf(operation, encodings))
+  })
 
 /** @internal */
 export function wordsOf(operation: Operation<unknown, unknown>, encodings: Encodings): RequestArgument[] {
@@ -69,7 +99,7 @@ export function conditionOf(key: unknown, condition: Condition<unknown>, encodin
  * The expiry as an option of SET and APPLY; undefined if the entry does not expire.
  * @internal
  */
-export function expiryOf({ ttl, expiresAt }: ExpiryOptions): { word: 'PX' | 'PXAT'; ms: number } | undefined {
+export function expiryOf({ ttl, expiresAt }: ExpiryOptions): Expiry | undefined {
   if (ttl !== undefined && expiresAt !== undefined) throw invalid('Give either ttl or expiresAt, not both.')
   if (expiresAt !== undefined) {
     const ms = Math.floor(expiresAt instanceof Date ? expiresAt.getTime() : expiresAt)

@@ -2,6 +2,7 @@
 import type { ConnectionOptions } from 'node:tls'
 import { timerMsMax } from '../../lib/internal/base.ts'
 import { bareHost, socketPathFault } from '../net/addresses.ts'
+import { encodingNames } from './call-options.ts'
 import type { KeyEncoding, ValueEncoding } from './encoding.ts'
 import { type ShardPlace, type Target, targetsOf } from './endpoints.ts'
 import { type Environment, realEnvironment } from './environment.ts'
@@ -154,8 +155,8 @@ export function settingsOf(options: ClientOptions<KeyEncoding, ValueEncoding>): 
 
 /** @internal */
 export function checkEncodings(keyEncoding: KeyEncoding, valueEncoding: ValueEncoding): void {
-  if (!['utf8', 'buffer'].includes(keyEncoding)) throw invalid("keyEncoding must be 'utf8' or 'buffer'.")
-  if (!['utf8', 'json', 'buffer'].includes(valueEncoding)) {
+  if (!encodingNames.keyEncoding.includes(keyEncoding)) throw invalid("keyEncoding must be 'utf8' or 'buffer'.")
+  if (!encodingNames.valueEncoding.includes(valueEncoding)) {
     throw invalid("valueEncoding must be 'utf8', 'json' or 'buffer'.")
   }
 }

@@ -139,7 +139,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/commands/sessions': forCommands,
   'server/commands/pubsub': forCommands,
   'server/commands/cluster': forCommands,
-  'server/commands/transactions': [...forCommands, ...commands('keys')],
+  'server/commands/transactions': [...forCommands, ...commands('keys strings')],
   'server/commands/scripting': [...forCommands, ...server('lua'), ...commands('keys')],
   'server/commands/server': [...forCommands, ...server('backup config'), ...commands('cluster')],
   'server/commands/connection': [...forCommands, ...commands('pubsub server')],

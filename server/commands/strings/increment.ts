@@ -11,7 +11,7 @@ import { bytesOfNumber, isInt64, smallNumberOf, wholeNumberOf } from '../base/nu
 
 const overflow = errorReply('increment or decrement would overflow')
 
-function add(db: Keyspace, key: Buffer, by: number | bigint): Reply {
+export function add(db: Keyspace, key: Buffer, by: number | bigint): Reply {
   const entry = db.get(key)
   const before = entry === undefined ? 0 : (smallNumberOf(entry.value) ?? wholeNumberOf(entry.value))
   if (before === undefined) return notANumber

@@ -5,6 +5,7 @@
 //                { IF key sequence | IFVALUE key value | IFEXISTS key }
 //                { PUT key value | PUTPX key value ms | PUTPXAT key value time | DEL key | DELRANGE from to |
 //                  TOUCHPX key ms | TOUCHPXAT key time | PERSIST key }
+//   APPLY [SYNC] { check } ( INCRBYPX key n ms | INCRBYPXAT key n time )
 //
 //   APPLY IF stock 17 PUT stock 4 PUT sold 9   →  +OK, or nil if the entry of `stock` does not have sequence 17
 //
@@ -14,17 +15,19 @@
 // 4. With SYNC the reply comes after the writes are on disk.
 // 5. Each shard has its own sequences, so there a sequence above 0 needs the EPOCH that ENTRIES has returned with it.
 // 6. A shard that lacks some slots takes DELRANGE only with WITHSLOTS. The reply is then the slots that it owns.
+// 7. INCRBYPX and INCRBYPXAT reply like INCRBY, and set the expiry only if they create the key.
 
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, missing, ok, type Reply } from '../../protocol/reply.ts'
 import { ifWithEpoch } from '../../protocol/shard-scopes.ts'
 import type { Key, Range, StoreOperation } from '../../store/store.ts'
 import type { Command } from '../base/command.ts'
-import { expireAt, setExpiring } from '../base/expiry.ts'
+import { expireAt, notANumber, setExpiring } from '../base/expiry.ts'
 import type { Keyspace } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
 import { lacksSlots, onlyWith, slotsReply } from '../base/slots.ts'
 import { delrange, rangeOf } from '../keys/range.ts'
+import { add } from '../strings/increment.ts'
 
 type Check =
   | { readonly key: Key; readonly sequence: number | 'any'; readonly value?: undefined }
@@ -35,6 +38,15 @@ type ApplyOperation =
   | StoreOperation
   | { readonly type: 'putFor'; readonly key: Key; readonly value: Buffer; readonly ttlMs: number }
   | { readonly type: 'touch'; readonly key: Key; readonly ttlMs?: number; readonly expiresAt?: number }
+  | Increment
+
+interface Increment {
+  readonly type: 'increment'
+  readonly key: Key
+  readonly by: bigint
+  readonly ms: number
+  readonly isRelative: boolean
+}
 
 interface Parsed {
   readonly sync: boolean
@@ -57,6 +69,8 @@ const argumentsOf: Readonly<Record<string, number>> = {
   TOUCHPX: 2,
   TOUCHPXAT: 2,
   PERSIST: 1,
+  INCRBYPX: 3,
+  INCRBYPXAT: 3,
   EPOCH: 1,
   WITHSLOTS: 0
 }
@@ -81,12 +95,19 @@ export const apply: Command = {
   keyFlagsIn: (args) => {
     const parsed = parse(args)
     const checks = 'kind' in parsed ? [] : parsed.checks
-    return [...checks.map(({ value }) => (value === undefined ? 'RO' : 'RO access')), 'OW update']
+    const isIncrement = !('kind' in parsed) && parsed.operations[0]?.type === 'increment'
+    return [
+      ...checks.map(({ value }) => (value === undefined ? 'RO' : 'RO access')),
+      isIncrement ? 'RW access update' : 'OW update'
+    ]
   },
   partIn: (args) => (apply.rangesIn?.(args).length === 0 ? undefined : delrange),
   addsData: (args) => {
     const parsed = parse(args)
-    return !('kind' in parsed) && parsed.operations.some(({ type }) => type === 'put' || type === 'putFor')
+    return (
+      !('kind' in parsed) &&
+      parsed.operations.some(({ type }) => type === 'put' || type === 'putFor' || type === 'increment')
+    )
   },
   *obstaclesIn(args) {
     const parsed = parse(args)
@@ -101,7 +122,8 @@ export const apply: Command = {
   usage:
     '[SYNC] [EPOCH epoch] [WITHSLOTS] [IF key sequence | IFVALUE key value | IFEXISTS key ...] ' +
     '[PUT key value | PUTPX key value milliseconds | PUTPXAT key value time | DEL key | DELRANGE from to | ' +
-    'TOUCHPX key milliseconds | TOUCHPXAT key time | PERSIST key ...]',
+    'TOUCHPX key milliseconds | TOUCHPXAT key time | ' +
+    'INCRBYPX key increment milliseconds | INCRBYPXAT key increment time | PERSIST key ...]',
   needsSync: (args) => {
     const parsed = parse(args)
     return !('kind' in parsed) && parsed.sync
@@ -115,6 +137,7 @@ export const apply: Command = {
     if (!parsed.checks.every((check) => holds(check, db))) return missing
     for (const operation of parsed.operations) {
       if (db.isSliceOver) yield
+      if (operation.type === 'increment') return increment(operation, db)
       perform(operation, db)
     }
     return parsed.withSlots ? slotsReply(ownership) : ok
@@ -137,7 +160,15 @@ function holds(check: Check, db: Keyspace): boolean {
   return check.sequence === 'any' ? entry !== undefined : (entry?.sequence ?? 0) === check.sequence
 }
 
-function perform(operation: ApplyOperation, db: Keyspace): void {
+function increment({ key, by, ms, isRelative }: Increment, db: Keyspace): Reply {
+  const isNew = db.get(key) === undefined
+  const reply = add(db, key as Buffer, by)
+  const created = isNew ? db.get(key) : undefined
+  if (created !== undefined) expireAt(db, key, created, isRelative ? db.nowMs + ms : ms)
+  return reply
+}
+
+function perform(operation: Exclude<ApplyOperation, Increment>, db: Keyspace): void {
   if (operation.type === 'del') db.del(operation.key)
   else if (operation.type === 'deleteRange') db.deleteRange(operation.range)
   else if (operation.type === 'touch') {
@@ -179,6 +210,8 @@ function parse(args: Arguments): Parsed | Reply {
       operations.push(operation)
     }
   }
+  if (operations.length > 1 && operations.some(({ type }) => type === 'increment'))
+    return errorReply('an increment must be the only write of APPLY')
   return { sync, epoch, withSlots, checks, operations }
 }
 
@@ -199,6 +232,10 @@ function operationOf(word: string, operands: Arguments): ApplyOperation | Reply 
   if (word === 'PUT') return { type: 'put', key, value }
   const ms = numberOf(argument(operands, operands.length - 1), 1)
   if (ms === undefined) return errorReply("invalid expire time in 'apply' command")
+  if (word.startsWith('INCRBY')) {
+    const by = wholeNumberOf(value)
+    return by === undefined ? notANumber : { type: 'increment', key, by, ms, isRelative: word === 'INCRBYPX' }
+  }
   if (word.startsWith('TOUCH')) return { type: 'touch', key, [word === 'TOUCHPX' ? 'ttlMs' : 'expiresAt']: ms }
   return word === 'PUTPX' ? { type: 'putFor', key, value, ttlMs: ms } : { type: 'put', key, value, expiresAt: ms }
 }

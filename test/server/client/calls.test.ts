@@ -1,7 +1,7 @@
 // Tests every call of the client with a server over a real database.
 
 import { join } from 'node:path'
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, expectTypeOf, test } from 'vitest'
 import { Client, ClientError, type ClientOptions, clientErrorCodes, ReplyError } from '../../../server/client/index.ts'
 import { Server } from '../../../server/server.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
@@ -295,4 +295,32 @@ test('the manual documents every error code', () => {
   const page = pageAt('docs/server/client.md').replace(/\s+/g, ' ')
   for (const [code, sentence] of Object.entries(clientErrorCodes)) expect(page).toContain(`| \`${code}\` | ${sentence}`)
   expect(new ClientError('BUSY', 'x').name).toBe('ClientError')
+})
+
+test('the expiry of an increment applies only to a new key', async () => {
+  const expiresAt = 4e12
+  const calls = [
+    client.increment('n', 2, { expiresAt, sync: true }),
+    client.increment('n', 3, { ttl: 1 }),
+    client.getEntry('n')
+  ]
+  expect(await Promise.all(calls)).toMatchObject([2, 5, { value: '5', expiresAt }])
+  await client.increment('lasting', 1, { sync: true })
+  expect([await client.increment('lasting', 1, { ttl: 1 }), await client.ttl('lasting')]).toEqual([2, Infinity])
+  await client.increment('limited', 1, { ttl: 1e9 })
+  expect(await client.ttl('limited')).toBeLessThanOrEqual(1e9)
+  await Promise.all([client.put('text', 'x'), client.list('list').push('x')])
+  const refused = ['text', 'list'].map((key) => codeOf(client.increment(key, 1, { ttl: 1 })))
+  expect(await Promise.all(refused)).toEqual(['REFUSED', 'WRONG_TYPE'])
+  await expect(client.call(['APPLY', 'INCRBYPX', 'n', 1, 1, 'DEL', 'text'])).rejects.toThrow('only write')
+})
+
+test('types follow from the encodings of a call, and from the fields of a hash', async () => {
+  const key = Buffer.of(255)
+  await client.batch([{ type: 'put', key, value: [1], keyEncoding: 'buffer', valueEncoding: 'json' }])
+  const value = await client.get(key, { keyEncoding: 'buffer', valueEncoding: 'buffer' })
+  expect(value).toEqual(Buffer.from('[1]'))
+  expectTypeOf(value).toEqualTypeOf<Buffer | undefined>()
+  const user = client.hash<{ name: string; visits: number }>('user', { valueEncoding: 'json' })
+  expectTypeOf(await user.get('visits')).toEqualTypeOf<number | undefined>()
 })

@@ -172,3 +172,17 @@ test('a silent server gives the first write the same code as later ones', async 
   server.answer = () => undefined
   expect(await codeOf(client.put('k', 'v', { timeoutMs: 20 }))).toBe('OUTCOME_UNKNOWN')
 })
+
+test('an increment with an expiry is a conditional write on a server that lacks INCRBYPX', async () => {
+  const writes: string[] = []
+  const server = await FakeServer.listen(({ words }) => {
+    if (words[0] === 'HELLO') return '%1\r\n+proto\r\n:3\r\n'
+    if (words[1] === 'INCRBYPX') return '-ERR APPLY knows no INCRBYPX, there are SYNC IF\r\n'
+    if (words[0] === 'ENTRIES') return `*2\r\n:1\r\n${writes.length === 0 ? '_' : '*3\r\n$1\r\n5\r\n:7\r\n:99'}\r\n`
+    return words[0] === 'APPLY' && writes.push(words.slice(2).join(' ')) === 1 ? '_\r\n' : '+OK\r\n'
+  })
+  atEnd(() => server.close())
+  await using client = await Client.connect({ port: server.port, exactlyOnce: false })
+  expect(await client.increment('n', 1, { ttl: 50 })).toBe(6)
+  expect(writes).toEqual(['n 0 PUTPX n 1 50', 'n 7 PUTPXAT n 6 99'])
+})

@@ -301,6 +301,7 @@ test('the library reads it as a value, also at a snapshot and after a compaction
   await expect(db.hash('k').get('f')).rejects.toThrow('holds a string')
   const seen = await db.transaction(async (tx) => {
     tx.put('b', '3')
+    await tx.touch('k', { ttl: 1e9 })
     return [await tx.get('k'), await tx.values().all()]
   })
   expectSame(seen, [later, ['1', '3', later, '2']])

@@ -232,8 +232,28 @@ async function order(db: Host, size: number, host: string): Promise<void> {
   expect(await Promise.all([...calls, db.has('k'), list.size()])).toEqual([...expected, true, size - 1])
 }
 
+async function combinations(db: Host, size: number): Promise<void> {
+  const [large, small, plain] = [db.sortedSet('z'), db.sortedSet('other'), db.set('words')]
+  const scored = names(size).map((name, i): [string, number] => [name, i])
+  await Promise.all([
+    large.addMany(scored),
+    small.add('m0001', 1000),
+    small.add('x', -1),
+    plain.add('m0002'),
+    db.put('k', 'v')
+  ])
+  expect(await large.union(small)).toEqual([['x', -1], ...scored.toSpliced(1, 1), ['m0001', 1001]])
+  expect(await large.intersection(small, { weights: [3, 0.5] })).toEqual([['m0001', 503]])
+  expect(await small.intersection([large, small], { aggregate: 'min' })).toEqual([['m0001', 1]])
+  expect(await large.intersection(plain, { weights: [1, Infinity], aggregate: 'max' })).toEqual([['m0002', Infinity]])
+  expect(await large.intersection(db.sortedSet('missing'))).toEqual([])
+  expect(await large.difference([small, plain])).toEqual(scored.toSpliced(1, 2))
+  await expect(large.union(small, { weights: [1] })).rejects.toThrow('2 numbers as weights')
+  await expect(large.union(db.sortedSet('k'))).rejects.toMatchObject({ code: expect.stringContaining('WRONG_TYPE') })
+}
+
 describe.each(Object.entries(hosts))('%s', (host, use) => {
-  for (const check of [hashes, lists, sets, sortedSets, order]) {
+  for (const check of [hashes, lists, sets, sortedSets, combinations, order]) {
     test(`${check.name}, packed and large`, () =>
       use(async (db) => {
         for (const size of [8, 600]) {

@@ -332,3 +332,17 @@ test('a client without TLS stays without it while the members accept both', asyn
   const site = await ServedShards.start({ a: 1 }, () => ({ tls: { cert, key, ca, mode: 'prefer' } }))
   expect(await (await connect(site.member('a'))).increment('n')).toBe(1)
 })
+
+test('counters with an expiry and unions of sorted sets follow their slot', async () => {
+  const site = await ServedShards.start({ a: 1, b: 1 })
+  const client = await connect(site.member('a'))
+  const [one, other] = [client.sortedSet('{b}one'), client.sortedSet('{b}other')]
+  await Promise.all([one.add('m', 1), other.add('m', 2)])
+  let count = 0
+  await during(site.move('a', 'b', low), async () => {
+    expect(await client.increment('{b}n', 1, { expiresAt: 4e12 + count })).toBe(++count)
+    expect(await one.union(other)).toEqual([['m', 3]])
+  })
+  expect(await client.getEntry('{b}n')).toMatchObject({ expiresAt: 4e12 })
+  await expect(one.intersection(client.sortedSet('{a}'))).rejects.toMatchObject({ reply: 'CROSSSLOT' })
+})
