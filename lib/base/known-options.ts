@@ -29,7 +29,7 @@ export function warnOfOption(call: string, option: string, rest: () => string): 
   const options = warned.get(call) ?? new Set()
   if (options.has(option) || options.size === warningsPerCallMax) return
   warned.set(call, options.add(option))
-  process.emitWarning(`varve: ${call} ignores ${rest()}.`, { code: 'VARVE_IGNORED_OPTION' })
+  process.emitWarning(`varve: ${call} ignores ${rest()}.`, 'IgnoredOptionWarning')
 }
 
 function warnOfName(call: string, name: string, names: readonly string[]): void {
