@@ -146,10 +146,6 @@ export class DeclaredIndexes implements Declarations {
     this.#lastTasks.set(key, claim)
     try {
       await this.#process.ask(task)
-    } catch (error) {
-      // A silent owner may not have got the task. If it continues, it reads this notice before any later write.
-      if ((error as VarveError).code === 'VARVE_OWNER_TIMEOUT') this.#announce(claim)
-      throw error
     } finally {
       this.#claims.set(key, claim)
       if (this.#lastTasks.get(key) === claim) this.#lastTasks.delete(key)

@@ -93,8 +93,8 @@ export const mixedMutants: readonly MixedMutant[] = [
     'trusts the source text of an index function',
     [scan, 'a transaction is serializable'],
     'lib/indexes/indexed-space.ts',
-    'if (!agreesWithIndex(live,',
-    'if (false && !agreesWithIndex(live,'
+    'if (!agreesWithIndex(live, hasMark',
+    'if (false && !agreesWithIndex(live, hasMark'
   ),
   mutant(
     'does not maintain indexes by field after an open',
