@@ -1,6 +1,7 @@
 import { availableParallelism } from 'node:os'
 import { dirname, relative, resolve } from 'node:path'
 import { defineConfig, type Plugin } from 'vitest/config'
+import { SlowFilesFirst } from './test/support/sequencer.ts'
 
 const root = import.meta.dirname
 const isLong = Boolean(process.env['VARVE_LONG'])
@@ -52,7 +53,7 @@ export default defineConfig({
       project('tidy', [tidy])
     ],
     pool: 'forks',
-    sequence: { setupFiles: 'list' },
+    sequence: { setupFiles: 'list', sequencer: SlowFilesFirst },
     maxWorkers: isLong ? 1 : availableParallelism(),
     testTimeout: hangMs,
     hookTimeout: hangMs,
