@@ -1,5 +1,5 @@
 // Temporary directories of tests.
-import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, realpathSync, rmSync, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { atEndOfFile } from './cleanup.ts'
@@ -31,3 +31,17 @@ export function temporaryDirectory(parent = systemDirectory): TemporaryDirectory
 
 /** The path of a new temporary directory that stays until the end of the file. */
 export const scratch = (): string => temporaryDirectory().path
+
+const memoryDirectory = '/dev/shm'
+/** Containers often have only 64 MiB there. */
+const memoryBytesMin = 4 * 2 ** 30
+
+/**
+ * Like `scratch`, but in memory where Linux has room. It is for tests that create and delete many databases, and whose
+ * subject is not the disk: they would spend most of their time waiting for syncs.
+ */
+export function scratchInMemory(): string {
+  if (!existsSync(memoryDirectory)) return scratch()
+  const { bavail, bsize } = statfsSync(memoryDirectory)
+  return bavail * bsize < memoryBytesMin ? scratch() : temporaryDirectory(realpathSync(memoryDirectory)).path
+}

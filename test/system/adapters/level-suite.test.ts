@@ -1,11 +1,15 @@
 // varve/level under the test suite of abstract-level, which runs in a process of its own.
 import { expect, test } from 'vitest'
 import { campaign } from '../../support/campaign.ts'
-import { scratch } from '../../support/directory.ts'
+import { scratchInMemory } from '../../support/directory.ts'
 import { runNode } from '../../support/varve.ts'
 
 async function passedAssertions(...args: string[]): Promise<number> {
-  const { code, stdout, stderr } = await runNode(['test/system/adapters/support/level-suite.cjs', scratch(), ...args])
+  const { code, stdout, stderr } = await runNode([
+    'test/system/adapters/support/level-suite.cjs',
+    scratchInMemory(),
+    ...args
+  ])
   expect({ code, stderr, failed: stdout.match(/^not ok.*(\n {2}.*)*/gm) }).toEqual({
     code: 0,
     stderr: '',

@@ -4,8 +4,8 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { campaign, report } from '../../support/campaign.ts'
-import { temporaryDirectory } from '../../support/directory.ts'
+import { campaign, isLong, report } from '../../support/campaign.ts'
+import { scratch, scratchInMemory } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { runNode } from '../../support/varve.ts'
 
@@ -26,8 +26,7 @@ interface Held {
 test.runIf(skipUnless('open and close', existsSync('/proc/self/task'), 'needs /proc'))(
   `${cycles} databases opened and closed leave nothing behind`,
   async () => {
-    using directory = temporaryDirectory()
-    const path = join(directory.path, 'data')
+    const path = join(isLong ? scratch() : scratchInMemory(), 'data')
     const { code, stdout, stderr } = await runNode(['--expose-gc', program, path, String(cycles), String(cycles / 10)])
     expect([code, stderr]).toEqual([0, ''])
     const lines = stdout

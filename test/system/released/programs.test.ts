@@ -2,6 +2,7 @@
 // manuals of that time, and the directories of its format. Each program prints a line for each check.
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
+import { scratchInMemory } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { root, runNode } from '../../support/varve.ts'
 import { absent, hasReleased, namesIn, released } from './support/releases.ts'
@@ -24,7 +25,12 @@ const programMs = 600_000
 
 describe.runIf(skipUnless('released API', hasReleased, absent))('programs of earlier releases', () => {
   test.each(commands)('%s', { timeout: programMs + 10_000 }, async (command) => {
-    const env = { VARVE_DIR: root, KV_MODULE: join(root, 'dist', 'lib', 'index.js'), PROGRAM_MS: String(programMs) }
+    const env = {
+      VARVE_DIR: root,
+      KV_MODULE: join(root, 'dist', 'lib', 'index.js'),
+      PROGRAM_MS: String(programMs),
+      TMPDIR: scratchInMemory()
+    }
     const { code, stdout, stderr } = await runNode(command.split(' '), { env, cwd: released })
     expect(stdout.split('\n').filter((line) => line.startsWith('BROKEN'))).toEqual([])
     expect([code, stderr]).toEqual([0, ''])
