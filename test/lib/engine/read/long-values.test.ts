@@ -1,6 +1,7 @@
 // Iterators over values of all lengths: each value is complete, long values have memory of their own, and the event
 // loop is not blocked.
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { timers } from '../../../../lib/base/timers.ts'
 import { open } from '../../../../lib/index.ts'
 import { campaign, seedOf } from '../../../support/campaign.ts'
 import { scratch } from '../../../support/directory.ts'
@@ -77,11 +78,12 @@ test('a scan of long values lets the event loop go on', async () => {
     if (goesOn) setImmediate(turn)
   }
   setImmediate(turn)
-  const before = turns
+  // The scan pauses by the clock, which must not depend on the machine.
+  let nowMs = timers.monotonicMs()
+  using _ = vi.spyOn(timers, 'monotonicMs').mockImplementation(() => (nowMs += 0.2))
   expect(await db.iterator().all()).toHaveLength(count)
   goesOn = false
-  // Copying 64 MB takes at least ten milliseconds, and the event loop is blocked for about one millisecond at a time.
-  expect(turns - before).toBeGreaterThan(3)
+  expect(turns).toBeGreaterThan(3)
 })
 
 test.each(['utf8', 'json'] as const)('getMany looks a long value in %s up once', async (valueEncoding) => {
