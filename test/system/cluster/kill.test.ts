@@ -7,7 +7,7 @@ import { RawClient, requestOf } from '../../server/support/raw-client.ts'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { CollectionLoad } from './support/collection-load.ts'
 import { lostOf } from './support/history.ts'
-import { checkRound, gapsOf, judge } from './support/judging.ts'
+import { checkRound, gapsOf, judge, needsRound } from './support/judging.ts'
 import { Load } from './support/load.ts'
 import { ClusterProcesses } from './support/nodes.ts'
 
@@ -21,7 +21,7 @@ test('after the leader is killed, no acknowledged write is lost, and writes resu
   const collections = new CollectionLoad(load, seed)
   const gapsMs: number[] = []
   const startMs = performance.now()
-  for (let i = 0; i < kills; i++) {
+  for (let i = 0; needsRound(i, kills, load); i++) {
     load.begin()
     const hasCollections = i % 2 === 0
     if (hasCollections) await collections.begin()

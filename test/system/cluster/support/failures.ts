@@ -4,7 +4,7 @@ import { expect } from 'vitest'
 import type { Random } from '../../../server/support/random.ts'
 import { RawClient, requestOf } from '../../../server/support/raw-client.ts'
 import { CollectionLoad } from './collection-load.ts'
-import { checkRound, judge } from './judging.ts'
+import { checkRound, judge, needsRound } from './judging.ts'
 import { Load, type Member } from './load.ts'
 import type { ClusterProcesses } from './nodes.ts'
 
@@ -42,7 +42,7 @@ export async function failTogether({ cluster, failures, random, fail }: Failing)
   const { acknowledged, counts } = load.history
   const startMs = performance.now()
   let backMsMax = 0
-  for (let i = 0; i < failures; i++) {
+  for (let i = 0; needsRound(i, failures, load); i++) {
     const before = acknowledged.length
     load.begin()
     await collections.begin()

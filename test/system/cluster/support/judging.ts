@@ -7,6 +7,12 @@ import type { Load } from './load.ts'
 import { numberOf } from './load.ts'
 import type { ClusterProcesses } from './nodes.ts'
 
+const extraRoundsMax = 10
+
+/** A kill can come when all writes are answered. So further rounds follow the planned ones until one interrupts a write. */
+export const needsRound = (done: number, planned: number, { history }: Load): boolean =>
+  done < planned + (history.counts.unknown === 0 ? extraRoundsMax : 0)
+
 /** Reads every register from every member, and checks the history of the round. */
 export async function checkRound(cluster: ClusterProcesses, load: Load): Promise<void> {
   for (const { port, id } of cluster.nodes) {
