@@ -11,7 +11,7 @@ import { filling, removals } from '../../server/support/removals.ts'
 import { campaign } from '../../support/campaign.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { fileSystemsNeed, hasFileSystems, Mounts } from '../support/file-systems.ts'
-import { ClusterProcesses, type Node } from './support/nodes.ts'
+import { ClusterProcesses, type Node, withoutElections } from './support/nodes.ts'
 
 const cases = campaign('full disks in a cluster', { short: ['the leader'], long: ['a follower', 'the leader', 'all'] })
 const diskMiB = 48
@@ -68,7 +68,9 @@ test.runIf(skipUnless('disk full on a disk of its own', hasFileSystems, fileSyst
   'collections that have filled all disks can be emptied, and their space comes back',
   async () => {
     using mounts = new Mounts()
+    // An election would make `ask` repeat a push or a pop that has been executed.
     await using cluster = await ClusterProcesses.start({
+      ...withoutElections,
       directoryOf: (id) => join(mounts.mount(`disk${id}`, '-t', 'tmpfs', '-o', `size=${diskMiB}m`, 'tmpfs'), 'data')
     })
     const call = (request: readonly string[]) => ask(cluster, ...(request as [string, ...string[]]))

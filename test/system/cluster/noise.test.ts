@@ -14,6 +14,8 @@ const { keys, seconds } = campaign('noise', {
   long: { keys: 1_000_000, seconds: 600 }
 })
 const delayMsMax = 100
+/** The short form shares its machine with other tests, which can stall a member for seconds. */
+const timing = isLong ? '' : 'cluster: { election_timeout_ms: 10000 }'
 const longBytes = 8 << 20
 const { below } = drawsOf(randomOf(seedOf('noise')))
 
@@ -25,7 +27,7 @@ interface Node {
 async function start(): Promise<Node[]> {
   const ports = await steadyPorts(3)
   const cluster = await ClusterProcesses.start({
-    yaml: (id) => `http: { port: ${ports[id - 1]} }\nlogging: { level: error }`
+    yaml: (id) => `http: { port: ${ports[id - 1]} }\nlogging: { level: error }\n${timing}`
   })
   atEnd(() => cluster[Symbol.asyncDispose]())
   return cluster.nodes.map(({ port }, i) => ({ port, http: ports[i] as number }))

@@ -3,7 +3,7 @@ import { Redis } from 'ioredis'
 import { expect, onTestFinished, test } from 'vitest'
 import { Client } from '../../../server/client/index.ts'
 import { campaign, report } from '../../support/campaign.ts'
-import { ClusterProcesses, type Node } from './support/nodes.ts'
+import { ClusterProcesses, type Node, withoutElections } from './support/nodes.ts'
 
 function connect({ port }: Node): Redis {
   // A wait fails if its connection closes.
@@ -18,7 +18,7 @@ async function blockedOn(redis: Redis): Promise<number> {
 
 test('the waits on followers outlast killed leaders, and a drain or a stop closes their connections', async () => {
   const kills = campaign('waits through kills', { short: 1, long: 30 })
-  await using cluster = await ClusterProcesses.start()
+  await using cluster = await ClusterProcesses.start(withoutElections)
   const addresses = cluster.nodes.map(({ port }) => `127.0.0.1:${port}`)
   await using client = await Client.connect({ addresses, timeoutMs: 120_000 })
   let delivered = 0

@@ -8,7 +8,7 @@ import { parse } from 'yaml'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { root } from '../../support/varve.ts'
-import { ClusterProcesses } from '../cluster/support/nodes.ts'
+import { ClusterProcesses, withoutElections } from '../cluster/support/nodes.ts'
 
 const monitoring = join(root, 'deploy', 'monitoring')
 const read = (name: string): string => readFileSync(join(monitoring, name), 'utf8')
@@ -49,7 +49,7 @@ function missingIn(metrics: string, expr: string): string[] {
 async function metricsOfCluster(): Promise<string> {
   using archive = temporaryDirectory()
   await using cluster = await ClusterProcesses.start({
-    yaml: `http: { port: 0 }\narchive: { url: "${pathToFileURL(archive.path)}" }\n`
+    yaml: `http: { port: 0 }\narchive: { url: "${pathToFileURL(archive.path)}" }\n${withoutElections.yaml}`
   })
   await cluster.leader()
   const urls = cluster.nodes.map(({ said }) => /http:\S+\/metrics/.exec(said)?.[0] ?? '')

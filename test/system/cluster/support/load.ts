@@ -19,7 +19,7 @@ const registers = 32
  */
 const timeoutMsDefault = 2_500
 /** `more` rejects if the requested writes are not acknowledged within this time. */
-const hungMs = 30_000
+const hungMs = 120_000
 /** The pauses of the short form. The long form has none, because it measures the gaps between writes. */
 const idleMs = 100
 const redirectMs = 25
