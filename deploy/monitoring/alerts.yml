@@ -118,6 +118,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has removed a part of its log before it was uploaded."
           description: "It makes a new base backup. varve backups shows which moments can be restored."
+      - alert: VarveArchiveDamaged
+        expr: >-
+          increase(varve_archive_losses_total[1h]) > 0
+          or (varve_archive_losses_total > 0 and time() - process_start_time_seconds < 3600)
+        labels: { severity: warning }
+        annotations:
+          summary: "The archive of {{ $labels.instance }} has lost an object."
+          description: "A new base backup follows. Check the lifecycle rules of the bucket."
       - alert: VarveArchiveUnused
         expr: min by (job, shard) (varve_archive_state{state="standby"}) == 1
         for: 5m

@@ -60,7 +60,8 @@ export interface Events {
   readonly 'background-error': { readonly what: string; readonly error: Error }
   /**
    * An upload to the archive has failed and is tried again. With the code VARVE_HISTORY_GONE the archive has a gap. With
-   * VARVE_ARCHIVE_CONFLICT it has another writer, and the uploads have ended.
+   * VARVE_ARCHIVE_CONFLICT it has another writer, and the uploads have ended. With VARVE_CORRUPTION it has lost an
+   * object, and gets a new base backup.
    */
   readonly 'archive-error': { readonly error: Error }
   /** Uploads succeed again. */

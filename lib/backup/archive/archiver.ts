@@ -284,6 +284,7 @@ export class Archiver {
 
   /** Resolves when a restore has all records that the log has at the call. Rejects if an attempt fails. */
   flush(): Promise<void> {
+    this.#place.bases.flushes++
     return this.#wait({ needsAudit: true })
   }
 

@@ -36,8 +36,8 @@ export interface BaseRequest {
 
 /** A restore needs a request for each log object since its base. */
 const logObjectsMax = 10_000
-/** Each `flushArchive` lists the log since the base. This many log objects fit into one listing. */
-const awaitedObjectsMax = 1000
+/** Each `flushArchive` lists the log since the base. If it is called often, that log is kept within one page. */
+const oftenListed = { flushesMin: 100, logObjectsMax: 1000 } as const
 /** A log that has outgrown the data gets a new base only from this size and age on. */
 const outgrown = { bytesMin: 64 << 20, ageMsMin: 60_000 } as const
 const pruneIntervalMs = 3_600_000
@@ -56,6 +56,8 @@ export class Bases {
   /** The bases that were completed since the archive was last intact. */
   #healings = 0
   #healAtMs = 0
+  /** The calls of `flushArchive` since the last base. */
+  flushes = 0
   #task: Promise<void> | undefined
   /** A base whose catalogue waits for the log. */
   #waiting: { readonly index: number; readonly resume: () => void } | undefined
@@ -96,7 +98,7 @@ export class Bases {
     if (!uploader.isBaseAudited || (this.isHealingPaused && !isRequested)) return
     const isUrgent = isRequested || (isAwaited && !uploader.isCovered)
     if (this.isBusy || (timers.monotonicMs() < this.#retryAtMs && !isUrgent)) return
-    if (isRequested || this.#isDue(tail) || (isAwaited && tail.number - tail.announced >= awaitedObjectsMax)) {
+    if (isRequested || this.#isDue(tail)) {
       const id = await uploader.announce(chain)
       if (id !== undefined) this.#start(chain, this.#make(chain, id, requests))
     } else if (this.#isPruningDue(tail) || this.error !== undefined) {
@@ -118,6 +120,7 @@ export class Bases {
     // The age of the last base is unknown then. The announcement also tells the archive of the setback.
     if (local.dates.isSetBack(tail)) return true
     if (logBytes === 0) return false
+    if (this.flushes >= oftenListed.flushesMin && number - announced >= oftenListed.logObjectsMax) return true
     const ageMs = Math.abs(source.clock() - announcedMs)
     if (ageMs >= settings.baseIntervalMs || number - announced >= logObjectsMax) return true
     return ageMs >= outgrown.ageMsMin && logBytes > outgrown.bytesMin && logBytes > bytesOf(local.version.levels.flat())
@@ -158,6 +161,7 @@ export class Bases {
       { id, beforeCatalogue, timeline: { series, line: lineage.line } }
     )
     for (const request of requests) request.made = made
+    this.flushes = 0
     this.counts.bases++
     this.counts.bytes += made.bytesCopied
     if (uploader.damage !== undefined)

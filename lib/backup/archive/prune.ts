@@ -4,7 +4,7 @@
 import { invalid } from '../../base/errors.ts'
 import { gather } from '../buckets/chunks.ts'
 import { type Pruned, type PruneOptions, toPrune } from '../copies/backups.ts'
-import type { Listed } from '../copies/repository/repository.ts'
+import { isUnreadable, type Listed } from '../copies/repository/repository.ts'
 import type { Archive } from './archive.ts'
 import { type Chain, logObjectName, requestsMax } from './chain.ts'
 import { largeJumpMs, sizeOf } from './jumps.ts'
@@ -62,7 +62,11 @@ async function remove(
   firstKept: number,
   storeMs: number
 ): Promise<Pruned> {
-  const { value: newest } = await chain.stretches(firstKept).next()
+  // The log of an older base may be lost or cold, which must not stop the pruning.
+  const { value: newest } = await chain
+    .stretches(firstKept)
+    .next()
+    .catch((error: unknown) => (isUnreadable(error) ? { value: undefined } : Promise.reject(error)))
   const kept: Link | undefined = newest?.link
   const start = kept !== undefined && kept.series > 1 ? kept.stretch.number : 0
   const isFenced = start > 0 && (await chain.has(start)) && storeMs - (await chain.receivedMs(start)) < fenceMs

@@ -27,7 +27,7 @@ async function start(changes = {}) {
   const write = (line: string): void => void lines.push(line)
   const [port] = await steadyPorts(1)
   const config = { archive: { ...archiveKeys(s3), ...changes }, http: { port }, auth: { password: 'word' } }
-  const server = await served({ temporary: true, config, logger: { info: write, warn: write, error: write } })
+  const server = await served({ temporary: true, port: 0, config, logger: { info: write, warn: write, error: write } })
   const http = async (path: string, init = {}) => (await fetch(`http://127.0.0.1:${port}/${path}`, init)).text()
   return { server, redis: redisOf(server), http, log: () => lines.join('\n') }
 }
@@ -83,6 +83,31 @@ test('the timeout of requests comes from a key or a flag', async () => {
   }
   expect((await varve('backups', url, '--request-timeout', '90')).stderr).toContain('no answer within 90000 ms')
   await expect(start({ request_timeout: '2m' })).rejects.toThrow('no answer within 120000 ms')
+})
+
+test('backup --archive makes a base, and a loss is shown everywhere', async () => {
+  const { server, redis, http, log } = await start()
+  const args = ['backup', '--archive', '--host', '127.0.0.1', '--port', String(server.port), '--user', 'default']
+  const base = (...flags: string[]) => run([...args, ...flags], { env: { VARVE_PASSWORD: 'word' } })
+  await redis.set('a', '1')
+  expect(await base()).toMatchObject({ code: 0, stdout: expect.stringMatching(`^base backup \\d+ in ${url}: `) })
+  for (const name of s3.objects.keys()) if (name.endsWith('.sst')) s3.objects.delete(name)
+  expect(JSON.parse((await base('--full', '--json')).stdout)).toMatchObject({ url })
+  expect((await varve('restore', url, scratch())).code).toBe(0)
+  expect(log()).toMatch(/archive-damaged.*A table of the base backup is missing/)
+  expect(await http('metrics')).toContain('varve_archive_losses_total 1')
+  expect(await redis.info()).toContain('archive_losses:1')
+  s3.fault = denied
+  expect(await base()).toMatchObject({ code: 1, stderr: expect.stringContaining('AccessDenied') })
+  expect((await base('--keep', '1')).code).toBe(2)
+})
+
+test('backup --archive asks the owner of a shared directory', async () => {
+  const db = await opened({ shared: true, archive: { url, ...s3.options } })
+  await db.put('a', '1')
+  expect(JSON.parse((await varve('backup', '--archive', db.path, '--json')).stdout)).toMatchObject({ url, sequence: 1 })
+  await db.close()
+  expect((await varve('backup', '--archive', db.path)).stderr).toContain('Only the writer of an archive')
 })
 
 test('keys that would have no effect are reported', async () => {

@@ -134,6 +134,7 @@ tests:
   - name: a gap before the first scrape, and a second writer
     interval: 1m
     input_series:
+      - { series: 'varve_archive_losses_total{job="varve", instance="varve1:9080"}', values: "0 1x89" }
       - { series: 'varve_archive_gaps_total{job="varve", instance="varve1:9080"}', values: "1x90" }
       - { series: 'process_start_time_seconds{job="varve", instance="varve1:9080"}', values: "0x90" }
       - { series: 'varve_archive_state{job="varve", instance="varve1:9080", state="conflict"}', values: "0 1x5" }
@@ -145,6 +146,14 @@ tests:
             exp_annotations:
               summary: "varve1:9080 has removed a part of its log before it was uploaded."
               description: "It makes a new base backup. varve backups shows which moments can be restored."
+      - eval_time: 2m
+        alertname: VarveArchiveDamaged
+        exp_alerts:
+          - exp_labels: { severity: warning, job: varve, instance: "varve1:9080" }
+            exp_annotations:
+              summary: "The archive of varve1:9080 has lost an object."
+              description: "A new base backup follows. Check the lifecycle rules of the bucket."
+      - { eval_time: 70m, alertname: VarveArchiveDamaged, exp_alerts: [] }
       - { eval_time: 70m, alertname: VarveArchiveGap, exp_alerts: [] }
       - eval_time: 1m
         alertname: VarveArchiveConflict

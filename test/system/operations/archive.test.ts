@@ -84,7 +84,7 @@ if (isLong) {
       await prometheus.resolves(['VarveArchiveBehind'])
     })
 
-    test('after a gap, while uploads fail, and when a second server takes the archive over', async () => {
+    test('after a gap and a loss, while uploads fail, and when a second server takes the archive over', async () => {
       await using s3 = await startMockS3()
       const path = scratch()
       const before = await startAlone(archiveVariables(s3), path)
@@ -104,6 +104,11 @@ if (isLong) {
       }
       await prometheus.raises(['VarveArchiveGap'], () => writeWith(undefined))
       expect(place.server.output).toContain('"event":"archive-gap"')
+      await uploaded(place)
+      await prometheus.raises(['VarveArchiveDamaged'], () => {
+        s3.objects.clear()
+        return callOnce(place, 'VARVE.BACKUP', 'BASE')
+      })
       await uploaded(place)
       await prometheus.raises(['VarveArchiveFailing'], () => writeWith(503))
       await writeWith(undefined)

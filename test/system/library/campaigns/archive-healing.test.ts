@@ -4,13 +4,13 @@ import { pathToFileURL } from 'node:url'
 import { describe, expect, test, vi } from 'vitest'
 import { timers } from '../../../../lib/base/timers.ts'
 import { open, pruneBackups, restore, verifyBackup } from '../../../../lib/index.ts'
+import { type ArchiveWorld, archiveWorld } from '../../../lib/support/archives.ts'
+import { join } from '../../../lib/support/sharers.ts'
 import { errorReply, type MockObject } from '../../../support/buckets/mock-s3.ts'
 import { holdTime } from '../../../support/buckets/time.ts'
 import { campaign } from '../../../support/campaign.ts'
 import { atEnd } from '../../../support/cleanup.ts'
 import { scratch } from '../../../support/directory.ts'
-import { type ArchiveWorld, archiveWorld } from '../../support/archives.ts'
-import { join } from '../../support/sharers.ts'
 
 /** Its newest base has a table and a value file, and two log objects follow. */
 async function filled(world: ArchiveWorld) {
@@ -114,6 +114,19 @@ test('flushArchive rejects if the bucket refuses the new base, or loses it too',
   world.s3.fault = undefined
   await db.backupToArchive()
   expect(await world.keysAt()).toEqual([...'abc'])
+})
+
+test('pruning keeps a base whose log is cold, and later removes it', async () => {
+  const world = await archiveWorld()
+  const db = await filled(world)
+  const { id } = await db.backupToArchive()
+  for (const name of world.names('log')) faults.cold(world, name)
+  await db.flushArchive()
+  await db.close()
+  expect((await pruneBackups(world.url, { ...world.bucket, keep: 2 })).removed).toHaveLength(1)
+  expect((await verifyBackup(world.url, world.bucket)).ok).toBe(false)
+  expect((await pruneBackups(world.url, { ...world.bucket, keep: 1 })).removed).toEqual([id])
+  expect((await verifyBackup(world.url, world.bucket)).ok).toBe(true)
 })
 
 test('a writer leaves an emptied bucket to another database that has begun there', async () => {
