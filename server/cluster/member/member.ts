@@ -164,6 +164,11 @@ export class ClusterMember implements Store {
     const { history, dispatcher } = member.database
     this.changeLog = new ChangeLog({ history, dispatcher, databases, refresh: () => this.refresh() })
     this.#expiries = member.logsExpiries ? new LeaderExpiries(this) : undefined
+    this.#shareTime()
+  }
+
+  #shareTime(): void {
+    const [member, { time }] = [this.#member, this]
     // With an empty entry, all members can remove expired data although nothing is written.
     member.database.on('time-wanted', () => time.advance(time.nowMs()))
     member.archiver?.useClock(() => (time.isSet ? time.clientMs() : undefined))
