@@ -14,7 +14,7 @@ import {
   type Row
 } from '../../lib/support/releases.ts'
 import { campaign } from '../../support/campaign.ts'
-import { scratch } from '../../support/directory.ts'
+import { scratchInMemory } from '../../support/directory.ts'
 
 type Verb = 'start' | 'change' | 'rename' | 'abandon' | 'drop' | 'end'
 type Step = readonly [release: 0 | 1, verb: Verb]
@@ -37,7 +37,7 @@ function ordersOf(old: readonly Verb[], next: readonly Verb[]): Step[][] {
 }
 
 async function play(order: readonly Step[], kinds: readonly [Kind, Kind]): Promise<void> {
-  const path = scratch()
+  const path = scratchInMemory()
   const running = new Map<number, { db: Database<string, Row>; declared?: Declared }>()
   try {
     for (const [at, [release, verb]] of order.entries()) {
@@ -72,7 +72,7 @@ const kinds = (['field', 'function'] as const).flatMap((by) => [true, false].map
 const unchanged: readonly Verb[] = ['start', 'end']
 // In the long form, both releases alter the index, and each kind of index meets each other one.
 const { oldLives, pairs } = campaign('orders of releases', {
-  short: { oldLives: [unchanged], pairs: kinds.map((kind): [Kind, Kind] => [kind, kind]) },
+  short: { oldLives: [unchanged], pairs: kinds.filter(({ unique }) => unique).map((kind): [Kind, Kind] => [kind, kind]) },
   long: {
     oldLives: [unchanged, ...lives],
     pairs: kinds.flatMap((old) => kinds.map((next): [Kind, Kind] => [old, next]))
@@ -93,7 +93,7 @@ test.each([
   ['function', "db.index('first', (row) => row.b).ready"],
   ['function', "db.dropIndex('first')"]
 ] as const)('an index by %s holds again after the kill of a release that has called %s', async (by, call) => {
-  await using db = await openRelease<Row>(scratch())
+  await using db = await openRelease<Row>(scratchInMemory())
   const declared: Declared = { name: 'first', field: 'a', by, unique: true }
   const index = declareIn(db, declared)
   await checkRule(db, declared, false)
