@@ -24,6 +24,8 @@ export interface Encoding {
   readonly decode: (bytes: Buffer) => unknown
   /** Only for codecs of keys: returns the common first bytes of all keys that have this prefix. */
   readonly encodePrefix: (key: unknown) => string | Uint8Array
+  /** Only for 'msgpack': the same encoding without `widenDigit`. */
+  readonly shortest?: Encoding
 }
 
 /** Returns the key as a string or bytes. Throws if the encoding does not accept it. */

@@ -1,8 +1,8 @@
 // How `increment` stores a whole number, so that `get` with the same encoding returns it.
 //
-// A counter is decimal text, unless its encoding has another form for numbers. Such an encoding still accepts decimal
-// text, because servers write it, and so did all versions up to 0.3.0. Bytes that are valid in both forms mean what
-// `get` returns: in MessagePack, the text '2' is the number 50.
+// A new counter is decimal text, unless its encoding has another form for numbers. A counter in decimal text keeps that
+// form in every encoding, because servers and versions up to 0.3.0 read no other. Bytes that are valid in both forms
+// are a number of the encoding only if it writes that number in this way.
 
 import { invalid } from '../base/errors.ts'
 import type { Encoding } from './codec.ts'
@@ -12,7 +12,7 @@ import { shownKey } from './explained.ts'
 export interface CounterCodec {
   /** Other threads and processes have this encoding too, whereas a custom codec cannot be sent to them. */
   readonly isMsgpack: boolean
-  /** Returns undefined for bytes that are no safe integer. */
+  /** Returns undefined for decimal text, and for other bytes that are no safe integer. */
   decode(bytes: Buffer): number | undefined
   /** Returns undefined if the encoding cannot hold the number. */
   encode(number: number): Buffer | undefined
@@ -30,10 +30,9 @@ export function detectCounterCodec(encoding: Encoding, isMsgpack: boolean): Coun
   const encode = (number: number): Buffer | undefined => encodeExactly(encoding, type(number))
   if (samples.every((number) => encode(number)?.toString() === String(number))) return undefined
   const decode = (bytes: Buffer): number | undefined => {
-    const [number, decimal] = [decodeNumber(encoding, type, bytes), parseDecimal(bytes)]
-    if (number === undefined || decimal === undefined) return number ?? decimal
-    // A codec of a fixed width also decodes the first bytes of a longer text.
-    return encode(number)?.equals(bytes) ? number : decimal
+    const number = decodeNumber(encoding, type, bytes)
+    if (number === undefined || parseDecimal(bytes) === undefined) return number
+    return encode(number)?.equals(bytes) ? number : undefined
   }
   return { isMsgpack, decode, encode }
 }
@@ -63,6 +62,16 @@ function parseDecimal(bytes: Buffer): number | undefined {
   return /^-?\d{1,16}$/.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : undefined
 }
 
+let hasWarnedOfDigit = false
+
+function warnOfDigit(key: string | Uint8Array, digit: number): void {
+  if (hasWarnedOfDigit) return
+  hasWarnedOfDigit = true
+  process.emitWarning(
+    `varve: increment has read a counter at the key ${shownKey(key)} as the decimal text ${digit}, which 'msgpack' reads as ${48 + digit}. Store the right number with put or set, or use valueEncoding 'utf8' for this counter.`
+  )
+}
+
 /** Returns the sum and its stored form. `before` is undefined for a new counter, and `field` is that of a hash. */
 export function addToCounter(
   before: Buffer | undefined,
@@ -73,14 +82,21 @@ export function addToCounter(
 ): { readonly sum: number; readonly value: string | Buffer } {
   const refusal = (fault: string): Error =>
     invalid(`The ${field === undefined ? 'value' : `field ${shownKey(field)}`} at the key ${shownKey(key)} ${fault}.`)
-  const number = before === undefined ? 0 : (codec?.decode ?? parseDecimal)(before)
+  const decoded = before === undefined ? 0 : codec?.decode(before)
+  const number = decoded ?? parseDecimal(before as Buffer)
   if (number === undefined) {
     const advice = field === undefined ? 'Put one, or delete the key' : 'Set one, or delete the field'
     throw refusal(`is not a whole number that can be added to. ${advice}`)
   }
   const sum = number + by
   if (!Number.isSafeInteger(sum)) throw refusal(`would be ${sum}, which is not a safe integer`)
-  const value = codec === undefined ? String(sum) : codec.encode(sum)
+  if (codec === undefined) return { sum, value: String(sum) }
+  if (decoded === undefined) {
+    if (codec.isMsgpack && before?.length === 1) warnOfDigit(key, number)
+    // A codec of four bytes would take the text 1000 for another number.
+    if (codec.decode(Buffer.from(String(sum))) === undefined) return { sum, value: String(sum) }
+  }
+  const value = codec.encode(sum)
   if (value === undefined) throw refusal(`would be ${sum}, which its valueEncoding cannot hold`)
   return { sum, value }
 }

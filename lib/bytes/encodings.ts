@@ -4,7 +4,7 @@ import { invalid } from '../base/errors.ts'
 import { describeType, type Encoding } from './codec.ts'
 import { type CounterCodec, detectCounterCodec } from './counters.ts'
 import type { Input } from './input.ts'
-import { loadMsgpack } from './msgpack.ts'
+import { loadMsgpack, widenDigit } from './msgpack.ts'
 import { decodeOrdered, encodeOrdered, encodeOrderedPrefix, type OrderedKey } from './ordered.ts'
 
 /**
@@ -184,7 +184,8 @@ export const msgpackCounterCodec = (): CounterCodec | undefined => counterCodecO
 
 function msgpack(): Encoding {
   const { encode, decode } = loadMsgpack()
-  const encoding = coded('msgpack', encode, decode)
+  const shortest = coded('msgpack', encode, decode)
+  const encoding = { ...shortest, encode: (value: unknown) => widenDigit(encode(value)), shortest }
   values.set('msgpack', encoding)
   return encoding
 }

@@ -44,6 +44,17 @@ export function loadMsgpack(require: (name: string) => unknown = createRequire(i
   }
 }
 
+const uint8Marker = 0xcc
+
+/**
+ * The shortest forms of the numbers 48 to 57 are the bytes of the digits 0 to 9. They get a longer form, so that
+ * `increment` can tell them from counters in decimal text.
+ */
+export function widenDigit(packed: Uint8Array): Uint8Array {
+  const first = packed[0] as number
+  return first >= 48 && first <= 57 ? Buffer.of(uint8Marker, first) : packed
+}
+
 function requireMsgpackr(require: (name: string) => unknown): Msgpackr {
   try {
     return require('msgpackr') as Msgpackr

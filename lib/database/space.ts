@@ -621,8 +621,9 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     const encoded = kept(encodeValue(encodings.valueEncoding, value))
     const expiresAtMs = expiresAtOf(options, this.components.time.now)
     const place = this.#place(key, encodings)
-    const expected = expectedOf(condition, encodings)
-    return this.components.conditional.putIf(place, expected, encoded, expiresAtMs, options?.sync === true)
+    return writeIf(condition, encodings, (expected) =>
+      this.components.conditional.putIf(place, expected, encoded, expiresAtMs, options?.sync === true)
+    )
   }
 
   /**
@@ -637,8 +638,9 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     this.components.checkWritable()
     warnOfIgnored('delIf', options, writeOptions)
     const encodings = encodingsOf(options, this.encodings)
-    const expected = expectedOf(condition, encodings)
-    return this.components.conditional.delIf(this.#place(key, encodings), expected, options?.sync === true)
+    return writeIf(condition, encodings, (expected) =>
+      this.components.conditional.delIf(this.#place(key, encodings), expected, options?.sync === true)
+    )
   }
 
   /**
@@ -776,6 +778,22 @@ function boundsOfSome(range: RangeOptions<unknown>, keyEncoding: Encodings['keyE
     throw invalid('deleteRange takes at least one bound; clear() removes everything.')
   }
   return boundsOf(range, keyEncoding)
+}
+
+// Ten numbers have two forms in MessagePack (`widenDigit`), and either meets a condition. The first write never stores
+// the form that the second one expects. Both begin at once, so that later calls do not overtake them.
+function writeIf(
+  condition: unknown,
+  encodings: Encodings,
+  write: (expected: Expected) => Promise<boolean>
+): Promise<boolean> {
+  const written = write(expectedOf(condition, encodings))
+  const { value } = condition as { readonly value?: unknown }
+  const { shortest, encode } = encodings.valueEncoding
+  if (shortest === undefined || typeof value !== 'number') return written
+  const other = Buffer.from(shortest.encode(value))
+  if (other.length === encode(value).length) return written
+  return Promise.all([written, write({ value: other })]).then((results) => results.includes(true))
 }
 
 function expectedOf(condition: unknown, { valueEncoding }: Encodings): Expected {

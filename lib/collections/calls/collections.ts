@@ -86,7 +86,7 @@ export class Collections<Key, Value> {
   hash(key: unknown, options: Given = {}): unknown {
     checkOptions('hash', options, ['fieldEncoding', 'valueEncoding'])
     const place = this.#place(key)
-    return new Hash(place, membersOf(place, 'field', options.fieldEncoding), this.#values(place, options))
+    return new Hash(place, membersOf(place, 'field', options.fieldEncoding), this.#values(place, options, true))
   }
 
   /** Returns the list at a key. Its values have the encoding of the space. */
@@ -165,9 +165,9 @@ export class Collections<Key, Value> {
     return { backend: this.#backend, key, shownKey: () => shownKey(key, keyEncoding) }
   }
 
-  #values(place: BoundKey, { valueEncoding }: Given): Coder<unknown> {
+  #values(place: BoundKey, { valueEncoding }: Given, hasCounters = false): Coder<unknown> {
     const encoding = valueEncoding === undefined ? this.#encodings.valueEncoding : valueEncodingOf(valueEncoding)
-    return coderOf(place, 'value', encoding)
+    return coderOf(place, 'value', encoding, hasCounters)
   }
 }
 
@@ -179,7 +179,9 @@ function membersOf(place: BoundKey, what: 'field' | 'member', asked: unknown): C
   return coderOf(place, what, asked === 'ordered' ? keyEncodingOf(asked) : valueEncodingOf(asked))
 }
 
-function coderOf(place: BoundKey, what: string, encoding: Encoding): Coder<unknown> {
+function coderOf(place: BoundKey, what: string, given: Encoding, hasCounters = false): Coder<unknown> {
+  // Other elements are found by their bytes, which must be the same in all versions.
+  const encoding = hasCounters ? given : (given.shortest ?? given)
   const { kind, name, isText } = encoding
   const encode = (value: unknown): Buffer => {
     if (kind === 'utf8' ? typeof value !== 'string' : !isText && kind !== 'codec' && !(value instanceof Uint8Array)) {

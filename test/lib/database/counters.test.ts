@@ -1,6 +1,6 @@
 // Tests `increment` with encodings and expiry, wherever it can be called, and `touch` and `persist` of transactions.
 import { deserialize, serialize } from 'node:v8'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { type Codec, type Database, open, type ValueEncoding } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
 import { type Options, pair } from '../support/sharers.ts'
@@ -78,6 +78,23 @@ describe.each(Object.entries(hosts))('in %s', (_, start) => {
     }
   })
 
+  test('conditions, lists and sets find the numbers 48 to 57 in the MessagePack of 0.3.0', async () => {
+    const { db } = await start()
+    const packed = { valueEncoding: 'msgpack' } as const
+    await Promise.all([db.put('a', '2'), db.put('b', '2'), db.list('list').push('2'), db.set('set').add('2')])
+    const calls = [
+      db.putIf('a', 0, { value: 51 }, packed),
+      db.putIf('a', 51, { value: 50 }, packed),
+      db.putIf('a', 52, { value: 51 }, packed),
+      db.increment('a', 1, packed),
+      db.delIf('a', { value: 53 }, packed),
+      db.delIf('b', { value: 50 }, packed),
+      db.list('list', packed).includes(50),
+      db.set('set', { memberEncoding: 'msgpack' }).has(50)
+    ]
+    expect(await Promise.all(calls)).toEqual([false, true, true, 53, true, true, true, true])
+  })
+
   test('concurrent increments lose nothing, and close waits for them', async () => {
     for (const valueEncoding of ['msgpack', int32] as const) {
       const { owner, db } = await start()
@@ -139,19 +156,20 @@ describe.each(Object.entries(hosts))('in %s', (_, start) => {
   })
 })
 
-test('counters in decimal text go on in every encoding', async () => {
+test('counters in decimal text stay decimal text in every encoding', async () => {
+  using warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
   const db = await opened()
-  for (const [valueEncoding, form] of forms) {
-    for (const number of [10, -3, 12_345]) {
+  for (const [valueEncoding] of forms) {
+    for (const number of [0, 2, 9, 10, -3, 12_345]) {
       await Promise.all([db.put('n', String(number)), db.hash('h').set('n', String(number))])
-      const hash = db.hash('h', { valueEncoding })
-      expect([await db.increment('n', 1, { valueEncoding }), await hash.increment('n')]).toEqual([
-        number + 1,
-        number + 1
-      ])
-      expect([await db.get('n', { valueEncoding }), await hash.get('n')]).toEqual([form(number + 1), form(number + 1)])
+      const sums = [await db.increment('n', 1, { valueEncoding }), await db.hash('h', { valueEncoding }).increment('n')]
+      expect(sums).toEqual([number + 1, number + 1])
+      expect([await db.get('n'), await db.hash('h').get('n')]).toEqual(sums.map(String))
     }
   }
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("the key 'n' as the decimal text 0")]])
+  await db.put('n', '999')
+  for (const sum of [1000, 1001]) expect(await db.increment('n', 1, { valueEncoding: int32 })).toBe(sum)
   const date: Codec<Date> = {
     name: 'date',
     encode: (at) => at.toISOString(),
