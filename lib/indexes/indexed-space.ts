@@ -47,8 +47,8 @@ export class IndexedSpace implements Derived {
   readonly space: KnownSpace
   readonly #records = new Map<string, IndexRecord>()
   readonly #live = new Map<string, LiveIndex>()
-  /** The undeclared indexes by function that a put has passed. */
-  readonly #passed = new WeakSet<IndexRecord>()
+  /** The undeclared indexes by function that a put has passed, the unique ones with their warning. */
+  readonly #passed = new WeakMap<IndexRecord, string | undefined>()
   readonly #shared: Declarations | undefined
 
   private constructor(context: Context, space: KnownSpace) {
@@ -269,16 +269,21 @@ export class IndexedSpace implements Derived {
     }
   }
 
+  /** A warning for each unique index that lets puts pass unchecked. */
+  warnings(): string[] {
+    return [...this.#records.values()].flatMap((record) => this.#passed.get(record) ?? [])
+  }
+
   #warnOnce(record: IndexRecord): void {
     const { store, space } = this
     if (this.#passed.has(record)) return
     const isUnique = isStoredAsUnique(store, record)
     // The batch is derived again after the fetches.
     if ((store.fetches?.length ?? 0) > 0) return
-    this.#passed.add(record)
-    if (!isUnique) return
     const place = space.name === '' ? 'the default space' : `the space '${space.name}'`
-    const text = `The unique index '${record.name}' of ${place} does not check the writes, because this process has not declared its function. Its next declaration reports any duplicates. Declare it before the first write, use an index by field, or drop it.`
+    const text = `The unique index '${record.name}' of ${place} does not check the writes, because its function is not declared. Its next declaration reports any duplicates. Declare it before the first write, use an index by field, or drop it.`
+    this.#passed.set(record, isUnique ? text : undefined)
+    if (!isUnique) return
     // Listeners must not run inside the write.
     Promise.resolve()
       .then(() => warn(store.context, record.name, text))
@@ -311,9 +316,12 @@ export const droppedIndexError = (name: string): VarveError =>
 
 // A server has a log of its own, to which it writes the events.
 function warn(context: IndexContext, name: string, text: string): void {
-  const { logger } = context.settings
   if (context.acceptsAllWrites) report(context, `maintaining the index '${name}'`, invalid(text))
-  else if (logger === undefined) process.emitWarning(`varve: ${text}`)
+  else logWarning(context.settings, text)
+}
+
+export function logWarning({ logger }: IndexContext['settings'], text: string): void {
+  if (logger === undefined) process.emitWarning(`varve: ${text}`)
   else logger.warn(`varve: ${text}`)
 }
 

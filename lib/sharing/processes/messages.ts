@@ -64,7 +64,7 @@ export type NoticeToOwner =
   | { readonly notice: 'functions'; readonly functions: readonly SentIndex[]; readonly claims?: readonly IndexClaim[] }
   | { readonly notice: 'ping' | 'closing' }
 
-/** `stats` answers a ping, and precedes events and the answers of tasks. */
+/** `stats` answers a ping, and precedes events and the answers of tasks. varve 0.3.0 gets no `warning`. */
 export type News =
   | { readonly notice: 'stats'; readonly stats: unknown }
   | {
@@ -73,6 +73,7 @@ export type News =
       readonly detail: object
       readonly error: SentError | undefined
     }
+  | { readonly notice: 'warning'; readonly text: string }
   | { readonly notice: 'progress'; readonly index: SentIndex; readonly done: number; readonly total: number }
 
 export type ToOwner = Requests | Question | Question<TaskCall> | NoticeToOwner

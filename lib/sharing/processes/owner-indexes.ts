@@ -62,6 +62,7 @@ export class OwnerIndexes {
   readonly #claims = new WeakMap<Declarer, Map<string, Claim>>()
   /** A process of varve 0.3.0 forgets a declaration that another one replaces, so rules 2 and 3 do not apply to it. */
   readonly #forgetful = new WeakSet<Declarer>()
+  readonly #sentWarnings = new WeakMap<Declarer, readonly string[]>()
   /** The declarations and drops that wait for earlier writes. */
   readonly #changing = new Map<IndexName, Declarer>()
   /** The processes that had no suspended unique index at their last write, if nothing has changed since. */
@@ -208,6 +209,15 @@ export class OwnerIndexes {
     if (refusals.size > 0) return refusals
     this.#unrestricted.add(from)
     return undefined
+  }
+
+  /** Returns each warning about the indexes of a space once for each process. The owner logs them by itself. */
+  newWarningsFor(from: Declarer, { derived }: KnownSpace): string[] {
+    if (from.isLocal || this.#forgetful.has(from) || !(derived instanceof IndexedSpace)) return []
+    const sent = this.#sentWarnings.get(from) ?? []
+    const texts = derived.warnings().filter((text) => !sent.includes(text))
+    if (texts.length > 0) this.#sentWarnings.set(from, [...sent, ...texts])
+    return texts
   }
 
   /** Whether the process has all functions that the owner needs. */

@@ -80,6 +80,9 @@ export class Owner {
       },
       dismiss: ({ wire }) => wire.destroy(),
       refusalsFor: (peer) => this.#indexes.refusalsFor(peer),
+      afterPuts: (peer, space) => {
+        for (const text of this.#indexes.newWarningsFor(peer, space)) send(peer, { notice: 'warning', text })
+      },
       beforeCommit: (peer) => this.#commitLeases.wait(peer),
       watchWait: (peer, wait) => (peer.isLocal ? undefined : watchWait(peer, wait))
     })

@@ -15,7 +15,7 @@ import { Disk } from '../../disk/fs.ts'
 import { refuseOtherStore } from '../../disk/other-stores.ts'
 import type { Point } from '../../engine/read/pins.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
-import { IndexedSpace } from '../../indexes/indexed-space.ts'
+import { IndexedSpace, logWarning } from '../../indexes/indexed-space.ts'
 import { realEnvironment, type Settings } from '../../options/options.ts'
 import { Link } from '../rpc/link.ts'
 import { receivedError } from '../rpc/messages.ts'
@@ -151,6 +151,7 @@ class SharingProcess implements AccessRules {
 
   #noteNews(news: News): void {
     if (news.notice === 'stats') this.#admin.noteOwnerStats(news.stats as Stats)
+    else if (news.notice === 'warning') callListener(() => logWarning(this.#components.settings, news.text))
     else if (news.notice === 'progress')
       callListener(() => this.declarations.definitionOf(news.index)?.onProgress?.(news.done, news.total))
     else {

@@ -45,6 +45,8 @@ export interface ReceivedRequest {
   readonly isShrinking: boolean
   readonly names: Requests['names']
   readonly payload: Uint8Array
+  /** Collects the indexed spaces into which the message puts entries. */
+  readonly indexed: Set<KnownSpace>
 }
 
 /** The spaces into which a sender must not put entries, each with the error to answer. */
@@ -93,6 +95,8 @@ export class OwnerCalls {
     if (call.type === 'prepareCollections') return this.#context.prepareCollections()
     const [first, second] = [...operationsOf(request.payload, true)] as [Put | Del, Put]
     const place = { space: this.#spaceOf(first.space, request), key: first.key }
+    if (call.type !== 'expireAt')
+      notePut(request.indexed, place.space, call.type === 'increment' || first.type === 'put')
     if (call.type === 'increment') {
       const { by, isMsgpack, expiresAtMs } =
         'extended' in call ? call.extended : { by: call.by, isMsgpack: false, expiresAtMs: never }
@@ -123,7 +127,7 @@ export class OwnerCalls {
   }
 
   /** Writes a put or a delete. Those of one write group share their promise. */
-  single(operation: LoggedOperation, sync: boolean, refusals?: Refusals): Promise<void> {
+  single(operation: LoggedOperation, sync: boolean, indexed: Set<KnownSpace>, refusals?: Refusals): Promise<void> {
     const { writer, spaces } = this.#context
     try {
       this.#context.checkWritable()
@@ -131,6 +135,7 @@ export class OwnerCalls {
       if (refusals?.has(space) === true && operation.type === 'put') throw refusals.get(space)
       if (operation.type === 'put' && isPlain(space))
         return writer.put(space.id, operation.key, operation.value as Uint8Array, sync, operation.expiresAt ?? never)
+      notePut(indexed, space, operation.type === 'put')
       return spaces.write((batch, into) => {
         into(space)
         addOperation(batch, space.id, operation)
@@ -147,6 +152,7 @@ export class OwnerCalls {
     for (const operation of operationsOf(request.payload, true)) {
       const space = this.#spaceOf(operation.space, request)
       copied.spaces.add(space)
+      notePut(request.indexed, space, operation.type === 'put')
       addOperation(copied.batch, space.id, operation, request.isShrinking)
       const pause = this.#context.turn.spend(1)
       if (pause !== undefined) await pause
@@ -161,6 +167,7 @@ export class OwnerCalls {
       for (const operation of operationsOf(request.payload, true)) {
         const space = this.#spaceOf(operation.space, request)
         into(space)
+        notePut(request.indexed, space, operation.type === 'put')
         addOperation(batch, space.id, operation, request.isShrinking)
       }
     }, request.sync)
@@ -219,6 +226,10 @@ export class OwnerCalls {
     if (space !== undefined) return space
     throw new VarveError('VARVE_CLOSED', 'The space was dropped. db.space(name) gives a new one of that name.')
   }
+}
+
+function notePut(indexed: Set<KnownSpace>, space: KnownSpace, isPut: boolean): void {
+  if (isPut && space.derived !== undefined) indexed.add(space)
 }
 
 export function addOperation(batch: Batch, space: number, operation: LoggedOperation, isShrinking = false): void {

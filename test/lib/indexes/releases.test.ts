@@ -152,6 +152,29 @@ describe('a writer without the function', () => {
     await expect(cron.index('id', email, unique).ready).rejects.toThrow("'a' and 'b'")
   })
 
+  test('is warned once if another process is the owner', async () => {
+    const first = await users(0)
+    await first.index('id', email, unique).ready
+    await first.close()
+    const logger = () => ({ info: vi.fn(), warn: vi.fn(), error: vi.fn() })
+    await using owner = await openRelease(first.path, { logger: logger() })
+    const writes: ((db: Users) => Promise<unknown>)[] = [
+      (db) => db.put('a', ada),
+      (db) => db.putIf('b', ada, { absent: true }),
+      (db) => db.transaction((tx) => tx.put('a', ada)),
+      (db) => db.batch([{ type: 'put', key: 'a', value: { email: 'a'.repeat(20_000) } }])
+    ]
+    for (const write of writes) {
+      const log = logger()
+      await using cron = await openRelease<User>(owner.path, { logger: log })
+      await Promise.all([cron.del('a'), cron.space('other').put('a', ada)])
+      expect(log.warn.mock.calls).toEqual([])
+      await write(cron)
+      await write(cron)
+      expect(log.warn.mock.calls).toEqual([[expect.stringContaining("The unique index 'id'")]])
+    }
+  })
+
   test('tells the log of a server', async () => {
     const first = await users(0)
     await first.index('id', email, unique).ready
