@@ -72,7 +72,10 @@ const kinds = (['field', 'function'] as const).flatMap((by) => [true, false].map
 const unchanged: readonly Verb[] = ['start', 'end']
 // In the long form, both releases alter the index, and each kind of index meets each other one.
 const { oldLives, pairs } = campaign('orders of releases', {
-  short: { oldLives: [unchanged], pairs: kinds.filter(({ unique }) => unique).map((kind): [Kind, Kind] => [kind, kind]) },
+  short: {
+    oldLives: [unchanged],
+    pairs: kinds.filter(({ unique }) => unique).map((kind): [Kind, Kind] => [kind, kind])
+  },
   long: {
     oldLives: [unchanged, ...lives],
     pairs: kinds.flatMap((old) => kinds.map((next): [Kind, Kind] => [old, next]))
