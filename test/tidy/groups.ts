@@ -48,7 +48,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/backup/buckets': lib('base disk options'),
   'lib/backup/copies': lib('base disk options engine/tree backup/buckets'),
   'lib/backup/archive': lib(
-    'base bytes disk options engine/log engine/tree engine/compaction changes backup/buckets backup/copies'
+    'base disk options engine/log engine/tree engine/compaction changes backup/buckets backup/copies'
   ),
   'lib/repair/files': lib('base disk options engine/log engine/tree backup/copies'),
   'lib/components':

@@ -85,8 +85,8 @@ async function takeOver(
     if (!fence.isSet) settings.archive?.onProgress?.(done, total)
   }
   const restoration = new Restoration({ archive, moment: {}, target, random, cancellation, onProgress, history }, route)
-  await restoration.load()
   try {
+    await restoration.load()
     const seal = await catchUpToFence(chain, restoration, fence)
     const copy = versionOfCopy(restoration.version)
     const version = await history.finish(withNewLineage({ ...copy, lineage: { ...lineageOf(copy), seal } }, random))
@@ -95,6 +95,8 @@ async function takeOver(
   } catch (error) {
     await fence.lift()
     throw error
+  } finally {
+    history.release()
   }
   const { sequence, timeMs = 0 } = restoration.result
   const moment = `sequence ${sequence} of ${new Date(timeMs).toISOString()}`

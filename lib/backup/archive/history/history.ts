@@ -93,7 +93,7 @@ export class RestoredHistory {
     if (this.#ancestors.length > ancestorsMax) await this.#segments.dropThrough(this.#ancestors.shift()?.next ?? 0)
     if (this.#segments.last === undefined) return
     await this.#segments.append({ ...next, count: 0, firstSequence: next.sequence + 1, payload: noBytes })
-    await this.#segments.flush()
+    await this.#segments.endSegment()
   }
 
   /** Completes the log for a version that has just begun its lineage, and returns that version with its ancestors. */
@@ -105,6 +105,11 @@ export class RestoredHistory {
     }
     await this.#endLineage(this.#last, flushed)
     return { ...version, lineage: { ...lineage, ancestors: this.#ancestors } }
+  }
+
+  /** Closes the files of the log. */
+  release(): void {
+    this.#segments.release()
   }
 }
 

@@ -1,11 +1,12 @@
-// HistorySegments: writes records that are already in tables as segments of a log (native/core/wal/format.h). Unlike the
-// log of an open database, it keeps their indexes, sequences and times. It removes the oldest segments beyond its size.
+// HistorySegments: writes records that are already in tables as the log of a directory, with their indexes, sequences
+// and times. It removes the oldest segments beyond its size.
 
 import native from '#native'
-import { frameStartBytes } from '../../../bytes/frame.ts'
+import { noBytes } from '../../../base/empty.ts'
 import { join, walName } from '../../../disk/files.ts'
-import type { Disk } from '../../../disk/fs.ts'
-import { kindNumbers } from '../../../engine/log/entry.ts'
+import { attempt, type Disk } from '../../../disk/fs.ts'
+import { outcome } from '../../../disk/jobs.ts'
+import { framed, kindNumbers } from '../../../engine/log/entry.ts'
 import type { Position } from '../log-object.ts'
 import type { PackedRecord } from './packed-records.ts'
 
@@ -15,22 +16,15 @@ export interface SegmentsContext {
   readonly random: (bytes: number) => Uint8Array
 }
 
-const headerBytes = 144
-const formatVersion = 1
 const segmentBytesMin = 32 << 10
 const segmentBytesMax = 2 << 20
-
-const bytesOf = ({ payload }: PackedRecord): number => frameStartBytes + Math.ceil(payload.length / 8) * 8
-
-function putNumbers(bytes: Buffer, offset: number, numbers: readonly number[]): void {
-  for (const [at, number] of numbers.entries()) bytes.writeBigUInt64LE(BigInt(number), offset + 8 * at)
-}
 
 export class HistorySegments {
   readonly #context: SegmentsContext
   readonly #written: { readonly number: number; readonly bytes: number; readonly sequence: number }[] = []
-  /** The segment that is being filled, and its used size. */
-  #segment: Buffer | undefined
+  /** Has only a log. */
+  #engine: native.Engine | undefined
+  /** About the size of the segment that is being filled; 0 if there is none. */
   #bytes = 0
   #number = 0
   bytesMax = 0
@@ -42,58 +36,59 @@ export class HistorySegments {
   }
 
   /** A record that does not continue the earlier ones replaces them. */
-  async append(record: PackedRecord): Promise<void> {
-    const { count, term, index, firstSequence, timeMs, payload } = record
-    const [{ last }, bytes] = [this, bytesOf(record)]
-    if (bytes > this.bytesMax) return this.clear()
+  async append({ count, term, index, firstSequence, timeMs, payload }: PackedRecord): Promise<void> {
+    const { last } = this
+    if (payload.length >= this.bytesMax) return this.clear()
     if (last && (index !== last.index + 1 || term < last.term || firstSequence <= last.sequence)) await this.clear()
-    if (this.#bytes + bytes > (this.#segment?.length ?? 0)) await this.flush()
-    this.#segment ??= this.#begin(this.last ?? { index: index - 1, term, sequence: firstSequence - 1, timeMs }, bytes)
-    const frame = this.#segment.subarray(this.#bytes, this.#bytes + frameStartBytes + payload.length)
-    frame.writeUInt32LE(payload.length, 4)
-    frame.set([payload.length === 0 ? kindNumbers.noop : kindNumbers.batches, formatVersion], 8)
-    frame.writeUInt32LE(count, 12)
-    // The life id is that of the header.
-    this.#segment.copy(frame, 16, 40, 48)
-    putNumbers(frame, 24, [term, index, firstSequence, timeMs, index - 1])
-    frame.set(payload, frameStartBytes)
-    frame.writeUInt32LE(native.crc32c(frame.subarray(4)) >>> 0, 0)
-    this.#bytes += bytes
+    const engine = this.#engine ?? this.#openLog({ index: index - 1, term, sequence: firstSequence - 1, timeMs })
+    if (this.#bytes === 0) await this.#beginSegment(engine)
+    const kind = payload.length === 0 ? kindNumbers.noop : kindNumbers.batches
+    const frame = framed(payload)
+    attempt(() => native.appendRecord(engine, kind, term, index, timeMs, count, frame, payload.length, firstSequence))
+    this.#bytes += frame.length
     this.last = { index, term, sequence: firstSequence + count - 1, timeMs }
+    if (this.#bytes >= Math.min(segmentBytesMax, Math.max(segmentBytesMin, this.bytesMax / 16))) await this.endSegment()
   }
 
-  #begin({ index, term, sequence, timeMs }: Position, recordBytes: number): Buffer {
-    const usualBytes = Math.min(segmentBytesMax, Math.max(segmentBytesMin, Math.floor(this.bytesMax / 16)))
-    const segment = Buffer.alloc(Math.max(usualBytes, headerBytes + recordBytes))
-    const previous = this.#written.at(-1)
-    segment.write('VARVEWAL')
-    segment.writeUInt32LE(formatVersion, 12)
-    segment.writeUInt32LE(headerBytes, 16)
-    segment.set(this.#context.random(16), 24)
-    segment.set(this.#context.random(8), 40)
-    putNumbers(segment, 48, [++this.#number, index, term, sequence, timeMs, index])
-    if (previous !== undefined) putNumbers(segment, 120, [previous.number, previous.bytes, previous.bytes])
-    segment.writeUInt32LE(native.crc32c(segment.subarray(12, headerBytes)) >>> 0, 8)
-    this.#bytes = headerBytes
-    return segment
+  #openLog(after: Position): native.Engine {
+    const { executor, fs } = this.#context.disk
+    const state = { ...after, hardTerm: 0, hardVote: 0, hardCommit: 0, syncedIndex: after.index }
+    this.#engine = native.createEngine(executor, fs, 0)
+    native.openWal(this.#engine, state, noBytes)
+    return this.#engine
   }
 
-  /** Writes and syncs the segment that is being filled. */
-  async flush(): Promise<void> {
-    if (this.#segment === undefined) return
-    await this.#shortenTo(this.bytesMax)
-    await this.#context.disk.writeFile(this.#pathOf(this.#number), this.#segment.subarray(0, this.#bytes))
-    this.#written.push({ number: this.#number, bytes: this.#bytes, sequence: this.last?.sequence ?? 0 })
-    this.#segment = undefined
+  async #beginSegment(engine: native.Engine): Promise<void> {
+    const { random } = this.#context
+    const number = ++this.#number
+    const segment = await outcome(native.createSegment(engine, this.#pathOf(number), segmentBytesMin, segmentBytesMax))
+    try {
+      attempt(() => native.activateSegment(engine, segment, number, random(16), random(8)))
+    } finally {
+      native.release(segment)
+    }
   }
 
-  clear(): Promise<void> {
-    this.#segment = this.last = undefined
-    return this.#shortenTo(0)
+  /** Syncs the segment that is being filled. The next record begins another one. */
+  async endSegment(): Promise<void> {
+    const [engine, last] = [this.#engine, this.last]
+    if (engine === undefined || last === undefined || this.#bytes === 0) return
+    await outcome(native.trimWal(engine))
+    await outcome(native.syncJob(engine, false))
+    // This only closes the files of the earlier segments.
+    native.dropSegments(engine, last.index)
+    while (this.#written.reduce((sum, { bytes }) => sum + bytes, 0) > this.bytesMax) await this.#drop(1)
+    const bytes = native.walSizes(engine).activeUsedBytes
+    this.#written.push({ number: this.#number, bytes, sequence: last.sequence })
+    this.#bytes = 0
   }
 
-  async #shortenTo(bytesMax: number): Promise<void> {
-    while (this.#written.reduce((sum, { bytes }) => sum + bytes, 0) > bytesMax) await this.#drop(1)
+  async clear(): Promise<void> {
+    this.release()
+    if (this.#bytes > 0) await this.#context.disk.unlink(this.#pathOf(this.#number))
+    this.#bytes = 0
+    this.last = undefined
+    await this.#drop(this.#written.length)
   }
 
   /** Removes the segments that end at this sequence or before it. */
@@ -107,5 +102,10 @@ export class HistorySegments {
 
   #pathOf(number: number): string {
     return join(this.#context.directory, walName(number))
+  }
+
+  release(): void {
+    if (this.#engine !== undefined) native.release(this.#engine)
+    this.#engine = undefined
   }
 }

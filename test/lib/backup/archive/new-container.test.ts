@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { type Database, open, pruneBackups, restore, verify, verifyBackup } from '../../../../lib/index.ts'
 import { errorReply, type Fault } from '../../../support/buckets/mock-s3.ts'
-import { scratch } from '../../../support/directory.ts'
+import { scratchInMemory as scratch } from '../../../support/directory.ts'
 import { type ArchiveWorld, archiveWorld } from '../../support/archives.ts'
 import { read } from '../../support/feeds.ts'
 
@@ -170,6 +170,22 @@ describe('a feed of the former writer', () => {
     await db.close()
     expect([(await verify(db.path)).ok, await world.keysAt(), world.errors]).toEqual([true, [...'abcde'], []])
     if (historyBytes > 0) await check(await world.open(db.path))
+  })
+
+  test('gets the expiries of entries from before the restore', async () => {
+    const world = await archiveWorld({ restoreIfMissing })
+    const options = { historyBytes: 1 << 20, logExpiries: true }
+    const old = await world.open(scratch(), {}, options)
+    const since = tokenOf(old)
+    await old.put('a', '', { ttl: 1000 })
+    await old.put('b', '', { ttl: 2000 })
+    await old.close()
+    world.time.nowMs += 5000
+    const db = await world.open(scratch(), {}, options)
+    const found: string[] = []
+    for await (const change of db.changes({ since }))
+      if (found.push(`${change.type} ${'key' in change && change.key}`) === 4) break
+    expect(found).toEqual(['put a', 'put b', 'expire a', 'expire b'])
   })
 
   test('gets the same values, as far back as the size of the history allows', async () => {
