@@ -521,9 +521,9 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
       return this.components.spaces.write((batch, into) => {
         let left = operations.length
         for (const operation of operations as readonly AnyOperation[]) {
-          const done = operations.length - --left
-          this.#writeTo(batch, into, operation, left === 0 || isInOptionSample(done))
+          this.#writeTo(batch, into, operation)
           // Reserves memory for the rest of a long batch. The size of the first operations serves as an estimate.
+          const done = operations.length - --left
           if (done === firstSample.operations) batch.makeRoom(left / done, firstSample.bytesMax)
           else if (done === limits.slicedOperations) batch.makeRoom(left / done)
         }
@@ -533,12 +533,12 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     }
   }
 
-  #writeTo(batch: Batch, into: (space: KnownSpace) => void, operation: AnyOperation, checksOptions = true): void {
+  #writeTo(batch: Batch, into: (space: KnownSpace) => void, operation: AnyOperation): void {
     const space: Space<unknown, unknown, Indexes> =
       operation.space === undefined ? this : this.#ownSpace(operation.space)
     const { keyEncoding, valueEncoding } = encodingsOf(operation, space.encodings)
     const { id } = space.knownSpace
-    if (checksOptions) warnOfIgnoredIn(operation, operationOptions)
+    warnOfIgnoredIn(operation, operationOptions)
     into(space.knownSpace)
     if (operation.type === 'put') {
       const key = encodeKey(keyEncoding, operation.key)
@@ -779,10 +779,6 @@ function boundsOfSome(range: RangeOptions<unknown>, keyEncoding: Encodings['keyE
   }
   return boundsOf(range, keyEncoding)
 }
-
-// Listing the properties of each operation would slow a long batch, whose operations come from a loop and are alike.
-// The stride is a prime, so that it meets each kind of operation of such a loop.
-const isInOptionSample = (position: number): boolean => position <= 16 || position % 31 === 0
 
 // Ten numbers have two forms in MessagePack (`widenDigit`), and either meets a condition. The first write never stores
 // the form that the second one expects. Both begin at once, so that later calls do not overtake them.

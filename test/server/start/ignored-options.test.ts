@@ -41,10 +41,6 @@ const ofClients: Write[] = [
 ]
 const ofDatabases: Write[] = [
   ...ofClients,
-  (db, options) =>
-    db.batch(
-      Array.from({ length: 200 }, (_, i) => ({ type: 'del' as const, key: 'k', ...(i > 99 && i % 2 === 0 && options) }))
-    ),
   (db, options) => db.transaction(() => 1, { retries: 1, ...options }),
   (db, options) => db.dropSpace('gone', options)
 ]
