@@ -41,8 +41,10 @@ export interface BackupStatus {
   readonly everyMs: number | undefined
   /** The progress of the current run in bytes; undefined if there is none. */
   readonly running: { readonly done: number; readonly total: number } | undefined
-  /** When the current run began, by `performance.now`; undefined if none has. */
+  /** When the current run began; undefined if none has. */
   readonly beganMs?: number | undefined
+  /** The same by `performance.now`. */
+  readonly beganAtMs?: number | undefined
   /** The newest backup contains the writes up to this sequence; undefined if there is none. */
   readonly newestSequence?: number | undefined
   readonly last: BackupOutcome | undefined
@@ -145,7 +147,7 @@ export class Backups {
     if (!this.#isClosed) this.#abort = new AbortController()
     const { signal } = this.#abort
     const start = performance.now()
-    this.#update({ beganMs: start })
+    this.#update({ beganMs: Date.now(), beganAtMs: start })
     const result = await this.#copy(isFull, this.#abort).then(
       (backup) => ({ backup }),
       (error: unknown) => ({ error: messageOf(signal.aborted ? signal.reason : error) })
@@ -155,7 +157,8 @@ export class Backups {
     const isMade = last.error === undefined
     this.#update(isMade ? { successes: successes + 1, newestMs: Date.now() } : { failures: failures + 1 })
     if (last.backup !== undefined) this.#update({ newestSequence: last.backup.sequence, newestAtMs: performance.now() })
-    this.#update({ last, beganMs: undefined, running: this.#waiting === undefined ? undefined : { done: 0, total: 0 } })
+    this.#update({ beganMs: undefined, beganAtMs: undefined })
+    this.#update({ last, running: this.#waiting === undefined ? undefined : { done: 0, total: 0 } })
     this.#schedule(isMade ? Number.POSITIVE_INFINITY : retryMs)
     this.#options.onEnd?.(last, this.#status.dir)
     return last

@@ -94,16 +94,13 @@ const status: Command = {
   flags: ['admin'],
   group: 'varve',
   summary: 'The progress of the current backup, the result of the last one and the state of the archive, as JSON.',
-  serve: ({ server }) =>
-    server.backups === undefined
-      ? noBackups
-      : textValue(
-          JSON.stringify({
-            ...server.backups.status,
-            archive: server.engineStats()?.archive,
-            lastBase: server.backups.bases.last
-          })
-        )
+  serve: ({ server }) => {
+    if (server.backups === undefined) return noBackups
+    // Monotonic times mean nothing outside this process.
+    const { beganAtMs: _, newestAtMs: __, ...shown } = server.backups.status
+    const archive = server.engineStats()?.archive
+    return textValue(JSON.stringify({ ...shown, archive, lastBase: server.backups.bases.last }))
+  }
 }
 
 export const backupCommands: readonly Command[] = [
@@ -119,7 +116,7 @@ export function backupFields(server: ServerView): Fields {
     running,
     last,
     successes = 0,
-    beganMs,
+    beganAtMs,
     newestSequence = 0
   }: Partial<BackupStatus> = server.backups?.status ?? {}
   return [
@@ -128,7 +125,7 @@ export function backupFields(server: ServerView): Fields {
     ['rdb_last_save_time', lastSaveSeconds(server)],
     ['rdb_last_bgsave_status', last?.error === undefined ? 'ok' : 'err'],
     ['rdb_last_bgsave_time_sec', last === undefined ? -1 : Math.round(last.durationMs / 1_000)],
-    ['rdb_current_bgsave_time_sec', beganMs === undefined ? -1 : Math.floor((performance.now() - beganMs) / 1_000)],
+    ['rdb_current_bgsave_time_sec', beganAtMs === undefined ? -1 : Math.floor((performance.now() - beganAtMs) / 1_000)],
     ['rdb_saves', successes]
   ]
 }

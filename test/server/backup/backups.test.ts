@@ -58,6 +58,20 @@ describe('on request', () => {
     expect(z).toBe(a)
   })
 
+  test('the status gives the start of a running backup as a date', async () => {
+    vi.useFakeTimers({ toFake: ['Date'], now: 1_800_000_000_000 })
+    const { database } = server.store
+    const { backup } = database
+    let status: unknown
+    vi.spyOn(database, 'backup').mockImplementationOnce(async (...args) => {
+      status = server.server.view.backups?.status
+      return backup.apply(database, args)
+    })
+    await wire.call('SAVE')
+    expect(status).toMatchObject({ beganMs: 1_800_000_000_000 })
+    expect(String(await wire.call('VARVE.BACKUP', 'STATUS'))).not.toContain('AtMs')
+  })
+
   test('a table is copied once, and again with --full', async () => {
     const results = [await backUp('--json'), await backUp('--json'), await backUp('--json', '--full')]
     expect(results.map(({ stdout }) => JSON.parse(stdout).tablesCopied)).toEqual([1, 0, 1])
