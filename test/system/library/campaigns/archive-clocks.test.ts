@@ -8,10 +8,13 @@ import { type ArchiveOptions, archiveSpans, backups, restore } from '../../../..
 import { archiveWorld } from '../../../lib/support/archives.ts'
 import { errorReply, type MockObject } from '../../../support/buckets/mock-s3.ts'
 import { holdTime } from '../../../support/buckets/time.ts'
-import { scratch } from '../../../support/directory.ts'
+import { campaign } from '../../../support/campaign.ts'
+import { scratchInMemory } from '../../../support/directory.ts'
 
 const minuteMs = 60_000
 const dayMs = 86_400_000
+const offsets = campaign('offsets of the clock', { short: [dayMs], long: [dayMs, 20 * minuteMs, -dayMs] })
+const diskLosses = campaign('new disks after a wrong clock', { short: [true], long: [false, true] })
 const denied = errorReply(403, 'AccessDenied')
 
 async function writer(options: Partial<ArchiveOptions> = {}, offMs = 0) {
@@ -19,7 +22,7 @@ async function writer(options: Partial<ArchiveOptions> = {}, offMs = 0) {
   const world = await archiveWorld({ restoreIfMissing: true, ...options })
   const clock = { offMs }
   const open = () => world.open(path, {}, { clock: () => Date.now() + clock.offMs })
-  let path = scratch()
+  let path = scratchInMemory()
   await (await open()).close()
   let db = await open()
   await db.flushArchive()
@@ -43,7 +46,7 @@ async function writer(options: Partial<ArchiveOptions> = {}, offMs = 0) {
       world.s3.fault = undefined
       held.advance(downMs)
       clock.offMs = offMs
-      if (losesDisk) path = scratch()
+      if (losesDisk) path = scratchInMemory()
       db = await open()
       await db.flushArchive()
     },
@@ -60,7 +63,7 @@ async function writer(options: Partial<ArchiveOptions> = {}, offMs = 0) {
 }
 
 describe('a restore by time', () => {
-  test.each([dayMs, 20 * minuteMs, -dayMs])('is exact before and after a clock was off by %d ms', async (offMs) => {
+  test.each(offsets)('is exact before and after a clock was off by %d ms', async (offMs) => {
     const { put, clock, at, restart, url, bucket } = await writer()
     const before = await put('a')
     clock.offMs = offMs
@@ -79,10 +82,10 @@ describe('a restore by time', () => {
     expect(found).toEqual(['a', 'a sequence from 1 to 4', 'abcde', 'abcdef', 'abcdefgh', 'abcdefghi'])
     expect((await archiveSpans(url, bucket)).at(-1)?.last.timeMs).toBe(last - 5)
     for (const moment of [{ time: restarted }, { sequence: 6 }])
-      expect(await restore(url, scratch(), { ...bucket, ...moment })).toMatchObject({ timeMs: restarted - 5 })
+      expect(await restore(url, scratchInMemory(), { ...bucket, ...moment })).toMatchObject({ timeMs: restarted - 5 })
   })
 
-  test.each([false, true])('is exact after a whole run with a wrong clock (new disks: %s)', async (losesDisk) => {
+  test.each(diskLosses)('is exact after a whole run with a wrong clock (new disks: %s)', async (losesDisk) => {
     const { put, at, restart } = await writer()
     const before = await put('a')
     await restart({ offMs: dayMs, losesDisk })
@@ -94,7 +97,7 @@ describe('a restore by time', () => {
     expect(await at(during)).toMatch(/^a sequence from/)
   })
 
-  test.each([false, true])('names both states of a time that came twice (new disk: %s)', async (losesDisk) => {
+  test.each(diskLosses)('names both states of a time that came twice (new disk: %s)', async (losesDisk) => {
     const { put, at, restart, db } = await writer({}, 20 * minuteMs)
     const twice = (await put('a')) + 20 * minuteMs
     await put('b')
@@ -171,7 +174,7 @@ describe('a restore by time', () => {
       await db().put('z', 'z')
     }
     expect([await at(times[1] as number), await at(times[10] as number)]).toEqual(['ab', 'abcdefghijk'])
-    const { sequence } = await restore(url, scratch(), { ...bucket, time: startMs + 3000 })
+    const { sequence } = await restore(url, scratchInMemory(), { ...bucket, time: startMs + 3000 })
     expect(24 + 3000 - sequence).toSatisfy((lacking: number) => lacking >= 0 && lacking <= 16)
   })
 
@@ -227,7 +230,7 @@ describe.each([
   const options = { baseIntervalMs: 1, keepMs: 10 * minuteMs }
 
   test.each(['bucket', 'directory'])('in a %s', async (kind) => {
-    const path = scratch()
+    const path = scratchInMemory()
     const place = kind === 'bucket' ? {} : { url: pathToFileURL(path).href }
     const { put, restart, db, url, bucket } = await writer({ ...options, ...place }, fromMs)
     for (const key of 'ab') await put(key).then(() => restart())
