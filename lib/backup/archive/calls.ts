@@ -6,7 +6,6 @@ import { join } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { bucketOptionNames, parseLocation } from '../../options/bucket.ts'
 import { realEnvironment } from '../../options/options.ts'
-import { gather } from '../buckets/chunks.ts'
 import {
   type BackupInfo,
   backupsIn,
@@ -26,7 +25,7 @@ import { Target } from '../copies/target.ts'
 import { type Archive, withArchive } from './archive.ts'
 import { pruneArchive } from './prune.ts'
 import { momentOf, Restoration } from './restore.ts'
-import { routeTo, spansOf } from './spans.ts'
+import { listSpans, routeTo } from './spans.ts'
 import type { ArchiveSpan } from './types.ts'
 import { verifyArchive } from './verify.ts'
 
@@ -119,8 +118,7 @@ export function spansOfAny(dest: string, options: ListBackupsOptions): Promise<A
     dispatch(disk, dest, options, {
       what: 'The listing',
       plain: (place) => backupsIn(place, realEnvironment, options).then(() => []),
-      archive: async (archive) =>
-        (await gather(spansOf(archive))).map(({ series, first, last }) => ({ series, first, last })).reverse()
+      archive: listSpans
     })
   )
 }

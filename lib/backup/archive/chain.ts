@@ -6,6 +6,7 @@
 import { isCorruption, VarveError } from '../../base/errors.ts'
 import type { Bucket } from '../buckets/bucket.ts'
 import { gather } from '../buckets/chunks.ts'
+import { isCold } from '../buckets/cold.ts'
 import { cataloguePattern, digitsOf } from '../copies/repository/files.ts'
 import {
   damagedLogObject,
@@ -43,13 +44,21 @@ export interface Stretch {
 export const requestsMax = 16
 const aheadBytesMax = 32 << 20
 /** How many damaged log objects in a row a reader passes to find a readable one. */
-const damagedMax = 16
+export const damagedMax = 16
 /** The search for the oldest log object goes back by one page of a listing at a time. */
 const pageObjects = 1000
 
 export const logObjectName = (number: number): string => `log/${digitsOf(number)}`
 export const bytesOfObjects = (listed: readonly ListedObject[]): number =>
   listed.reduce((sum, { bytes }) => sum + bytes, 0)
+
+/** An object with another key or a later format does not count, because it may be that of another writer. */
+export const isDamagedOrCold = (error: unknown): boolean => isCorruption(error) || isCold(error)
+
+export function unlessDamagedOrCold(error: unknown): undefined {
+  if (!isDamagedOrCold(error)) throw error
+  return undefined
+}
 
 export class Chain {
   readonly bucket: Bucket
@@ -151,14 +160,14 @@ export class Chain {
     return decodeLogObject(this.bucket.urlOf(name), number, bytes)
   }
 
-  /** The header of the last log object. Without it, a writer cannot tell whose archive it is. */
+  /** The header of the last log object. If that is damaged, the error says what to do. */
   async readLast(number: number): Promise<Link> {
     try {
       return (await this.read(number)).link
     } catch (error) {
       if (!isCorruption(error)) throw error
       const text = `${error.message} Delete it, and the catalogue of that number if there is one, or use another URL.`
-      throw new VarveError(error.code, text, { file: error.file })
+      throw new VarveError(error.code, text, { cause: error, file: error.file })
     }
   }
 
@@ -199,7 +208,7 @@ export class Chain {
     try {
       return (await this.read(number)).link
     } catch (error) {
-      if (!isCorruption(error) || number <= least) throw error
+      if (!isDamagedOrCold(error) || number <= least) throw error
       return this.#lastReadable(number - 1, least)
     }
   }

@@ -25,7 +25,7 @@ import type { Lineage } from '../../engine/tree/version.ts'
  * - 'start': a database begins a timeline at `last`.
  * - 'records': the entries after the previous log object, up to `last`.
  * - 'base': announces a base backup, which may never be completed.
- * - 'gap': the entries up to `last` were lost before their upload.
+ * - 'gap': the entries up to `last` were lost before their upload, or their log objects were unreadable.
  * - 'seal': a *fence*, which pauses the writer so that a 'start' can follow (fence.ts).
  */
 const kinds = ['start', 'records', 'base', 'gap', 'seal'] as const
@@ -81,7 +81,7 @@ export interface PackedFacts {
 
 export interface LogObjectHeader {
   readonly number: number
-  /** The CRC-32C of the previous header's JSON; 0 in the first log object. */
+  /** The CRC-32C of the previous header's JSON; 0 in the first log object, and in a 'gap' after an unreadable one. */
   readonly previous: number
   readonly kind: (typeof kinds)[number]
   readonly createdMs: number

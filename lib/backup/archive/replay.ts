@@ -22,6 +22,7 @@ const memtableBytes = 64 << 20
 
 export function checkFollows(chain: Chain, link: Link, before: Link | undefined): void {
   if (before === undefined || link.previous === before.checksum) return
+  if (link.kind === 'gap' && link.previous === 0) return
   throw chain.damage(link.number, 'does not continue the log object before it')
 }
 

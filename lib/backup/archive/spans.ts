@@ -5,6 +5,7 @@ import { isCorruption, VarveError } from '../../base/errors.ts'
 import { emptyVersion } from '../../engine/tree/version.ts'
 import type { Catalogue } from '../copies/catalogue.ts'
 import type { Archive } from './archive.ts'
+import { isDamagedOrCold } from './chain.ts'
 import { isReversed, isSetback, jumpsUpTo } from './jumps.ts'
 import { clockOf, type Jump, type Link } from './log-object.ts'
 import { checkNotSkipped, checkShown, dateOf, type Found, findIn, linkIfReadable, uncertainTime } from './periods.ts'
@@ -42,7 +43,7 @@ const isIrregular = ({ link }: Pick<Span, 'link'>): boolean => clockOf(link).irr
 const oldestOf = ({ bases, firstNumber }: Span): number => Math.max(firstNumber, bases[0]?.id ?? 0)
 
 /** The newest span comes first. A base with a damaged catalogue is passed over if an earlier one serves too. */
-export async function* spansOf({ chain, repository }: Archive): AsyncGenerator<Span> {
+async function* spansOf({ chain, repository }: Archive): AsyncGenerator<Span> {
   const catalogues = (await repository.list()).flatMap(({ catalogue }) => catalogue ?? [])
   const all = (await chain.has(1)) ? [emptyBase, ...catalogues] : catalogues
   let next: Link | undefined
@@ -70,6 +71,17 @@ export async function* spansOf({ chain, repository }: Archive): AsyncGenerator<S
     }
     next = link
   }
+}
+
+/** The oldest span comes first. A restore does not get past an unreadable stretch, so the list begins after it. */
+export async function listSpans(archive: Archive): Promise<ArchiveSpan[]> {
+  const spans: ArchiveSpan[] = []
+  try {
+    for await (const { series, first, last } of spansOf(archive)) spans.unshift({ series, first, last })
+  } catch (error) {
+    if (spans.length === 0 || !isDamagedOrCold(error)) throw error
+  }
+  return spans
 }
 
 const isNewest = ({ timeMs, sequence }: Moment): boolean => timeMs === undefined && sequence === undefined

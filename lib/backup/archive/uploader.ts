@@ -10,15 +10,14 @@
 import native from '#native'
 import { VarveError } from '../../base/errors.ts'
 import { timers } from '../../base/timers.ts'
-import { decodeCatalogue } from '../copies/catalogue.ts'
-import { catalogueName, isUnreadable } from '../copies/repository/repository.ts'
 import { Audit, stampOf } from './audit.ts'
-import type { Chain } from './chain.ts'
+import { type Chain, isDamagedOrCold, unlessDamagedOrCold } from './chain.ts'
 import { FenceWait } from './fence.ts'
 import { checkSuccessor, conflict, startOf } from './fencing.ts'
 import { Lag } from './lag.ts'
 import type { LocalLog } from './local-log.ts'
 import { following, type Link, type LogObjectHeader, type LogSize, type Position } from './log-object.ts'
+import { findLostEnd } from './lost-end.ts'
 
 export interface UploaderContext {
   readonly local: LocalLog
@@ -36,12 +35,6 @@ export interface UploaderContext {
 const checkMs = { writer: 120_000, idleFollower: 3_600_000 } as const
 /** A longer log object has memory of its own. */
 const freedBytesMin = 256 << 10
-
-// An object with another key or a later format is that of another writer.
-function unlessUnreadable(error: unknown): undefined {
-  if (!isUnreadable(error) || error.code === 'VARVE_ENCRYPTION_KEY' || error.code === 'VARVE_UNSUPPORTED') throw error
-  return undefined
-}
 
 export class Uploader {
   readonly #context: UploaderContext
@@ -173,7 +166,7 @@ export class Uploader {
     const last = (await chain.lastFrom(known.number)) ?? (await chain.lastFrom(await chain.newestBase()))
     if (last !== undefined && last.number > known.number) return this.#readEnd(chain)
     if (last?.number === known.number && stampOf(last) === this.#stamp) return known
-    const found = last && (await chain.read(last.number).catch(unlessUnreadable))?.link
+    const found = last && (await chain.read(last.number).catch(unlessDamagedOrCold))?.link
     if (last !== undefined && found?.checksum === known.checksum) {
       this.#stamp = stampOf(last)
       return known
@@ -184,24 +177,22 @@ export class Uploader {
     return isEarlier && (await local.has(found)) ? known : found
   }
 
-  // If the log from the newest base on is lost, only its catalogue tells whose archive this is.
-  async #resumeAfterBase(chain: Chain, cause: VarveError): Promise<Link | undefined> {
-    if (cause.code !== 'VARVE_CORRUPTION' && cause.code !== 'VARVE_INVALID_ARGUMENT') throw cause
+  // Appends a gap if the end of the chain cannot be read. `cause` tells why.
+  async #resumeAfterLoss(chain: Chain, cause: VarveError): Promise<Link | undefined> {
+    const lacksLog = cause.code === 'VARVE_INVALID_ARGUMENT'
     const { local, clock, identity } = this.#context
-    const base = await chain.newestBase()
-    const bytes = await chain.bucket.get(catalogueName(base), { signal: chain.signal })
-    if (bytes === undefined || (await chain.lastFrom(base)) !== undefined) throw cause
-    const { timeline, flushed } = decodeCatalogue(chain.bucket.urlOf(catalogueName(base)), bytes)
-    const { end } = local
-    if (timeline?.line !== local.lineage.line || flushed.index > end.index) throw cause
-    const [number, nowMs] = [base + 1, clock()]
-    const start = await startOf(undefined, local, { database: await identity(), openedMs: nowMs, nowMs })
+    const lost = lacksLog || isDamagedOrCold(cause) ? await findLostEnd(chain, local) : undefined
+    if (lost === undefined) throw cause
+    const [database, number, nowMs, end] = [await identity(), lost.number + 1, clock(), local.end]
+    const start = await startOf(undefined, local, { database, openedMs: nowMs, nowMs })
     await local.sync(end.index)
     this.#logSize = undefined
     const stretch = { number, timeMs: nowMs, sequence: end.sequence }
-    const gap = { number, kind: 'gap', series: timeline.series, stretch, basesFrom: number } as const
-    if (!(await this.#append(chain, { ...start, ...local.describe(end.sequence, end), ...gap }))) throw cause
-    this.#noteDamage(chain, chain.damage(base, 'is missing'))
+    const gap = { number, kind: 'gap', series: lost.series, stretch, basesFrom: number } as const
+    const header = { ...start, ...local.describe(end.sequence, end), ...gap }
+    if (!(await this.#append(chain, header, undefined, lost.link))) throw cause
+    const withoutAdvice = cause.cause instanceof VarveError ? cause.cause : cause
+    this.#noteDamage(chain, lacksLog ? chain.damage(lost.number, 'is missing') : withoutAdvice)
     return this.#tail
   }
 
@@ -243,7 +234,7 @@ export class Uploader {
     const { local } = this.#context
     const tail = await (this.#tail !== undefined && this.hasAudited
       ? this.#confirmEnd(chain, this.#tail)
-      : this.#readEnd(chain).catch((error: VarveError) => this.#resumeAfterBase(chain, error)))
+      : this.#readEnd(chain).catch((error: VarveError) => this.#resumeAfterLoss(chain, error)))
     if (tail?.lineage.line !== local.lineage.line) {
       if (!(await this.#begin(chain, tail))) return false
     } else {

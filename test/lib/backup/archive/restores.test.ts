@@ -160,15 +160,15 @@ test('a clock that jumps ahead prunes no moment', async () => {
   expect(await world.keysAt({ sequence: 1 })).toEqual(['a'])
 })
 
-test('a writer names a damaged last log object, and continues when it is deleted', async () => {
+test('a writer names a damaged last log object, and continues after it', async () => {
   const world = await archiveWorld()
   const path = scratch()
   await writeInSessions(world, path, 'ab')
   const name = world.names('log').at(-1) as string
   world.s3.objects.set(name, { bytes: Buffer.from('damaged') })
   const db = await world.open(path)
-  await expect(world.write(db, 'c')).rejects.toThrow(`${name}). Delete it`)
-  world.s3.objects.delete(name)
-  await db.flushArchive()
+  await world.write(db, 'c')
+  expect(world.errors).toMatchObject([{ code: 'VARVE_CORRUPTION', message: expect.stringContaining(name) }])
+  expect(world.errors[0]?.message).not.toContain('Delete it')
   expect(await world.keysAt()).toEqual([...'abc'])
 })

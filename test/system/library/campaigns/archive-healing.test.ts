@@ -3,12 +3,12 @@ import { readdirSync, rmSync, truncateSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, test, vi } from 'vitest'
 import { timers } from '../../../../lib/base/timers.ts'
-import { open, pruneBackups, restore, verifyBackup } from '../../../../lib/index.ts'
+import { archiveSpans, open, pruneBackups, restore, verifyBackup } from '../../../../lib/index.ts'
 import { type ArchiveWorld, archiveWorld } from '../../../lib/support/archives.ts'
 import { join } from '../../../lib/support/sharers.ts'
 import { errorReply, type MockObject } from '../../../support/buckets/mock-s3.ts'
 import { holdTime } from '../../../support/buckets/time.ts'
-import { campaign } from '../../../support/campaign.ts'
+import { campaign, isLong } from '../../../support/campaign.ts'
 import { atEnd } from '../../../support/cleanup.ts'
 import { scratch } from '../../../support/directory.ts'
 
@@ -34,24 +34,31 @@ const parts = {
   'all tables': ({ names }: ArchiveWorld) => names('tables'),
   'the catalogue': ({ names }: ArchiveWorld) => names('backups'),
   'a log object': ({ names }: ArchiveWorld) => names('log').slice(-2, -1),
+  'the last log object': ({ names }: ArchiveWorld) => names('log').slice(-1),
   'the log': ({ names }: ArchiveWorld) => names('log'),
   everything: ({ s3 }: ArchiveWorld) => [...s3.objects.keys()]
 }
 type Case = readonly [keyof typeof parts, keyof typeof faults, 'running' | 'restarted']
 const cases: Case[] = [
   ['one table', 'lost', 'restarted'],
-  ['all tables', 'truncated', 'running'],
-  ['all tables', 'cold', 'restarted'],
   ['the catalogue', 'lost', 'running'],
-  ['the catalogue', 'truncated', 'restarted'],
-  ['a log object', 'lost', 'running'],
   ['a log object', 'truncated', 'restarted'],
   ['the log', 'lost', 'restarted'],
-  ['the log', 'lost', 'running'],
-  ['everything', 'truncated', 'running'],
+  ['the log', 'cold', 'restarted'],
   ['everything', 'lost', 'running'],
   ['everything', 'cold', 'running']
 ]
+const longCases: Case[] = [
+  ['all tables', 'truncated', 'running'],
+  ['all tables', 'cold', 'restarted'],
+  ['the catalogue', 'truncated', 'restarted'],
+  ['a log object', 'lost', 'running'],
+  ['the last log object', 'truncated', 'restarted'],
+  ['the log', 'truncated', 'restarted'],
+  ['the log', 'lost', 'running'],
+  ['everything', 'truncated', 'running']
+]
+if (isLong) cases.push(...longCases)
 const key = 'ab'.repeat(32)
 
 describe.each(campaign('healed archives', { short: [key], long: [key, undefined] }))('key %s', (encryptionKey) => {
@@ -65,8 +72,41 @@ describe.each(campaign('healed archives', { short: [key], long: [key, undefined]
     expect(await world.keysAt()).toEqual([...'abc'])
     expect(db.stats().archive).toMatchObject({ state: 'ok', losses: 1, bases: 1, lagMs: 0 })
     await db.close()
+    expect((await archiveSpans(world.url, world.bucket)).at(-1)?.last.sequence).toBe(3)
     expect(world.codes()).toEqual(['VARVE_CORRUPTION'])
   })
+})
+
+test('a writer starts after a cold log object, whose moment is back after its retrieval', async () => {
+  const world = await archiveWorld()
+  const first = await filled(world)
+  await first.close()
+  const last = faults.cold(world, world.names('log').at(-1) as string)
+  const db = await world.open(first.path)
+  await world.write(db, 'd')
+  await db.close()
+  expect([await world.keysAt(), await world.keysAt({ sequence: 2 })]).toEqual([[...'abcd'], [...'ab']])
+  Object.assign(last, { isRetrieved: true })
+  expect(await world.keysAt({ time: world.time.nowMs - 1000 })).toEqual([...'abc'])
+  expect((await verifyBackup(world.url, world.bucket)).ok).toBe(true)
+})
+
+test('neither a replaced nor an unrelated database starts after a cold log object', async () => {
+  const world = await archiveWorld()
+  const former = await filled(world)
+  await former.close()
+  await (await world.open(scratch(), { restoreIfMissing: true })).close()
+  const names = world.names('log')
+  for (const [path, cold] of [
+    [former.path, names.slice(-1)],
+    [scratch(), names]
+  ] as const) {
+    for (const name of cold) faults.cold(world, name)
+    const db = await world.open(path)
+    await expect(db.flushArchive()).rejects.toThrow('GLACIER')
+    await db.close()
+  }
+  expect(world.names('log')).toEqual(names)
 })
 
 test('close heals a directory that was emptied, and flushArchive one with a truncated table', async () => {
