@@ -180,7 +180,8 @@ test('a writer leaves an emptied bucket to another database that has begun there
 
 test('a process that is not the owner requests bases, and a full one replaces changed tables', async () => {
   const world = await archiveWorld()
-  const db = await join((await join(scratch(), world.options())).path)
+  await using owner = await join(scratch(), world.options())
+  await using db = await join(owner.path)
   await db.put('a', '1')
   const { id } = await db.backupToArchive()
   for (const name of world.names('tables')) objectOf(world, name).bytes.fill(7, 0, 8)
