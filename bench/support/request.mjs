@@ -38,6 +38,7 @@ export const suites = {
   key_counts: { file: './key-counts.mjs', names: ['key_counts'], entries: 1_000_000 },
   waits: { file: './waits.mjs', names: ['waits'], entries: 10_000 },
   collections: { file: './collections.mjs', names: ['collections'], entries: 1_000_000 },
+  commands: { file: './commands.mjs', names: ['commands'], entries: 100_000 },
   collections_memory: { file: './collections-memory.mjs', names: ['collections_memory'], entries: 2_000_000 },
   threads: { file: './threads.mjs', names: ['threads'], entries: 1_000_000 },
   processes: { file: './processes.mjs', names: ['processes'], entries: 200_000 },

@@ -34,6 +34,7 @@ const withOwnTest = [
   'outage',
   'cluster',
   'queues',
+  'commands',
   'failover',
   'shard_move'
 ]
@@ -104,6 +105,10 @@ test.runIf(skipUnless('redis-server', hasRedis, 'needs redis-server and redis-to
 
 test.runIf(skipUnless('redis-server', hasRedis, 'needs redis-server and redis-tools'))('queues', async () => {
   expect(await trial('queues', ...(isWhole ? [] : ['--only=connection']))).toMatchObject({ bench: 'queues' })
+})
+
+test.runIf(skipUnless('redis-server', hasRedis, 'needs redis-server and redis-tools'))('commands', async () => {
+  expect((await trial('commands')).stdout).toContain('The ten worst')
 })
 
 test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('failover', async () => {
