@@ -16,7 +16,7 @@ import { scratch } from '../../support/directory.ts'
 /** No time limit is reached, and nothing is uploaded because time has passed. */
 export const patient = { intervalMs: 86_400_000, closeTimeoutMs: 86_400_000 } as const
 
-export async function archiveWorld(more: Partial<ArchiveOptions> = {}) {
+export async function archiveWorld(more: Partial<ArchiveOptions> = {}, newDirectory = scratch) {
   const s3 = await startMockS3()
   atEnd(s3.close)
   const url = `${s3.url}/db`
@@ -29,7 +29,7 @@ export async function archiveWorld(more: Partial<ArchiveOptions> = {}) {
     events: { 'archive-error': ({ error }: { error: Error }) => void errors.push(error) }
   })
   const restored = async (moment: RestoreOptions = {}): Promise<string> => {
-    const path = scratch()
+    const path = newDirectory()
     await restore(url, path, { ...bucket, ...moment })
     return path
   }
@@ -43,7 +43,7 @@ export async function archiveWorld(more: Partial<ArchiveOptions> = {}) {
     restored,
     codes: () => errors.map(({ code }) => code),
     names: (folder: string) => [...s3.objects.keys()].filter((key) => key.startsWith(`db/${folder}/`)).sort(),
-    async open(path = scratch(), archive: Partial<ArchiveOptions> = {}, others: OpenOptions<'utf8', 'utf8'> = {}) {
+    async open(path = newDirectory(), archive: Partial<ArchiveOptions> = {}, others: OpenOptions<'utf8', 'utf8'> = {}) {
       const db = await open(path, { ...options(archive), ...others })
       atEnd(() => db.close())
       return db

@@ -92,6 +92,14 @@ class Store {
     return undefined
   }
 
+  /** Checks no signature. A fault must be a reply, because there is no connection. */
+  async answerDirectly(request: MockRequest, body: Buffer): Promise<Reply> {
+    this.requests.push(request)
+    const fault = typeof this.fault === 'function' ? await this.fault(request) : this.fault
+    if (fault !== undefined && typeof fault !== 'object') throw new Error(`The fault ${fault} needs HTTP.`)
+    return fault ?? this.#execute(request, body)
+  }
+
   #nowMs(): number {
     return Date.now() + this.skewMs
   }

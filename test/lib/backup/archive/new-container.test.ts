@@ -2,8 +2,17 @@
 import { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { type Database, open, pruneBackups, restore, verify, verifyBackup } from '../../../../lib/index.ts'
+import {
+  type ArchiveOptions,
+  type Database,
+  open,
+  pruneBackups,
+  restore,
+  verify,
+  verifyBackup
+} from '../../../../lib/index.ts'
 import { errorReply, type Fault } from '../../../support/buckets/mock-s3.ts'
+import { withoutHttp } from '../../../support/buckets/without-http.ts'
 import { scratchInMemory as scratch } from '../../../support/directory.ts'
 import { type ArchiveWorld, archiveWorld } from '../../support/archives.ts'
 import { read } from '../../support/feeds.ts'
@@ -11,6 +20,12 @@ import { read } from '../../support/feeds.ts'
 const restoreIfMissing = true
 const denied = errorReply(403, 'AccessDenied')
 const gone = 'VARVE_HISTORY_GONE'
+
+async function quickWorld(options?: Partial<ArchiveOptions>): Promise<ArchiveWorld> {
+  const world = await archiveWorld(options, scratch)
+  withoutHttp(world.s3)
+  return world
+}
 
 /** Writes in a session of its own, so that a due base is complete. */
 async function written(world: ArchiveWorld, path: string, keys: string): Promise<string> {
@@ -20,7 +35,7 @@ async function written(world: ArchiveWorld, path: string, keys: string): Promise
 }
 
 /** Acts before the next such request is executed. */
-function before({ s3 }: ArchiveWorld, method: string, folder: string, act: () => unknown): void {
+function beforeRequest({ s3 }: ArchiveWorld, method: string, folder: string, act: () => unknown): void {
   s3.fault = async (request): Promise<Fault> => {
     if (request.method !== method || !request.key.includes(`/${folder}/`)) return
     s3.fault = undefined
@@ -31,10 +46,10 @@ function before({ s3 }: ArchiveWorld, method: string, folder: string, act: () =>
 
 describe('the former writer', () => {
   test('uploads during the download, and the new container gets those writes', async () => {
-    const world = await archiveWorld({ baseIntervalMs: 1 })
+    const world = await quickWorld({ baseIntervalMs: 1 })
     const old = await world.open(await written(world, scratch(), 'a'), { baseIntervalMs: 1e9 })
     await old.flushArchive()
-    before(world, 'GET', 'tables', () => world.write(old, 'b'))
+    beforeRequest(world, 'GET', 'tables', () => world.write(old, 'b'))
     const db = await world.open(scratch(), { restoreIfMissing })
     await world.write(db, 'c')
     await expect(world.write(old, 'x')).rejects.toMatchObject({ code: 'VARVE_ARCHIVE_CONFLICT' })
@@ -42,12 +57,13 @@ describe('the former writer', () => {
   })
 
   test.each(['download', 'fence'])('goes on if the restore is cancelled after its %s', async (step) => {
-    const world = await archiveWorld()
+    const world = await quickWorld()
     const old = await world.open(await written(world, scratch(), 'a'))
     await old.flushArchive()
     const stop = new AbortController()
     const onProgress = (done: number, total: number) => step === 'download' && done === total && stop.abort()
-    if (step === 'fence') before(world, 'PUT', 'log', () => before(world, 'GET', 'log', () => stop.abort()))
+    if (step === 'fence')
+      beforeRequest(world, 'PUT', 'log', () => beforeRequest(world, 'GET', 'log', () => stop.abort()))
     const opening = world.open(scratch(), { restoreIfMissing, signal: stop.signal, onProgress })
     await expect(opening).rejects.toMatchObject({ code: 'VARVE_ABORTED' })
     await world.write(old, 'b')
@@ -55,7 +71,7 @@ describe('the former writer', () => {
   })
 
   test('passes an expired fence, and a restore that was never opened is repeated', async () => {
-    const world = await archiveWorld({ restoreIfMissing })
+    const world = await quickWorld({ restoreIfMissing })
     const [old, path] = [await written(world, scratch(), 'a'), scratch()]
     await expect(world.open(path, {}, { errorIfExists: true })).rejects.toMatchObject({ code: 'VARVE_EXISTS' })
     world.time.nowMs += 10_000
@@ -65,9 +81,9 @@ describe('the former writer', () => {
   })
 
   test('keeps the archive if it has uploaded before the restored database could', async () => {
-    const world = await archiveWorld({ restoreIfMissing })
+    const world = await quickWorld({ restoreIfMissing })
     const old = await written(world, scratch(), 'a')
-    before(world, 'PUT', 'log', () => {
+    beforeRequest(world, 'PUT', 'log', () => {
       world.s3.fault = ({ method }) => (method === 'PUT' ? denied : undefined)
     })
     const path = await written(world, scratch(), '')
@@ -82,10 +98,10 @@ describe('pruning during the download', () => {
   const pruned = { code: 'VARVE_NOT_FOUND', message: expect.stringContaining('was pruned') }
 
   test('of an archive is no damage', async () => {
-    const world = await archiveWorld({ baseIntervalMs: 1 })
+    const world = await quickWorld({ baseIntervalMs: 1 })
     const path = await written(world, scratch(), 'a')
     const pruneAfter = (key: string) =>
-      before(world, 'GET', 'tables', async () => {
+      beforeRequest(world, 'GET', 'tables', async () => {
         await written(world, path, key)
         await pruneBackups(world.url, { ...world.bucket, keep: 1 })
       })
@@ -94,14 +110,14 @@ describe('pruning during the download', () => {
     pruneAfter('c')
     await expect(world.keysAt({ sequence: 2 })).rejects.toMatchObject(pruned)
     await written(world, path, 'd')
-    before(world, 'GET', 'tables', () => pruneBackups(world.url, { ...world.bucket, keep: 1 }))
+    beforeRequest(world, 'GET', 'tables', () => pruneBackups(world.url, { ...world.bucket, keep: 1 }))
     expect((await verifyBackup(world.url, world.bucket)).ok).toBe(true)
     pruneAfter('e')
     expect(await (await world.open(scratch(), { restoreIfMissing })).keys().all()).toEqual([...'abcde'])
   })
 
   test('of a backup is no damage', async () => {
-    const world = await archiveWorld()
+    const world = await quickWorld()
     const replace = async (key: string): Promise<void> => {
       await db.put('a', key)
       await db.put(key, '')
@@ -111,15 +127,15 @@ describe('pruning during the download', () => {
     }
     await using db = await open(scratch())
     await replace('a')
-    before(world, 'GET', 'tables', () => replace('b'))
+    beforeRequest(world, 'GET', 'tables', () => replace('b'))
     expect(await world.keysAt()).toEqual([...'ab'])
-    before(world, 'GET', 'tables', () => replace('c'))
+    beforeRequest(world, 'GET', 'tables', () => replace('c'))
     await expect(world.keysAt({ backup: 2 })).rejects.toMatchObject(pruned)
   })
 })
 
 test('a restore takes a linked volume with the remains of a killed restore, but no other files', async () => {
-  const world = await archiveWorld({ baseIntervalMs: 1 })
+  const world = await quickWorld({ baseIntervalMs: 1 })
   await written(world, scratch(), 'a')
   const [first, volume, link] = [join(scratch(), 'var', 'db'), scratch(), join(scratch(), 'link')]
   await restore(world.url, first, { ...world.bucket, onProgress: () => cpSync(first, volume, { recursive: true }) })
@@ -146,7 +162,7 @@ describe('a feed of the former writer', () => {
   }
 
   test.each([0, 1 << 20])('resumes in each later container with historyBytes %s', async (historyBytes) => {
-    const world = await archiveWorld({ restoreIfMissing, ...(historyBytes > 0 && { baseIntervalMs: 1 }) })
+    const world = await quickWorld({ restoreIfMissing, ...(historyBytes > 0 && { baseIntervalMs: 1 }) })
     const [tokens, lost]: [string[], (number | string)[]] = [[], []]
     for (const keys of ['ab', '', 'cd']) {
       await using db = await world.open(scratch(), {}, { historyBytes })
@@ -173,7 +189,7 @@ describe('a feed of the former writer', () => {
   })
 
   test('gets the expiries of entries from before the restore', async () => {
-    const world = await archiveWorld({ restoreIfMissing })
+    const world = await quickWorld({ restoreIfMissing })
     const options = { historyBytes: 1 << 20, logExpiries: true }
     const old = await world.open(scratch(), {}, options)
     const since = tokenOf(old)
@@ -188,8 +204,17 @@ describe('a feed of the former writer', () => {
     expect(found).toEqual(['put a', 'put b', 'expire a', 'expire b'])
   })
 
+  test('resumes only after a write that is larger than the history', async () => {
+    const world = await quickWorld({ restoreIfMissing })
+    const old = await world.open()
+    for (const key of 'abc') await old.put(key, key.repeat(key === 'b' ? 4 << 20 : 1))
+    await old.close()
+    const db = await world.open()
+    expect([await resumed(db, 1), await resumed(db, 2), await db.keys().all()]).toEqual([gone, 'c', [...'abc']])
+  })
+
   test('gets the same values, as far back as the size of the history allows', async () => {
-    const world = await archiveWorld({ restoreIfMissing })
+    const world = await quickWorld({ restoreIfMissing })
     const old = await world.open()
     const values = Array.from({ length: 200 }, (_, at) => `${'x'.repeat(at)}${7 ** at}`.repeat(at % 9 ? 40 : 2500))
     for (const value of values) await old.put('key', value)
