@@ -48,7 +48,7 @@ test.runIf(skipUnless(...needsShell))('the steps of the page undo a FLUSHALL', a
 
   const metrics = await (await fetch(/http:\S+\/metrics/.exec(second.output)?.[0] ?? '')).text()
   const names = `${metrics}${await callOnce(second, 'INFO')}`.match(/(?<=^varve_archive_)\w+|^archive_\w+/gm) ?? []
-  expect(new Set(names).size).toBe(14)
+  expect(new Set(names).size).toBe(16)
   expect(names.filter((name) => !page.text.includes(`\`${name}\``))).toEqual([])
 })
 

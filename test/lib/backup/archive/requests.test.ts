@@ -1,5 +1,6 @@
 // The requests of an archive: how many an idle one sends, and where listings begin.
 import { expect, test } from 'vitest'
+import type { Archiver } from '../../../../lib/backup/archive/archiver.ts'
 import { Chain, logObjectName } from '../../../../lib/backup/archive/chain.ts'
 import { timers } from '../../../../lib/base/timers.ts'
 import { archiveSpans, backups, pruneBackups, verifyBackup } from '../../../../lib/index.ts'
@@ -137,7 +138,7 @@ test('a writer prunes each hour, and each day while it is idle', async () => {
   const leader = await memberOf(world)
   leader.archiver?.lead(true)
   // Unlike a flush, this also waits for the pruning.
-  const finishWork = () => leader.archiver?.prepareHandover(() => false)
+  const finishWork = () => (leader.archiver as Archiver).prepareHandover(() => false)
   await finishWork()
   await leader.database.flushArchive()
   const prunesAfter = async (hours: number): Promise<boolean> => {
