@@ -3,6 +3,7 @@
 // container.
 //
 // BullMQ numbers the jobs, so their keys are neighbours on disk. With the name `backlog_random` they have random ids instead.
+// With `backlog_mixed` they have priorities and delays, so they wait in sorted sets and do not run in the order of their keys.
 
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
@@ -38,9 +39,10 @@ async function add(server, queue, count, jobOf) {
   const start = await markOf(server, 0)
   let [bytes, adding] = [0, undefined]
   for (let first = 0; first < count; first += jobsAtOnce) {
-    const jobs = Array.from({ length: Math.min(jobsAtOnce, count - first) }, (_, i) => jobOf(first + i))
+    const jobs = Array.from({ length: Math.min(jobsAtOnce, count - first) }, (_, i) => jobOf(first + i, count))
     bytes += JSON.stringify(jobs[0].data).length * jobs.length
     await adding
+    if (first > 0 && first % 1e6 === 0) console.log(`${first} jobs are added.`)
     adding = queue.addBulk(jobs)
   }
   await adding
@@ -95,15 +97,21 @@ async function waitForSpace(server, bytes) {
   return { bytes: server.diskBytes(), seconds: least.seconds }
 }
 
-function makeJobs(hasRandomIds) {
+/** Returns a function that makes one of `count` jobs. */
+function makeJobs(name) {
   const order = makeOrders(makeRandom())
-  let count = 0
-  const randomId = () => `job-${createHash('sha1').update(String(count++)).digest('hex').slice(0, 32)}`
-  return (number) => ({
-    name: 'order',
-    data: { number, order: order() },
-    opts: hasRandomIds ? { jobId: randomId() } : {}
-  })
+  let made = 0
+  const randomBytes = () => createHash('sha1').update(String(made++)).digest()
+  const optionsOf = {
+    backlog: () => ({}),
+    backlog_random: () => ({ jobId: `job-${randomBytes().toString('hex', 0, 16)}` }),
+    // The longest delay is shorter than the work on the other jobs, so the worker is never idle.
+    backlog_mixed: (count, bytes = randomBytes()) => ({
+      priority: 1 + (bytes[0] % 10),
+      delay: bytes[1] % 4 === 0 ? 1 + (bytes.readUInt32BE(2) % Math.ceil(count / 20)) : 0
+    })
+  }[name]
+  return (number, count) => ({ name: 'order', data: { number, order: order() }, opts: optionsOf(count) })
 }
 
 async function measure(server, queue, { entries, rounds }, jobOf) {
@@ -156,7 +164,7 @@ export function run({ names: [name], entries, directory, flags, UsageError }) {
     const defaultJobOptions = { removeOnComplete: true }
     const queue = new Queue('orders', { connection: connectionTo(server), defaultJobOptions })
     try {
-      return await measure(server, queue, { entries, rounds }, makeJobs(name === 'backlog_random'))
+      return await measure(server, queue, { entries, rounds }, makeJobs(name))
     } finally {
       await queue.close()
     }

@@ -52,7 +52,7 @@ export const suites = {
   shard_move: { file: './shard-move.mjs', names: ['shard_move'], entries: 2_000_000 },
   outage: { file: './outage.mjs', names: ['outage'], entries: 50_000 },
   failover: { file: './failover.mjs', names: ['failover'], entries: 100_000 },
-  backlog: { file: './backlog.mjs', names: ['backlog', 'backlog_random'], entries: 10_000_000 },
+  backlog: { file: './backlog.mjs', names: ['backlog', 'backlog_random', 'backlog_mixed'], entries: 10_000_000 },
   redis_import: { file: './redis-import.mjs', names: ['redis_import'] },
   redis_aof: { file: './redis-aof.mjs', names: ['redis_aof'] },
   redis_export: { file: './redis-export.mjs', names: ['redis_export'] },
