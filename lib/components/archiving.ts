@@ -1,7 +1,7 @@
 // Connects an open database with its archive.
 
-import { Archiver } from '../backup/archive/archiver.ts'
-import { LocalLog } from '../backup/archive/local-log.ts'
+import { Archiver } from '../backup/archive/writer/archiver.ts'
+import { LocalLog } from '../backup/archive/writer/local-log.ts'
 import { openBucket } from '../backup/buckets/bucket.ts'
 import { type Emit, warnIfUnheard } from '../base/events.ts'
 import type { ArchiveSettings } from '../options/archive.ts'

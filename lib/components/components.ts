@@ -3,7 +3,7 @@
 
 import { EventEmitter } from 'node:events'
 import native from '#native'
-import type { Archiver } from '../backup/archive/archiver.ts'
+import type { Archiver } from '../backup/archive/writer/archiver.ts'
 import { VarveError } from '../base/errors.ts'
 import { type Emit, logEvent } from '../base/events.ts'
 import { Dispatcher } from '../changes/dispatcher.ts'

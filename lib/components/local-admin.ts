@@ -1,7 +1,7 @@
 // LocalAdmin: flushes, compacts, copies and measures a database through its own components.
 
 import native from '#native'
-import type { Archiver } from '../backup/archive/archiver.ts'
+import type { Archiver } from '../backup/archive/writer/archiver.ts'
 import type { Backup } from '../backup/copies/backup.ts'
 import type { CopySource } from '../backup/copies/source.ts'
 import { invalid } from '../base/errors.ts'

@@ -4,7 +4,7 @@
 // file, and files that the manifest does not name are removed. A read-only open writes nothing.
 
 import native from '#native'
-import { restoreMissing } from '../backup/archive/missing.ts'
+import { restoreMissing } from '../backup/archive/restore/missing.ts'
 import { VarveError } from '../base/errors.ts'
 import { lockDirectory, makeDirectories, noDatabase } from '../disk/directory.ts'
 import {

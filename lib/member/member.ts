@@ -16,7 +16,7 @@
 //    VARVE_READ_ONLY.
 
 import native from '#native'
-import type { Archiver } from '../backup/archive/archiver.ts'
+import type { Archiver } from '../backup/archive/writer/archiver.ts'
 import { checkTableOpens, verifyTableFile } from '../backup/copies/tables.ts'
 import { assert } from '../base/assert.ts'
 import { invalid, VarveError } from '../base/errors.ts'

@@ -1,4 +1,7 @@
 // Archive: the two parts of an archive, for the calls that read or prune it.
+//
+// log/ has the stored format, writer/ the work of an open database, and restore/ the way back to a database. history/
+// turns log objects into the log of a restored database.
 
 import { pathToFileURL } from 'node:url'
 import type native from '#native'
@@ -8,7 +11,7 @@ import type { BucketOptions } from '../../options/bucket.ts'
 import { openBucket } from '../buckets/bucket.ts'
 import type { Cancellation } from '../copies/cancellation.ts'
 import { type BackupRepository, withRepository } from '../copies/repository/repository.ts'
-import { Chain } from './chain.ts'
+import { Chain } from './log/chain.ts'
 
 export interface Archive {
   readonly chain: Chain

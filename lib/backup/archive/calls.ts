@@ -24,8 +24,8 @@ import { type Restored, type RestoreOptions, restoreIn } from '../copies/restore
 import { Target } from '../copies/target.ts'
 import { type Archive, withArchive } from './archive.ts'
 import { pruneArchive } from './prune.ts'
-import { momentOf, Restoration } from './restore.ts'
-import { listSpans, routeTo } from './spans.ts'
+import { momentOf, Restoration } from './restore/restore.ts'
+import { listSpans, routeTo } from './restore/spans.ts'
 import type { ArchiveSpan } from './types.ts'
 import { verifyArchive } from './verify.ts'
 

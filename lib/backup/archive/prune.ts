@@ -6,9 +6,9 @@ import { gather } from '../buckets/chunks.ts'
 import { type Pruned, type PruneOptions, toPrune } from '../copies/backups.ts'
 import { isUnreadable, type Listed } from '../copies/repository/repository.ts'
 import type { Archive } from './archive.ts'
-import { type Chain, logObjectName, requestsMax } from './chain.ts'
-import { largeJumpMs, sizeOf } from './jumps.ts'
-import type { Jump, Link } from './log-object.ts'
+import { type Chain, logObjectName, requestsMax } from './log/chain.ts'
+import { largeJumpMs, sizeOf } from './log/jumps.ts'
+import type { Jump, Link } from './log/log-object.ts'
 
 /**
  * A replaced writer notices that by the name of its next log object. After this time it has read the chain's end

@@ -5,10 +5,10 @@ import { type VerifiedBackup, type VerifyBackupOptions, verifyListed } from '../
 import { type Cancellation, Progress } from '../copies/cancellation.ts'
 import { isUnreadable, type Listed } from '../copies/repository/repository.ts'
 import type { Archive } from './archive.ts'
-import { bytesOfObjects, type Chain, logObjectName } from './chain.ts'
-import type { Link } from './log-object.ts'
-import { checkFollows } from './replay.ts'
-import { unpack } from './unpack.ts'
+import { bytesOfObjects, type Chain, logObjectName } from './log/chain.ts'
+import type { Link } from './log/log-object.ts'
+import { unpack } from './log/unpack.ts'
+import { checkFollows } from './restore/replay.ts'
 
 export async function verifyArchive(
   { chain, repository }: Archive,

@@ -1,5 +1,5 @@
 // Packed records: consecutive entries of the write-ahead log, as a log object stores them
-// after its header (lib/backup/archive/log-object.ts).
+// after its header (lib/backup/archive/log/log-object.ts).
 //
 // body      block*
 // block     fixed32 stored bytes · u8 compression (0: none, 1: LZ4) · the contents, or their

@@ -7,7 +7,7 @@ import { join, walName } from '../../../disk/files.ts'
 import { attempt, type Disk } from '../../../disk/fs.ts'
 import { outcome } from '../../../disk/jobs.ts'
 import { framed, kindNumbers } from '../../../engine/log/entry.ts'
-import type { Position } from '../log-object.ts'
+import type { Position } from '../log/log-object.ts'
 import type { PackedRecord } from './packed-records.ts'
 
 export interface SegmentsContext {

@@ -124,7 +124,7 @@ export class BackupRepository {
     for await (const { name } of this.#files.list('backups')) {
       newest = Math.max(newest, Number(cataloguePattern.exec(name)?.[1] ?? 0))
     }
-    // An intact archive is recognised without a listing of its pruned log (archive/chain.ts).
+    // An intact archive is recognised without a listing of its pruned log (archive/log/chain.ts).
     return (await this.#hasLogFrom(newest)) || (newest > 1 && this.#hasLogFrom(1))
   }
 

@@ -1,8 +1,8 @@
 // For how long a fence pauses the writer of an archive.
 import { expect, test } from 'vitest'
-import type { Chain } from '../../../../lib/backup/archive/chain.ts'
-import { FenceWait } from '../../../../lib/backup/archive/fence.ts'
-import type { Link } from '../../../../lib/backup/archive/log-object.ts'
+import type { Chain } from '../../../../lib/backup/archive/log/chain.ts'
+import type { Link } from '../../../../lib/backup/archive/log/log-object.ts'
+import { FenceWait } from '../../../../lib/backup/archive/writer/fence.ts'
 import { holdTime } from '../../../support/buckets/time.ts'
 
 // The signal skips the pauses.

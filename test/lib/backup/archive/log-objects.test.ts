@@ -1,9 +1,9 @@
 // The stored form of log objects: a fixed example, and random damage with and without matching checksums.
 import { expect, test } from 'vitest'
 import native from '#native'
-import { Chain } from '../../../../lib/backup/archive/chain.ts'
-import { decodeLogObject } from '../../../../lib/backup/archive/log-object.ts'
-import { unpack } from '../../../../lib/backup/archive/unpack.ts'
+import { Chain } from '../../../../lib/backup/archive/log/chain.ts'
+import { decodeLogObject } from '../../../../lib/backup/archive/log/log-object.ts'
+import { unpack } from '../../../../lib/backup/archive/log/unpack.ts'
 import { emptyVersion } from '../../../../lib/engine/tree/version.ts'
 import { VarveError } from '../../../../lib/index.ts'
 import { bucketAt } from '../../../support/buckets/contract.ts'

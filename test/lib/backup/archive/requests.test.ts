@@ -1,7 +1,7 @@
 // The requests of an archive: how many an idle one sends, and where listings begin.
 import { expect, test } from 'vitest'
-import type { Archiver } from '../../../../lib/backup/archive/archiver.ts'
-import { Chain, logObjectName } from '../../../../lib/backup/archive/chain.ts'
+import { Chain, logObjectName } from '../../../../lib/backup/archive/log/chain.ts'
+import type { Archiver } from '../../../../lib/backup/archive/writer/archiver.ts'
 import { timers } from '../../../../lib/base/timers.ts'
 import { archiveSpans, backups, pruneBackups, verifyBackup } from '../../../../lib/index.ts'
 import { becomeMember, type Member, openMember } from '../../../../lib/member/member.ts'

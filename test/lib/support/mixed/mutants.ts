@@ -134,7 +134,7 @@ export const mixedMutants: readonly MixedMutant[] = [
   mutant(
     'confirms an upload to an archive that has lost objects',
     ['an archive restores its moments'],
-    'lib/backup/archive/archiver.ts',
+    'lib/backup/archive/writer/archiver.ts',
     'this.#wait({ needsAudit: true })',
     'this.#wait({ needsAudit: false })'
   ),

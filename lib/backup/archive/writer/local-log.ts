@@ -2,15 +2,15 @@
 // those that are on disk, and in a cluster those that are committed.
 
 import native from '#native'
-import type { History } from '../../changes/history.ts'
-import { isFull } from '../../disk/fs.ts'
-import { outcome } from '../../disk/jobs.ts'
-import type { Log } from '../../engine/log/log.ts'
-import { isInHistory, type Lineage, pointAt } from '../../engine/tree/lineage.ts'
-import type { LsmTree } from '../../engine/tree/lsm-tree.ts'
-import { type FlushedState, type Version, withoutMembership } from '../../engine/tree/version.ts'
+import type { History } from '../../../changes/history.ts'
+import { isFull } from '../../../disk/fs.ts'
+import { outcome } from '../../../disk/jobs.ts'
+import type { Log } from '../../../engine/log/log.ts'
+import { isInHistory, type Lineage, pointAt } from '../../../engine/tree/lineage.ts'
+import type { LsmTree } from '../../../engine/tree/lsm-tree.ts'
+import { type FlushedState, type Version, withoutMembership } from '../../../engine/tree/version.ts'
+import { headerBytesMax, type Link, type LogObjectHeader, type Position } from '../log/log-object.ts'
 import { Dates } from './dates.ts'
-import { headerBytesMax, type Link, type LogObjectHeader, type Position } from './log-object.ts'
 
 export interface LocalLogContext {
   readonly engine: native.Engine

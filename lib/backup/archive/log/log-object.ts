@@ -15,18 +15,18 @@
 //    the log has reached its position, so no other history can continue the log below a base.
 
 import native from '#native'
-import { assert } from '../../base/assert.ts'
-import { VarveError } from '../../base/errors.ts'
-import { isCount } from '../../base/fields.ts'
-import { checkedLine, contentOf } from '../../disk/checked-line.ts'
-import type { Lineage } from '../../engine/tree/version.ts'
+import { assert } from '../../../base/assert.ts'
+import { VarveError } from '../../../base/errors.ts'
+import { isCount } from '../../../base/fields.ts'
+import { checkedLine, contentOf } from '../../../disk/checked-line.ts'
+import type { Lineage } from '../../../engine/tree/version.ts'
 
 /**
  * - 'start': a database begins a timeline at `last`.
  * - 'records': the entries after the previous log object, up to `last`.
  * - 'base': announces a base backup, which may never be completed.
  * - 'gap': the entries up to `last` were lost before their upload, or their log objects were unreadable.
- * - 'seal': a *fence*, which pauses the writer so that a 'start' can follow (fence.ts).
+ * - 'seal': a *fence*, which pauses the writer so that a 'start' can follow (writer/fence.ts).
  */
 const kinds = ['start', 'records', 'base', 'gap', 'seal'] as const
 
@@ -47,7 +47,7 @@ export interface Jump {
   readonly toMs: number
 }
 
-/** What the writers have noted about their clocks (dates.ts). */
+/** What the writers have noted about their clocks (writer/dates.ts). */
 export interface ClockNotes {
   /** `last.index` when the notes were made. Version 0.3.0 makes none, but copies them from the previous header. */
   readonly index: number

@@ -1,15 +1,15 @@
 // Finds the spans of an archive that can be restored, and the base and log objects that lead to a moment in them. It
 // reads the catalogues and one log object of each stretch, so it does not notice damage of the other objects.
 
-import { isCorruption, VarveError } from '../../base/errors.ts'
-import { emptyVersion } from '../../engine/tree/version.ts'
-import type { Catalogue } from '../copies/catalogue.ts'
-import type { Archive } from './archive.ts'
-import { isDamagedOrCold } from './chain.ts'
-import { isReversed, isSetback, jumpsUpTo } from './jumps.ts'
-import { clockOf, type Jump, type Link } from './log-object.ts'
+import { isCorruption, VarveError } from '../../../base/errors.ts'
+import { emptyVersion } from '../../../engine/tree/version.ts'
+import type { Catalogue } from '../../copies/catalogue.ts'
+import type { Archive } from '../archive.ts'
+import { isDamagedOrCold } from '../log/chain.ts'
+import { isReversed, isSetback, jumpsUpTo } from '../log/jumps.ts'
+import { clockOf, type Jump, type Link } from '../log/log-object.ts'
+import type { ArchiveMoment, ArchiveSpan } from '../types.ts'
 import { checkNotSkipped, checkShown, dateOf, type Found, findIn, linkIfReadable, uncertainTime } from './periods.ts'
-import type { ArchiveMoment, ArchiveSpan } from './types.ts'
 
 export interface Span extends ArchiveSpan {
   /** The bases from which the log leads into the span, the oldest first. There is at least one. */

@@ -3,12 +3,12 @@
 // Only a successor takes an archive over: a restored, repaired or recovered form of a database that has written to it.
 // A lineage writes at most one timeline, so two databases never take the archive from each other in turn.
 
-import { VarveError } from '../../base/errors.ts'
-import { ancestryOf } from '../../engine/tree/lineage.ts'
-import { emptyVersion } from '../../engine/tree/version.ts'
-import type { Chain } from './chain.ts'
+import { VarveError } from '../../../base/errors.ts'
+import { ancestryOf } from '../../../engine/tree/lineage.ts'
+import { emptyVersion } from '../../../engine/tree/version.ts'
+import type { Chain } from '../log/chain.ts'
+import type { Link, LogObjectHeader } from '../log/log-object.ts'
 import type { LocalLog } from './local-log.ts'
-import type { Link, LogObjectHeader } from './log-object.ts'
 
 const causes = {
   replaced: 'Another database has taken over the archive',

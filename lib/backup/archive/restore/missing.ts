@@ -1,26 +1,26 @@
 // The option `restoreIfMissing`: fills a directory that has no database from the archive, while `open` holds its lock.
 //
-//   RESTORE.tmp → tables and log → fence (fence.ts) → the rest of the log → manifest → CURRENT
+//   RESTORE.tmp → tables and log → fence (writer/fence.ts) → the rest of the log → manifest → CURRENT
 //
 // RESTORE.tmp shows that the other files are left over from an interrupted restore, and recovery removes it. The former
 // writer uploads until the fence, and the restore has all of that.
 
-import { VarveError } from '../../base/errors.ts'
-import { timers } from '../../base/timers.ts'
-import { currentName, join, parentOf, parseName, restoringName, tableName } from '../../disk/files.ts'
-import { Disk } from '../../disk/fs.ts'
-import { lineageOf, withNewLineage } from '../../engine/tree/lineage.ts'
-import { currentManifest, readManifest } from '../../engine/tree/manifest.ts'
-import type { ArchiveSettings } from '../../options/archive.ts'
-import { parseLocation } from '../../options/bucket.ts'
-import type { Environment, Settings } from '../../options/options.ts'
-import { Cancellation } from '../copies/cancellation.ts'
-import { beginRestore, finishCopy, removeRestored, versionOfCopy } from '../copies/target.ts'
-import { type Archive, withArchive } from './archive.ts'
-import type { Chain } from './chain.ts'
-import { busyWriter, Fence, fenceTimeoutMs } from './fence.ts'
-import { RestoredHistory } from './history/history.ts'
-import type { SegmentsContext } from './history/segments.ts'
+import { VarveError } from '../../../base/errors.ts'
+import { timers } from '../../../base/timers.ts'
+import { currentName, join, parentOf, parseName, restoringName, tableName } from '../../../disk/files.ts'
+import { Disk } from '../../../disk/fs.ts'
+import { lineageOf, withNewLineage } from '../../../engine/tree/lineage.ts'
+import { currentManifest, readManifest } from '../../../engine/tree/manifest.ts'
+import type { ArchiveSettings } from '../../../options/archive.ts'
+import { parseLocation } from '../../../options/bucket.ts'
+import type { Environment, Settings } from '../../../options/options.ts'
+import { Cancellation } from '../../copies/cancellation.ts'
+import { beginRestore, finishCopy, removeRestored, versionOfCopy } from '../../copies/target.ts'
+import { type Archive, withArchive } from '../archive.ts'
+import { RestoredHistory } from '../history/history.ts'
+import type { SegmentsContext } from '../history/segments.ts'
+import type { Chain } from '../log/chain.ts'
+import { busyWriter, Fence, fenceTimeoutMs } from '../writer/fence.ts'
 import { Restoration } from './restore.ts'
 import { routeTo } from './spans.ts'
 

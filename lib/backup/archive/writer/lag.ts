@@ -1,8 +1,8 @@
 // Lag: the age of the oldest write that a restore would lack. It goes by the monotonic clock, so that a wrong date
 // neither hides an outage nor invents one.
 
-import { timers } from '../../base/timers.ts'
-import type { Position } from './log-object.ts'
+import { timers } from '../../../base/timers.ts'
+import type { Position } from '../log/log-object.ts'
 
 const samplesMax = 1024
 

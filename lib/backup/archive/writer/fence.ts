@@ -3,12 +3,12 @@
 //
 // No clock decides which of the two gets the archive, because only one can create the next log object.
 
-import { sleep } from '../../base/clock.ts'
-import { VarveError } from '../../base/errors.ts'
-import { timers } from '../../base/timers.ts'
-import { Chain } from './chain.ts'
-import { conflict } from './fencing.ts'
-import { following, type Link } from './log-object.ts'
+import { sleep } from '../../../base/clock.ts'
+import { VarveError } from '../../../base/errors.ts'
+import { timers } from '../../../base/timers.ts'
+import { Chain } from '../log/chain.ts'
+import { following, type Link } from '../log/log-object.ts'
+import { conflict } from './succession.ts'
 
 export const fenceTimeoutMs = 10_000
 const pollMs = 250

@@ -1,20 +1,20 @@
 // Bases: makes the base backups of an archive, and prunes what no kept moment needs. One such task runs at a time, beside
 // the upload of the log.
 
-import { type Backoff, backoffMs } from '../../base/backoff.ts'
-import { toVarveError } from '../../base/errors.ts'
-import { timers } from '../../base/timers.ts'
-import { bytesOf, type Version } from '../../engine/tree/version.ts'
-import type { ArchiveSettings } from '../../options/archive.ts'
-import { type Backup, backup } from '../copies/backup.ts'
-import { Cancellation } from '../copies/cancellation.ts'
-import { withRepository } from '../copies/repository/repository.ts'
-import type { CopySource } from '../copies/source.ts'
-import type { Chain } from './chain.ts'
+import { type Backoff, backoffMs } from '../../../base/backoff.ts'
+import { toVarveError } from '../../../base/errors.ts'
+import { timers } from '../../../base/timers.ts'
+import { bytesOf, type Version } from '../../../engine/tree/version.ts'
+import type { ArchiveSettings } from '../../../options/archive.ts'
+import { type Backup, backup } from '../../copies/backup.ts'
+import { Cancellation } from '../../copies/cancellation.ts'
+import { withRepository } from '../../copies/repository/repository.ts'
+import type { CopySource } from '../../copies/source.ts'
+import type { Chain } from '../log/chain.ts'
+import type { Link } from '../log/log-object.ts'
+import { pruneOlder } from '../prune.ts'
+import type { ArchiveStats } from '../types.ts'
 import type { LocalLog } from './local-log.ts'
-import type { Link } from './log-object.ts'
-import { pruneOlder } from './prune.ts'
-import type { ArchiveStats } from './types.ts'
 import type { Uploader } from './uploader.ts'
 
 export interface BasesContext {

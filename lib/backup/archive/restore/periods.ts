@@ -2,14 +2,14 @@
 // Within a period the dates of the records rise, but several periods may have the same time, or none.
 
 import type native from '#native'
-import { VarveError } from '../../base/errors.ts'
-import { systemClock } from '../../options/options.ts'
-import { isUnreadable } from '../copies/repository/repository.ts'
-import type { Chain } from './chain.ts'
-import { isReversed, isSetback, largeJumpMs, sizeOf, toleranceMs } from './jumps.ts'
-import { clockOf, type DateRange, datesOf, type Jump, type Link, type LogObject } from './log-object.ts'
-import type { ArchiveMoment } from './types.ts'
-import { unpack } from './unpack.ts'
+import { VarveError } from '../../../base/errors.ts'
+import { systemClock } from '../../../options/options.ts'
+import { isUnreadable } from '../../copies/repository/repository.ts'
+import type { Chain } from '../log/chain.ts'
+import { isReversed, isSetback, largeJumpMs, sizeOf, toleranceMs } from '../log/jumps.ts'
+import { clockOf, type DateRange, datesOf, type Jump, type Link, type LogObject } from '../log/log-object.ts'
+import { unpack } from '../log/unpack.ts'
+import type { ArchiveMoment } from '../types.ts'
 
 /** The first period of a stretch begins, and its last one ends, as if by a jump. */
 export interface Period {

@@ -2,15 +2,15 @@
 // log since then. It compares listings, so it finds missing, truncated and cold objects. Only verify.ts reads every byte.
 
 import native from '#native'
-import { VarveError } from '../../base/errors.ts'
-import { timers } from '../../base/timers.ts'
-import { gather } from '../buckets/chunks.ts'
-import type { ListedObject as StoredObject } from '../buckets/store.ts'
-import { decodeCatalogue } from '../copies/catalogue.ts'
-import { cataloguePattern } from '../copies/repository/files.ts'
-import { catalogueName, isUnreadable, storedName } from '../copies/repository/repository.ts'
-import { type Chain, type ListedObject, logObjectName, requestsMax } from './chain.ts'
-import type { Link, LogSize } from './log-object.ts'
+import { VarveError } from '../../../base/errors.ts'
+import { timers } from '../../../base/timers.ts'
+import { gather } from '../../buckets/chunks.ts'
+import type { ListedObject as StoredObject } from '../../buckets/store.ts'
+import { decodeCatalogue } from '../../copies/catalogue.ts'
+import { cataloguePattern } from '../../copies/repository/files.ts'
+import { catalogueName, isUnreadable, storedName } from '../../copies/repository/repository.ts'
+import { type Chain, type ListedObject, logObjectName, requestsMax } from '../log/chain.ts'
+import type { Link, LogSize } from '../log/log-object.ts'
 
 export interface Finding {
   /** The newest base backup; 0 if there is none. */

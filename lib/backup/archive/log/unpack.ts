@@ -1,11 +1,11 @@
 // Reads the records of a log object.
 
 import native from '#native'
-import { toVarveError, VarveError } from '../../base/errors.ts'
-import { outcome } from '../../disk/jobs.ts'
+import { toVarveError, VarveError } from '../../../base/errors.ts'
+import { outcome } from '../../../disk/jobs.ts'
+import type { ArchiveMoment } from '../types.ts'
 import type { Chain } from './chain.ts'
 import type { LogObject, Position } from './log-object.ts'
-import type { ArchiveMoment } from './types.ts'
 
 /**
  * Applies the records of a log object after a position and up to a moment. Without a memtable they are only checked.

@@ -4,8 +4,8 @@
 // the record's *date*, the reading of the clock. For such records the header states the dates. They are only in memory
 // until their upload, so a later writer can state no more than bounds for them.
 
-import { timers } from '../../base/timers.ts'
-import { isSetback, largeJumpMs, sizeOf, toleranceMs, worthKeeping } from './jumps.ts'
+import { timers } from '../../../base/timers.ts'
+import { isSetback, largeJumpMs, sizeOf, toleranceMs, worthKeeping } from '../log/jumps.ts'
 import {
   clockOf,
   type DateRange,
@@ -15,7 +15,7 @@ import {
   type LogObjectHeader,
   type Position,
   timeMsMax
-} from './log-object.ts'
+} from '../log/log-object.ts'
 
 export interface DatesContext {
   /** Whole milliseconds since 1970. */

@@ -1,14 +1,14 @@
 // Decides whether a starting writer may continue an archive whose last log objects are missing, damaged or cold. The
 // newest object that is still readable has to come from its own history.
 
-import { isInHistory, pointAt } from '../../engine/tree/lineage.ts'
-import { gather } from '../buckets/chunks.ts'
-import { isColdClass } from '../buckets/cold.ts'
-import { type Catalogue, decodeCatalogue } from '../copies/catalogue.ts'
-import { catalogueName } from '../copies/repository/repository.ts'
-import { type Chain, damagedMax, unlessDamagedOrCold } from './chain.ts'
+import { isInHistory, pointAt } from '../../../engine/tree/lineage.ts'
+import { gather } from '../../buckets/chunks.ts'
+import { isColdClass } from '../../buckets/cold.ts'
+import { type Catalogue, decodeCatalogue } from '../../copies/catalogue.ts'
+import { catalogueName } from '../../copies/repository/repository.ts'
+import { type Chain, damagedMax, unlessDamagedOrCold } from '../log/chain.ts'
+import type { Link } from '../log/log-object.ts'
 import type { LocalLog } from './local-log.ts'
-import type { Link } from './log-object.ts'
 
 export interface LostEnd {
   /** The highest number that is known to be used. */

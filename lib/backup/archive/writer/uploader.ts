@@ -8,16 +8,16 @@
 // could join a base with the wrong log.
 
 import native from '#native'
-import { VarveError } from '../../base/errors.ts'
-import { timers } from '../../base/timers.ts'
+import { VarveError } from '../../../base/errors.ts'
+import { timers } from '../../../base/timers.ts'
+import { type Chain, isDamagedOrCold, unlessDamagedOrCold } from '../log/chain.ts'
+import { following, type Link, type LogObjectHeader, type LogSize, type Position } from '../log/log-object.ts'
 import { Audit, stampOf } from './audit.ts'
-import { type Chain, isDamagedOrCold, unlessDamagedOrCold } from './chain.ts'
 import { FenceWait } from './fence.ts'
-import { checkSuccessor, conflict, startOf } from './fencing.ts'
 import { Lag } from './lag.ts'
 import type { LocalLog } from './local-log.ts'
-import { following, type Link, type LogObjectHeader, type LogSize, type Position } from './log-object.ts'
 import { findLostEnd } from './lost-end.ts'
+import { checkSuccessor, conflict, startOf } from './succession.ts'
 
 export interface UploaderContext {
   readonly local: LocalLog

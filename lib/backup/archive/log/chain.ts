@@ -3,11 +3,11 @@
 // In a versioned bucket, each pruned log object leaves a delete marker, and S3 needs tens of seconds to list past
 // millions of them. So listings begin at a base or at a log object that is known to exist.
 
-import { isCorruption, VarveError } from '../../base/errors.ts'
-import type { Bucket } from '../buckets/bucket.ts'
-import { gather } from '../buckets/chunks.ts'
-import { isCold } from '../buckets/cold.ts'
-import { cataloguePattern, digitsOf } from '../copies/repository/files.ts'
+import { isCorruption, VarveError } from '../../../base/errors.ts'
+import type { Bucket } from '../../buckets/bucket.ts'
+import { gather } from '../../buckets/chunks.ts'
+import { isCold } from '../../buckets/cold.ts'
+import { cataloguePattern, digitsOf } from '../../copies/repository/files.ts'
 import {
   damagedLogObject,
   decodeLogObject,
