@@ -7,6 +7,7 @@
 // Front and back are leaves, so a push or pop usually writes one leaf and no inner page. The middle is a tree of all other
 // leaves, and exists only if there is a back.
 import { noBytes } from '../../base/empty.ts'
+import { SlabBuffer } from '../../base/slab-buffer.ts'
 import { damaged } from './head.ts'
 import {
   bytesAt,
@@ -92,6 +93,9 @@ const inlineBytesMax = 256
 const prefixBytes = 72
 /** A read ends with the item that reaches this size. */
 const readBytesMax = 256 * 2 ** 10
+
+/** A run that is merged into a leaf ends with the item that reaches one of these. */
+const runMax = { size: 256, bytes: 64 * 2 ** 10 } as const
 
 /** Where the first child lies in the content of a large tree. */
 const rootStart = 1
@@ -194,9 +198,16 @@ export class BTree {
     let at = this.#checked(leaf, isReverse ? skip(leaf, rank - place.first + 1 - count) : place.at)
     for (; at < leaf.length && starts.length < count; at = endOf(leaf, at)) starts.push(at)
     if (isReverse) starts.reverse()
+    this.#checked(leaf, at - 1)
+    // The getter of `buffer` takes as long as to make a view.
+    const { buffer, byteOffset } = leaf
     const items: Buffer[] = []
     for (let bytes = 0; items.length < starts.length && bytes < readBytesMax; ) {
-      const item = this.#itemAt(leaf, starts[items.length] as number)
+      const next = starts[items.length] as number
+      const start = startOf(leaf, next)
+      const item = isReference(leaf, next)
+        ? this.#itemAt(leaf, next)
+        : new SlabBuffer(buffer, byteOffset + start, endOf(leaf, next) - start)
       bytes += item.length
       items.push(item)
     }
@@ -221,6 +232,76 @@ export class BTree {
     this.#replaceLeaf(place, changed, 1)
   }
 
+  /**
+   * Inserts the sorted items from the index `from` on, as far as they belong into one leaf. Returns their number, which is
+   * at least 1. REQUIRES: none of them is in the tree.
+   */
+  insertRun<Item extends Uint8Array>(items: readonly Item[], from: number, probeOf: (item: Item) => Probe): number {
+    const place = this.search(probeOf(items[from] as Item))
+    const { leaf } = place
+    const isAtEnd = place.rank === this.size
+    const places = [place.at]
+    const next = nextChildOf(place)
+    let bytes = (items[from] as Item).length
+    for (
+      let at = place.at;
+      from + places.length < items.length && places.length < runMax.size && bytes < runMax.bytes;
+    ) {
+      const item = items[from + places.length] as Item
+      if (!isAtEnd) {
+        const probe = probeOf(item)
+        if (this.isPacked || (next !== undefined && this.#isBefore(next.page, next.at + firstItemAt, probe))) break
+        while (at < leaf.length && this.#isBefore(leaf, at, probe)) at = endOf(leaf, at)
+      }
+      places.push(at)
+      bytes += item.length
+    }
+    const run = items.slice(from, from + places.length)
+    if (run.length === 1) this.insert(place, run[0] as Item)
+    else if (isAtEnd) this.extend(run, 'back')
+    else this.#merge(place, run, places)
+    this.#owner.store.spend(run.length + (bytes >>> 10))
+    return run.length
+  }
+
+  /**
+   * Removes the sorted items from the index `from` on, as far as they are in one leaf. Returns their number, which is at
+   * least 1. `probeOf` is the position just after an item. REQUIRES: each is in the tree, and is given once.
+   */
+  removeRun<Item>(items: readonly Item[], from: number, probeOf: (item: Item) => Probe): number {
+    const place = this.search(probeOf(items[from] as Item), true)
+    const { leaf } = place
+    const next = nextChildOf(place)
+    const ranks = [place.rank]
+    for (let at = endOf(leaf, place.at), rank = place.rank; from + ranks.length < items.length; ranks.push(rank)) {
+      const probe = probeOf(items[from + ranks.length] as Item)
+      if (next !== undefined && this.#isBefore(next.page, next.at + firstItemAt, probe)) break
+      for (; at < leaf.length && this.#isBefore(leaf, at, probe); rank++) at = endOf(leaf, at)
+      if (rank === ranks.at(-1)) throw damaged(this.#owner.key, 'an item is missing in its tree')
+    }
+    this.removeRanks(place, ranks)
+    return ranks.length
+  }
+
+  /** REQUIRES: the ranks rise, begin with that of the place, and are in its leaf. */
+  removeRanks(place: BTreePosition, ranks: readonly number[]): void {
+    const { leaf } = place
+    const kept = copyOf(leaf)
+    let { at, at: length } = place
+    for (let rank = place.rank, i = 0; i < ranks.length; rank++) {
+      const end = this.#checked(leaf, endOf(leaf, at) - 1) + 1
+      if (rank !== ranks[i]) length = copy(leaf, at, end, kept, length)
+      else {
+        if (isReference(leaf, at)) this.pages.set(uint48At(leaf, end - numberBytes), undefined)
+        i++
+      }
+      at = end
+    }
+    this.#edge = undefined
+    this.#replaceLeaf(place, viewOf(kept, 0, copy(leaf, at, leaf.length, kept, length)), -ranks.length)
+    this.#owner.store.spend(ranks.length)
+  }
+
   /** Adds items at one end, whole leaves at a time. They are in the order that they get in the tree. */
   extend(items: readonly Uint8Array[], edge: 'front' | 'back'): void {
     const bytes = items.reduce((sum, { length }) => sum + sizeOfItem(length), 0)
@@ -230,6 +311,11 @@ export class BTree {
       const added = allocatePage(bytes)
       items.reduce((at, item) => writeItem(added, at, item), 0)
       this.content = joined(this.content, added)
+    } else if (this.#height > 0 && bytes < leafBytesMax) {
+      // Leaves of their own would be too small.
+      const place = this.seek(edge === 'front' ? 0 : this.size)
+      this.#merge(place, items, new Array(items.length).fill(place.at))
+      return
     } else {
       if (this.isPacked && this.size > 0) this.#unpack()
       this.isPacked = false
@@ -237,7 +323,7 @@ export class BTree {
       const [front = noBytes, ...others] = this.size === 0 ? [] : childrenOf(this.content, rootStart)
       const [back = noBytes, middle = noBytes] = others.reverse()
       const leaves = this.#leavesOf(items)
-      if (edge === 'front') this.#setRoot(joined(front, leaves), middle, back)
+      if (edge === 'front') this.#setRoot(joined(this.#withFirstItem(front), leaves), middle, back)
       else this.#setRoot(front, middle, joined(back, leaves))
     }
     this.size += items.length
@@ -294,12 +380,15 @@ export class BTree {
     let low = from
     for (let high = to; low < high; ) {
       const middle = (low + high) >>> 1
-      const at = (starts[middle] as number) + itemAt
-      const order = probe.compareStart(page, startOf(page, at))
-      if (order === 0 ? this.#isWholeBefore(page, at, probe) : order < 0) low = middle + 1
+      if (this.#isBefore(page, (starts[middle] as number) + itemAt, probe)) low = middle + 1
       else high = middle
     }
     return low
+  }
+
+  #isBefore(bytes: Buffer, at: number, probe: Probe): boolean {
+    const order = probe.compareStart(bytes, startOf(bytes, at))
+    return order === 0 ? this.#isWholeBefore(bytes, at, probe) : order < 0
   }
 
   #isWholeBefore(bytes: Buffer, at: number, probe: Probe): boolean {
@@ -316,6 +405,29 @@ export class BTree {
     this.#checked(bytes, endOf(bytes, at) - 1)
     if (!isReference(bytes, at)) return bytesAt(bytes, at)
     return this.pages.get(uint48At(bytes, endOf(bytes, at) - numberBytes), false)
+  }
+
+  /** Inserts each item at its position in the leaf of the place. REQUIRES: the tree is large. */
+  #merge(place: BTreePosition, items: readonly Uint8Array[], positions: readonly number[]): void {
+    const { leaf } = place
+    this.#checked(leaf, (positions.at(-1) as number) - 1)
+    const stored = items.map((item) => (item.length > inlineBytesMax ? this.#referenceTo(item) : item))
+    const merged = allocatePage(stored.reduce((sum, { length }) => sum + sizeOfItem(length), leaf.length))
+    let [from, to] = [0, 0]
+    for (let i = 0; i < items.length; i++) {
+      const at = positions[i] as number
+      to = writeItem(merged, copy(leaf, from, at, merged, to), stored[i] as Uint8Array, stored[i] !== items[i])
+      from = at
+    }
+    copy(leaf, from, leaf.length, merged, to)
+    this.#edge = undefined
+    this.#replaceLeaf(place, merged, items.length)
+  }
+
+  /** The root does not follow the first item of the front, so its child is made again before it moves inwards. */
+  #withFirstItem(front: Buffer): Buffer {
+    if (front.length === 0 || this.#keyBytes === 0) return front
+    return childOf(pageAt(front, 0), countAt(front, 0), this.pages.get(pageAt(front, 0)), 0, this.#keyBytes)
   }
 
   /** Stores the items in new, full leaves, and returns their children. */
@@ -524,6 +636,15 @@ export class BTree {
     if (level === 0) return this.#keyBytes === 0 && count <= longLeafMax.size ? longLeafMax.bytes : leafBytesMax
     return this.#keyBytes > 0 ? innerBytesMax.ordered : innerBytesMax.unordered
   }
+}
+
+/** The child that begins with the leaf after that of the place; undefined for the last leaf. */
+function nextChildOf({ path }: BTreePosition): Pick<Path, 'page' | 'at'> | undefined {
+  for (let parent = path; parent !== undefined; parent = parent.above) {
+    const at = childEnd(parent.page, parent.at)
+    if (at < parent.page.length) return { page: parent.page, at }
+  }
+  return undefined
 }
 
 /** The position after `count` items. */

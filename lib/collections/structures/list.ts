@@ -99,9 +99,8 @@ export class StoredList extends Sequence<Buffer> {
       const ranks: number[] = []
       for (let i = 0; i < items.length && ranks.length < left; i++)
         if (items[i]?.equals(value) === true) ranks.push(isReverse ? first - i : first + i)
-      // The highest rank goes first, so that the others stay valid.
-      if (!isReverse) ranks.reverse()
-      if (ranks.length > 0) this.step(() => ranks.map((rank) => tree.remove(tree.seek(rank), 1)))
+      if (isReverse) ranks.reverse()
+      if (ranks.length > 0) this.step(() => tree.removeRanks(tree.seek(ranks[0] as number), ranks))
       kept += items.length - ranks.length
       return true
     })
