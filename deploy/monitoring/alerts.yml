@@ -183,6 +183,13 @@ groups:
         annotations:
           summary: "{{ $value }} slots have no owner, so their keys are not served."
           description: "Look for a shard that was started from old disks."
+      - alert: VarveSlotsContested
+        expr: max by (job) (min by (job, shard) (varve_shard_contested_slots)) > 0
+        for: 15s
+        labels: { severity: critical }
+        annotations:
+          summary: "Two shards claim {{ $value }} slots."
+          description: "Stop the shard that varve shards status calls outdated."
       - alert: VarveFenceLong
         expr: max by (job, shard) (varve_shard_fence_age_seconds and varve_cluster_quorum == 1) > 5
         for: 15s

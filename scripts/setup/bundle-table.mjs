@@ -66,7 +66,7 @@ const rules = [
   ['common', /^server\/net\/(addresses|keep-alive|loopback|pem|tls-causes)$/],
   ['common', /^server\/files\//],
   ['cli', /^server\/cli\/(habits|program|terminal\/(exit|help-flags|leading-flags|output|paths))$/],
-  ['slots', /^server\/topology\/(slots|shards\/(map|map-parser|operation|slot-set|status))$/],
+  ['slots', /^server\/topology\/(slots|shards\/(health|map|map-parser|operation|slot-set|status))$/],
   // The tests of the library use these without the server.
   ['virtual-time', /^server\/simulation\/(scheduler|production\/(engine-time|stepped-disk))$/],
   ['client-shards', /^server\/client\/shards\//],

@@ -8,6 +8,7 @@ import { verifySubcommand } from './cluster/verify.ts'
 import type { ClientFlags } from './connection/address.ts'
 import { addClientFlags, withClient } from './connection/address.ts'
 import { textIn } from './connection/replies.ts'
+import { mapAt, removedNote } from './connection/shards.ts'
 import { alignedRows, examples, print, printJson } from './terminal/output.ts'
 
 export const clusterCommand = (): Command => {
@@ -30,8 +31,11 @@ const statusSubcommand = (): Command =>
     .action((flags: ClientFlags) =>
       withClient(flags, async (wire) => {
         const state = await askState(wire)
-        if (flags.json) printJson(state)
-        else printStatus(state)
+        const told = await mapAt(wire).catch(() => undefined)
+        const isRemoved = told?.map.removedIds.includes(told.ownId)
+        if (flags.json) return printJson({ ...state, isRemoved })
+        printStatus(state)
+        if (isRemoved) print(removedNote)
       })
     )
 

@@ -74,7 +74,9 @@ function healthOf(named: (name: string) => string | undefined, hasLeader: boolea
   if (engine === 'stopped' || engine === 'poisoned') return engine
   if (named('disk_stalled') === '1') return 'stalled'
   if (!hasLeader) return 'no leader'
-  return named('member_stale') === '1' ? 'stale' : engine
+  if (named('member_stale') === '1') return 'stale'
+  const shards = named('shards_state') ?? 'ok'
+  return shards === 'ok' ? engine : shards
 }
 
 /** INFO lists no databases if they are empty, but also if the user may not read all keys. No prefix grants the empty key. */

@@ -114,7 +114,7 @@ const keys = {
   'shards.etcd_ca': optional(path, 'file of the CA that signs the certificates of etcd; default: the CAs of Node.js'),
   'shards.etcd_cert': optional(path, 'file of the client certificate for etcd'),
   'shards.etcd_key': optional(path, 'file of the private key of that certificate'),
-  'shards.move_rate': optional(rate, 'bytes per second for each move of slots; default: 8 MiB'),
+  'shards.move_rate': optional(rate, 'bytes per second for each move of slots, at least 1 MiB; default: 8 MiB'),
   'storage.data_dir': key(path, './data', 'directory of the data'),
   'storage.cache_size': optional(cacheSize, 'block cache; default: 1/8 of the memory, from 64 MiB to 4 GiB'),
   'storage.durability': key(

@@ -24,7 +24,7 @@ export class ConsoleShards {
     this.#server = server
   }
 
-  /** It has only what /metrics shows, too. */
+  /** It has only what /metrics and /clusterz show, too. */
   get state(): object | undefined {
     const figures = this.#server.cluster?.shards?.figures()
     return figures && { ...figures, move: undefined, operation: undefined, isFenceLong: figures.fenceMs > fenceWaitMs }

@@ -4,6 +4,7 @@
 //   /livez     200 as long as the event loop runs
 //   /readyz    200 while the server accepts requests, else 503 with the reasons; ?verbose lists every check as JSON
 //   /canstop   like /readyz: 200 if the cluster can do without this member
+//   /clusterz  like /readyz: 200 if each slot has one owner, which all shards reach
 //   /metrics   all metrics in the text format of Prometheus
 //   /          the console (console/routes.ts)
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
@@ -21,6 +22,8 @@ export interface AdminOptions {
   readonly checks?: () => Checks
   /** The same for /canstop. Left out: nothing speaks against a stop. */
   readonly stopChecks?: () => Promise<Checks>
+  /** The same for /clusterz. Left out: `checks`. */
+  readonly clusterChecks?: () => Checks
   readonly metrics?: () => Promise<string>
   /** Resolves with undefined for requests that are not for the console. */
   readonly console?: ((request: IncomingMessage) => Promise<Answer | undefined>) | undefined
@@ -130,10 +133,12 @@ export class AdminServer {
         return isVerbose ? verbose(checks()) : brief(checks())
       case '/canstop':
         return (isVerbose ? verbose : brief)((await this.#options.stopChecks?.()) ?? {})
+      case '/clusterz':
+        return (isVerbose ? verbose : brief)((this.#options.clusterChecks ?? checks)())
       case '/metrics':
         return { status: 200, type: exposition, body: await metrics() }
       default:
-        return { status: 404, type: plain, body: 'there are /livez, /readyz, /canstop and /metrics\n' }
+        return { status: 404, type: plain, body: 'there are /livez, /readyz, /canstop, /clusterz and /metrics\n' }
     }
   }
 }

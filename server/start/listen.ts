@@ -102,7 +102,7 @@ export async function listenHttp(
   const { host, port } = config.http
   if (port === undefined) return undefined
   const { AdminServer } = await import('../http/admin-server.ts')
-  const { checksOf, exposeAll, stopChecksOf } = await import('../http/metrics/all.ts')
+  const { checksOf, clusterChecksOf, exposeAll, stopChecksOf } = await import('../http/metrics/all.ts')
   const { ProcessMetrics } = await import('../http/metrics/process.ts')
   const { answerConsole } = await import('../console/routes.ts')
   const process = new ProcessMetrics()
@@ -125,6 +125,7 @@ export async function listenHttp(
       host,
       port,
       checks: () => checksOf(sources()),
+      clusterChecks: () => clusterChecksOf(sources()),
       stopChecks: () => stopChecksOf(sources()),
       console: config.http.console ? (request) => answerConsole(request, started.console ?? waiting()) : undefined,
       // The port for clients logs when the files change.

@@ -16,15 +16,24 @@ export interface OwnServer {
    * port.
    */
   expectReady(): Promise<void>
+  /** The reasons of /clusterz; undefined if the server has no such route. */
+  clusterProblems(): Promise<string[] | undefined>
 }
 
 export async function ownServer(file: string): Promise<OwnServer> {
   const { config } = await effectiveConfig(file, { opensSecrets: false })
   const { server, http } = config
+  const ask = (path: string) =>
+    http.port === undefined ? undefined : askHttp({ host: localHost(http.host), port: http.port }, path)
   return {
     target: ownTarget(config, server.port),
     expectReady: async () => {
-      if (http.port !== undefined) await askReadiness({ host: localHost(http.host), port: http.port })
+      const [status, text] = (await ask('/readyz')) ?? [200, '']
+      if (status !== 200) throw exit(exitCodes.failed, `The server is not ready.\n${text.trim()}`)
+    },
+    clusterProblems: async () => {
+      const [status, text] = (await ask('/clusterz')) ?? [404, '']
+      return status === 200 ? [] : status === 503 ? text.trim().split('\n') : undefined
     }
   }
 }
@@ -65,9 +74,9 @@ function tlsOf({ tls: { cert, key } }: ServerConfig): Target['tls'] {
 
 const timeoutMs = 5_000
 
-async function askReadiness({ host, port }: Address): Promise<void> {
-  const [status, text] = await new Promise<[number | undefined, string]>((resolve, reject) => {
-    const request = get({ host, port, path: '/readyz', timeout: timeoutMs }, (response) => {
+function askHttp({ host, port }: Address, path: string): Promise<[status: number | undefined, text: string]> {
+  return new Promise<[number | undefined, string]>((resolve, reject) => {
+    const request = get({ host, port, path, timeout: timeoutMs }, (response) => {
       let body = ''
       response.setEncoding('utf8')
       response.on('data', (chunk: string) => {
@@ -76,10 +85,9 @@ async function askReadiness({ host, port }: Address): Promise<void> {
       response.on('end', () => resolve([response.statusCode, body]))
       response.on('error', reject)
     })
-    request.on('timeout', () => request.destroy(new Error(`/readyz did not answer within ${timeoutMs} ms`)))
+    request.on('timeout', () => request.destroy(new Error(`${path} did not answer within ${timeoutMs} ms`)))
     request.on('error', reject)
   }).catch((error: unknown) => {
     throw connectionExit(error, { host, port })
   })
-  if (status !== 200) throw exit(exitCodes.failed, `The server is not ready.\n${text.trim()}`)
 }

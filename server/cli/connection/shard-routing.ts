@@ -86,7 +86,10 @@ export class ShardRouter {
         return await withTarget(target, async (wire) => {
           const found = await askMap(wire)
           if (found?.map.id !== this.#map.id || found.map.removedIds.includes(found.ownId))
-            throw exit(exitCodes.connection, 'The server has left the sharded cluster. Name a member of another shard.')
+            throw exit(
+              exitCodes.connection,
+              'The server was removed from the sharded cluster. Name a member of another shard.'
+            )
           this.#server = target
           this.#map = found.map
           return work(wire, target)

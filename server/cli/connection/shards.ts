@@ -38,6 +38,8 @@ export async function mapAt(wire: Wire): Promise<ToldMap | undefined> {
   return text === undefined ? undefined : parseToldMap(text)
 }
 
+export const removedNote = 'The shard of this server was removed. Its members only redirect, and can be stopped.'
+
 /** A Unix socket needs no TLS, but the password must not go without it to a member that has it. */
 export const targetOfMember = (
   { host, port, tls }: Pick<ShardMember, 'host' | 'port' | 'tls'>,

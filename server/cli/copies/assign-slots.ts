@@ -43,13 +43,18 @@ export async function applyWithProgress(
   }
 }
 
-async function recordOfCopy(dir: string): Promise<ShardRecord> {
+async function recordOfCopy(dir: string, adviceIfUnsharded: string): Promise<ShardRecord> {
   const fail = (error: unknown) => Promise.reject(databaseExit(error))
   const record = await recordAt(dir).catch(fail)
-  if (record === undefined) throw exit(exitCodes.usage, `${dir} is not a copy of a shard.`)
+  if (record === undefined) throw exit(exitCodes.usage, `${dir} is not a copy of a shard. ${adviceIfUnsharded}`)
   if ((await ownerOf(dir).catch(fail))?.member === undefined) return record
   throw exit(exitCodes.usage, `${dir} belongs to a member. Use a copy of it: "varve checkpoint ${dir} <target>".`)
 }
+
+const unshardedAdvice = (dir: string): string =>
+  'It may be from before "varve shards init" or "add". Use a later copy from the folder of the shard, which "varve backups" lists.\n' +
+  'If there is none, run "varve shards rejoin <new dir> --empty <name> --accept-loss". ' +
+  `"varve export --dir ${dir}" then gives you the old keys. Import only those that were lost, because the other shards have newer values.`
 
 const lossAdvice =
   'Use a later copy. With --accept-loss these slots are empty; an earlier copy of their former shard has their older keys.'
@@ -83,7 +88,8 @@ async function newDirsIn(dirs: readonly string[], { empty = [] }: RejoinFlags): 
 export async function rejoin(dirs: readonly string[], flags: RejoinFlags): Promise<void> {
   const records: ShardRecord[] = []
   const newDirs = await newDirsIn(dirs, flags)
-  for (const dir of dirs.slice(0, dirs.length - newDirs.length)) records.push(await recordOfCopy(dir))
+  for (const dir of dirs.slice(0, dirs.length - newDirs.length))
+    records.push(await recordOfCopy(dir, unshardedAdvice(dir)))
   const text = textIn(await withClient(flags, (wire) => wire.call('VARVE.SHARDS', 'STATUS')))
   if (text === undefined)
     throw exit(exitCodes.failed, 'That server is no shard. Name a member of a running shard with --host and --port.')
@@ -114,7 +120,7 @@ export async function rejoin(dirs: readonly string[], flags: RejoinFlags): Promi
 }
 
 export async function detach(dir: string, { json }: JsonFlag): Promise<void> {
-  const kept = slotsIn((await recordOfCopy(dir)).owned)
+  const kept = slotsIn((await recordOfCopy(dir, 'It can be used without shards as it is.')).owned)
   const deletedKeys = await applyWithProgress(dir, { record: undefined, kept })
   if (json) printJson({ dir, slots: slotsText(kept), deletedKeys })
   else print(`${lineOf(dir, slotsText(kept), deletedKeys)} It is a database without shards.`)

@@ -1,6 +1,6 @@
 // `varve doctor [dir]`: checks the machine and a data directory for problems. It writes nothing except one temporary
 // file, which measures the speed of the disk. `varve doctor <url>` checks a server of Redis before a move to varve,
-// or a bucket. With the configuration of a server, it checks its data directory and its etcd.
+// or a bucket. With the configuration of a server, it checks its data directory, its shards and its etcd.
 import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { Command, InvalidArgumentError, Option } from 'commander'
@@ -17,6 +17,7 @@ import { isBucketUrl, isServerUrl } from '../terminal/paths.ts'
 import { databaseFindings } from './database.ts'
 import { bad, type Finding } from './finding.ts'
 import { machineFindings } from './machine.ts'
+import { shardFindings } from './shards.ts'
 
 interface DoctorFlags extends SourceFlags, BucketFlags {
   readonly sample?: number
@@ -80,21 +81,25 @@ function parseSample(text: string): number {
   throw new InvalidArgumentError('It is a number of keys, or "all".')
 }
 
-async function checkDirectory(dir: string, flags: DoctorFlags): Promise<Result> {
+async function checkDirectory(dir: string, flags: DoctorFlags, shardFile?: string): Promise<Result> {
   refuseOptions(serverOptions(), flags)
   const path = resolve(dir)
   const refusal = await refuseOtherStore(path).catch(messageOf)
   // The temporary file must not be written into the directory of another store.
   const findings: Finding[] = [...(await machineFindings(refusal ? dirname(path) : path))]
   if (refusal) findings.push(bad('database', refusal))
-  else if (existsSync(path)) findings.push(...(await databaseFindings(path)))
+  else if (existsSync(path)) findings.push(...(await databaseFindings(path)), ...(await shardFindings(path, shardFile)))
   return { directory: path, findings }
 }
 
 async function checkConfigured(file: string, flags: DoctorFlags): Promise<Result> {
   const { config } = await effectiveConfig(file, { opensSecrets: true, secretsOf: 'shards' })
   const { etcdFindings } = await import('./etcd.ts')
-  const result = await checkDirectory(config.storage.dataDir, flags)
+  const result = await checkDirectory(
+    config.storage.dataDir,
+    flags,
+    config.shards.etcd.endpoints.length > 0 ? file : undefined
+  )
   return { ...result, findings: [...result.findings, ...(await etcdFindings(config.shards.etcd))] }
 }
 

@@ -52,7 +52,8 @@ async function poll(
       if (current.id !== id) return undefined
       if (current.state === 'cancelled') return current
       doneBefore ??= current.share
-      if (doneBefore < 1) progress.update({ done: current.share, doneBefore, total: 1 })
+      if (current.state === 'cancelling') progress.update({ done: 0, total: undefined, isWaiting: true })
+      else if (doneBefore < 1) progress.update({ done: current.share, doneBefore, total: 1 })
       if (!isActive(current) && status.shards.every((shard) => shard.id !== current.shard?.id)) return current
     }
     const obstacles = obstaclesOf(status)

@@ -1,14 +1,14 @@
 // The text of `varve shards status`, and of the moves in a plan.
+import { briefSlotsText, clusterHealthOf, problemOf, type ShardHealth } from '../../topology/shards/health.ts'
 import { type ShardMap, shardOf } from '../../topology/shards/map.ts'
 import { type ShardOperation, titleOf } from '../../topology/shards/operation.ts'
-import { intersectionOf, type Slots, sizeOf, slotsText } from '../../topology/shards/slot-set.ts'
+import { intersectionOf, type Slots, sizeOf } from '../../topology/shards/slot-set.ts'
 import type { ShardStatus, ShardsStatus, Transfer } from '../../topology/shards/status.ts'
 import { slotCount } from '../../topology/slots.ts'
 import { plural } from '../local/copying.ts'
 import { alignedRows, sizeText } from '../terminal/output.ts'
 
 const pictureColumns = 32
-const shownRangesMax = 4
 
 const percent = (share: number): string => `${Math.floor(100 * share)} %`
 
@@ -16,8 +16,7 @@ export const rateText = ({ bytesPerSecond }: ShardOperation): string => `${sizeT
 
 export function moveText({ sourceId, targetId, slots }: Transfer, map: ShardMap): string {
   const [source, target] = [sourceId, targetId].map((id) => shardOf(map, id)?.name ?? id)
-  const ranges = `${slotsText(slots.slice(0, shownRangesMax))}${slots.length > shownRangesMax ? ' ...' : ''}`
-  return `${source} -> ${target}: ${plural(sizeOf(slots), 'slot')} (${ranges})`
+  return `${source} -> ${target}: ${plural(sizeOf(slots), 'slot')} (${briefSlotsText(slots)})`
 }
 
 function pictureOf({ id, slots, move }: ShardStatus): string {
@@ -30,6 +29,19 @@ function pictureOf({ id, slots, move }: ShardStatus): string {
   return marks.join('')
 }
 
+const healthOf = ({ missingSlots = [], contestedSlots = [], reason, unreachableIds }: ShardStatus): ShardHealth => ({
+  missing: missingSlots,
+  contested: contestedSlots,
+  reason,
+  unreachable: unreachableIds
+})
+
+function stateOf(shard: ShardStatus, all: readonly ShardStatus[]): string {
+  if (problemOf(shard.name, healthOf(shard)) !== undefined) return 'outdated'
+  if (!shard.isReachable || all.some(({ unreachableIds }) => unreachableIds?.includes(shard.id))) return 'unreachable'
+  return shard.move?.step ?? 'ok'
+}
+
 export const shardLines = ({ shards }: ShardsStatus): string[] =>
   alignedRows([
     ['shard', `0${String(slotCount - 1).padStart(pictureColumns - 1)}`, 'slots', 'keys', 'size', 'leader', 'state'],
@@ -40,7 +52,7 @@ export const shardLines = ({ shards }: ShardsStatus): string[] =>
       String(shard.keys ?? '-'),
       shard.bytes === undefined ? '-' : sizeText(shard.bytes),
       shard.leader ?? '-',
-      !shard.isReachable ? 'unreachable' : shard.missingSlots?.length ? 'outdated' : (shard.move?.step ?? 'ok')
+      stateOf(shard, shards)
     ])
   ])
 
@@ -55,22 +67,19 @@ function operationLines({ operation, lastOperation: last, map }: ShardsStatus): 
   ]
 }
 
-function faultLines({ name, error, missingSlots = [] }: ShardStatus): string[] {
-  if (error !== undefined) return [`${name} is unreachable: ${error}`]
-  if (missingSlots.length === 0) return []
-  return [
-    `${name} does not serve its slots ${slotsText(missingSlots)}, because its disks are older than a move.`,
-    '  Start its members with their current disks. If those are lost, use "varve shards rejoin".'
-  ]
-}
+/** Empty if each slot has one owner, and all shards reach each other. */
+export const problemsOf = ({ map, shards }: ShardsStatus): string[] => [
+  ...shards.flatMap(({ name, error }) => (error === undefined ? [] : `${name} is unreachable: ${error}`)),
+  ...clusterHealthOf(map, new Map(shards.map((shard) => [shard.id, healthOf(shard)]))).problems
+]
 
 export function statusLines(status: ShardsStatus): string[] {
-  const { shards, controller, etcd } = status
+  const { controller, etcd } = status
   return [
     ...shardLines(status),
     '(# owned, + partly owned, > leaving, < arriving)',
     '',
-    ...shards.flatMap(faultLines),
+    ...problemsOf(status),
     ...operationLines(status),
     `controller: ${controller === undefined ? 'none' : `member ${controller.member} of ${controller.shard}`}`,
     etcd.isAvailable

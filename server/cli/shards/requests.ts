@@ -1,5 +1,6 @@
 // The requests of `varve shards`. All can be repeated, so they outlast elections, restarts and the removal of the shard
 // that the flags name.
+import { endpointText } from '../../net/addresses.ts'
 import type { ShardMap } from '../../topology/shards/map.ts'
 import type { ShardOperation } from '../../topology/shards/operation.ts'
 import {
@@ -15,8 +16,8 @@ import { textIn } from '../connection/replies.ts'
 import { isTemporary, retry, temporaryExit } from '../connection/retry.ts'
 import { type Membership, ShardRouter } from '../connection/shard-routing.ts'
 import { copyUsersAndFunctions } from '../connection/shard-settings.ts'
-import { isReplyError, type Target, type Wire } from '../connection/wire.ts'
-import { capital, exit, exitCodes } from '../terminal/exit.ts'
+import { isReplyError, type Target, Wire } from '../connection/wire.ts'
+import { capital, codeOf, connectionExit, exit, exitCodes } from '../terminal/exit.ts'
 import { say } from '../terminal/output.ts'
 
 export const pollMs = 200
@@ -59,6 +60,23 @@ export async function groupAt(target: Target): Promise<Leader> {
   return Leader.at(target)
 }
 
+/** The port for replication closes the connection of a client without a reason, as does a server that requires TLS. */
+export async function expectClientPort(target: Target): Promise<void> {
+  try {
+    await using wire = await Wire.connect(target)
+    await wire.call('PING')
+  } catch (error) {
+    if (isReplyError(error)) return
+    const advice = 'Name the server.port of a member, not its replication.port or http.port.'
+    if (['ERR_CLOSED', 'ECONNRESET', 'EPIPE', 'ERR_PROTOCOL'].includes(codeOf(error))) {
+      const otherwise = 'If the port is right, give the group the same settings for certificates as the other shards.'
+      throw exit(exitCodes.connection, `${endpointText(target)} does not answer clients. ${advice} ${otherwise}`)
+    }
+    const { exitCode, message } = connectionExit(error, target)
+    throw exit(exitCode, target.tls === undefined || codeOf(error) === 'ERR_AUTH' ? message : `${message} ${advice}`)
+  }
+}
+
 export const joinCluster = (group: Leader, joinRequest: JoinRequest, waitMs: number): Promise<Joined> =>
   persist(waitMs, () => group.use((wire) => request(wire, 'ENTER', joinRequest) as Promise<Joined>))
 
@@ -66,10 +84,13 @@ export const copySettings = (source: Leader, group: Leader, waitMs: number): Pro
   persist(waitMs, () => source.use((from) => group.use((to) => copyUsersAndFunctions(from, to).catch(rethrow))))
 
 export class ShardedCluster {
+  /** The server of the flags belongs to a removed shard, so the requests go to another one. */
+  readonly isRemoved: boolean
   readonly #router: ShardRouter
   readonly #waitMs: number
 
-  private constructor(target: Target, map: ShardMap, waitMs: number) {
+  private constructor(target: Target, { map, ownId }: Membership, waitMs: number) {
+    this.isRemoved = map.removedIds.includes(ownId)
     this.#router = new ShardRouter(target, map)
     this.#waitMs = waitMs
   }
@@ -90,7 +111,7 @@ export class ShardedCluster {
       target,
       async (wire) => (await request<Membership>(wire, 'MAP')) ?? request<Membership>(wire, 'PROGRESS')
     )
-    return found && new ShardedCluster(target, found.map, waitMs)
+    return found && new ShardedCluster(target, found, waitMs)
   }
 
   static async at(target: Target, waitMs: number): Promise<ShardedCluster> {

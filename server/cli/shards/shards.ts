@@ -7,14 +7,15 @@ import { isActive, type PlannedMove, titleOf } from '../../topology/shards/opera
 import type { Joined, ShardChange } from '../../topology/shards/status.ts'
 import { addClientFlags, type ClientFlags, parseEndpointFlag, targetOf } from '../connection/address.ts'
 import { temporaryExit } from '../connection/retry.ts'
-import { targetOfMember } from '../connection/shards.ts'
+import { removedNote, targetOfMember } from '../connection/shards.ts'
 import { type Address, exit, exitCodes, isExit } from '../terminal/exit.ts'
 import { examples, print, printJson, say } from '../terminal/output.ts'
 import { checkSubcommand } from './check.ts'
 import { detachSubcommand, rejoinSubcommand } from './copies.ts'
 import { follow } from './follow.ts'
-import { moveText, rateText, shardLines, statusLines } from './report.ts'
-import { copySettings, groupAt, joinCluster, persist, ShardedCluster } from './requests.ts'
+import { moveText, problemsOf, rateText, shardLines, statusLines } from './report.ts'
+import { copySettings, expectClientPort, groupAt, joinCluster, persist, ShardedCluster } from './requests.ts'
+import { handOverSettings, warnOfParameters } from './settings.ts'
 
 interface ChangeFlags extends ClientFlags {
   readonly dryRun?: boolean
@@ -62,7 +63,11 @@ const changing = (name: string): Command =>
     )
 
 const moving = (name: string): Command =>
-  changing(name).option('--rate <size>', 'bytes per second for each move (default: shards.move_rate)', parseRate)
+  changing(name).option(
+    '--rate <size>',
+    'bytes per second for each move, at least 1MiB (default: shards.move_rate)',
+    parseRate
+  )
 
 const clusterOf = async (flags: ChangeFlags): Promise<ShardedCluster> =>
   ShardedCluster.at(await targetOf(flags), flags.wait * 1_000)
@@ -91,7 +96,7 @@ const initSubcommand = (): Command =>
 const addSubcommand = (): Command =>
   changing('add')
     .description('add an empty, running cluster as a shard without slots, and give it the users and functions')
-    .argument('<host:port>', 'any of its members; it must accept the same login', parseEndpointFlag)
+    .argument('<host:port>', 'the server.port of any of its members; it must accept the same login', parseEndpointFlag)
     .option('--name <name>', 'name of the shard (default: shard2, shard3 and so on)')
     .addHelpText('after', examples('varve shards add 127.0.0.1:9010', 'varve shards add 127.0.0.1:9020 --name c'))
     .action(async (address: string, flags: ChangeFlags) => {
@@ -104,13 +109,19 @@ async function add(address: string, flags: ChangeFlags): Promise<Joined> {
   // This changes nothing. It needs the rights of an administrator, etcd and a controller.
   await cluster.change({ kind: 'cancel', isDryRun: true })
   const member = { ...(parseEndpoint(address) as Address), tls: cluster.map.shards.some(hasTls) }
-  const group = await groupAt(targetOfMember(member, cluster.target))
+  const target = targetOfMember(member, cluster.target)
+  await expectClientPort(target)
+  const group = await groupAt(target)
   const joinRequest = { name: flags.name, map: cluster.map }
   const planned = await joinCluster(group, { ...joinRequest, isDryRun: true }, waitMs).catch((error: unknown) => {
     throw isExit(error) ? exit(error.exitCode, `${address} cannot be added. ${error.message}`) : error
   })
+  if (planned.isNew) {
+    const source = await groupAt(cluster.target)
+    await warnOfParameters(source, group)
+    if (!flags.dryRun) await copySettings(source, group, waitMs)
+  }
   if (flags.dryRun) return planned
-  if (planned.isNew) await copySettings(await groupAt(cluster.target), group, waitMs)
   const { name } = await joinCluster(group, { ...joinRequest, isDryRun: false }, waitMs)
   await persist(waitMs, async () => {
     const shard = (await cluster.status()).shards.find((each) => each.name === name)
@@ -145,6 +156,9 @@ const removeSubcommand = (): Command =>
     .addHelpText('after', examples('varve shards remove shard2 --dry-run', 'varve shards remove shard2'))
     .action(async (name: string, flags: ChangeFlags) => {
       const cluster = await ShardedCluster.find(await targetOf(flags), flags.wait * 1_000)
+      // The dry run keeps a removal that is refused from changing any functions.
+      if (cluster && (await cluster.change({ kind: 'remove', name, isDryRun: true })))
+        await handOverSettings(cluster, name, flags.dryRun === true)
       const moves = cluster && (await operate(cluster, { kind: 'remove', name }, flags))
       const others = (cluster?.map.shards ?? [])
         .map((shard) => shard.name)
@@ -194,11 +208,15 @@ async function operate(
 const statusSubcommand = (): Command =>
   addClientFlags(new Command('status'))
     .description('print the shards with their slots, sizes and moves; it also works without etcd')
-    .addHelpText('after', examples('varve shards status', 'varve shards status --json'))
-    .action(async (flags: ClientFlags) => {
-      const status = await (await clusterOf({ ...flags, wait: 0 })).status()
-      if (flags.json) printJson(status)
-      else print(statusLines(status).join('\n'))
+    .option('--check', 'for monitoring: exit code 1 if a slot has no owner or two, or a shard is unreachable')
+    .addHelpText('after', examples('varve shards status', 'varve shards status --check --json'))
+    .action(async (flags: ClientFlags & { readonly check?: boolean }) => {
+      const cluster = await clusterOf({ ...flags, wait: 0 })
+      const status = await cluster.status()
+      const [problems, { isRemoved }] = [problemsOf(status), cluster]
+      if (flags.json) printJson({ ok: problems.length === 0, problems, isRemoved, ...status })
+      else print([...(isRemoved ? [removedNote, ''] : []), ...statusLines(status)].join('\n'))
+      if (flags.check && problems.length > 0) process.exitCode = exitCodes.failed
     })
 
 const cancelSubcommand = (): Command =>

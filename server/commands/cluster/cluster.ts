@@ -8,7 +8,8 @@ import { type Arguments, argument, shownText } from '../../protocol/description.
 import { refusalText } from '../../protocol/refusals.ts'
 import { arrayReply, emptyArray, errorReply, integerReply, ok, type Reply, textValue } from '../../protocol/reply.ts'
 import { nodeIdOf } from '../../topology/node-id.ts'
-import { sizeOf, slotsText } from '../../topology/shards/slot-set.ts'
+import { slotsOfShard } from '../../topology/shards/map.ts'
+import { intersectionOf, type Slots, sizeOf, slotsText, unionOf, without } from '../../topology/shards/slot-set.ts'
 import { slotCount, slotOf } from '../../topology/slots.ts'
 import type { Caller, ServedCluster } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
@@ -132,22 +133,25 @@ const replicaLines = (word: string): Command =>
     }
   })
 
-const slotCountOf = (some: readonly ShownShard[]): number => sizeOf(some.flatMap((shard) => shard.slots))
+const slotsOf = (some: readonly ShownShard[]): Slots => unionOf(...some.map((shard) => shard.slots))
 
 const info = subcommand('INFO', {
   summary: 'The state of the cluster.',
   answer: (cluster) => {
     const layout = layoutOf(cluster)
     const [own] = layout
-    const assigned = slotCountOf(layout.filter(({ master }) => master !== undefined))
-    const served = slotCountOf(layout.filter(({ master }) => master?.isOnline))
+    const [map, health] = [cluster.shards?.map, cluster.shards?.health()]
+    const assigned = slotsOf(layout.filter(({ master }) => master !== undefined))
+    const failed = intersectionOf(assigned, unionOf(health?.unowned ?? [], health?.contested ?? []))
+    const unreachable = (map && health?.unreachable.flatMap((id) => slotsOfShard(map, id))) ?? []
+    const served = without(slotsOf(layout.filter(({ master }) => master?.isOnline)), unionOf(failed, unreachable))
     const fields: readonly (readonly [string, string | number])[] = [
       // Clients do not connect in the state `fail`, so the failure of another shard must not cause it.
-      ['cluster_state', own.master?.isOnline ? 'ok' : 'fail'],
-      ['cluster_slots_assigned', assigned],
-      ['cluster_slots_ok', served],
-      ['cluster_slots_pfail', assigned - served],
-      ['cluster_slots_fail', 0],
+      ['cluster_state', own.master?.isOnline && health?.ownProblem === undefined ? 'ok' : 'fail'],
+      ['cluster_slots_assigned', sizeOf(assigned)],
+      ['cluster_slots_ok', sizeOf(served)],
+      ['cluster_slots_pfail', sizeOf(assigned) - sizeOf(served) - sizeOf(failed)],
+      ['cluster_slots_fail', sizeOf(failed)],
       ['cluster_known_nodes', layout.flatMap((shard) => shard.nodes).length],
       ['cluster_size', layout.filter((shard) => shard.slots.length > 0).length],
       ['cluster_current_epoch', Math.max(...layout.map(({ epoch }) => epoch))],

@@ -17,12 +17,11 @@ let isAsking = false
 /** The faults that this node knows without asking, the worst one first. */
 export function shardFaults(shard) {
   if (shard === undefined) return []
-  const { unownedSlots, isFenceLong, unreachable, isEtcdAvailable, hasController } = shard
+  const { unownedSlots, problems, isFenceLong, isEtcdAvailable, hasController } = shard
   return [
     unownedSlots > 0 && `Slots without an owner: ${count(unownedSlots)}`,
     isFenceLong && 'Moving slots are not served until their target answers',
-    unreachable.length === 1 && `The shard ${unreachable[0]} is unreachable`,
-    unreachable.length > 1 && `${unreachable.length} shards are unreachable`,
+    ...problems.slice(0, listedMax).map((problem) => problem.replace(/\.$/, '')),
     !isEtcdAvailable && 'etcd is unavailable, so changes of the shards wait',
     isEtcdAvailable && !hasController && 'There is no controller, so changes of the shards wait'
   ].filter(Boolean)
@@ -114,12 +113,13 @@ const shardLabel = ({ name, fill }, suffix = '') =>
 
 function shardRow(shard, isOwn) {
   const { name, leader = '–', isReachable, online, members, keys, bytes } = shard
-  const className = isReachable && online === members ? '' : 'bad'
+  const isOutdated = shard.missingSlots?.length > 0 || shard.contestedSlots?.length > 0
+  const className = isReachable && !isOutdated && online === members ? '' : 'bad'
   return row(
     shardLabel(shard, isOwn ? ' (this)' : ''),
     optionalCell(picture(`The slots of ${name}`, [shard])),
     optionalCell(leader),
-    element('td', { className }, isReachable ? `${online} of ${members}` : 'No answer'),
+    element('td', { className }, isOutdated ? 'Outdated' : isReachable ? `${online} of ${members}` : 'No answer'),
     count(shard.slotCount),
     keys === undefined ? '–' : count(keys),
     optionalCell(bytes === undefined ? '–' : size(bytes))

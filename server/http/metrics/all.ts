@@ -79,6 +79,7 @@ export function checksOf({
 }: Pick<MetricSources, 'server' | 'database' | 'stalls' | 'waiting'>): Checks {
   if (server === undefined || database === undefined) return { accepting: waiting?.() ?? 'the server is starting' }
   const { health } = database
+  const slots = server.cluster?.shards?.health()?.ownProblem
   return {
     accepting: server.isStopping ? 'the server is stopping' : undefined,
     log: health === 'poisoned' ? 'a write of the log failed: start the server again' : undefined,
@@ -87,8 +88,18 @@ export function checksOf({
     ...(server.cluster?.freshness?.isStale === true ? { reads: stale } : {}),
     ...(server.cluster === undefined ? {} : { leader: leaderFault(server.cluster) }),
     ...(server.cluster?.view.damage === undefined ? {} : { tables: damaged }),
+    ...(slots === undefined ? {} : { slots }),
     ...(isDrained(server.cluster?.view) ? { drain: 'this member is drained: restart it, or cancel the drain' } : {})
   }
+}
+
+/** For monitoring. Unlike readiness, these checks also fail because of another shard. */
+export function clusterChecksOf(sources: Parameters<typeof checksOf>[0]): Checks {
+  const { accepting, leader, reads } = checksOf(sources)
+  const shards = sources.server?.cluster?.shards
+  const isRemoved = shards?.map?.removedIds.includes(shards.ownId ?? '')
+  const slots = isRemoved ? 'this shard was removed: ask another one' : shards?.health()?.problems.join(' ')
+  return { accepting, leader, reads, slots: slots || undefined }
 }
 
 const isDrained = (view: ClusterView | undefined): boolean =>

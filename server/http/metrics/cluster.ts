@@ -9,7 +9,7 @@ import type { Exposition } from './exposition.ts'
 /** The sources of the cluster metrics. */
 export interface ClusterFigures {
   readonly view: ClusterView
-  readonly shards?: Pick<ShardsView, 'figures'> | undefined
+  readonly shards?: Pick<ShardsView, 'figures' | 'health' | 'map' | 'ownId'> | undefined
   readonly watch: { readonly switches: number }
   readonly freshness?: { readonly isStale: boolean }
   readonly relayed?: Readonly<RelayCounts> | undefined

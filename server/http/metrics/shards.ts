@@ -6,6 +6,7 @@ export function exposeShards(to: Exposition, figures: ShardFigures, redirects: n
   to.gauge('varve_shard_known_shards', 'Shards of the cluster.', figures.shards)
   to.gauge('varve_shard_slots', 'Slots that this shard owns.', figures.slots)
   to.gauge('varve_shard_unowned_slots', 'Slots for which this member knows no owner.', figures.unownedSlots)
+  to.gauge('varve_shard_contested_slots', 'Slots that two shards claim.', figures.contestedSlots)
   const lost = figures.unreachable.map((peer) => ({ labels: { peer }, value: 1 }))
   to.gauge('varve_shard_unreachable', '1 for each shard that this shard does not reach.', lost)
   to.counter('varve_shard_redirects_total', 'MOVED replies, to another shard or to the leader.', redirects)

@@ -59,6 +59,7 @@ export class Agent {
       move,
       progress,
       serial,
+      health: shards.health()?.own,
       refusal: this.#refusal,
       aborts: abortsOf(record),
       ...(serial > knownSerial && { operation })

@@ -2,7 +2,7 @@
 import type { Fields } from '../../../lib/internal/base.ts'
 import { type Shard, slotsIn, slotsOfShard } from '../../topology/shards/map.ts'
 import { isActive, type ShardOperation } from '../../topology/shards/operation.ts'
-import { sizeOf, without } from '../../topology/shards/slot-set.ts'
+import { type Slots, sizeOf, unionOf, without } from '../../topology/shards/slot-set.ts'
 import {
   type ControlFigures,
   isRefusal,
@@ -45,11 +45,19 @@ function refusalOf(error: unknown): ShardRefusal {
 function statusOfShard({ id, name, members, leaderId }: Shard, { map, reports, errors }: Survey): ShardStatus {
   const slots = slotsOfShard(map, id)
   const leader = members.find((member) => member.id === leaderId)
-  const { keys, bytes, move, progress, owned } = reports.get(id) ?? {}
-  // The map may already show the end of the move that the shard has reported.
-  const missingSlots = owned && without(without(slots, slotsIn(owned)), move?.slots ?? [])
   const known = { id, name, slots, slotCount: sizeOf(slots), leader: leader && endpointOf(leader) }
-  return { ...known, isReachable: reports.has(id), error: errors.get(id), missingSlots, keys, bytes, move, progress }
+  const report = reports.get(id)
+  if (report === undefined) return { ...known, isReachable: false, error: errors.get(id) }
+  const { keys, bytes, move, progress, owned, health } = report
+  // The map may already show the end of the move that the shard has reported, so only the shard judges those slots.
+  const resting = (some: Slots): Slots => without(some, move?.slots ?? [])
+  const faults = {
+    missingSlots: unionOf(resting(without(slots, slotsIn(owned))), health?.missing ?? []),
+    contestedSlots: unionOf(resting(without(slotsIn(owned), slots)), health?.contested ?? []),
+    reason: health?.reason,
+    unreachableIds: health?.unreachable
+  }
+  return { ...known, isReachable: true, ...faults, keys, bytes, move, progress }
 }
 
 export class Control implements ShardControl {

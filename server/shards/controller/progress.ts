@@ -29,7 +29,7 @@ const isWorkingOn = (report: Report | undefined, { id }: PlannedMove): boolean =
   report?.move !== undefined && plannedIdOf(report.move) === id
 
 function stageOf(move: PlannedMove, operation: ShardOperation, survey: Survey): [MoveStatus['state'], share: number] {
-  if (!isActive(operation)) return [move.isCancelled ? 'cancelled' : 'done', 1]
+  if (!isActive(operation)) return move.isCancelled ? ['cancelled', 0] : ['done', 1]
   const source = survey.reports.get(move.sourceId)
   const isAtTarget = isWorkingOn(survey.reports.get(move.targetId), move)
   if (survey.map.removedIds.includes(move.sourceId)) return ['done', 1]
@@ -45,7 +45,7 @@ function stageOf(move: PlannedMove, operation: ShardOperation, survey: Survey): 
   }
   if (!move.isCancelled) return ['waiting', 0]
   // Until the source has recorded the cancellation, a late order could begin the move.
-  return (source?.serial ?? 0) >= operation.serial && !isAtTarget ? ['cancelled', 1] : ['cleaning', copyShare]
+  return (source?.serial ?? 0) >= operation.serial && !isAtTarget ? ['cancelled', 0] : ['cleaning', 0]
 }
 
 function moveStatusOf(move: PlannedMove, operation: ShardOperation, survey: Survey): MoveStatus {

@@ -1,6 +1,7 @@
 // Asks the leaders of all shards for their state.
 
 import { type Fields, withinMs } from '../../../lib/internal/base.ts'
+import type { ShardHealth } from '../../topology/shards/health.ts'
 import { mergeRanges, type ShardMap } from '../../topology/shards/map.ts'
 import type { MoveProgress } from '../../topology/shards/moves.ts'
 import type { ShardOperation } from '../../topology/shards/operation.ts'
@@ -17,6 +18,8 @@ export interface Report extends Pick<ShardRecord, 'owned' | 'move'> {
   /** Why the shard could not begin the last move that was ordered. */
   readonly refusal?: string | undefined
   readonly progress?: MoveProgress | undefined
+  /** A shard of 0.3.0 does not send it. */
+  readonly health?: ShardHealth | undefined
   readonly keys?: number
   readonly bytes?: number
 }

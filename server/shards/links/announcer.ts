@@ -3,7 +3,7 @@
 // compares with its own leader, and with all leaders while it has none.
 //
 //   request  { digest, map }, where the map is missing, has only the part of the caller, or is whole
-//   answer   { digest, map, unreachable }
+//   answer   { digest, map, unreachable, health }
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Fields } from '../../../lib/internal/base.ts'
@@ -12,6 +12,7 @@ import type { Shard, ShardMap } from '../../topology/shards/map.ts'
 import { parseMap } from '../../topology/shards/map-parser.ts'
 import { leaderOf, leads } from '../../topology/view.ts'
 import type { LinksContext } from './context.ts'
+import { HealthReports } from './health-reports.ts'
 import type { LiveMap } from './live-map.ts'
 
 interface Contact {
@@ -25,6 +26,7 @@ interface Contact {
 const unreachableMs = 3_000
 
 export class Announcer {
+  readonly health: HealthReports
   readonly #context: LinksContext
   readonly #live: LiveMap
   readonly #calls: ShardCalls
@@ -37,6 +39,7 @@ export class Announcer {
     this.#context = context
     this.#live = live
     this.#calls = calls
+    this.health = new HealthReports(context, live, (id) => this.isReachable(id))
     calls.handle('map', async ({ fields }, from) => ({ fields: this.#answer(fields, from) }))
   }
 
@@ -112,10 +115,11 @@ export class Announcer {
       contact.owed = undefined
       try {
         const fields = { digest: live.digest, map: owed && (owed === 'whole' ? live.map : this.#ownPart()) }
-        const { digest, map, unreachable } = (await this.#calls.call(shard.id, 'map', { fields })).fields
+        const { digest, map, unreachable, health } = (await this.#calls.call(shard.id, 'map', { fields })).fields
         if (map !== undefined) live.learn(parseMap(map))
         if (map !== undefined && digest !== live.digest && owed !== 'whole') contact.owed = 'whole'
         if (Array.isArray(unreachable)) this.#unreachable = new Set(unreachable)
+        this.health.learn(shard.id, health)
         contact.failingSinceMs = undefined
         if (this.#unreachable.delete(shard.id))
           this.#context.log.info({ shard: shard.name }, 'a shard is reachable again')
@@ -139,6 +143,7 @@ export class Announcer {
     if (map !== undefined && digest !== live.digest) live.learn(parseMap(map))
     return {
       ...(digest !== live.digest && { digest: live.digest, map: live.map }),
+      health: this.health.answerTo(from),
       ...(from === live.ownId && { unreachable: [...this.#unreachable] })
     }
   }

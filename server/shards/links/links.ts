@@ -1,6 +1,7 @@
 // Links: connects a member with the other shards of its cluster. On an unsharded member it only waits for a record.
 import { fieldsOf } from '../../../lib/internal/base.ts'
 import type { CallMessage } from '../../cluster/transport/shards/call-frames.ts'
+import type { KnownHealth } from '../../topology/shards/health.ts'
 import type { ShardMap, ShardMember } from '../../topology/shards/map.ts'
 import type { ShardClients, ShardLinks } from '../../topology/shards/view.ts'
 import { leads } from '../../topology/view.ts'
@@ -75,6 +76,10 @@ export class Links implements ShardLinks {
 
   isReachable(shardId: string): boolean {
     return this.#announcer.isReachable(shardId)
+  }
+
+  health(): KnownHealth | undefined {
+    return this.#announcer.health.known
   }
 
   publish(channel: Buffer, message: Buffer): void {

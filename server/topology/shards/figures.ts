@@ -1,5 +1,5 @@
 // ShardFigures: what one member knows of the shards without asking, for the metrics, INFO and the console.
-import { slotCount } from '../slots.ts'
+import type { KnownHealth } from './health.ts'
 import { type ShardMap, shardOf, slotsIn } from './map.ts'
 import type { Move, MoveControl, MoveProgress } from './moves.ts'
 import { isActive, plannedIdOf } from './operation.ts'
@@ -22,6 +22,9 @@ export interface ShardFigures extends ControlFigures {
   readonly shards: number
   readonly slots: number
   readonly unownedSlots: number
+  /** The slots that two shards claim. */
+  readonly contestedSlots: number
+  readonly problems: readonly string[]
   /** The names of the shards that the leader of this one does not reach. */
   readonly unreachable: readonly string[]
   readonly move: MoveFigures | undefined
@@ -36,6 +39,7 @@ interface FigureSources {
   readonly moves: Pick<MoveControl, 'progress'>
   readonly control: Pick<ShardControl, 'figures'>
   isReachable(shardId: string): boolean
+  health(): KnownHealth | undefined
 }
 
 /** Undefined if the group is no shard, or has been removed. */
@@ -49,17 +53,18 @@ export function figuresOf(
 ): ShardFigures | undefined {
   const { map } = shards
   const name = shardNameOf(record)
-  if (map === undefined || record === undefined || name === undefined) return undefined
-  const { shardId: ownId, owned, move } = record
+  const health = shards.health()
+  if (map === undefined || health === undefined || record === undefined || name === undefined) return undefined
+  const { owned, move } = record
   const names = new Map(map.shards.map((shard) => [shard.id, shard.name]))
-  // The map can give this shard slots that it does not serve, if its members were started from old disks.
-  const foreign = map.ranges.filter(({ shardId }) => shardId !== ownId && names.has(shardId))
   return {
     ...shards.control.figures,
     name,
     shards: names.size,
     slots: sizeOf(slotsIn(owned)),
-    unownedSlots: slotCount - sizeOf(slotsIn([...owned, ...foreign])),
+    unownedSlots: sizeOf(health.unowned),
+    contestedSlots: sizeOf(health.contested),
+    problems: health.problems,
     unreachable: map.shards.flatMap((shard) => (shards.isReachable(shard.id) ? [] : shard.name)).sort(),
     move: move && {
       source: names.get(move.sourceId) ?? move.sourceId,

@@ -16,6 +16,12 @@ export interface ShardStatus {
   readonly error?: string | undefined
   /** Those of `slots` that it does not serve, because its disks are older than a move. */
   readonly missingSlots?: Slots | undefined
+  /** The slots of other shards that it claims, for the same reason. */
+  readonly contestedSlots?: Slots | undefined
+  /** Another cause of `missingSlots`, with its remedy. */
+  readonly reason?: string | undefined
+  /** The ids of the shards that its leader does not reach. */
+  readonly unreachableIds?: readonly string[] | undefined
   /** In all databases. Large numbers are estimates. */
   readonly keys?: number | undefined
   /** The size of the data on its leader. */

@@ -2,6 +2,7 @@
 import type { ClusterPorts } from '../cluster-ports.ts'
 import type { ShardCalls } from './calls.ts'
 import type { ShardFigures } from './figures.ts'
+import type { KnownHealth } from './health.ts'
 import type { ShardMap } from './map.ts'
 import type { MoveControl } from './moves.ts'
 import type { ShardControl } from './status.ts'
@@ -25,6 +26,8 @@ export interface ShardLinks {
   learn(map: ShardMap): void
   /** False if the leader of this group has not reached the leader of that shard for several seconds. */
   isReachable(shardId: string): boolean
+  /** Undefined if the group is no shard. What it says of other shards is a few seconds old. */
+  health(): KnownHealth | undefined
   /** Makes this group the first shard of a new cluster, with all slots. */
   found(name: string, isDryRun?: boolean): Promise<void>
   /** Makes this empty group a shard without slots. The others accept it once one of their leaders has learnt its map. */

@@ -206,6 +206,8 @@ tests:
     input_series:
       - { series: 'varve_shard_unowned_slots{job="varve", shard="a", instance="1"}', values: "7x9" }
       - { series: 'varve_shard_unowned_slots{job="varve", shard="a", instance="2"}', values: "0x4 7x4" }
+      - { series: 'varve_shard_contested_slots{job="varve", shard="a", instance="1"}', values: "7x9" }
+      - { series: 'varve_shard_contested_slots{job="varve", shard="a", instance="2"}', values: "0x4 7x4" }
       - { series: 'varve_shard_fence_age_seconds{job="varve", shard="a", instance="1"}', values: "60+60x9" }
       - { series: 'varve_shard_fence_age_seconds{job="varve", shard="a", instance="2"}', values: "0x4 60+60x4" }
       - { series: 'varve_cluster_quorum{job="varve", shard="a", instance="1"}', values: "0x9" }
@@ -213,6 +215,14 @@ tests:
     alert_rule_test:
       - { eval_time: 4m, alertname: VarveSlotsUnowned }
       - { eval_time: 4m, alertname: VarveFenceLong }
+      - { eval_time: 4m, alertname: VarveSlotsContested }
+      - eval_time: 7m
+        alertname: VarveSlotsContested
+        exp_alerts:
+          - exp_labels: { severity: critical, job: varve }
+            exp_annotations:
+              summary: "Two shards claim 7 slots."
+              description: "Stop the shard that varve shards status calls outdated."
       - eval_time: 7m
         alertname: VarveSlotsUnowned
         exp_alerts:
