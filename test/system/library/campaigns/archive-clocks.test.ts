@@ -8,6 +8,7 @@ import { type ArchiveOptions, archiveSpans, backups, restore } from '../../../..
 import { archiveWorld } from '../../../lib/support/archives.ts'
 import { errorReply, type MockObject } from '../../../support/buckets/mock-s3.ts'
 import { holdTime } from '../../../support/buckets/time.ts'
+import { withoutHttp } from '../../../support/buckets/without-http.ts'
 import { campaign } from '../../../support/campaign.ts'
 import { scratchInMemory } from '../../../support/directory.ts'
 
@@ -19,7 +20,8 @@ const denied = errorReply(403, 'AccessDenied')
 
 async function writer(options: Partial<ArchiveOptions> = {}, offMs = 0) {
   const held = holdTime()
-  const world = await archiveWorld({ restoreIfMissing: true, ...options })
+  const world = await archiveWorld({ restoreIfMissing: true, ...options }, scratchInMemory)
+  withoutHttp(world.s3)
   const clock = { offMs }
   const open = () => world.open(path, {}, { clock: () => Date.now() + clock.offMs })
   let path = scratchInMemory()

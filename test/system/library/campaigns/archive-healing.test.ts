@@ -8,12 +8,14 @@ import { type ArchiveWorld, archiveWorld } from '../../../lib/support/archives.t
 import { join } from '../../../lib/support/sharers.ts'
 import { errorReply, type MockObject } from '../../../support/buckets/mock-s3.ts'
 import { holdTime } from '../../../support/buckets/time.ts'
+import { withoutHttp } from '../../../support/buckets/without-http.ts'
 import { campaign, isLong } from '../../../support/campaign.ts'
 import { atEnd } from '../../../support/cleanup.ts'
 import { scratch } from '../../../support/directory.ts'
 
 /** Its newest base has a table and a value file, and two log objects follow. */
 async function filled(world: ArchiveWorld) {
+  if (!isLong) withoutHttp(world.s3)
   const first = await world.open()
   await first.put('a', 'v'.repeat(200_000))
   await first.close()
