@@ -430,7 +430,7 @@ export class Server {
       commands,
       broker: this.#broker,
       activity: this.#activity,
-      scripts: new Scripts(store, this.#limits.scriptMs, onScriptLog),
+      scripts: new Scripts(store, this.#limits, onScriptLog),
       trackingTable: new TrackingTable(store.changes, this.#activity.expiries),
       observers: observersOf([monitors, trackers, notifications, usage, this.#statistics, slowLog, indexesOf(store)]),
       waits: new Waits(store, this.#clock),

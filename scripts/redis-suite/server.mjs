@@ -41,8 +41,6 @@ export class TestedServer {
         throw new Error(`The server did not start. Its log:\n${this.#process.output}`)
     }
     if (this.#kind === 'redis') return
-    // Redis does not limit the time of a script.
-    await this.ask('CONFIG', 'SET', 'script-timeout', '3600000')
     // Tests give a script 200 ms to start. The first short run and the first long run each load an interpreter.
     await this.ask('EVAL', 'for i = 1, 1e6 do end', '0')
   }

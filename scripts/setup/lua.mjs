@@ -1,6 +1,6 @@
 // Makes the two WebAssembly modules of server/lua/ from the build of Lua 5.1 in the package wasmoon-lua5.1.
 //
-// Both get a fixed limit of memory, guarded tables, the string hash of Redis, and three imports for JavaScript.
+// Both get a limit of memory, guarded tables, the string hash of Redis, and three imports for JavaScript.
 // short.wasm, for the main thread, also gets:
 //
 //   fuel    Each iteration of a loop uses one unit, and the module traps when none is left. Lua's own hook cannot bound
@@ -147,7 +147,7 @@ function patchedFunction(body, index, parameterCount, { heapBytes, isMetered }) 
     if (index === functions.setTable && code === op.call && operands[0] === functions.addField) {
       out.push(op.set, spare + 1, op.tee, spare, op.get, spare + 1, ...bytes)
       out.push(op.tee, spare + 1, ...guard([op.get, spare], [op.get, spare + 1]))
-    } else if (code === op.size) out.push(...constant(heapBytes >> 16))
+    } else if (code === op.size) out.push(0x23, globals.heapBytes, ...constant(16), 0x76)
     // Lua hashes every (length >> 5) + 1st byte, and Redis hashes all. The order of the keys in a table depends on it.
     else if (isBeforeHash && code === 0x41 && operands[0] === 5 && body[reader.at] === 0x76) out.push(...constant(31))
     // The C library formats a number with emulated 128-bit floats, which takes microseconds.
@@ -167,7 +167,7 @@ function withItems(section, items) {
 
 /**
  * The whole memory that server/lua/sandbox.ts lays out. To grow it would detach its buffer, after which V8 adds a check to
- * every access of a typed array in the thread.
+ * every access of a typed array in the thread. So only the worker thread grows it, once, to at most 2 GiB.
  */
 const pagesOf = ({ heapBytes }) => (heapBytes + (heapBytes >> cardBits) + 2 ** 24) / 2 ** 16 + 3
 
@@ -192,7 +192,7 @@ function patched(module, options) {
   const initial = [0, options.heapBytes, cardBits, Number(options.isMetered)]
   const values = initial.map((value) => [i32, 1, ...constant(value), op.end])
   sections.set(2, Buffer.from(names, 'latin1'))
-  sections.set(5, [1, 1, ...leb(pagesOf(options)), ...leb(pagesOf(options))])
+  sections.set(5, [1, 1, ...leb(pagesOf(options)), ...leb(options.isMetered ? pagesOf(options) : 2 ** 15)])
   sections.set(6, withItems(sections.get(6), values))
   sections.set(7, withItems(sections.get(7), exported))
   sections.set(10, Buffer.concat([Buffer.from(leb(bodies.length)), ...bodies]))

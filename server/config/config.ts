@@ -118,6 +118,7 @@ export interface ServerConfig {
     readonly stalledMs: number | undefined
     readonly idleMs: number | undefined
     readonly keepAliveSeconds: number | undefined
+    readonly scriptBytesMax: number | undefined
     readonly scriptMs: number | undefined
   }
 }
@@ -208,6 +209,7 @@ const limitsOf = (values: Values): ServerConfig['limits'] => ({
   stalledMs: values['limits.stalled_ms'],
   idleMs: values['limits.idle_ms'],
   keepAliveSeconds: values['limits.tcp_keepalive'],
+  scriptBytesMax: values['limits.script_memory'],
   scriptMs: values['limits.script_ms']
 })
 

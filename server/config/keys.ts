@@ -239,7 +239,11 @@ const keys = {
   ),
   'limits.script_ms': optional(
     milliseconds,
-    'time after which a Lua script is stopped, or 0 for no limit; default: 5000'
+    'time after which a Lua script is stopped; default: 0, which means no limit'
+  ),
+  'limits.script_memory': optional(
+    size,
+    '[memory of a Lua script](server/scripts.md#limits), at least 128 MiB; default: 1/4 of the memory, at most 2 GiB'
   )
 } as const satisfies Readonly<Record<string, Key<unknown>>>
 

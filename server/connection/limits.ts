@@ -1,4 +1,5 @@
 // All limits that protect the server from its clients, with their defaults: sizes, numbers and times.
+import { scriptBytesForMemory } from '../lua/limits.ts'
 import { valueBytesForMemory } from '../protocol/long-arguments.ts'
 import type { RequestLimits } from '../protocol/request.ts'
 
@@ -46,8 +47,10 @@ export interface Limits extends RequestLimits {
   readonly idleMs: number
   /** The silence after which TCP keepalive probes a new connection; 0 means never. */
   readonly keepAliveSeconds: number
-  /** A script is stopped after this time. */
+  /** A script is stopped after this time; 0 means never. */
   readonly scriptMs: number
+  /** The memory of a script, from which its other limits follow (lua/limits.ts). */
+  readonly scriptBytesMax: number
   /**
    * The total size of the unfinished requests of all connections, without the longest one. Above it, connections are
    * closed, beginning with the one with the second-longest request.
@@ -84,7 +87,8 @@ export const defaultLimits: Limits = {
   stalledMs: 30_000,
   idleMs: 0,
   keepAliveSeconds: 300,
-  scriptMs: 5_000,
+  scriptMs: 0,
+  scriptBytesMax: scriptBytesForMemory(),
   outputBytesTotalMax: 32 * 2 ** 20,
   subscriptionsMax: 10_000,
   pushedBytesMax: 8 * 2 ** 20

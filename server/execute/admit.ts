@@ -130,8 +130,13 @@ function quotaRefusal(command: Command, args: Arguments, caller: Caller): Reply 
   return refusal && (earlyRefusal(command, args, caller) ?? refusal)
 }
 
-const busyRefusal = ({ flags }: Command): Reply | undefined =>
-  flags.includes('allow_busy') || flags.includes('noauth') ? undefined : errorReply(busyText, 'BUSY')
+/** These commands find and change the leader, which ends its script. */
+const ofLeadership = /^(FAILOVER|SENTINEL|CLUSTER|VARVE\.CLUSTER)\b/
+
+const busyRefusal = ({ name, flags }: Command): Reply | undefined =>
+  flags.includes('allow_busy') || flags.includes('noauth') || ofLeadership.test(name)
+    ? undefined
+    : errorReply(busyText, 'BUSY')
 
 /**
  * On the cluster port a follower redirects reads too, unless the client sent READONLY, as a replica of Redis Cluster

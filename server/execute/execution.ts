@@ -34,7 +34,7 @@ import { checkAllSlots, checkKeys } from '../commands/base/slots.ts'
 import type { Invocation } from '../lua/host.ts'
 import { headOf, type Shape } from '../protocol/chunks.ts'
 import type { Arguments } from '../protocol/description.ts'
-import { arrayReply, errorReply, type Reply, sizeOf, valueReply } from '../protocol/reply.ts'
+import { arrayReply, type Reply, sizeOf, valueReply } from '../protocol/reply.ts'
 import type { UsedSlots } from '../services/cross-slots.ts'
 import type { Executed, ObservedKeyspace } from '../services/observers.ts'
 import { examinedBy, ownedPart } from '../store/owned-keys.ts'
@@ -68,13 +68,8 @@ const sliceUnits = 1_000
 const shortSlicesMax = 4
 /** A longer array is sent in chunks where that is possible. */
 const streamedBytesMin = 2 ** 20
-/** The limit for an array that is kept in memory, and for the effects of a script. */
-export const heldBytesMax = 64 * 2 ** 20
-export const receivedBytesMax = 32 * 2 ** 20
-export const tooLarge = errorReply(
-  'a script receives at most 32 MiB at once, as arguments or from a command',
-  'TOO_LARGE'
-)
+/** The limit for an array that is kept in memory. */
+const heldBytesMax = 64 * 2 ** 20
 /** The limit for the writes and replies of a transaction. */
 export const transactionBytesMax = ({ server }: Caller): number =>
   Math.max(4 * heldBytesMax, server.limits.requestBytesMax)
@@ -528,7 +523,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
       return { add: (item) => void execution.chunks.push(item), end }
     }
     const mayStream = this.#mayStream
-    const bytesMax = this.within === 'transaction' ? transactionBytesMax(this.caller) : heldBytesMax
+    const bytesMax = this.within === 'transaction' || this.isInScript ? this.#heldBytesMax : heldBytesMax
     const items: Reply[] = shape === 'array' ? [] : [headOf(count, shape)]
     let bytes = 0
     const add = (item: Reply): void => {
@@ -552,7 +547,8 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
       }
       return { next: (bytes) => Buffer.alloc(bytes), add, end }
     }
-    if (this.isInScript && length > receivedBytesMax) throw new CommandRefusal(tooLarge)
+    const { received } = this.caller.server.scripts.lua.limits
+    if (this.isInScript && length > received.bytesMax) throw new CommandRefusal(received.refusal)
     if (length > streamedBytesMin && execution.mode === 'short') throw tooLong
     if (length > streamedBytesMin && this.#mayStream) throw needsStreaming
     const value = Buffer.alloc(length)
@@ -564,12 +560,16 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     return { next, add: () => {}, end: () => valueReply(value) }
   }
 
+  get #heldBytesMax(): number {
+    return this.isInScript ? this.caller.server.scripts.lua.limits.effects.bytesMax : transactionBytesMax(this.caller)
+  }
+
   get #mayStream(): boolean {
     return this.within === undefined && this.execution.mode === 'snapshot' && this.execution.runner.canStream
   }
 
   *flush(): Steps<void> {
-    if (this.within !== undefined && this.heldBytes > transactionBytesMax(this.caller))
+    if (this.within !== undefined && this.heldBytes > this.#heldBytesMax)
       throw new StoreError('TOO_LARGE', 'the result is too large for a transaction, a script or a client session')
     if (this.within === undefined && this.workspace.writes.length > 0)
       yield this.execution.flush?.() ?? Promise.resolve()

@@ -145,6 +145,11 @@ export class Job implements Decision<Reply[]>, SlicedJob {
     return this.#requests.some(({ command, args, reply }) => reply === undefined && command.needsSync?.(args) === true)
   }
 
+  /** A blocked client that was woken goes on waiting, and a member that puts an element back must not lose it. */
+  get isRefusable(): boolean {
+    return this.waiting?.readyKey === undefined && this.first.requestId?.step === undefined
+  }
+
   get canStream(): boolean {
     return this.output !== undefined && this.first.kind === 'read' && this.caller.repliesToDrop === 0
   }

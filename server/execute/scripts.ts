@@ -3,18 +3,20 @@
 // long transaction chooses for each of its scripts, because a call from the worker thread costs two switches of
 // threads.
 
+import { getHeapStatistics } from 'node:v8'
 import { CacheMiss } from '../../lib/internal/base.ts'
 import { isRefusal, refusalOf } from '../auth/permission.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import { isSteps, type ReplyOrSteps, type Steps } from '../commands/base/keyspace.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
 import { Exhausted, type HostRequest, type Invocation } from '../lua/host.ts'
+import type { SizeLimit } from '../lua/limits.ts'
 import { acceptsCount, keysOf, spellingOf } from '../protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply, sizeOf } from '../protocol/reply.ts'
 import { ScriptCounts } from '../services/statistics/script-counts.ts'
 import { StoreError } from '../store/store.ts'
 import { admit, commandOf, type ScriptOrigin } from './admit.ts'
-import { type DatabaseView, execute, heldBytesMax, receivedBytesMax, retrying, tooLarge, tooLong } from './execution.ts'
+import { type DatabaseView, execute, retrying, tooLong } from './execution.ts'
 import { type Popped, withNextKeys } from './read-ahead.ts'
 import { noCluster, ScriptSlots } from './slots.ts'
 
@@ -33,7 +35,8 @@ const needsWorker = new CacheMiss(async () => {}, true)
 
 export function runScript(outer: DatabaseView, invocation: Invocation, isReadOnly: boolean): ReplyOrSteps {
   const bytes = bytesOf(invocation.keys) + bytesOf(invocation.args)
-  if (bytes > receivedBytesMax) return tooLarge
+  const { received } = outer.caller.server.scripts.lua.limits
+  if (bytes > received.bytesMax) return received.refusal
   if (invocation.script.flags?.includes('no-cluster') === true) {
     if (outer.ownership !== undefined) return noCluster
     outer.execution.usedSlots?.note('noCluster', invocation.keys)
@@ -91,6 +94,7 @@ function runShort(calls: Calls, invocation: Invocation): Reply {
 function* runLong(calls: Calls, invocation: Invocation): Steps<Reply> {
   const { execution, caller } = calls.db
   const start = execution.workspace.writes.length
+  const { effects, received } = caller.server.scripts.lua.limits
   const script = caller.server.scripts.lua.runLong(caller.user, invocation)
   try {
     for (let step = script.next(), sliceEndMs = performance.now() + sliceMs; ; ) {
@@ -99,7 +103,7 @@ function* runLong(calls: Calls, invocation: Invocation): Steps<Reply> {
       if (step.done === true) {
         // The replies of a transaction's scripts wait in memory together.
         execution.bytes += sizeOf([step.value])
-        checkSize(execution.bytes)
+        checkSize(execution.bytes, effects)
         return calls.ended(step.value)
       }
       if (request instanceof Promise) yield request
@@ -107,24 +111,33 @@ function* runLong(calls: Calls, invocation: Invocation): Steps<Reply> {
         reply = yield* retrying(calls.db, () => calls.answer(request as HostRequest))
         calls.count(reply)
         execution.compact(start)
-        checkSize(execution.bytes)
+        checkSize(execution.bytes, effects)
         execution.units += callUnits.long
         // Only the clock shows how long this thread has waited for the worker.
         if (execution.isSliceOver || performance.now() > sliceEndMs) {
+          checkHeap(execution.bytes)
           yield
           sliceEndMs = performance.now() + sliceMs
         }
       }
-      step = script.next(reply !== undefined && sizeOf([reply]) > receivedBytesMax ? tooLarge : reply)
+      step = script.next(reply !== undefined && sizeOf([reply]) > received.bytesMax ? received.refusal : reply)
     }
   } finally {
     script.return(ok)
   }
 }
 
-function checkSize(bytes: number): void {
-  if (bytes <= heldBytesMax) return
-  throw new StoreError('TOO_LARGE', 'A script writes and returns at most 64 MiB. Nothing was written; divide its work.')
+function checkSize(bytes: number, { bytesMax, message }: SizeLimit): void {
+  if (bytes > bytesMax) throw new StoreError('TOO_LARGE', message)
+}
+
+/** Millions of small writes or messages can fill the heap of Node.js before they reach a limit, which ends the process. */
+function checkHeap(heldBytes: number): void {
+  if (heldBytes < 64 * 2 ** 20) return
+  const heap = getHeapStatistics()
+  if (heap.used_heap_size < 0.7 * heap.heap_size_limit) return
+  const advice = 'Nothing was written; divide its work, or raise --max-old-space-size in NODE_OPTIONS.'
+  throw new StoreError('TOO_LARGE', `The writes and messages of the script fill the heap of Node.js. ${advice}`)
 }
 
 const bytesOf = (words: readonly Buffer[]): number => words.reduce((sum, { length }) => sum + length + 64, 0)

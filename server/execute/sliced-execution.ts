@@ -42,6 +42,7 @@ export interface Output {
 export interface SlicedJob extends Runner {
   readonly database: number
   readonly sync: boolean
+  readonly isRefusable: boolean
   readonly output: Output | undefined
   /** Executes the first request. */
   steps(execution: Execution): Steps<Reply[]>
@@ -133,6 +134,7 @@ class SlicedExecution {
   async #runLocked(): Promise<Reply[]> {
     const { store } = this.#job.caller.server
     const lock = new WriteLock()
+    this.#supervision?.holds(lock)
     let flushed: Snapshot | undefined
     let isolation: Isolation | undefined
     const workspaceOn = (source: Source): Workspace => {
@@ -145,7 +147,12 @@ class SlicedExecution {
     }
     try {
       // This empty decision takes the lock. When it resolves, all earlier writes are stored.
-      const term = await store.decide({ keys: [], lock, decide: () => store.status().term })
+      const term = await store.decide({
+        keys: [],
+        lock,
+        isRefusable: this.#job.isRefusable,
+        decide: () => store.status().term
+      })
       const commit = ({ workspace }: Execution): Promise<void> => {
         const decide = (): void => {
           // The lock does not hold back the writes of another leader.

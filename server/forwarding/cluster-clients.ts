@@ -73,6 +73,7 @@ export class ClusterClients {
     this.watch = new LeaderWatch(view, {
       nowMs,
       onStepDown: () => {
+        context.server().scripts.leadershipLost()
         if (view.isHandingOver === true && context.forwards !== false) this.#notices.handedOver()
         this.#disconnect()
       },

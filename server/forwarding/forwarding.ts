@@ -3,7 +3,8 @@
 //   request ─▶ dispatch ─▶ message to the leader ─▶ admitted and executed there ─▶ message with the replies
 //
 // 1. No write is executed twice. A request is only sent again if the other member confirmed that it executed nothing.
-//    If that member does not answer in time, the outcome is unknown.
+//    If that member does not answer in time, the outcome is unknown. During a long script or command the leader
+//    extends that time once a second.
 // 2. The requests of one message run in order, and a connection sends its messages one after the other.
 // 3. A transaction is one decision on the leader. The follower itself makes the replies of commands that concern the
 //    client's connection.
@@ -19,7 +20,7 @@ import { isRefused, repeatable, replaced } from '../execute/errors.ts'
 import { aborted, transact } from '../execute/transaction.ts'
 import { encodePeerMessage } from '../peers/messages.ts'
 import { PendingCalls } from '../peers/pending-calls.ts'
-import type { CommandRequest } from '../protocol/description.ts'
+import { type CommandRequest, wordOf } from '../protocol/description.ts'
 import { missingArray, type Reply, unknownOutcome } from '../protocol/reply.ts'
 import { endAll, isTouched, type Watched } from '../services/watched-keys.ts'
 import { LeaderQueue } from '../store/leader-queue.ts'
@@ -60,6 +61,9 @@ const repeated = (reply: Reply, count: number): readonly Reply[] => Array.from({
 
 const senderOf = ({ user, link: { language }, version, database }: Caller) => ({ user, language, version, database })
 
+const isKill = ({ name, args: [word] }: CommandRequest): boolean =>
+  (name === 'SCRIPT' || name === 'FUNCTION') && word !== undefined && wordOf(word) === 'KILL'
+
 export class Forwarder implements Forwarding {
   readonly #context: ForwarderContext
   readonly #leaderQueue: LeaderQueue
@@ -69,6 +73,8 @@ export class Forwarder implements Forwarding {
   readonly #stops: readonly ((() => void) | undefined)[]
   /** Ends the current pauses between attempts. */
   readonly #wakeSignal = new WakeSignal()
+  /** The requests of other members that are not answered yet, with their senders. */
+  readonly #executing = new Map<ForwardRequest, string>()
   #lastId = 0
   #leads: boolean
   #isClosed = false
@@ -82,7 +88,9 @@ export class Forwarder implements Forwarding {
     this.#waits = new ClusterWaits(context)
     this.#stops = [
       view.peerMessages?.on('forward', parseForwardRequest, (from, request) => {
-        this.#respond(from, request).catch(() => undefined)
+        const end = (): void => void this.#executing.delete(request)
+        this.#executing.set(request, from)
+        this.#respond(from, request).then(end, end)
       }),
       view.peerMessages?.on('forwarded', parseForwardResponse, (from, response) => this.#receive(from, response)),
       view.onChange(() => this.#leaderChanged())
@@ -133,6 +141,16 @@ export class Forwarder implements Forwarding {
     const nowMs = this.#context.nowMs()
     this.#abandon(({ untilMs }) => nowMs >= untilMs)
     this.#waits.tick()
+    this.#reportRunning()
+  }
+
+  #reportRunning(): void {
+    const { server, store, view } = this.#context
+    if (store.isLocked !== true && server().scripts.running === undefined) return
+    for (const [{ id, run }, from] of this.#executing) {
+      const response: ForwardResponse = { id, run, replies: 'running' }
+      view.peerMessages?.send(from, encodePeerMessage('forwarded', response), queuedBytesMax)
+    }
   }
 
   /** Settles all requests: sent ones with an unknown outcome, others as refused. Nothing is sent afterwards. */
@@ -187,7 +205,9 @@ export class Forwarder implements Forwarding {
   #receive(from: string, { id, run, replies }: ForwardResponse): void {
     const pending = this.#pending.get(id)
     if (pending === undefined || pending.to !== from || run !== this.#context.server().runId) return
-    if (replies === 'refused') this.#pending.resolve(id, repeated(refused, pending.count))
+    if (replies === 'running') {
+      if (leaderOf(this.#context.view)?.id === from) pending.untilMs = this.#context.nowMs() + answerTimeoutMs
+    } else if (replies === 'refused') this.#pending.resolve(id, repeated(refused, pending.count))
     else this.#pending.resolve(id, replies.length === pending.count ? replies : repeated(unknownOutcome, pending.count))
   }
 
@@ -214,7 +234,9 @@ export class Forwarder implements Forwarding {
   async #respond(from: string, request: ForwardRequest): Promise<void> {
     const { id, run } = request
     // During CLIENT PAUSE the other member gets a refusal, and repeats the request for a while.
-    const isPaused = this.#context.server().activity.pause.mode !== undefined
+    const isPaused =
+      this.#context.server().activity.pause.mode !== undefined &&
+      (request.watched !== undefined || !request.requests.every(isKill))
     let replies = isPaused ? repeated(refused, replyCountOf(request)) : await this.#execute(request)
     if (request.language === 'resp' && replies.some(hasLongArray))
       replies = await encodeLongArrays(replies, request.version, request.watched !== undefined)

@@ -47,8 +47,11 @@ export interface ForwardRequest {
 export type ForwardPayload = Omit<ForwardRequest, 'id' | 'run'>
 
 export interface ForwardResponse extends Pick<ForwardRequest, 'id' | 'run'> {
-  /** One reply for each request. `refused`: nothing was executed. */
-  readonly replies: readonly Reply[] | 'refused'
+  /**
+   * One reply for each request. `refused`: nothing was executed. `running`: the replies follow later; members of varve
+   * 0.3.0 drop that message.
+   */
+  readonly replies: readonly Reply[] | 'refused' | 'running'
 }
 
 /** The reply as plain data, which is all that a message can hold. */
@@ -128,7 +131,9 @@ export function parseForwardRequest(outer: unknown): ForwardRequest | undefined 
 export function parseForwardResponse(body: unknown): ForwardResponse | undefined {
   const { id, run, replies } = fieldsOf(body)
   const isResponseBody =
-    typeof id === 'number' && typeof run === 'string' && (replies === 'refused' || isListOf(replies, isReply))
+    typeof id === 'number' &&
+    typeof run === 'string' &&
+    (replies === 'refused' || replies === 'running' || isListOf(replies, isReply))
   return isResponseBody ? (body as ForwardResponse) : undefined
 }
 

@@ -2,6 +2,7 @@
 // NOSCRIPT inside a transaction. Of the others, it drops those that were not used lately when it is full.
 import { createHash } from 'node:crypto'
 import { errorReply, type Reply } from '../protocol/reply.ts'
+import { type ScriptLimits, scriptLimitsOf } from './limits.ts'
 
 export interface Script {
   readonly sha: string
@@ -37,16 +38,10 @@ export function scriptText(script: Script): Buffer {
 export const sha1Of = (data: Buffer): string => createHash('sha1').update(data).digest('hex')
 
 export const knownFlags = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys']
-const sourceBytesMax = 4 * 2 ** 20
-/** For the pinned scripts, and again for the others. */
+/** For the scripts that are not pinned. */
 const cacheBytesMax = 64 * 2 ** 20
 /** V8 hashes only the length of a longer string. */
 const textKeyBytesMax = 16_000
-const tooLarge = errorReply('a script has at most 4 MiB, pass data as arguments', 'TOO_LARGE')
-const full = errorReply(
-  'the scripts of SCRIPT LOAD have at most 64 MiB together; remove them with SCRIPT FLUSH',
-  'TOO_LARGE'
-)
 
 interface Entry {
   readonly script: Script
@@ -63,6 +58,11 @@ export class ScriptCache {
   readonly #digests = new WeakMap<Buffer, string>()
   #pinnedBytes = 0
   #otherBytes = 0
+  readonly #limits: ScriptLimits
+
+  constructor(limits: ScriptLimits = scriptLimitsOf()) {
+    this.#limits = limits
+  }
 
   get count(): number {
     return this.#pinned.size + this.#others.size
@@ -79,7 +79,7 @@ export class ScriptCache {
 
   /** The cached script with this text, a new one that is not cached yet, or the reason why the text is refused. */
   parse(text: Buffer): Script | Reply {
-    if (text.length > sourceBytesMax) return tooLarge
+    if (text.length > this.#limits.text.bytesMax) return this.#limits.text.refusal
     const isShort = text.length <= textKeyBytesMax
     const known = isShort ? used(this.#byText.get(text.latin1Slice(0, text.length))) : this.get(this.#digestOf(text))
     if (known !== undefined) return known
@@ -107,7 +107,7 @@ export class ScriptCache {
   /** Returns the refusal if there is no room. */
   pin(script: Script): Reply | undefined {
     if (this.#pinned.has(script.sha)) return undefined
-    if (this.#pinnedBytes + sizeOf(script) > cacheBytesMax) return full
+    if (this.#pinnedBytes + sizeOf(script) > this.#limits.pinned.bytesMax) return this.#limits.pinned.refusal
     this.#remove(script.sha)
     this.#pinnedBytes += this.#insert(this.#pinned, script)
     return undefined

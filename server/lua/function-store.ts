@@ -2,15 +2,14 @@
 // replicated and part of backups.
 //
 //   functions    {"formatVersion":1,"libraries":[{"name":"locks","code":"#!lua name=locks…","functions":[…]}]}
-import { errorReply, type Reply } from '../protocol/reply.ts'
+import type { Reply } from '../protocol/reply.ts'
 import { type Store, StoreError } from '../store/store.ts'
 import type { Script } from './cache.ts'
 import { type Library, scriptOfFunction, scriptOfLibrary } from './function-library.ts'
+import type { SizeLimit } from './limits.ts'
 
 const recordKey = 'functions'
 const formatVersion = 1
-export const librariesBytesMax = 2 ** 20
-export const librariesTooLarge = errorReply('all libraries together have at most 1 MiB', 'TOO_LARGE')
 
 /** The libraries of a data directory, of which `system` is the system space. */
 export const storedLibraries = async (system: { get(key: string): Promise<unknown> }): Promise<readonly Library[]> =>
@@ -26,6 +25,7 @@ export class Libraries {
   /** As of the last `measure`. */
   sizes = { libraries: 0, functions: 0 }
   readonly #store: Store
+  readonly #limit: SizeLimit
   /** By their names in lower case. */
   #functions = new Map<string, Script>()
   /** Undefined if the record may have changed. */
@@ -35,7 +35,8 @@ export class Libraries {
   #reads: Promise<unknown> = Promise.resolve()
   #changes: Promise<unknown> = Promise.resolve()
 
-  constructor(store: Store) {
+  constructor(store: Store, limit: SizeLimit) {
+    this.#limit = limit
     this.#store = store
     store.records.onChange?.(() => {
       this.#read = undefined
@@ -79,7 +80,7 @@ export class Libraries {
 
   /** The script of a function, as of the last `list`. */
   scriptOf(name: Buffer): Script | undefined {
-    return this.#functions.get(name.toString('latin1', 0, librariesBytesMax).toLowerCase())
+    return this.#functions.get(name.toString('latin1', 0, this.#limit.bytesMax).toLowerCase())
   }
 
   /** Stores the result of `edit`. Resolves with the error reply if there is one. */
@@ -87,9 +88,12 @@ export class Libraries {
     const store = this.#store
     const changed = this.#changes.then(async () => {
       const term = await store.decide({ keys: [], decide: () => store.status().term })
-      const libraries = edit(await this.list())
+      const before = await this.list()
+      const libraries = edit(before)
       if ('kind' in libraries) return libraries
-      if (JSON.stringify(libraries).length > librariesBytesMax) return librariesTooLarge
+      // Libraries can be deleted although the limit was lowered.
+      const { length } = JSON.stringify(libraries)
+      if (length > this.#limit.bytesMax && length > JSON.stringify(before).length) return this.#limit.refusal
       const status = store.status()
       if (status.term !== term || status.role !== 'LEADER') {
         // This call rejects with the address of the new leader, to which the request is then forwarded or redirected.

@@ -40,14 +40,19 @@ export class Interpreter {
   readonly #loaded = new Map<string, { readonly place: number; readonly settings: Cjson['settings'] }>()
   #isCommitting = false
 
-  constructor(module: object) {
-    this.#sandbox = new Sandbox(module, {
-      callLibrary: (state) => this.#callLibrary(new Stack(this.#sandbox, state)),
-      checkWrite: () => {
-        if (this.#isCommitting) throw changesShared
-        return 0
-      }
-    })
+  /** @see Sandbox for `heapBytes` */
+  constructor(module: object, heapBytes?: number) {
+    this.#sandbox = new Sandbox(
+      module,
+      {
+        callLibrary: (state) => this.#callLibrary(new Stack(this.#sandbox, state)),
+        checkWrite: () => {
+          if (this.#isCommitting) throw changesShared
+          return 0
+        }
+      },
+      heapBytes
+    )
     const { c } = this.#sandbox
     this.#state = c.luaL_newstate()
     const stack = new Stack(this.#sandbox, this.#state)

@@ -4,9 +4,10 @@ import { errorReply, ok, type Reply } from '../protocol/reply.ts'
 import type { Store } from '../store/store.ts'
 import { codeOf, type Script, ScriptCache } from './cache.ts'
 import { functionsIn, type Library, libraryNameOf, scriptOfLibrary } from './function-library.ts'
-import { Libraries, librariesBytesMax, librariesTooLarge } from './function-store.ts'
+import { Libraries } from './function-store.ts'
 import type { Host, Invocation } from './host.ts'
 import { type Compiled, Interpreter } from './interpreter.ts'
+import type { ScriptLimits } from './limits.ts'
 import { loadModule } from './sandbox.ts'
 import { finish, LuaThread, type Steps } from './thread.ts'
 
@@ -14,13 +15,14 @@ const interpretersMax = 8
 /** An idle thread ends after this time, which frees its memory. */
 const idleMs = 10_000
 const loadMsMax = 5_000
-const loadTimeout = 'FUNCTION LOAD timeout or SCRIPT LOAD timeout: the code must load within 5 s'
+const loadTimeout = 'FUNCTION LOAD timeout: the code must load within 5 s'
 
 /** All servers of a process share the compiled module. */
 let wasmModule: object | undefined
 
 export class Lua {
-  readonly cache = new ScriptCache()
+  readonly limits: ScriptLimits
+  readonly cache: ScriptCache
   readonly libraries: Libraries
   /** The work of all runs on this thread, in about microseconds. */
   work = 0
@@ -33,8 +35,10 @@ export class Lua {
   #loader: LuaThread | undefined
   #isClosed = false
 
-  constructor(store: Store) {
-    this.libraries = new Libraries(store)
+  constructor(store: Store, limits: ScriptLimits) {
+    this.limits = limits
+    this.cache = new ScriptCache(limits)
+    this.libraries = new Libraries(store, limits.libraries)
   }
 
   /** Returns a promise if the module is not loaded yet. */
@@ -89,14 +93,14 @@ export class Lua {
 
   /** Runs the code of a library for FUNCTION LOAD, to learn its functions. */
   async libraryOf(user: string, bytes: Buffer): Promise<Library | Reply> {
-    if (bytes.length > librariesBytesMax) return librariesTooLarge
+    if (bytes.length > this.limits.libraries.bytesMax) return this.limits.libraries.refusal
     const code = bytes.toString('latin1')
     const head = libraryNameOf(code)
     if (typeof head === 'string') return errorReply(head)
     const invocation: Invocation = { script: scriptOfLibrary(code), keys: [], args: [], version: 2 }
     const run = () => this.run(user, invocation, () => ok)
     const fault = await this.#compiled(user, invocation.script)
-    const reply = fault ?? (await this.#loading(run, (thread) => thread.run(user, invocation)))
+    const reply = fault ?? (await this.#loading(run, (thread) => thread.run(user, invocation), loadMsMax))
     const functions = functionsIn(reply)
     return 'kind' in functions ? functions : { ...head, code, functions }
   }
@@ -114,7 +118,7 @@ export class Lua {
     return this.#loading(compile, (thread) => this.#compileOn(thread, user, script))
   }
 
-  async #loading<T>(short: () => T, long: (thread: LuaThread) => Steps<T>): Promise<T | Reply> {
+  async #loading<T>(short: () => T, long: (thread: LuaThread) => Steps<T>, msMax?: number): Promise<T | Reply> {
     // A pipeline of loads must not hold the event loop.
     await (this.start() ?? setImmediate())
     try {
@@ -125,7 +129,7 @@ export class Lua {
     const result = this.#loads.then(async () => {
       const thread = this.#newThread()
       this.#loader = thread
-      const timer = setTimeout(() => thread.stop(new Error(loadTimeout)), loadMsMax)
+      const timer = msMax && setTimeout(() => thread.stop(new Error(loadTimeout)), msMax)
       return finish(long(thread)).finally(() => [clearTimeout(timer), thread.stop()])
     })
     this.#loads = result.catch((error: Error) => errorReply(error.message))
@@ -134,7 +138,7 @@ export class Lua {
 
   #newThread(): LuaThread {
     if (this.#isClosed) throw new Error('The server is stopping.')
-    return new LuaThread()
+    return new LuaThread(this.limits.heap)
   }
 
   /** Returns the compiler's error, if there is one. */

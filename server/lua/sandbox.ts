@@ -30,7 +30,7 @@ type CName =
 export interface CApi
   extends Record<CName, CFunction>,
     Record<'fuel' | 'heapBytes' | 'cardBits' | 'isMetered', { value: number }> {
-  readonly memory: { readonly buffer: ArrayBuffer }
+  readonly memory: { readonly buffer: ArrayBuffer; grow(pages: number): number }
   readonly __indirect_function_table: { get(index: number): CFunction; grow(count: number, value: CFunction): number }
 }
 
@@ -65,10 +65,16 @@ export class Sandbox {
   #imageEnd = 0
   readonly #functions: CFunction[] = []
 
-  constructor(module: object, callbacks: Record<'callLibrary' | 'checkWrite', CFunction>) {
+  /** `heapBytes` enlarges the heap of the module for long scripts. Only the pages that are used take memory. */
+  constructor(module: object, callbacks: Record<'callLibrary' | 'checkWrite', CFunction>, heapBytes = 0) {
     // V8 looks up the properties of a prototype faster than those of the exports themselves.
     const c: CApi = Object.create({ ...new WebAssembly.Instance<CApi>(module, this.#imports(callbacks)).exports })
     this.c = c
+    const addedBytes = heapBytes - c.heapBytes.value
+    if (addedBytes > 0) {
+      c.memory.grow(Math.ceil((addedBytes + (addedBytes >> c.cardBits.value)) / pageBytes))
+      c.heapBytes.value = heapBytes
+    }
     this.heapBytes = c.heapBytes.value
     this.isShort = c.isMetered.value === 1
     this.#cardBits = c.cardBits.value

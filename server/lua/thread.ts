@@ -7,6 +7,7 @@ import { ok, type Reply } from '../protocol/reply.ts'
 import { encodeResp } from '../protocol/resp-encoder.ts'
 import type { HostRequest, Invocation, Version } from './host.ts'
 import type { Compiled } from './interpreter.ts'
+import { type SizeLimit, scriptLimitsOf } from './limits.ts'
 import { Mailbox, mailboxBytes } from './mailbox.ts'
 import { loadModule } from './sandbox.ts'
 
@@ -15,6 +16,7 @@ export type Steps<Result> = Generator<HostRequest | Promise<unknown>, Result, Re
 export interface WorkerData {
   readonly port: MessagePort
   readonly memory: SharedArrayBuffer
+  readonly heap: SizeLimit
 }
 
 /** A task in place of the reply to a command abandons the script. The buffers of `run` are its keys and arguments. */
@@ -47,14 +49,14 @@ export class LuaThread {
   readonly #mailbox: Mailbox<Task | number, Report>
   #stopReason: unknown
 
-  constructor() {
+  constructor(heap: SizeLimit = scriptLimitsOf().heap) {
     // The thread reports it if the module cannot be loaded.
     if (keptModule === undefined) keptModule = loadModule('long').catch(() => undefined)
     const { port1, port2 } = new MessageChannel()
     const memory = new SharedArrayBuffer(mailboxBytes)
     this.#mailbox = new Mailbox(memory, port1, 'main')
     this.#worker = new Worker(createRequire(import.meta.url).resolve('#lua/worker.js'), {
-      workerData: { port: port2, memory } satisfies WorkerData,
+      workerData: { port: port2, memory, heap } satisfies WorkerData,
       transferList: [port2],
       execArgv: []
     })

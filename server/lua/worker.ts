@@ -10,8 +10,7 @@ import { Mailbox, type Message } from './mailbox.ts'
 import { loadModule } from './sandbox.ts'
 import type { Report, Task, WorkerData } from './thread.ts'
 
-const outOfMemory = 'The script needs more than 128 MiB of memory. Nothing was written; divide its work.'
-const { port, memory } = workerData as WorkerData
+const { port, memory, heap } = workerData as WorkerData
 const mailbox = new Mailbox<Report, Task | number>(memory, port, 'worker')
 const lua = await loadModule('long')
 let last: { readonly user: string; readonly interpreter: Interpreter } | undefined
@@ -50,7 +49,7 @@ function run(interpreter: Interpreter, invocation: Invocation): Reply {
 
 function perform(task: Task, buffers: Buffer[]): void {
   // Scripts of different users never share a sandbox.
-  if (last?.user !== task.user) last = { user: task.user, interpreter: new Interpreter(lua) }
+  if (last?.user !== task.user) last = { user: task.user, interpreter: new Interpreter(lua, heap.bytesMax) }
   if ('source' in task) {
     mailbox.send({ type: 'done', result: last.interpreter.compile(task.source, task.isLibrary) })
     return
@@ -68,7 +67,7 @@ for (;;) {
   try {
     perform(head as Task, buffers)
   } catch (error) {
-    const message = error instanceof Exhausted ? outOfMemory : `The script failed, and nothing was written: ${error}`
+    const message = error instanceof Exhausted ? heap.message : `The script failed, and nothing was written: ${error}`
     if (next === undefined) mailbox.send({ type: 'failed', message })
   }
 }

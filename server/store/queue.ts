@@ -157,7 +157,8 @@ export class DecisionQueue {
 
   /** If the queue is empty, the database executes the puts at once. */
   putZeroCopy(puts: Spans): Promise<void> {
-    if (this.#lock?.isReleased === false) return this.#after(this.#lock, bytesOf(puts), () => this.putZeroCopy(puts))
+    if (this.#lock?.isReleased === false)
+      return this.#after(this.#lock, bytesOf(puts), true, () => this.putZeroCopy(puts))
     if (this.#waiting.length > 0) return this.decide(placedDecision(puts), false)
     if (!this.#isAlwaysSynced && !this.#isBlocked && this.#zeroCopy.length === 0) {
       for (const observer of this.#observers) observer.written(puts)
@@ -173,7 +174,9 @@ export class DecisionQueue {
   /** Resolves to the result of the decision when its batch is stored. */
   decide<Result>(decision: Decision<Result>, sync: boolean): Promise<Result> {
     if (this.#lock?.isReleased === false && decision.lock !== this.#lock)
-      return this.#after(this.#lock, decision.bytes ?? 0, () => this.decide(decision, sync))
+      return this.#after(this.#lock, decision.bytes ?? 0, decision.isRefusable === true, () =>
+        this.decide(decision, sync)
+      )
     this.#lock = decision.lock
     if (decision.workspace !== undefined && isLong(decision.workspace))
       return this.#track(this.#commitInSlices(decision, decision.workspace, sync))
@@ -201,12 +204,13 @@ export class DecisionQueue {
   }
 
   /** Repeats a call when the lock is released. */
-  #after<Result>(lock: WriteLock, bytes: number, call: () => Promise<Result>): Promise<Result> {
+  #after<Result>(lock: WriteLock, bytes: number, isRefusable: boolean, call: () => Promise<Result>): Promise<Result> {
     this.#heldBytes += bytes
-    return lock.after(() => {
+    return lock.after((refusal) => {
       this.#heldBytes -= bytes
+      if (refusal !== undefined) throw refusal
       return call()
-    })
+    }, isRefusable)
   }
 
   /** Synced and unsynced writes go into separate batches. While `#isBlocked`, they gather in one synced batch. */

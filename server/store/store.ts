@@ -77,6 +77,8 @@ export interface DecisionView {
 export interface Decision<Result = unknown> extends InDatabase {
   /** Takes this lock, or passes it if it is held. @internal */
   readonly lock?: WriteLock | undefined
+  /** It is a client's request, which gets BUSY instead of waiting long for the lock of a script. @internal */
+  readonly isRefusable?: boolean
   /** Writes that were made under `lock`. They are stored if `decide` returns, which must not write itself. @internal */
   readonly workspace?: Workspace
   /** The size of the arguments that it holds until it has run. @internal */
@@ -314,7 +316,7 @@ export type StoreErrorCode =
   | 'NOT_LEADER'
   /** Nothing was written: no leader became known in time. */
   | 'NO_LEADER'
-  /** Nothing was written: too many earlier writes are not committed yet. */
+  /** Nothing was written: too many earlier writes are not committed yet, or a script has run for long. */
   | 'BUSY'
 
 /** @internal */

@@ -3,8 +3,15 @@
 //
 // A lock is used once. Its owner creates it and passes it with each of its decisions. The DecisionQueue treats it as
 // held from the first of these on, and hands every write without it to `after`, until the owner calls `release`.
+
+interface Waiting {
+  readonly isRefusable: boolean
+  readonly resume: (refusal?: Error) => void
+}
+
 export class WriteLock {
-  #waiting: (() => void)[] | undefined = []
+  #waiting: Waiting[] | undefined = []
+  #refusal: Error | undefined
 
   get isReleased(): boolean {
     return this.#waiting === undefined
@@ -12,18 +19,30 @@ export class WriteLock {
 
   /**
    * Delays a call until `release`, which makes the calls synchronously and in their order, so that no new write
-   * overtakes them. REQUIRES: the lock is not released.
+   * overtakes them. A refusable call may be made earlier, with the error that it has to throw.
+   * REQUIRES: the lock is not released.
    */
-  after<Result>(call: () => Promise<Result>): Promise<Result> {
+  after<Result>(call: (refusal?: Error) => Promise<Result>, isRefusable: boolean): Promise<Result> {
     return new Promise((resolve) => {
       // The inner promise turns an exception into a rejection of this call alone.
-      this.#waiting?.push(() => resolve(new Promise((begun) => begun(call()))))
+      const resume = (refusal?: Error): void => resolve(new Promise((begun) => begun(call(refusal))))
+      if (isRefusable && this.#refusal !== undefined) resume(this.#refusal)
+      else this.#waiting?.push({ isRefusable, resume })
     })
+  }
+
+  /** Fails the refusable calls, both waiting and later ones. `undefined` lets later ones wait again. */
+  refuse(refusal: Error | undefined): void {
+    const waiting = this.#waiting
+    this.#refusal = refusal
+    if (refusal === undefined || waiting === undefined) return
+    this.#waiting = waiting.filter(({ isRefusable }) => !isRefusable)
+    for (const { isRefusable, resume } of waiting) if (isRefusable) resume(refusal)
   }
 
   release(): void {
     const waiting = this.#waiting ?? []
     this.#waiting = undefined
-    for (const call of waiting) call()
+    for (const { resume } of waiting) resume()
   }
 }

@@ -3,7 +3,7 @@
 
 import { atOnce } from '../../../lib/internal/base.ts'
 import { type Library, type LibraryFunction, withAdded } from '../../lua/function-library.ts'
-import { type Libraries, librariesBytesMax, librariesTooLarge } from '../../lua/function-store.ts'
+import type { Libraries } from '../../lua/function-store.ts'
 import type { Running } from '../../lua/scripts.ts'
 import { argument, shownText, wordOf } from '../../protocol/description.ts'
 import { globMatches } from '../../protocol/glob.ts'
@@ -22,7 +22,7 @@ import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
 import { decodeLibraries, encodeLibraries } from '../keys/dump-format.ts'
-import { kill } from './script.ts'
+import { killCommand } from './script.ts'
 
 const group = 'scripting'
 const changing = { flags: ['write', 'admin', 'script', 'alone'], group } as const
@@ -74,8 +74,9 @@ async function runRestore(args: readonly Buffer[], { server: { scripts }, user }
   if (args.length > 2) return wrongCount('restore')
   if (!['FLUSH', 'APPEND', 'REPLACE'].includes(policy))
     return errorReply('Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.')
-  if (payload.length > librariesBytesMax) return librariesTooLarge
-  const codes = atOnce(decodeLibraries(payload, librariesBytesMax, librariesTooLarge))
+  const { bytesMax, refusal } = scripts.lua.limits.libraries
+  if (payload.length > bytesMax) return refusal
+  const codes = atOnce(decodeLibraries(payload, bytesMax, refusal))
   if ('kind' in codes) return codes
   const added: Library[] = []
   for (const code of codes) {
@@ -197,5 +198,5 @@ export const functionCommand = container({ name: 'FUNCTION', group, summary: 'Ma
   dump,
   restore,
   stats,
-  { ...kill, name: 'FUNCTION KILL' }
+  killCommand('FUNCTION')
 ])

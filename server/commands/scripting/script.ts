@@ -1,9 +1,10 @@
-// SCRIPT LOAD, EXISTS, FLUSH and KILL, as in Redis. They concern only the server that receives them.
+// SCRIPT LOAD, EXISTS, FLUSH and KILL, as in Redis. All but KILL concern only the server that receives them.
 
 import { hasRole } from '../../auth/command-rules.ts'
 import type { Script } from '../../lua/cache.ts'
 import { argument, wordOf } from '../../protocol/description.ts'
 import { arrayReply, errorReply, integerReply, ok, type Reply, textValue } from '../../protocol/reply.ts'
+import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
 
@@ -48,13 +49,28 @@ const flush: Command = {
   }
 }
 
-export const kill: Command = {
-  name: 'SCRIPT KILL',
+/** A follower that runs no script itself asks the leader, whether it forwards writes or not. */
+async function kill(name: string, caller: Caller): Promise<Reply> {
+  const { scripts, forwarding, store } = caller.server
+  const isForwarded = caller.link.address === ''
+  if (forwarding === undefined || isForwarded || scripts.running !== undefined || store.status().role === 'LEADER')
+    return scripts.kill(caller.user, hasRole(caller.access, 'admin'))
+  const [reply] = await forwarding.forward([{ name, args: [Buffer.from('KILL')] }], caller)
+  return reply as Reply
+}
+
+export const killCommand = (name: 'SCRIPT' | 'FUNCTION'): Command => ({
+  name: `${name} KILL`,
   arity: 2,
   flags: ['allow_busy'],
   group,
   summary: 'Stops the running script and discards its writes.',
-  serve: ({ server, user, access }) => server.scripts.kill(user, hasRole(access, 'admin'))
-}
+  serve: (caller) => kill(name, caller)
+})
 
-export const script = container({ name: 'SCRIPT', group, summary: 'Manages Lua scripts.' }, [load, exists, flush, kill])
+export const script = container({ name: 'SCRIPT', group, summary: 'Manages Lua scripts.' }, [
+  load,
+  exists,
+  flush,
+  killCommand('SCRIPT')
+])

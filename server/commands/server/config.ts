@@ -86,6 +86,7 @@ const scriptTime = (name: 'timeoutMs' | 'busyAfterMs'): Parameter => ({
     max: countMax,
     assign: ({ scripts }, ms) => {
       scripts[name] = ms
+      if (name === 'busyAfterMs') scripts.refusesAll = true
     }
   }
 })

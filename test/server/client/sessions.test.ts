@@ -6,7 +6,6 @@ import { commands } from '../../../server/commands/table.ts'
 import { takesRequestId } from '../../../server/execute/once.ts'
 import type { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { seedOf } from '../../support/campaign.ts'
-import { patient } from '../scripts/support.ts'
 import { FakeServer } from '../support/fake-server.ts'
 import { isSessionReply, LossyProxy } from '../support/lossy-proxy.ts'
 import { randomOf } from '../support/random.ts'
@@ -17,7 +16,7 @@ useFakeConnections()
 
 async function start(options: ClientOptions = {}) {
   const store = await databaseStore()
-  const proxy = await LossyProxy.listen((await served({ store, ...patient })).address.port)
+  const proxy = await LossyProxy.listen((await served({ store })).address.port)
   atEnd(() => proxy.close())
   const client = await Client.connect({
     port: proxy.port,

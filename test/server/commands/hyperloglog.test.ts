@@ -9,7 +9,6 @@ import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { WriteLock } from '../../../server/store/write-lock.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
-import { patient } from '../scripts/support.ts'
 import { type Ask, connectTo } from '../support/ask.ts'
 import { damaged } from '../support/damaged-sketches.ts'
 import { randomOf } from '../support/random.ts'
@@ -98,7 +97,7 @@ test('only a change of a register or of the cache writes', async () => {
 
 test('PFCOUNT leaves its cache alone where a read must not write or wait', async () => {
   const store = await databaseStore()
-  const server = await served({ store, ...patient, users: await usersWith('ada', 'on >ada +@all %R~*') })
+  const server = await served({ store, users: await usersWith('ada', 'on >ada +@all %R~*') })
   const [ask, reader] = [await connectTo(server.address), await connectTo(server.address)]
   await Promise.all([ask('AUTH secret'), reader('AUTH ada ada')])
   await ask('HELLO 3')

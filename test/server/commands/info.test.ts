@@ -9,7 +9,7 @@ import { requestOf } from '../support/raw-client.ts'
 import { clientOf, databaseStore, FakeClock, served } from '../support/served.ts'
 
 test('hits and misses are those of Redis', async () => {
-  const ask = await connectTo((await served({ store: await databaseStore(), limits: { scriptMs: 0 } })).address)
+  const ask = await connectTo((await served({ store: await databaseStore() })).address)
   for (const [requests, ...counts] of hitCases)
     expect.soft(await hitsOf(ask, requests), requests.slice(0, 120)).toEqual(counts)
 })

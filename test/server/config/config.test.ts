@@ -9,6 +9,7 @@ import { keyNames, table } from '../../../server/config/keys.ts'
 import { loadConfig, parseConfig } from '../../../server/config/load.ts'
 import { shownSettings, yamlLines } from '../../../server/config/print.ts'
 import { defaultLimits, limitsForMemory } from '../../../server/connection/limits.ts'
+import { scriptBytesForMemory } from '../../../server/lua/limits.ts'
 import { pageAt } from '../../support/pages.ts'
 
 const faultsOf = (text: string): readonly string[] => {
@@ -349,6 +350,7 @@ test('the manual states the defaults of the limits that the server uses', () => 
     'limits.stalled_ms': defaultLimits.stalledMs,
     'limits.idle_ms': defaultLimits.idleMs,
     'limits.tcp_keepalive': defaultLimits.keepAliveSeconds,
+    'limits.script_memory': scriptBytesForMemory(2 ** 40),
     'limits.script_ms': defaultLimits.scriptMs
   })
 })

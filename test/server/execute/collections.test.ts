@@ -3,14 +3,13 @@ import { expect, test } from 'vitest'
 import { opened, redisOf, served } from '../start/support.ts'
 
 test('the heads and pages that a script has replaced do not count against its limit', async () => {
-  const redis = redisOf(await served({ temporary: true }))
-  await redis.config('SET', 'script-timeout', 2 ** 30)
+  const redis = redisOf(await served({ temporary: true, config: { limits: { script_memory: '128MiB' } } }))
   // Each call writes a head of 8 KB.
   const fields = Array.from({ length: 120 }, (_, i) => [`f${i}`, '0'.repeat(60)])
   await redis.hset('h', ...fields.flat())
-  const script = "for i = 1, 10000 do redis.call('hset', 'h', 'f' .. i % 120, string.format('%060d', i)) end"
+  const script = "for i = 1, 20000 do redis.call('hset', 'h', 'f' .. i % 120, string.format('%060d', i)) end"
   await redis.eval(script, 0)
-  const last = (i: number) => String(10_000 - ((10_000 - i) % 120)).padStart(60, '0')
+  const last = (i: number) => String(20_000 - ((20_000 - i) % 120)).padStart(60, '0')
   expect(await redis.hvals('h')).toEqual(fields.map((_, i) => last(i)))
 })
 

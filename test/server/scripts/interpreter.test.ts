@@ -4,6 +4,7 @@ import { type Script, ScriptCache } from '../../../server/lua/cache.ts'
 import { scriptOfFunction, scriptOfLibrary } from '../../../server/lua/function-library.ts'
 import { Exhausted, type Host, type Invocation } from '../../../server/lua/host.ts'
 import { Interpreter } from '../../../server/lua/interpreter.ts'
+import { scriptLimitsOf } from '../../../server/lua/limits.ts'
 import { loadModule } from '../../../server/lua/sandbox.ts'
 import { finish, LuaThread } from '../../../server/lua/thread.ts'
 import { ok, type Reply, valueReply } from '../../../server/protocol/reply.ts'
@@ -178,7 +179,7 @@ test('the host sees exactly the calls of a long script, although the thread gues
 })
 
 test('the cache never drops a pinned script, and refuses to pin more than 64 MiB', () => {
-  const cache = new ScriptCache()
+  const cache = new ScriptCache(scriptLimitsOf(128 * 2 ** 20))
   const source = 'x'.repeat(4 * 2 ** 20 - 1_000)
   const scripts = Array.from({ length: 40 }, (_, i) => ({ sha: String(i).padStart(40), source, isReadOnly: false }))
   const refusals = scripts.slice(0, 17).map((script) => cache.pin(script))

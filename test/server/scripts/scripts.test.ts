@@ -3,8 +3,9 @@ import { describe, expect, test, vi } from 'vitest'
 import { CacheMiss } from '../../../lib/base/source.ts'
 import { connectTo } from '../support/ask.ts'
 import { requestOf } from '../support/raw-client.ts'
+import { atEnd } from '../support/served.ts'
 import { useCheapHashes, usersWith } from '../support/users.ts'
-import { eventually, liftLoadTimeout, longPrefix, start, threads } from './support.ts'
+import { eventually, longPrefix, start, threads } from './support.ts'
 
 useCheapHashes()
 
@@ -131,7 +132,6 @@ test('bytecode is refused', async () => {
 
 test('a script that is too long for the main thread is compiled by the worker', async () => {
   const { ask } = await start()
-  liftLoadTimeout()
   const sha = await ask('SCRIPT LOAD', `local n = 0 ${'n = n + 1 '.repeat(60_000)} return n`)
   expect(await ask('EVALSHA', sha.slice(-40), 0)).toBe(':60000')
 })
@@ -211,7 +211,28 @@ describe('a script without an end', () => {
     expect(await running).toContain('Script killed by user')
   })
 
-  test('makes the server answer BUSY after busy-reply-threshold', async () => {
+  test('has no time limit, and by default only the requests that must wait for it get BUSY', async () => {
+    const { server, ask, other } = await start()
+    const { scripts, store } = server.view
+    const reader = await connectTo(server.address)
+    const [decide, supervise] = [vi.spyOn(store, 'decide'), vi.spyOn(scripts, 'supervise')]
+    const timers = vi.spyOn(globalThis, 'setTimeout')
+    atEnd(() => timers.mockRestore())
+    scripts.busyAfterMs = 2 ** 30
+    const running = ask('EVAL', "redis.call('set', 'k', 1) while true do end", 0)
+    await expect.poll(() => store.isLocked, eventually).toBe(true)
+    decide.mockClear()
+    const waiting = [other('INCR k'), reader('EVAL_RO', longPrefix, 0)]
+    await expect.poll(() => [decide.mock.calls.length, supervise.mock.calls.length], eventually).toEqual([1, 2])
+    timers.mock.calls.find(([, ms]) => ms === scripts.busyAfterMs)?.[0]()
+    for (const reply of waiting) expect(await reply).toMatch(/^-BUSY/)
+    for (const line of ['SET k 2', 'DEL k', 'BLPOP l 0']) expect(await other(line), line).toMatch(/^-BUSY/)
+    expect([await other('GET k'), await other('PING'), scripts.timeoutMs]).toEqual(['$-1', '+PONG', 0])
+    await Promise.all([other('SCRIPT KILL'), running])
+    expect(await other('EVAL', `${longPrefix} return redis.call('incr', 'k')`, 0)).toBe(':1')
+  })
+
+  test('makes all requests get BUSY once busy-reply-threshold is set', async () => {
     const { ask, other } = await start()
     await ask('CONFIG SET busy-reply-threshold 1')
     const running = ask('EVAL', 'while true do end', 0)
@@ -235,12 +256,19 @@ describe('a script without an end', () => {
 test.each([
   ["local s = 'x' while true do pcall(function() s = s .. s end) end", 'MiB of memory'],
   ["local t = {('x'):rep(1e5)} for i = 1, 50 do t = {t, t} end return t", 'MiB of memory'],
-  ["for i = 1, 100 do redis.call('setrange', i, 2^20, 'x') end", 'at most 64 MiB'],
+  ["for i = 1, 200 do redis.call('setrange', i, 2^20, 'x') end", 'returns at most 128 MiB'],
   ["return ('a'):rep(3e5):find(('a?'):rep(3e5))", 'The script failed']
 ])('a script that needs too much memory writes nothing: %s', async (script, message) => {
-  const { ask } = await start()
+  const { ask } = await start({ limits: { scriptBytesMax: 128 * 2 ** 20 } })
   expect(await ask('EVAL', `redis.call('set', 'k', 1) ${script}`, 0)).toContain(message)
   expect(await ask('EVAL', "return redis.call('dbsize')", 0)).toBe(':0')
+})
+
+test('limits.script_memory lets a script use more memory', async () => {
+  const { ask } = await start({ limits: { scriptBytesMax: 2 ** 32 } })
+  expect(await ask('EVAL', "local t, s = {}, ('x'):rep(2^20) for i = 1, 140 do t[i] = s .. i end return #t", 0)).toBe(
+    ':140'
+  )
 })
 
 test('the commands of a script reach monitors and produce keyspace events', async () => {

@@ -25,8 +25,6 @@ export async function served(options: Partial<ServerOptions> = {}): Promise<Serv
   const store = options.store ?? new MemoryStore()
   const server = await Server.listen({
     ...options,
-    // No script is stopped because the machine is busy.
-    limits: { scriptMs: 3_600_000, ...options.limits },
     store,
     port: options.port ?? 0,
     onFault: (error) => faults.push(error)

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Server } from '../../../server/server.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { differences, differencesOf } from '../../server/commands/differences.ts'
-import { neverBusy, patient } from '../../server/scripts/support.ts'
+import { neverBusy } from '../../server/scripts/support.ts'
 import { type Random, randomOf } from '../../server/support/random.ts'
 import { Round, type Shape, shapes } from '../../server/support/random-collections.ts'
 import { oneWrite, someRequests, transactionOf, watchOf } from '../../server/support/random-commands.ts'
@@ -50,7 +50,7 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       directory = scratch()
       redis = await startRedis()
       store = await DatabaseStore.open(directory, { durability: 'os' })
-      server = await Server.listen({ store, ...patient, port: 0, onFault: (error) => faults.push(error) })
+      server = await Server.listen({ store, port: 0, onFault: (error) => faults.push(error) })
       neverBusy(server)
     })
 

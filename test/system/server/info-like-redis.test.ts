@@ -8,9 +8,7 @@ import { atEnd, databaseStore, served } from '../../server/support/served.ts'
 import { hasCommand, isLinux, skipUnless } from '../../support/skip.ts'
 
 test('keyspace notifications do not change the counts', async () => {
-  const ask = await connectTo(
-    (await served({ store: await databaseStore(), keyspaceEvents: 'KEAm', limits: { scriptMs: 0 } })).address
-  )
+  const ask = await connectTo((await served({ store: await databaseStore(), keyspaceEvents: 'KEAm' })).address)
   for (const [requests, ...counts] of hitCases)
     expect.soft(await hitsOf(ask, requests), requests.slice(0, 120)).toEqual(counts)
 })

@@ -6,7 +6,6 @@ import type { Server } from '../../../server/server.ts'
 import type { CrossSlotReport } from '../../../server/topology/shards/cross-slots.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { TickClock } from '../../server/cluster/support/served-members.ts'
-import { patient } from '../../server/scripts/support.ts'
 import { together } from '../../server/shards/ownership/support.ts'
 import { ServedShards, until } from '../../server/shards/support/served-shards.ts'
 import { connectTo } from '../../server/support/ask.ts'
@@ -27,7 +26,7 @@ async function check(servers: readonly Server[], traffic: () => Promise<unknown>
 
 test('a server counts each such request once, for the time that was asked for', async () => {
   const clock = new TickClock()
-  const server = await served({ store: await databaseStore(), clock, ...patient })
+  const server = await served({ store: await databaseStore(), clock })
   const client = await connectTo(server.address)
   const countFor = async (seconds: number) =>
     (JSON.parse((await client('VARVE.SHARDS CHECK', seconds)).replace(/^\S+/, '')) as CrossSlotReport).commands

@@ -4,7 +4,6 @@ import { expect, test } from 'vitest'
 import { putFlags } from '../../../lib/base/source.ts'
 import { databasesOf } from '../../../server/console/data/key-spaces.ts'
 import { abortedIn } from '../../../server/topology/shards/move-steps.ts'
-import { patient } from '../../server/scripts/support.ts'
 import { crossSlot, moved, oneShard, recordAt, together } from '../../server/shards/ownership/support.ts'
 import { clientOf } from '../../server/support/served.ts'
 
@@ -63,7 +62,7 @@ test('requests wait at a fence in their order, while other connections go on', a
 })
 
 test('a long run is stored before the fence or not at all', async () => {
-  const { members, leader, enter, propose, ask, stored } = await oneShard({}, patient)
+  const { members, leader, enter, propose, ask, stored } = await oneShard()
   await enter('copying')
   const reply = ask(1, 'EVAL', longLoop, '1', '{b}')
   while (!leader.isLocked) await new Promise(setImmediate)

@@ -5,7 +5,7 @@ import { plural } from '../../../cli/local/copying.ts'
 import { setV8Flag } from '../../../cli/local/v8-flags.ts'
 import { type Exit, exit, exitCodes } from '../../../cli/terminal/exit.ts'
 import { Progress } from '../../../cli/terminal/progress.ts'
-import { librariesBytesMax } from '../../../lua/function-store.ts'
+import { scriptLimitsOf } from '../../../lua/limits.ts'
 import { valueBytesForMemory } from '../../../protocol/long-arguments.ts'
 import { databaseIndexes } from '../../../store/store.ts'
 import { ValueCheck } from '../../rdb/check-value.ts'
@@ -243,6 +243,7 @@ export class Findings {
       report.assume(`${name} has no keys in database ${sourceDb}.`)
     if (!hasOneTarget && [...this.#databases].some(Boolean))
       report.assume(`The keys keep the numbers of their databases: ${[...this.#databases].join(', ')}.`)
+    const librariesBytesMax = scriptLimitsOf().libraries.bytesMax
     if (this.#libraryBytes > librariesBytesMax)
       throw failed(
         `${name} has ${this.#libraryBytes} bytes of functions, and varve holds at most ${librariesBytesMax}.`
