@@ -79,8 +79,11 @@ export interface BTreePosition {
   at: number
 }
 
-/** Returns the children that replace the leaf at `at` in `parent`. */
-type LeafEdit = (parent: Buffer, at: number) => Buffer
+interface PageEdit {
+  readonly level: number
+  /** Returns the children that replace the page at `at` in `parent`. */
+  childrenFor(parent: Buffer, at: number): Buffer
+}
 
 // Readers do not depend on these sizes.
 export const packedMax = { size: 128, bytes: 2048 } as const
@@ -358,6 +361,43 @@ export class BTree {
     return count
   }
 
+  /**
+   * Removes a part of the `count` items from a rank on, and returns its size: whole leaves of one parent, or else items of the
+   * first leaf. What is left of them begins at the same rank.
+   */
+  removeRange(rank: number, count: number): number {
+    const first = this.seek(rank)
+    const isWhole = first.at === 0 && first.path?.above !== undefined
+    const { path, first: start } = isWhole || endRankOf(first) >= rank + count ? first : this.seek(endRankOf(first))
+    if (path?.above === undefined || start < rank) return this.remove(first, count)
+    const { page, at } = path
+    let [end, removed] = [at, 0]
+    for (; end < page.length && start + removed + countAt(page, end) <= rank + count; end = childEnd(page, end))
+      removed += this.#dropLeaf(page, end)
+    if (removed === 0) return this.remove(first, count)
+    this.#edge = undefined
+    this.#changeRoot(start, without(page, at, end), -removed, 1)
+    this.size -= removed
+    return removed
+  }
+
+  /** Replaces the leaf of a place. REQUIRES: its items keep their lengths and their order, and no long one changes. */
+  overwrite(place: BTreePosition, leaf: Buffer): void {
+    this.#edge = undefined
+    this.#replaceLeaf(place, leaf, 0)
+  }
+
+  /** Deletes the pages of a leaf and of its long items. Returns the number of its items. */
+  #dropLeaf(parent: Buffer, child: number): number {
+    this.#checked(parent, childEnd(parent, child) - 1)
+    const leaf = this.pages.get(pageAt(parent, child), false)
+    for (let at = 0; at < leaf.length; at = endOf(leaf, at))
+      if (isReference(leaf, at)) this.pages.set(uint48At(leaf, endOf(leaf, at) - numberBytes), undefined)
+    this.pages.set(pageAt(parent, child), undefined)
+    this.#owner.store.spend(2)
+    return countAt(parent, child)
+  }
+
   /** Above 0 if the content has children. */
   get #height(): number {
     return this.isPacked || this.size === 0 ? 0 : 1
@@ -501,8 +541,8 @@ export class BTree {
     this.content = bytes
   }
 
-  /** Replaces the leaf that has the item of this rank. */
-  #changeRoot(rank: number, leaf: Buffer, added: number): void {
+  /** Replaces the page of a level that has the item of this rank. */
+  #changeRoot(rank: number, page: Buffer, added: number, pageLevel = 0): void {
     const { content } = this
     let at = rootStart
     let end = childEnd(content, at)
@@ -512,9 +552,10 @@ export class BTree {
       at = end
     }
     const level = this.#levelAt(at)
-    const children = this.#rewrite(content, at, level, index, (parent, at) =>
-      this.#put(pageAt(parent, at), leaf, 0, countAt(parent, at) + added)
-    )
+    const children = this.#rewrite(content, at, level, index, {
+      level: pageLevel,
+      childrenFor: (parent, at) => this.#put(pageAt(parent, at), page, pageLevel, countAt(parent, at) + added)
+    })
     if (isOneChild(children) && (level === 0 || !isOneChild(this.pages.get(pageAt(children, 0))))) {
       this.content = spliced(content, at, end, children)
       return
@@ -553,7 +594,8 @@ export class BTree {
 
   /** Replaces the child of the first or last leaf of the middle, and returns the new middle. */
   #editEnd(middle: Buffer, rank: number, edit: (child: Buffer) => Buffer): Buffer {
-    return this.#joined(this.#rewrite(middle, 0, this.#level, rank, (parent, at) => edit(childAt(parent, at)), false))
+    const ofLeaf: PageEdit = { level: 0, childrenFor: (parent, at) => edit(childAt(parent, at)) }
+    return this.#joined(this.#rewrite(middle, 0, this.#level, rank, ofLeaf, false))
   }
 
   /** Makes one child, or none, of the children at the top of the middle, and adjusts its level. */
@@ -574,8 +616,8 @@ export class BTree {
    * Returns the children that replace the one at `at` in `parent`. Pages at an end need no merge: pops empty them, and
    * pushes fill them.
    */
-  #rewrite(parent: Buffer, at: number, level: number, rank: number, edit: LeafEdit, merges = true): Buffer {
-    if (level === 0) return edit(parent, at)
+  #rewrite(parent: Buffer, at: number, level: number, rank: number, edit: PageEdit, merges = true): Buffer {
+    if (level <= edit.level) return edit.childrenFor(parent, at)
     const number = pageAt(parent, at)
     const page = this.pages.get(number)
     let before = -1
@@ -637,6 +679,10 @@ export class BTree {
     return this.#keyBytes > 0 ? innerBytesMax.ordered : innerBytesMax.unordered
   }
 }
+
+/** The rank after the last item in the leaf of a place. */
+export const endRankOf = ({ path, leaf, first }: BTreePosition): number =>
+  first + (path === undefined ? countIn(leaf, 0) : countAt(path.page, path.at))
 
 /** The child that begins with the leaf after that of the place; undefined for the last leaf. */
 function nextChildOf({ path }: BTreePosition): Pick<Path, 'page' | 'at'> | undefined {

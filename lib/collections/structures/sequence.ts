@@ -116,10 +116,10 @@ export abstract class Sequence<Element> extends Collection<Element> {
   /** The element has left the tree. */
   protected removed(_: Element): void {}
 
-  /** Long items are read only if `removed` needs them. @see BTree.remove */
+  /** Long items are read only if `removed` needs them. @see BTree.removeRange */
   protected removeSome(rank: number, countMax: number): number {
     if (this.hasMembers) return this.#take(rank, countMax, false).length
-    return this.step(() => this.tree.remove(this.tree.seek(rank), countMax))
+    return this.step(() => this.tree.removeRange(rank, countMax))
   }
 
   protected get content(): Buffer {
