@@ -94,7 +94,8 @@ export async function run({ entries, directory, flags, only, UsageError }) {
   const results = []
   try {
     servers.push(await serving(spawnVarve(['--port', '0', '--data-dir', join(directory, 'data')], { node })))
-    for (const name of only ?? names) results.push(await rowOf(name, [servers[1].port, port], sized(entries, 20), rounds))
+    for (const name of only ?? names)
+      results.push(await rowOf(name, [servers[1].port, port], sized(entries, 20), rounds))
   } finally {
     await Promise.all(servers.map((server) => server.end('SIGTERM')))
   }

@@ -78,6 +78,7 @@ export type { Scored } from '../collections/structures/scores.ts'
 export { limitedRanks, type Ranks, type Sequence } from '../collections/structures/sequence.ts'
 export { StoredSet } from '../collections/structures/set.ts'
 export { type AddOptions, type Bound, type MemberBound, StoredSortedSet } from '../collections/structures/sorted-set.ts'
+export { sorted } from '../collections/structures/sorting.ts'
 export {
   announce,
   type CollectionStore,
@@ -93,14 +94,11 @@ export {
   visitEach
 } from '../collections/structures/store.ts'
 export {
-  addedUpTo,
   type Claim,
   claim,
-  claimantOf,
   claimIdle,
   deliverAgain,
   deliverNew,
-  lagOf,
   visitPending
 } from '../collections/structures/streams/delivery.ts'
 export { elementAt, formOf, type StreamElement, wordsOfElement } from '../collections/structures/streams/elements.ts'
@@ -113,20 +111,25 @@ export {
   type StoredGroup
 } from '../collections/structures/streams/group.ts'
 export type { Consumer, Pending } from '../collections/structures/streams/group-records.ts'
+export { fewIdsMax } from '../collections/structures/streams/id-map.ts'
 export {
   compareIds,
   highestId,
   idAtTime,
+  idBytesOf,
   idInMillisecond,
+  idTextMax,
   isLowest,
   lowestId,
   neighbourOf,
   parseId,
+  parseIdBytes,
   type StreamId,
   streamIdBytes,
   streamIdOf,
   textOfId
 } from '../collections/structures/streams/ids.ts'
+export { addedUpTo, lagOf } from '../collections/structures/streams/lag.ts'
 export { StoredStream } from '../collections/structures/streams/stream.ts'
 export { addElement, addToGroup, bytesOfElement, faultAfter } from '../collections/structures/streams/transfer.ts'
 export { addAndTrim, excessOf, removeOldest, type Trim, trimStepOf } from '../collections/structures/streams/trim.ts'

@@ -14,18 +14,11 @@ import {
 } from '../api/streams/requests.ts'
 import { limitedRanks, type Ranks } from '../structures/sequence.ts'
 import { type CollectionStore, drain, each, fetched, type Reader, visitEach } from '../structures/store.ts'
-import {
-  claim,
-  claimantOf,
-  deliverAgain,
-  deliverNew,
-  hasNew,
-  lagOf,
-  visitPending
-} from '../structures/streams/delivery.ts'
+import { claim, deliverAgain, deliverNew, hasNew, visitPending } from '../structures/streams/delivery.ts'
 import type { StreamEntry } from '../structures/streams/entries.ts'
 import { addGroup, findGroup, groupsOf, type Listing, type StoredGroup } from '../structures/streams/group.ts'
-import { compareIds, idAtTime, parseId, type StreamId, textOfId } from '../structures/streams/ids.ts'
+import { compareIds, idAtTime, parseId, parseIdBytes, type StreamId, textOfId } from '../structures/streams/ids.ts'
+import { lagOf } from '../structures/streams/lag.ts'
 import { StoredStream } from '../structures/streams/stream.ts'
 import { addAndTrim, excessOf, removeOldest } from '../structures/streams/trim.ts'
 
@@ -46,8 +39,6 @@ const all = Number.POSITIVE_INFINITY
 
 const argumentsOf = ({ flags }: CollectionRequest): StreamArguments => flags.stream ?? {}
 const idOf = (text: string | undefined): StreamId => parseId(text as string) as StreamId
-const idAt = ({ items }: CollectionRequest, index: number): StreamId =>
-  idOf((items.at(index) as Buffer).toString('latin1'))
 const nameBytes = (name: string | undefined): Buffer => Buffer.from(name as string)
 const rowOf = ({ id, fields }: StreamEntry): Row => [textOfId(id), fields]
 
@@ -81,10 +72,10 @@ function* saved<Answer>(stream: StoredStream, answer: Answer): Steps<Answer> {
   return answer
 }
 
-/** Makes a step for each id of the request, and saves. The answer is the number of steps that returned true. */
-function* changeEach(stream: StoredStream, request: CollectionRequest, step: (id: StreamId) => boolean): Steps<number> {
-  const count = yield* stream.changeInSlices(request.items.length, (i) => step(idAt(request, i)))
-  return yield* saved(stream, count)
+function* idsOf(store: CollectionStore, { items }: CollectionRequest): Steps<StreamId[]> {
+  const ids: StreamId[] = []
+  yield* each(store, { length: items.length }, (_, i) => ids.push(parseIdBytes(items.at(i) as Buffer) as StreamId))
+  return ids
 }
 
 function* described<Element, Description>(
@@ -149,13 +140,11 @@ function* pending(store: TimedStore, request: CollectionRequest): Steps<PendingE
 /** Hands pending entries that have been idle for `idleMs` to another consumer. */
 function* claimEach(store: TimedStore, request: CollectionRequest): Steps<Row[]> {
   const [group, { consumer: name, idleMs = 0 }, { nowMs }] = [openGroup(store, request), argumentsOf(request), store]
-  const consumer = claimantOf(() => group.meet(nameBytes(name), nowMs).consumer)
+  const consumer = () => group.meet(nameBytes(name), nowMs).consumer
   const rows: Row[] = []
-  yield* changeEach(group.stream, request, (id) => {
-    const entry = claim(group, id, { consumer, nowMs, minIdleMs: idleMs, isIdOnly: false })
-    return typeof entry === 'object' && rows.push(rowOf(entry)) > 0
-  })
-  return rows
+  const options = { consumer, nowMs, minIdleMs: idleMs, isIdOnly: false }
+  yield* claim(group, yield* idsOf(store, request), options, (entry) => rows.push(rowOf(entry)))
+  return yield* saved(group.stream, rows)
 }
 
 /** The id after which a group continues. `$` is the end of the stream. */
@@ -206,9 +195,9 @@ export const streamOperations: Operations = {
   },
   pending,
   addEntry,
-  deleteEntries(store, request) {
+  *deleteEntries(store, request) {
     const stream = open(store, request)
-    return changeEach(stream, request, (id) => stream.remove(id))
+    return yield* saved(stream, yield* stream.removeAll(yield* idsOf(store, request)))
   },
   *trimEntries(store, request) {
     const stream = open(store, request)
@@ -239,9 +228,11 @@ export const streamOperations: Operations = {
     return consumer === undefined ? 0 : yield* saved(group.stream, yield* group.deleteConsumer(consumer))
   },
   deliver,
-  acknowledge(store, request) {
+  *acknowledge(store, request) {
     const group = groupIn(open(store, request), request)
-    return group === undefined ? 0 : changeEach(group.stream, request, (id) => group.acknowledge(id))
+    return group === undefined
+      ? 0
+      : yield* saved(group.stream, yield* group.acknowledgeAll(yield* idsOf(store, request)))
   },
   claim: claimEach
 }

@@ -8,12 +8,13 @@ import {
   fetched,
   type Reader,
   type Scored,
-  type StoredSortedSet
+  type StoredSortedSet,
+  sorted
 } from '../../../lib/internal/collections.ts'
 import { errorReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
 import type { Steps } from '../base/keyspace.ts'
-import { itemOverheadBytes, sorted, sortedBytesMax } from '../base/sorting.ts'
+import { itemOverheadBytes, sortedBytesMax } from '../base/sorting.ts'
 import type { Area } from './area.ts'
 import { type Cell, centerOf, depthMax, firstScoreOf, pointOf, quartersOf, southOf, westOf } from './grid.ts'
 import { distanceOf, earthRadius, radiansOf } from './sphere.ts'

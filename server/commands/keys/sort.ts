@@ -13,7 +13,8 @@ import {
   type StoredList,
   StoredSet,
   type StoredSortedSet,
-  StoredStream
+  StoredStream,
+  sorted
 } from '../../../lib/internal/collections.ts'
 import { canAccessRange } from '../../auth/access.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
@@ -26,7 +27,7 @@ import type { Command } from '../base/command.ts'
 import { replyWith, singles } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
 import { type Keyspace, type Steps, wrongType } from '../base/keyspace.ts'
-import { itemOverheadBytes, sorted, sortedBytesMax } from '../base/sorting.ts'
+import { itemOverheadBytes, sortedBytesMax } from '../base/sorting.ts'
 import { isOutOfRange, numberTextOf, strtod } from '../base/strtod.ts'
 
 const star = 0x2a

@@ -3,6 +3,7 @@ import {
   addAndTrim,
   compareIds,
   excessOf,
+  fewIdsMax,
   highestId,
   idAtTime,
   idInMillisecond,
@@ -24,6 +25,7 @@ import { notANumber, syntaxError } from '../base/expiry.ts'
 import type { Keyspace, ReplyOrSteps, Steps } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
 import { entries, idOf, idReply, idTextOf, intervalEndOf, invalidId, isSign } from './ids.ts'
+import { changeAll } from './streams.ts'
 
 interface Options {
   readonly trim: Trim | undefined
@@ -141,7 +143,10 @@ const xdel: Command = {
   usage: 'key id [id ...]',
   run: (db, args) => {
     const stream = streams.get(db, argument(args, 0))
-    const ids = stream.exists ? args.slice(1).map(idOf) : []
+    if (!stream.exists) return integerReply(0)
+    if (args.length - 1 > fewIdsMax)
+      return changeAll(db, stream, { args, from: 1, event: 'xdel' }, (ids) => stream.removeAll(ids))
+    const ids = args.slice(1).map(idOf)
     return change(db, stream, { count: ids.length, event: 'xdel' }, (i) => stream.remove(ids[i] as StreamId))
   }
 }

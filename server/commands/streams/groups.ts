@@ -38,6 +38,10 @@ function optionsOf(args: Arguments, word: 'CREATE' | 'SETID'): { creates: boolea
   return { creates, entriesRead: entriesRead < 0n ? undefined : entriesRead }
 }
 
+/** A group cannot have read more entries than were added. */
+const limited = (entriesRead: bigint | undefined, { entriesAdded }: StoredStream): bigint | undefined =>
+  entriesRead !== undefined && entriesRead > entriesAdded ? entriesAdded : entriesRead
+
 const create: Command = {
   name: 'XGROUP CREATE',
   arity: -5,
@@ -52,7 +56,7 @@ const create: Command = {
     const [stream, name, id] = [existing(db, args, creates), argument(args, 1), argument(args, 2)]
     const lastId = isSign(id, '$') ? stream.lastId : idOf(id)
     if (findGroup(stream, name) !== undefined) return errorReply('Consumer Group name already exists', 'BUSYGROUP')
-    addGroup(stream, name, { lastId, entriesRead })
+    addGroup(stream, name, { lastId, entriesRead: limited(entriesRead, stream) })
     save(db, stream, 'xgroup-create')
     return ok
   }
@@ -71,7 +75,7 @@ const setId: Command = {
     const { entriesRead } = optionsOf(args, 'SETID')
     const [stream, id] = [existing(db, args), argument(args, 2)]
     const group = managedGroupOf(stream, argument(args, 1))
-    group.moveTo({ lastId: isSign(id, '$') ? stream.lastId : boundOf(id), entriesRead })
+    group.moveTo({ lastId: isSign(id, '$') ? stream.lastId : boundOf(id), entriesRead: limited(entriesRead, stream) })
     save(db, stream, 'xgroup-setid')
     return ok
   }

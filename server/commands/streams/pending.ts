@@ -2,14 +2,12 @@
 import {
   type Claim,
   claim,
-  claimantOf,
   claimIdle,
   compareIds,
-  each,
+  fewIdsMax,
   findGroup,
   lowestId,
   type Pending,
-  parseId,
   type StoredGroup,
   type StreamEntry,
   type StreamId,
@@ -31,10 +29,10 @@ import { change, saveInSlices, streams } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWithAll, singles } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
-import type { Keyspace, ReplyOrSteps, Steps } from '../base/keyspace.ts'
+import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { bytesOfNumber, wholeNumberOf } from '../base/number.ts'
-import { entryReply, idOf, idReply, idTextOf, intervalEndOf } from './ids.ts'
-import { groupOf, meet } from './streams.ts'
+import { entryReply, idOf, idReply, intervalEndOf, leadingIds } from './ids.ts'
+import { changeAll, groupOf, meet } from './streams.ts'
 
 const xack: Command = {
   name: 'XACK',
@@ -49,6 +47,7 @@ const xack: Command = {
     const stream = streams.get(db, argument(args, 0))
     const group = findGroup(stream, argument(args, 1))
     if (group === undefined) return integerReply(0)
+    if (args.length - 2 > fewIdsMax) return changeAll(db, stream, { args, from: 2 }, (ids) => group.acknowledgeAll(ids))
     const ids = args.slice(2).map(idOf)
     return change(db, stream, { count: ids.length }, (i) => group.acknowledge(ids[i] as StreamId))
   }
@@ -67,7 +66,7 @@ function* summaryOf(group: StoredGroup): Steps<Reply> {
 }
 
 /** key group [IDLE ms] start end count [consumer] */
-function listPending(db: Keyspace, args: Arguments): ReplyOrSteps {
+function* listPending(db: Keyspace, args: Arguments): Steps<Reply> {
   if (args.length < 5 || args.length > 8) return syntaxError
   const hasIdle = wordOf(argument(args, 2)) === 'IDLE'
   const [minIdleMs, at] = hasIdle ? [integerAt(args, 3), 4] : [0, 2]
@@ -79,17 +78,23 @@ function listPending(db: Keyspace, args: Arguments): ReplyOrSteps {
   const consumer = name && group.consumer(name)
   if (countMax === 0 || (name !== undefined && consumer === undefined)) return emptyArray
   const range = { first, last, consumer, countMax, minIdleMs, nowMs: Math.floor(db.nowMs) }
-  return replyWithAll<Reply>(
-    db,
-    singles((row) => row),
-    (visit) =>
-      visitPending(group, range, (pending, owner, idleMs) =>
-        visit(arrayReply([idReply(pending.id), valueReply(owner), integerReply(idleMs), deliveriesReply(pending)]))
-      )
-  )
+  const produce = (visit: (row: Reply) => void): Steps<void> =>
+    visitPending(group, range, (pending, owner, idleMs) =>
+      visit(arrayReply([idReply(pending.id), valueReply(owner), integerReply(idleMs), deliveriesReply(pending)]))
+    )
+  if (minIdleMs !== 0)
+    return yield* replyWithAll(
+      db,
+      singles((row: Reply) => row),
+      produce
+    )
+  const array = db.array(group.pending(range).count)
+  yield* produce((row) => array.add(row))
+  return array.end()
 }
 
-export const deliveriesReply = ({ deliveries }: Pending): Reply => integerReply(BigInt.asIntN(64, deliveries))
+export const deliveriesReply = ({ deliveries }: Pending): Reply =>
+  integerReply(deliveries < 1_000_000n ? Number(deliveries) : BigInt.asIntN(64, deliveries))
 
 const xpending: Command = {
   name: 'XPENDING',
@@ -144,20 +149,12 @@ const xclaim: Command = {
     const stream = streams.get(db, argument(args, 0))
     const group = groupOf(stream, argument(args, 1))
     const [minIdleMs, nowMs] = [integerAt(args, 3, 'Invalid min-idle-time argument for XCLAIM'), Math.floor(db.nowMs)]
-    const ids: StreamId[] = []
-    for (const bytes of args.slice(4)) {
-      const id = parseId(idTextOf(bytes))
-      if (id === undefined) break
-      ids.push(id)
-    }
+    const ids = yield* leadingIds(db, args, 4)
     const { lastId, ...given } = claimOptionsOf(args, 4 + ids.length, nowMs)
-    const options = { ...given, nowMs, minIdleMs, consumer: claimantOf(() => meet(db, group, argument(args, 2))) }
+    const options = { ...given, nowMs, minIdleMs, consumer: () => meet(db, group, argument(args, 2)) }
     if (compareIds(lastId, group.lastId) > 0) group.moveTo({ lastId, entriesRead: group.entriesRead })
     const array = db.array()
-    yield* each(db.collections, ids, (id) => {
-      const entry = claim(group, id, options)
-      if (typeof entry === 'object') array.add(claimedReply(entry, options.isIdOnly))
-    })
+    yield* claim(group, ids, options, (entry) => array.add(claimedReply(entry, options.isIdOnly)))
     yield* saveInSlices(db, stream)
     return array.end()
   }
@@ -192,7 +189,7 @@ const xautoclaim: Command = {
       nowMs: Math.floor(db.nowMs),
       minIdleMs,
       isIdOnly,
-      consumer: claimantOf(() => meet(db, group, argument(args, 2)))
+      consumer: () => meet(db, group, argument(args, 2))
     }
     const [claimed, deleted] = [db.array(), db.array()]
     const next = yield* claimIdle(group, from, count, options, (id, entry) =>

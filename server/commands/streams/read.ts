@@ -5,6 +5,8 @@ import {
   each,
   fetched,
   findGroup,
+  idBytesOf,
+  neighbourOf,
   type StoredGroup,
   type StoredStream,
   type StreamId
@@ -19,7 +21,7 @@ import { replyWith } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
 import { CommandRefusal, type Keyspace, type Steps } from '../base/keyspace.ts'
 import { bytesOfNumber } from '../base/number.ts'
-import { entries, entryReply, idBytesOf, idOf, idReply, isSign } from './ids.ts'
+import { entries, entryReply, idOf, idReply, isSign } from './ids.ts'
 import { groupOf, meet } from './streams.ts'
 
 interface Read {
@@ -39,6 +41,10 @@ function timeoutAtIndex(args: Arguments, at: number): number {
   return ms || Number.POSITIVE_INFINITY
 }
 
+const unbalanced = (name: string): string =>
+  `Unbalanced '${name.toLowerCase()}' list of streams: for each stream key an ` +
+  `${name === 'XREAD' ? "ID, '+', or '$'" : "ID or '>'"} must be specified.`
+
 function readOf(args: Arguments, name: string, isInScript = false): Read {
   const forGroups = (word: string): unknown =>
     name === 'XREADGROUP' || refuse(`The ${word} option is only supported by XREADGROUP. You called XREAD instead.`)
@@ -47,8 +53,7 @@ function readOf(args: Arguments, name: string, isInScript = false): Read {
   for (let at = 0; at < args.length; at++) {
     const [word, left] = [wordOf(argument(args, at)), args.length - 1 - at]
     if (word === 'STREAMS' && left > 0) {
-      if (left % 2 === 1)
-        refuse(`Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.`)
+      if (left % 2 === 1) refuse(unbalanced(name))
       if (name === 'XREADGROUP' && names === undefined) refuse('Missing GROUP option for XREADGROUP')
       const [keys, ids] = [args.slice(at + 1, -left / 2), args.slice(-left / 2)]
       return {
@@ -130,6 +135,13 @@ const waitAgain = (db: Keyspace): Reply => db.waitFor({ keys: [], queues: [] }, 
 
 const notForXread = 'The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.'
 
+/** The id after which XREAD begins. `+` asks for the last entry, and `$` for later ones. */
+function startOf(stream: StoredStream, given: Buffer): StreamId {
+  if (isSign(given, '+') && stream.size > 0) return neighbourOf(stream.idAt(stream.size - 1), -1) ?? stream.lastId
+  if (isSign(given, '+') || isSign(given, '$')) return stream.lastId
+  return isSign(given, '>') ? refuse(notForXread) : idOf(given)
+}
+
 function* read(db: Keyspace, args: Arguments): Steps<Reply> {
   const options = readOf(args, 'XREAD', db.isInScript)
   const { keys, ids, countMax, timeoutAt } = narrowed(db, options)
@@ -138,7 +150,7 @@ function* read(db: Keyspace, args: Arguments): Steps<Reply> {
   const resolved: StreamId[] = []
   yield* each(db.collections, keys, (key, i) => {
     const [stream, given] = [streams.read(db, key), argument(ids, i)]
-    const after = isSign(given, '$') ? stream.lastId : isSign(given, '>') ? refuse(notForXread) : idOf(given)
+    const after = startOf(stream, given)
     const ranks = stream.ranksAfter(after, countMax)
     if (ranks.start < ranks.end) found.push({ stream, ...ranks })
     resolved.push(after)
@@ -151,9 +163,15 @@ function* read(db: Keyspace, args: Arguments): Steps<Reply> {
   return db.waitFor({ keys, queues, args: [...args.slice(0, -ids.length), ...resolved.map(idBytesOf)] }, missingArray)
 }
 
-const notForGroups =
-  'The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying ' +
-  'a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.'
+/** Undefined for new entries. */
+function groupStartOf(given: Buffer): StreamId | undefined {
+  if (isSign(given, '>')) return undefined
+  if (!isSign(given, '$') && !isSign(given, '+')) return idOf(given)
+  return refuse(
+    `The ${given} ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by ` +
+      `specifying a proper ID, or use the > ID to get new messages. The ${given} ID would just return an empty result set.`
+  )
+}
 
 interface GroupRead {
   readonly stream: StoredStream
@@ -197,7 +215,7 @@ function* readAsGroup(db: Keyspace, args: Arguments): Steps<Reply> {
     const [name, given] = [key.toString('latin1'), argument(ids, i)]
     const group =
       groups.get(name)?.group ?? groupOf(streams.get(db, key), names?.[0] as Buffer, ' in XREADGROUP with GROUP option')
-    const after = isSign(given, '>') ? undefined : isSign(given, '$') ? refuse(notForGroups) : idOf(given)
+    const after = groupStartOf(given)
     const { stream } = group
     const unread = groups.get(name)?.unread ?? stream.size - stream.rankOf(group.lastId, true)
     expiresAt = Math.min(expiresAt, stream.expiresAt ?? expiresAt)

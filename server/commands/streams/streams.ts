@@ -1,9 +1,17 @@
 // What the commands of streams share: opening a stream and finding a group in it.
-import { type Consumer, findGroup, type StoredGroup, type StoredStream } from '../../../lib/internal/collections.ts'
-import { shownText } from '../../protocol/description.ts'
-import { errorReply } from '../../protocol/reply.ts'
+import {
+  type Consumer,
+  findGroup,
+  type StoredGroup,
+  type StoredStream,
+  type StreamId
+} from '../../../lib/internal/collections.ts'
+import { type Arguments, shownText } from '../../protocol/description.ts'
+import { errorReply, integerReply, type Reply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
-import type { Keyspace } from '../base/keyspace.ts'
+import { saveInSlices } from '../base/collections.ts'
+import type { Keyspace, Steps } from '../base/keyspace.ts'
+import { invalidId, leadingIds } from './ids.ts'
 
 const shownBytesMax = 1_024
 const shown = (bytes: Uint8Array): string => shownText(Buffer.from(bytes.subarray(0, shownBytesMax)))
@@ -18,6 +26,20 @@ export function groupOf(stream: StoredStream, name: Buffer, context = ''): Store
 export function managedGroupOf(stream: StoredStream, name: Buffer): StoredGroup {
   const refusal = () => `No such consumer group '${shown(name)}' for key name '${shown(stream.key)}'`
   return findGroup(stream, name) ?? refuse(errorReply(refusal(), 'NOGROUP'))
+}
+
+/** Changes a stream for arguments that all have to be ids, saves it, and replies with the number that `change` returns. */
+export function* changeAll(
+  db: Keyspace,
+  stream: StoredStream,
+  { args, from, event }: { readonly args: Arguments; readonly from: number; readonly event?: string },
+  change: (ids: StreamId[]) => Steps<number>
+): Steps<Reply> {
+  const ids = yield* leadingIds(db, args, from)
+  if (from + ids.length < args.length) refuse(invalidId)
+  const count = yield* change(ids)
+  yield* saveInSlices(db, stream, event)
+  return integerReply(count)
 }
 
 /** Finds or creates the consumer that reads or claims. */

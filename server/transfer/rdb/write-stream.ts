@@ -99,14 +99,14 @@ function* writeGroup(output: RdbOutput, group: StoredGroup): Steps<void> {
   output.length(consumers.count)
   let owned = 0
   yield* writeEach(consumers.reader, function* (consumer) {
-    const { count, reader } = yield* fetched(store, () => group.pending({ consumer }))
+    const { count, reader } = yield* fetched(store, () => group.idsOf(consumer))
     output.string(consumer.name)
     output.time(consumer.seenAt)
     output.length(count)
     owned += count
-    yield* drain(reader, ({ id }) => {
+    yield* drain(reader, (id) => {
       output.raw(id)
-      store.spend(5)
+      store.spend(1)
     })
   })
   if (owned !== pending.count) throw damaged(key, 'the pending entries of a group do not match those of its consumers')

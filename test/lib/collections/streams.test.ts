@@ -2,9 +2,17 @@
 import { expect, it } from 'vitest'
 import { copyTo } from '../../../lib/collections/structures/any.ts'
 import { visitEach } from '../../../lib/collections/structures/store.ts'
-import { claimIdle, deliverAgain, deliverNew } from '../../../lib/collections/structures/streams/delivery.ts'
+import { claim, claimIdle, deliverAgain, deliverNew } from '../../../lib/collections/structures/streams/delivery.ts'
 import { addGroup, findGroup, type StoredGroup } from '../../../lib/collections/structures/streams/group.ts'
-import { idAtTime, lowestId, parseId, streamIdOf, textOfId } from '../../../lib/collections/structures/streams/ids.ts'
+import {
+  idAtTime,
+  idBytesOf,
+  lowestId,
+  parseId,
+  parseIdBytes,
+  streamIdOf,
+  textOfId
+} from '../../../lib/collections/structures/streams/ids.ts'
 import { StoredStream } from '../../../lib/collections/structures/streams/stream.ts'
 import { addAndTrim, excessOf, type Trim } from '../../../lib/collections/structures/streams/trim.ts'
 import { verifyCollection } from '../../../lib/collections/structures/verify.ts'
@@ -116,6 +124,96 @@ it.each(Array.from({ length: seeds }, (_, i) => i + 1))(
     expect([open(store).exists, msOf(open(store).lastId), store.subEntries.size]).toEqual([true, ms, 1])
   }
 )
+
+it.each(Array.from({ length: seeds }, (_, i) => i + 1))('changes many ids at once like the models, seed %i', (seed) => {
+  const store = new MemoryStore(seed)
+  const below = (count: number) => Math.floor(store.random() * count)
+  const padding = 'p'.repeat(seed % 2 === 0 ? 300 : 0)
+  const entries = new Set<number>()
+  const pending = new Map<number, [owner: string, deliveries: number]>()
+  const remove = (from: { delete(id: number): boolean }, ids: number[]) => ids.filter((id) => from.delete(id)).length
+  let ms = 0
+  /** Neighbours, every third id, or ids in any order with repetitions. */
+  const someIds = (): number[] => {
+    const [length, first, stride] = [5 + below(below(3) ? 900 : 40), below(ms), [0, 1, 1, 3][below(4)] as number]
+    return Array.from({ length }, (_, i) => first + (stride === 0 ? below(length) : stride * i))
+  }
+  const first = open(store)
+  addGroup(first, groupName, { lastId: lowestId, entriesRead: undefined })
+  first.save()
+  store.coldShare = 0.02
+  for (let round = 0; round < 32; round++) {
+    const [stream, owner, ids] = [open(store), `${padding}c${below(3)}`, someIds()]
+    const group = retried(() => findGroup(stream, groupName)) as StoredGroup
+    const { consumer } = retried(() => group.meet(Buffer.from(owner), 1))
+    const options = { consumer: () => consumer, nowMs: 1, minIdleMs: 0, isIdOnly: false, isForced: below(2) === 0 }
+    const sorted = [...pending.keys()].sort((a, b) => a - b)
+    const own = sorted.filter((id) => pending.get(id)?.[0] === owner)
+    const [found, countMax] = [[] as number[], ids.length]
+    const note = (id: Buffer) => found.push(msOf(id))
+    const take = (id: number) => pending.set(id, [owner, (pending.get(id)?.[1] ?? 1) + 1])
+    const choice = round % 8
+    if (choice < 2) {
+      const added = Array.from({ length: round === 0 ? 1_500 : countMax }, () => ++ms)
+      const entryOf = (id: number) => ({ id: idOf(id), fields: [key, Buffer.from(id % 3 ? '' : padding)] })
+      retried(() => stream.insertNew(added.map(entryOf)))
+      finish(deliverNew(group, { consumer, countMax: ms }, true, ({ id }) => note(id)))
+      expect(found).toEqual(added)
+      for (const id of added) entries.add(id) && pending.set(id, [owner, 1])
+    } else if (choice === 2) expect(finish(stream.removeAll(ids.map(idOf)))).toBe(remove(entries, ids))
+    else if (choice === 3) expect(finish(group.acknowledgeAll(ids.map(idOf)))).toBe(remove(pending, ids))
+    else if (choice === 4) {
+      finish(claim(group, ids.map(idOf), options, ({ id }) => note(id)))
+      expect(found).toEqual(ids.filter((id) => entries.has(id) && (options.isForced || pending.has(id))))
+      for (const id of ids) if (!entries.has(id)) pending.delete(id)
+      for (const id of found) take(id)
+    } else if (choice === 5) {
+      const rest = sorted.filter((id) => id >= (ids[0] as number))
+      const next = finish(claimIdle(group, idOf(ids[0] as number), countMax, options, note))
+      expect([found, msOf(next)]).toEqual([rest.slice(0, countMax), rest[countMax] ?? 0])
+      for (const id of found) entries.has(id) ? take(id) : pending.delete(id)
+    } else if (choice === 6) {
+      finish(deliverAgain(group, { consumer, countMax }, lowestId, note))
+      expect(found).toEqual(own.slice(0, countMax))
+      for (const id of found) if (entries.has(id)) take(id)
+    } else expect(finish(group.deleteConsumer(consumer))).toBe(remove(pending, own))
+    finish(stream.saveInSlices())
+    if (round % 5 !== 1) continue
+    finish(verifyCollection(open(store)))
+    expect(String(all(open(store).reader()).map(({ id }) => msOf(id)))).toBe(String([...entries]))
+    const model = [...pending].map(([id, rest]) => `${id} ${rest.join(' ')}`).sort()
+    expect(pendingIn(group).map(String)).toEqual([model, model].map(String))
+  }
+  const emptied = open(store)
+  finish((retried(() => findGroup(emptied, groupName)) as StoredGroup).delete())
+  finish(emptied.removeAll([...entries].map(idOf)))
+  finish(emptied.saveInSlices())
+  expect(store.subEntries.size).toBe(1)
+})
+
+it('parses and prints the bytes of ids like their texts', () => {
+  const halves = [
+    '',
+    ' 1',
+    'x',
+    '007',
+    0,
+    9,
+    10,
+    1e9 - 1,
+    1e9,
+    1e12 + 7,
+    1e15 - 1,
+    2 ** 53 - 1,
+    2n ** 64n - 1n,
+    2n ** 64n
+  ]
+  for (const text of halves.flatMap((a) => [`${a}`, `${a}-1-1`, ...halves.map((b) => `${a}-${b}`)])) {
+    const id = parseId(text)
+    expect(parseIdBytes(Buffer.from(text))?.toString('hex'), text).toBe(id?.toString('hex'))
+    if (id !== undefined) expect(String(idBytesOf(id))).toBe(textOfId(id))
+  }
+})
 
 it('trims approximately in steps, and keeps a short stream within half of its length more', () => {
   for (const [keep, longest] of [

@@ -40,3 +40,26 @@ test.each([2, 3])('nested replies of more than 1 MiB are complete in RESP%i', as
   expect(replies[2]?.split(`\n${count}-0\r`).length).toBe(6)
   expect(replies[3]).toBe(`:${count}\r\n`)
 })
+
+test.each(['XTRIM s MAXLEN 2', 'XDEL s 1 2 3 4 5'])(
+  'the lag falls to 0 after %s has removed unread entries',
+  async (removal) => {
+    const ask = await connectTo((await served({ store: await databaseStore() })).address)
+    const read = 'XREADGROUP GROUP g c COUNT 1 STREAMS s >'
+    const lags: number[] = []
+    for (let id = 1; id <= 7; id++) await ask(`XADD s ${id} f v`)
+    for (const line of [
+      'XGROUP CREATE s g 0',
+      read,
+      removal,
+      read,
+      read,
+      'XGROUP SETID s g $ ENTRIESREAD 99',
+      'XADD s 8 f v'
+    ]) {
+      await ask(line)
+      lags.push(Number(/lag\s+:(\S+)/.exec(await ask('XINFO GROUPS s'))?.[1]))
+    }
+    expect(lags).toEqual([7, 6, 2, 1, 0, 0, 1])
+  }
+)

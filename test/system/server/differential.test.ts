@@ -14,11 +14,12 @@ import { type RedisServer, startRedis } from '../../server/support/redis-server.
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
+import { redis8 } from '../redis/support/products.ts'
 import { BitmapRound, bitmapSpans } from './bitmap-rounds.ts'
 import { eventsOf, type Pair, Rounds } from './collection-rounds.ts'
 import { areAlike, GeoRound } from './geo-rounds.ts'
 import { HyperLogLogRound } from './hyperloglog-rounds.ts'
-import { comparable, StreamRound } from './stream-rounds.ts'
+import { likeRedis7, likeRedis8, StreamRound } from './stream-rounds.ts'
 
 const seed = seedOf('differential')
 const commandsMin = campaign('differential', { short: 20_000, long: 5_000_000, instrumented: 10_000 })
@@ -191,7 +192,7 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
         ])
         const replies = await askBoth(pair, requests)
         for (const [at, words] of commands.entries()) {
-          const [theirs, ours] = replies.map((all) => comparable(words, all[at] as string))
+          const [theirs, ours] = replies.map((all) => likeRedis7(words, all[at] as string))
           if (ours !== theirs) expect(ours, `seed ${seed}, round ${i}: ${words.map(shown).join(' ')}`).toBe(theirs)
         }
         expect(await eventsOf(pair.varve, listeners.varve)).toEqual(await eventsOf(pair.redis, listeners.redis))
@@ -199,6 +200,27 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       }
       await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', '')])
       for (const { redis, varve } of [pair, listeners]) for (const peer of [redis, varve]) peer[Symbol.dispose]()
+    })
+
+    test.runIf(redis8.isThere())('answer random commands for streams like Redis 8.8, with its lag', async () => {
+      await using newer = await redis8.start()
+      using redis = await RawClient.connect({ port: newer.port })
+      using varve = await RawClient.connect({ port: server.address.port })
+      const random = randomOf(seed)
+      for (let i = 0; 600 * i < streamCommandsMin; i++) {
+        const round = new StreamRound(random, [4, 8, 40][i % 3] as number, 0)
+        const commands = Array.from({ length: 400 }, () => [round.next(), ['XINFO', 'GROUPS', 'x0']]).flat()
+        commands.unshift(['FLUSHALL'], ['SET', 'string', 's'])
+        const theirs = await redis.ask(commands.map((words) => requestOf(...words)))
+        // Like Redis 7.0, varve accepts an id of XSETID below one that was deleted.
+        const kept = [...commands.entries()].filter(([at]) => !theirs[at]?.includes('current max_deleted_entry_id'))
+        const ours = await varve.ask(kept.map(([, words]) => requestOf(...words)))
+        for (const [index, [at, words]] of kept.entries()) {
+          // Only Redis reports a negative lag, after ENTRIESREAD or ENTRIESADDED was set wrongly.
+          const [own, other] = [ours[index], theirs[at]?.replace(/(?<=\nlag\r\n:)-\d+/g, '0')].map((reply) => likeRedis8(words, reply as string))
+          if (own !== other) expect(own, `seed ${seed}, round ${i}: ${commands[at - 1]}; ${words}`).toBe(other)
+        }
+      }
     })
 
     test('answer random commands for bitmaps alike, plain and paged, also in scripts and transactions', async () => {

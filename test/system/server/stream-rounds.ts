@@ -89,7 +89,8 @@ export class StreamRound {
   #name = (prefix: string, count: number): string =>
     `${this.#random.pick(['', this.#padding])}${prefix}${this.#number(count)}`
   #group = (): string => (this.#random.below(4) === 0 ? this.#name('g', 2) : 'g0')
-  #ids = (): Words => Array.from({ length: 1 + this.#random.below(this.#random.pick([1, 8])) }, this.#id)
+  #ids = (): Words =>
+    Array.from({ length: 1 + this.#random.below(this.#random.pick([1, 1, 8, 8, this.#span / 4])) }, this.#id)
   #bound = (end: string): string => this.#random.pick([end, this.#id(), `(${this.#id()}`])
   #idle = (): string => this.#random.pick(['0', '0', String(ageMs / 2), String(1.5 * ageMs)])
 
@@ -141,7 +142,7 @@ export class StreamRound {
     return this.#random.pick([
       ['XRANGE', key, this.#bound('-'), this.#bound('+'), ...count],
       ['XREVRANGE', key, this.#bound('+'), this.#bound('-'), ...count],
-      ['XREAD', ...count, 'STREAMS', ...keys, ...keys.map(() => this.#random.pick(['$', this.#id(), this.#id()]))]
+      ['XREAD', ...count, 'STREAMS', ...keys, ...keys.map(() => this.#random.pick(['$', '+', this.#id(), this.#id()]))]
     ])
   }
 
@@ -173,7 +174,14 @@ export class StreamRound {
   #claim(key: string): Words {
     const start = [key, this.#group(), this.#name('c', 4), this.#idle()]
     if (this.#random.below(2) === 0)
-      return ['XAUTOCLAIM', ...start, this.#bound('-'), 'COUNT', this.#number(5), ...this.#maybe('JUSTID')]
+      return [
+        'XAUTOCLAIM',
+        ...start,
+        this.#bound('-'),
+        'COUNT',
+        this.#number(this.#random.pick([5, 5, 60])),
+        ...this.#maybe('JUSTID')
+      ]
     const options = [
       ['IDLE', String(ageMs * this.#random.below(3))],
       ['RETRYCOUNT', this.#number(9)],
@@ -209,8 +217,25 @@ function isRepeatable(words: Words): boolean {
   return [...idleAt, ...(name?.endsWith('CLAIM') === true ? [4] : [])].every((at) => isIdle(words[at]))
 }
 
+/** What varve answers like Redis 7.0: all but the counters of groups, `+` as an id, and the text of one error. */
+export function likeRedis7(words: Words, reply: string): string {
+  if (words[0]?.startsWith('XREAD') === true && words.includes('+')) return ''
+  return comparable(words, reply)
+    .replace(/(?<=\n(entries-read|lag)\r\n).*/g, '')
+    .replace(/(?<=^-ERR Unbalanced).*/, '')
+}
+
+/**
+ * What varve answers like Redis 8.8. That describes streams and consumers with more fields, and creates a consumer also
+ * if it gets no entry.
+ */
+export function likeRedis8(words: Words, reply: string): string {
+  if (words[0] === 'XINFO') return String(reply.match(/(?<=\n(last-delivered-id\r\n.*|entries-read|lag)\r\n).*/g))
+  return words[1] === 'CREATECONSUMER' ? '' : comparable(words, reply)
+}
+
 /** A reply without the nodes of Redis, and with its times rounded. */
-export function comparable([name]: Words, reply: string): string {
+function comparable([name]: Words, reply: string): string {
   const ages = (ms: number): string => `${Math.abs(Math.round(ms / ageMs))} ages`
   if (name === 'XPENDING') return reply.replace(/:(\d+)(?=\r\n:)/g, (_, ms) => ages(Number(ms)))
   return reply

@@ -1,37 +1,12 @@
 // How a consumer group hands out entries: new ones, those that a consumer has already, and those that it takes from others.
 import type { Steps } from '../../../base/source.ts'
-import { announce, fetched, repeat, visitEach } from '../store.ts'
+import { announce, drain, each, fetched, visitEach } from '../store.ts'
 import type { StreamEntry } from './entries.ts'
 import type { PendingRange, StoredGroup } from './group.ts'
-import type { Consumer, GroupPosition, Pending } from './group-records.ts'
-import { compareIds, isLowest, lowestId, neighbourOf, type StreamId } from './ids.ts'
-import type { StoredStream } from './stream.ts'
-
-type Counters = Pick<StoredStream, 'size' | 'lastId' | 'maxDeletedId' | 'entriesAdded'>
-
-/** Whether an entry from this id on was deleted, other than by trimming. */
-function hasGapFrom({ size, maxDeletedId }: Counters, firstId: StreamId, id: StreamId): boolean {
-  if (size === 0 || isLowest(maxDeletedId)) return false
-  return compareIds(firstId, maxDeletedId) <= 0 && compareIds(id, maxDeletedId) <= 0
-}
-
-/** How many of all entries that were ever added come up to an id. It is known only at the ends of a stream. */
-export function addedUpTo(stream: Counters, firstId: StreamId, id: StreamId): bigint | undefined {
-  const { size, lastId, entriesAdded } = stream
-  const toLast = compareIds(id, lastId)
-  if (entriesAdded === 0n || toLast === 0 || (size === 0 && toLast < 0)) return entriesAdded
-  const toFirst = compareIds(id, firstId)
-  if (toLast > 0 || toFirst > 0 || hasGapFrom(stream, firstId, lowestId)) return undefined
-  return entriesAdded - BigInt(toFirst < 0 ? size : size - 1)
-}
-
-/** The number of entries that the group has not delivered yet, as Redis counts it; undefined where Redis cannot tell. */
-export function lagOf({ stream, lastId, entriesRead }: StoredGroup): bigint | undefined {
-  const { firstId, entriesAdded } = stream
-  const isCounted = entriesAdded > 0n && entriesRead !== undefined && !hasGapFrom(stream, firstId, lastId)
-  const read = isCounted ? entriesRead : addedUpTo(stream, firstId, lastId)
-  return read === undefined ? undefined : entriesAdded - read
-}
+import type { Consumer, Delivered, GroupPosition, Pending } from './group-records.ts'
+import { sortedByIds } from './id-map.ts'
+import { compareIds, lowestId, neighbourOf, type StreamId } from './ids.ts'
+import { positionAfter } from './lag.ts'
 
 /** Whether the stream has entries that the group has not delivered yet. */
 export const hasNew = ({ stream, lastId }: StoredGroup): boolean => stream.rankOf(lastId, true) < stream.size
@@ -53,20 +28,17 @@ export function* deliverNew(
   const { store } = stream
   const ranks = yield* fetched(store, () => stream.ranksAfter(group.lastId, countMax))
   if (ranks.start === ranks.end) return
-  // The first entry matters only for these, and to read it may need the disk.
-  const needsFirst = group.entriesRead === undefined || !isLowest(stream.maxDeletedId)
-  const firstId = needsFirst ? yield* fetched(store, () => stream.firstId) : lowestId
   let position: GroupPosition = group
-  announce(store, 10 * (ranks.end - ranks.start))
-  yield* visitEach(store, stream.reader(ranks), (entry) => {
-    const { id } = entry
-    const { entriesRead } = position
-    if (needsAcknowledgement)
-      group.setPending({ id, consumer: consumer.number, deliveredAt: consumer.seenAt, deliveries: 1n })
-    const isCounted = entriesRead !== undefined && !hasGapFrom(stream, firstId, id)
-    position = { lastId: id, entriesRead: isCounted ? entriesRead + 1n : addedUpTo(stream, firstId, id) }
+  let rank = ranks.start
+  const delivered: Delivered[] = []
+  announce(store, 5 * (ranks.end - ranks.start))
+  yield* drain(stream.reader(ranks), (entry) => {
+    if (needsAcknowledgement) delivered.push({ id: entry.id, deliveredAt: consumer.seenAt, deliveries: 1n })
+    position = positionAfter(stream, position, entry.id, rank++)
+    store.spend(2)
     visit(entry)
   })
+  yield* group.setAllPending(consumer.number, delivered)
   yield* fetched(store, () => group.moveTo(position))
 }
 
@@ -81,12 +53,15 @@ export function* deliverAgain(
   const first = neighbourOf(after, 1)
   if (first === undefined) return
   const { reader } = yield* fetched(stream.store, () => group.pending({ first, consumer, countMax }))
-  yield* visitEach(stream.store, reader, (pending) => {
-    const entry = stream.get(pending.id)
-    if (entry !== undefined)
-      group.setPending({ ...pending, deliveredAt: consumer.seenAt, deliveries: pending.deliveries + 1n })
-    visit(pending.id, entry)
+  const entries = stream.finder()
+  const delivered: Delivered[] = []
+  yield* visitEach(stream.store, reader, ({ id, deliveries }) => {
+    const entry = entries.get(id)
+    if (entry !== undefined) delivered.push({ id, deliveredAt: consumer.seenAt, deliveries: deliveries + 1n })
+    stream.store.spend(2)
+    visit(id, entry)
   })
+  yield* group.setAllPending(consumer.number, delivered)
 }
 
 export interface IdleRange extends PendingRange {
@@ -109,23 +84,14 @@ export function* visitPending(
   yield* visitEach(store, reader, (pending) => {
     const idleMs = nowMs - pending.deliveredAt
     if (minIdleMs !== 0 && idleMs < minIdleMs) return true
-    store.spend(10)
+    store.spend(1)
     visit(pending, range.consumer?.name ?? group.ownerOf(pending), Math.max(0, idleMs))
     return --left > 0
   })
 }
 
-/** For `Claim.consumer`. It calls `meet` once, so the consumer is created only when it gets an entry. */
-export function claimantOf(meet: () => Consumer): Claim['consumer'] {
-  let consumer: Consumer | undefined
-  return () => {
-    consumer ??= meet()
-    return consumer
-  }
-}
-
 export interface Claim {
-  /** Is called for each entry that is claimed, as a part of its step. */
+  /** Is called as one step, and only if an entry is claimed. */
   consumer(): Consumer
   readonly nowMs: number
   /** Only entries that were delivered at least so long ago are claimed. */
@@ -138,21 +104,52 @@ export interface Claim {
   readonly deliveries?: bigint | undefined
 }
 
-/**
- * Passes a pending entry to a consumer, in one step. Returns the entry if it did. An entry that was deleted from the stream
- * stops being pending.
- */
-export function claim(group: StoredGroup, id: StreamId, options: Claim): StreamEntry | 'deleted' | undefined {
-  const { nowMs, minIdleMs, isIdOnly, deliveredAt = nowMs } = options
-  const { stream } = group
-  const pending = group.pendingAt(id)
-  if (!stream.has(id)) return group.acknowledge(id) ? 'deleted' : undefined
-  if (pending === undefined ? options.isForced !== true : minIdleMs > 0 && nowMs - pending.deliveredAt < minIdleMs)
-    return undefined
-  const entry = isIdOnly ? { id, fields: [] } : stream.get(id)
-  const deliveries = options.deliveries ?? (pending?.deliveries ?? 1n) + (isIdOnly ? 0n : 1n)
-  group.setPending({ id, consumer: options.consumer().number, deliveredAt, deliveries })
-  return entry
+const isIdle = ({ deliveredAt }: Delivered, { nowMs, minIdleMs }: Claim): boolean =>
+  minIdleMs <= 0 || nowMs - deliveredAt >= minIdleMs
+
+const claimedOf = (id: StreamId, old: Delivered | undefined, options: Claim): Delivered => ({
+  id,
+  deliveredAt: options.deliveredAt ?? options.nowMs,
+  deliveries: options.deliveries ?? (old?.deliveries ?? 1n) + (options.isIdOnly ? 0n : 1n)
+})
+
+/** An entry that was deleted from the stream stops being pending. */
+function* storeClaims(group: StoredGroup, options: Claim, claimed: Delivered[], deleted: StreamId[]): Steps<void> {
+  if (deleted.length > 0) yield* group.acknowledgeAll(deleted)
+  if (claimed.length === 0) return
+  const { number } = yield* fetched(group.stream.store, () => options.consumer())
+  yield* group.setAllPending(number, claimed)
+}
+
+/** Passes pending entries to a consumer, and visits these in the given order. An id that is given twice is claimed twice. */
+export function* claim(
+  group: StoredGroup,
+  ids: readonly StreamId[],
+  options: Claim,
+  visit: (entry: StreamEntry) => void
+): Steps<void> {
+  const { store } = group.stream
+  const [entries, pendingAt] = [group.stream.finder(), group.finder()]
+  const [claimed, deleted, indexes]: [Delivered[], StreamId[], number[]] = [[], [], []]
+  const isClaimed = new Uint8Array(ids.length)
+  yield* each(store, ids, (_, i) => indexes.push(i))
+  yield* each(store, yield* sortedByIds(store, indexes, (i) => ids[i] as StreamId), (i) => {
+    const id = ids[i] as StreamId
+    const last = claimed.at(-1)
+    const isRepeated = last !== undefined && compareIds(last.id, id) === 0
+    const old = isRepeated ? last : pendingAt(id)
+    if (!entries.has(id)) deleted.push(id)
+    else if (old === undefined ? options.isForced === true : isIdle(old, options)) {
+      claimed[claimed.length - Number(isRepeated)] = claimedOf(id, old, options)
+      isClaimed[i] = 1
+    }
+  })
+  yield* storeClaims(group, options, claimed, deleted)
+  yield* each(store, ids, (id, i) => {
+    const entry = isClaimed[i] === 0 ? undefined : options.isIdOnly ? { id, fields: [] } : entries.get(id)
+    store.spend(1)
+    if (entry !== undefined) visit(entry)
+  })
 }
 
 /** For each entry that it may claim, `claimIdle` looks at so many. */
@@ -166,19 +163,26 @@ export function* claimIdle(
   options: Claim,
   visit: (id: StreamId, entry: StreamEntry | 'deleted') => void
 ): Steps<StreamId> {
-  let [left, attempts] = [countMax, attemptsPerClaim * countMax]
-  let first: StreamId | undefined = from
-  let next: Pending | undefined
-  yield* repeat(group.stream.store, () => {
-    next = first && group.outerPending(first)
-    if (next === undefined || left === 0 || attempts === 0) return false
-    const entry = claim(group, next.id, options)
-    group.stream.store.spend(10)
-    if (entry !== undefined) visit(next.id, entry)
-    left -= Number(entry !== undefined)
+  const { store } = group.stream
+  const entries = group.stream.finder()
+  const [claimed, deleted]: [Delivered[], StreamId[]] = [[], []]
+  let [attempts, next] = [attemptsPerClaim * countMax, lowestId]
+  const { reader } = yield* fetched(store, () => group.pending({ first: from, countMax: attempts + 1 }))
+  yield* visitEach(store, reader, (pending) => {
+    const { id } = pending
+    if (attempts === 0 || claimed.length + deleted.length === countMax) {
+      next = id
+      return false
+    }
+    const isClaimed = isIdle(pending, options)
+    const entry = isClaimed && !options.isIdOnly ? entries.get(id) : entries.has(id) ? { id, fields: [] } : undefined
+    if (entry === undefined) deleted.push(id)
+    else if (isClaimed) claimed.push(claimedOf(id, pending, options))
+    if (entry === undefined || isClaimed) visit(id, entry ?? 'deleted')
+    store.spend(2)
     attempts--
-    first = neighbourOf(next.id, 1)
     return true
   })
-  return next?.id ?? lowestId
+  yield* storeClaims(group, options, claimed, deleted)
+  return next
 }

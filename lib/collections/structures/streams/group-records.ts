@@ -6,7 +6,7 @@
 //   group u48 · 3 · consumer u48 · 0 · name                        the name of a consumer
 //   group u48 · 3 · consumer u48 · 1 · id                          a pending entry of a consumer
 import { noBytes } from '../../../base/empty.ts'
-import { copy, numberBytes, uint48At, writeUint48 } from '../items.ts'
+import { copy, numberBytes, uint32At, uint48At, writeUint32, writeUint48 } from '../items.ts'
 import { allocateKey, viewOf } from '../memory.ts'
 import { type StreamId, streamIdBytes } from './ids.ts'
 import type { StoredRecord } from './records.ts'
@@ -35,7 +35,11 @@ export const restOf = (key: Buffer): Buffer =>
 /** The number of the consumer in the key of its name or of one of its pending entries. */
 export const consumerNumberOf = (key: Buffer): number => uint48At(key, restAt)
 
-const valueBytes = { group: numberBytes + streamIdBytes + 8, consumer: numberBytes + 8, pending: numberBytes + 16 }
+export const valueBytes: Readonly<Record<'group' | 'consumer' | 'pending', number>> = {
+  group: numberBytes + streamIdBytes + 8,
+  consumer: numberBytes + 8,
+  pending: numberBytes + 16
+}
 
 /** The five forms above, in their order. */
 export type RecordShape = 'group' | 'consumer' | 'pending' | 'name' | 'owned'
@@ -112,16 +116,43 @@ export interface Pending {
   readonly deliveries: bigint
 }
 
-export function pendingValue({ consumer, deliveredAt, deliveries }: Pending): Buffer {
+/** A pending entry without its consumer. */
+export type Delivered = Omit<Pending, 'consumer'>
+
+const deliveriesAt = numberBytes + 8
+
+export function writePending(
+  bytes: Buffer,
+  at: number,
+  consumer: number,
+  { deliveredAt, deliveries }: Delivered
+): void {
+  writeUint48(bytes, at, consumer)
+  bytes.writeDoubleBE(deliveredAt, at + numberBytes)
+  // The methods for 64 bits are many times slower.
+  const count = Number(deliveries)
+  if (count !== count >>> 0) bytes.writeBigUInt64BE(BigInt.asUintN(64, deliveries), at + deliveriesAt)
+  else {
+    writeUint32(bytes, at + deliveriesAt, 0)
+    writeUint32(bytes, at + deliveriesAt + 4, count)
+  }
+}
+
+export function pendingValue(pending: Pending): Buffer {
   const value = allocateKey(valueBytes.pending)
-  writeUint48(value, 0, consumer)
-  value.writeBigUInt64BE(BigInt.asUintN(64, deliveries), value.writeDoubleBE(deliveredAt, numberBytes))
+  writePending(value, 0, pending.consumer, pending)
   return value
 }
 
-export const pendingOf = (id: StreamId, value: Buffer): Pending => ({
-  id,
-  consumer: uint48At(value, 0),
-  deliveredAt: value.readDoubleBE(numberBytes),
-  deliveries: value.readBigUInt64BE(numberBytes + 8)
-})
+const smallCounts = Array.from({ length: 64 }, (_, count) => BigInt(count))
+
+export function pendingOf(id: StreamId, bytes: Buffer, at = 0): Pending {
+  const small =
+    uint32At(bytes, at + deliveriesAt) === 0 ? smallCounts[uint32At(bytes, at + deliveriesAt + 4)] : undefined
+  return {
+    id,
+    consumer: uint48At(bytes, at),
+    deliveredAt: bytes.readDoubleBE(at + numberBytes),
+    deliveries: small ?? bytes.readBigUInt64BE(at + deliveriesAt)
+  }
+}

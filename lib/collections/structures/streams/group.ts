@@ -1,17 +1,19 @@
 // StoredGroup: a consumer group of a stream, with its consumers and pending entries. The rules of collection.ts apply,
 // and the stream saves the changes. Only a new group or `addConsumer` counts as added data, so a full disk lets
 // consumers go on.
-import { noBytes } from '../../../base/empty.ts'
+import { noBytes, noop } from '../../../base/empty.ts'
 import type { Steps } from '../../../base/source.ts'
 import { damaged } from '../head.ts'
+import { uint48At } from '../items.ts'
 import type { Ranks } from '../sequence.ts'
-import { announce, fetched, type Reader, readerOf, repeat } from '../store.ts'
+import { announce, drain, each, fetched, type Reader, readerOf, repeat } from '../store.ts'
 import {
   type Consumer,
   consumerKey,
   consumerKinds,
   consumerOf,
   consumerValue,
+  type Delivered,
   type GroupPosition,
   type GroupRecord,
   groupOf,
@@ -23,11 +25,18 @@ import {
   recordKey,
   recordKinds,
   restOf,
-  shapeOf
+  shapeOf,
+  valueBytes,
+  writePending
 } from './group-records.ts'
+import { fewIdsMax, IdMap, sortedByIds } from './id-map.ts'
 import { compareIds, highestId, lowestId, type StreamId } from './ids.ts'
 import type { Records, StoredRecord } from './records.ts'
 import type { StoredStream } from './stream.ts'
+
+/** The deletion of a consumer holds so many of its ids in memory. */
+const idsAtOnce = 16_384
+const keptNamesMax = 1_024
 
 const groupKey = (name: Uint8Array): Buffer => recordKey(0, recordKinds.group, name)
 
@@ -56,16 +65,15 @@ export interface Listing<Element> {
 
 function listingOf<Element>(
   stream: StoredStream,
-  shape: RecordShape,
   { start, end }: Ranks,
-  elementOf: (record: StoredRecord) => Element
+  read: (rank: number, countMax: number) => Element[]
 ): Listing<Element> {
   const from = (skipped: number, countMax = end): Reader<Element> => {
     let rank = start + skipped
     const last = Math.min(end, rank + countMax)
     return readerOf(stream.store, () => {
       if (rank >= last) return undefined
-      const elements = readRecords(stream, shape, rank, last - rank).map(elementOf)
+      const elements = read(rank, last - rank)
       rank += elements.length
       return elements
     })
@@ -75,11 +83,8 @@ function listingOf<Element>(
 
 /** In the order of their names. */
 export const groupsOf = (stream: StoredStream): Listing<StoredGroup> =>
-  listingOf(
-    stream,
-    'group',
-    ranksOfKind(stream, 0, recordKinds.group),
-    (record) => new StoredGroup(stream, groupOf(record))
+  listingOf(stream, ranksOfKind(stream, 0, recordKinds.group), (rank, countMax) =>
+    readRecords(stream, 'group', rank, countMax).map((record) => new StoredGroup(stream, groupOf(record)))
   )
 
 export function findGroup(stream: StoredStream, name: Uint8Array): StoredGroup | undefined {
@@ -104,6 +109,14 @@ export interface PendingRange {
   readonly countMax?: number | undefined
 }
 
+type IdsByConsumer = Map<number, StreamId[]>
+
+function addId(all: IdsByConsumer, consumer: number, id: StreamId): void {
+  const ids = all.get(consumer)
+  if (ids === undefined) all.set(consumer, [id])
+  else ids.push(id)
+}
+
 export class StoredGroup implements GroupRecord {
   readonly stream: StoredStream
   readonly name: Buffer
@@ -111,6 +124,8 @@ export class StoredGroup implements GroupRecord {
   lastId: StreamId
   entriesRead: bigint | undefined
   readonly #records: Records
+  /** The names of consumers by their numbers. */
+  #names: Map<number, Buffer> | undefined
 
   constructor(stream: StoredStream, { name, number, lastId, entriesRead }: GroupRecord) {
     this.stream = stream
@@ -136,7 +151,9 @@ export class StoredGroup implements GroupRecord {
   /** In the order of their names. */
   consumers(): Listing<Consumer> {
     const ranks = ranksOfKind(this.stream, this.number, recordKinds.consumer)
-    return listingOf(this.stream, 'consumer', ranks, consumerOf)
+    return listingOf(this.stream, ranks, (rank, countMax) =>
+      readRecords(this.stream, 'consumer', rank, countMax).map(consumerOf)
+    )
   }
 
   consumer(name: Uint8Array): Consumer | undefined {
@@ -168,29 +185,36 @@ export class StoredGroup implements GroupRecord {
   /** Its pending entries are never delivered again. Returns their number. */
   *deleteConsumer(consumer: Consumer): Steps<number> {
     const { stream, number } = this
-    const { count } = yield* fetched(stream.store, () => this.pending({ consumer }))
-    announce(stream.store, 10 * count)
-    yield* repeat(stream.store, () => {
-      const { start, end } = this.#ranksOf({ consumer })
-      const [record] = start < end ? readRecords(stream, 'owned', start, 1) : []
-      if (record !== undefined && !this.acknowledge(restOf(record.key))) throw this.#mismatch()
-      return record !== undefined
-    })
+    const [{ count }, all] = yield* fetched(stream.store, () => [this.pending({ consumer }), this.pending()] as const)
+    announce(stream.store, count)
+    if (count === all.count)
+      yield* this.#removeRange(recordKey(number, recordKinds.pending), recordKey(number, recordKinds.pending + 1))
+    else
+      for (let done = 0; done < count; done += idsAtOnce) {
+        const ids: StreamId[] = []
+        const owned = yield* fetched(stream.store, () => this.idsOf(consumer))
+        yield* drain(owned.from(done, idsAtOnce), (id) => ids.push(id))
+        if ((yield* this.#map().remove(ids)) !== ids.length) throw this.#mismatch()
+      }
+    yield* this.#removeRange(consumerKey(number, consumer.number, 0), consumerKey(number, consumer.number + 1, 0))
     yield* fetched(stream.store, () =>
-      stream.changeRecords(() => {
-        this.#records.delete(recordKey(number, recordKinds.consumer, consumer.name))
-        this.#records.delete(consumerKey(number, consumer.number, consumerKinds.name, consumer.name))
-      })
+      stream.changeRecords(() => this.#records.delete(recordKey(number, recordKinds.consumer, consumer.name)))
     )
     return count
   }
 
   /** The name of the consumer that has a pending entry. */
   ownerOf({ consumer }: Pending): Buffer {
+    const known = this.#names?.get(consumer)
+    if (known !== undefined) return known
     const keyOf = (kind: number): Buffer => consumerKey(this.number, consumer, kind)
     const { start, end } = this.#records.ranksOf(keyOf(consumerKinds.name), keyOf(consumerKinds.pending))
     if (start === end) throw this.#mismatch()
-    return restOf((readRecords(this.stream, 'name', start, 1)[0] as StoredRecord).key)
+    const name = restOf((readRecords(this.stream, 'name', start, 1)[0] as StoredRecord).key)
+    this.stream.store.spend(10)
+    this.#names ??= new Map()
+    if (this.#names.size < keptNamesMax && name.length < 1_024) this.#names.set(consumer, name)
+    return name
   }
 
   pendingAt(id: StreamId): Pending | undefined {
@@ -198,15 +222,34 @@ export class StoredGroup implements GroupRecord {
     return value && pendingOf(id, value)
   }
 
+  /** Returns a `pendingAt` that is faster for rising ids. It is valid until the records change. */
+  finder(): (id: StreamId) => Pending | undefined {
+    const map = this.#map()
+    return (id) => {
+      const place = map.find(id)
+      return place && pendingOf(id, place.leaf, map.valueAt(place.leaf, place.at))
+    }
+  }
+
+  /** The ids of a consumer's pending entries, in their order. */
+  idsOf(consumer: Consumer): Listing<StreamId> {
+    const map = this.#map(consumer.number)
+    return listingOf(this.stream, this.#ranksOf({ consumer }), (rank, count) => map.read(rank, count, (id) => id))
+  }
+
   /** In the order of their ids. */
   pending(range: PendingRange = {}): Listing<Pending> {
     const { consumer, countMax = Number.POSITIVE_INFINITY } = range
     const { start, end } = this.#ranksOf(range)
     const ranks = { start, end: Math.min(end, start + countMax) }
-    return listingOf(this.stream, consumer === undefined ? 'pending' : 'owned', ranks, ({ key, value }) => {
-      const pending = consumer === undefined ? pendingOf(restOf(key), value) : this.pendingAt(restOf(key))
-      if (pending === undefined) throw this.#mismatch()
-      return pending
+    return listingOf(this.stream, ranks, (rank, count) => {
+      if (consumer === undefined) return this.#map().read(rank, count, pendingOf)
+      const find = this.finder()
+      return this.#map(consumer.number).read(rank, count, (id) => {
+        const pending = find(id)
+        if (pending === undefined) throw this.#mismatch()
+        return pending
+      })
     })
   }
 
@@ -243,6 +286,60 @@ export class StoredGroup implements GroupRecord {
     return true
   }
 
+  /** `setPending` for many entries that one consumer gets. REQUIRES: their ids rise. */
+  *setAllPending(consumer: number, all: readonly Delivered[]): Steps<void> {
+    const { store } = this.stream
+    if (all.length <= fewIdsMax)
+      return yield* each(store, all, ({ id, deliveredAt, deliveries }) =>
+        this.setPending({ id, consumer, deliveredAt, deliveries })
+      )
+    const ids: StreamId[] = []
+    yield* each(store, all, ({ id }) => ids.push(id))
+    const former: IdsByConsumer = new Map()
+    yield* this.#map().set(
+      ids,
+      (i, bytes, at) => writePending(bytes, at, consumer, all[i] as Delivered),
+      (i, bytes, at) => addId(former, uint48At(bytes, at), ids[i] as StreamId)
+    )
+    if (former.get(consumer)?.length === ids.length) return
+    former.delete(consumer)
+    yield* this.#disown(former)
+    yield* this.#map(consumer).set(ids, noop)
+  }
+
+  /** `acknowledge` for many ids in any order. Returns how many entries were pending. */
+  *acknowledgeAll(ids: StreamId[]): Steps<number> {
+    const { stream } = this
+    if (ids.length <= fewIdsMax)
+      return yield* stream.changeInSlices(ids.length, (i) => this.acknowledge(ids[i] as StreamId))
+    const map = this.#map()
+    const owners: IdsByConsumer = new Map()
+    const count = yield* map.remove(yield* sortedByIds(stream.store, ids, (id) => id), (id, { leaf, at }) =>
+      addId(owners, uint48At(leaf, map.valueAt(leaf, at)), id)
+    )
+    yield* this.#disown(owners)
+    return count
+  }
+
+  *#disown(owners: IdsByConsumer): Steps<void> {
+    for (const [consumer, ids] of owners) {
+      yield* this.#map(consumer).remove(ids)
+      if (this.stream.store.isSliceOver) yield
+    }
+  }
+
+  /** The pending entries of the group, or the ids of those of a consumer. */
+  #map(consumer?: number): IdMap {
+    const { stream, number } = this
+    const isWhole = consumer === undefined
+    return new IdMap(stream, {
+      tree: this.#records.tree,
+      prefix: isWhole ? recordKey(number, recordKinds.pending) : consumerKey(number, consumer, consumerKinds.pending),
+      valueBytes: isWhole ? valueBytes.pending : 0,
+      step: (change) => stream.changeRecords(change)
+    })
+  }
+
   #ranksOf({ first = lowestId, last = highestId, consumer }: PendingRange): Ranks {
     const keyOf = (id: StreamId): Buffer =>
       consumer === undefined
@@ -258,7 +355,7 @@ export class StoredGroup implements GroupRecord {
     let left = end - start
     announce(stream.store, left)
     yield* repeat(stream.store, () => {
-      if (left > 0) left -= stream.changeRecords(() => tree.remove(tree.seek(start), left))
+      if (left > 0) left -= stream.changeRecords(() => tree.removeRange(start, left))
       return left > 0
     })
   }

@@ -5,6 +5,8 @@ import { allocateKey } from '../memory.ts'
 export type StreamId = Buffer
 
 export const streamIdBytes = 16
+/** Redis refuses a longer text as an id. */
+export const idTextMax = 127
 const sequenceAt = 8
 const halfMax = 2n ** 64n - 1n
 
@@ -36,6 +38,34 @@ export function streamIdOf(milliseconds: Half, sequence: Half): StreamId {
 
 export const textOfId = (id: StreamId): string => `${halfAt(id, 0)}-${halfAt(id, sequenceAt)}`
 
+function digitsIn(number: number): number {
+  let digits = 1
+  for (let limit = 10; number >= limit; limit *= 10) digits++
+  return digits
+}
+
+function writeDigits(bytes: Buffer, start: number, end: number, number: number): void {
+  // V8 divides integers of 31 bits several times faster.
+  const high = Math.floor(number / 1e9)
+  for (let at = end - 1, rest = (number - high * 1e9) | 0; at >= start; at--) {
+    bytes[at] = 0x30 + (rest % 10)
+    rest = at === end - 9 ? high | 0 : (rest / 10) | 0
+  }
+}
+
+/** The bytes of `textOfId`. */
+export function idBytesOf(id: StreamId): Buffer {
+  const milliseconds = halfAt(id, 0)
+  const sequence = halfAt(id, sequenceAt)
+  if (typeof milliseconds === 'bigint' || typeof sequence === 'bigint') return Buffer.from(textOfId(id))
+  const dashAt = digitsIn(milliseconds)
+  const bytes = allocateKey(dashAt + 1 + digitsIn(sequence))
+  writeDigits(bytes, 0, dashAt, milliseconds)
+  bytes[dashAt] = 0x2d
+  writeDigits(bytes, dashAt + 1, bytes.length, sequence)
+  return bytes
+}
+
 function parseHalf(digits: string): Half | undefined {
   if (digits.length <= 15) return Number(digits)
   return BigInt(digits) <= halfMax ? BigInt(digits) : undefined
@@ -49,6 +79,25 @@ export function parseId(text: string, isEnd = false): StreamId | undefined {
   const milliseconds = first === undefined ? undefined : parseHalf(first)
   const sequence = second === undefined ? (isEnd ? halfMax : 0) : parseHalf(second)
   return milliseconds === undefined || sequence === undefined ? undefined : streamIdOf(milliseconds, sequence)
+}
+
+/** `parseId` for bytes. It makes no string for the usual form, two numbers of up to 15 digits. */
+export function parseIdBytes(bytes: Buffer): StreamId | undefined {
+  let milliseconds = -1
+  let number = 0
+  let digits = 0
+  for (let i = 0; i < bytes.length && digits <= 15; i++) {
+    const digit = (bytes[i] as number) - 0x30
+    if (digit >= 0 && digit <= 9) {
+      number = 10 * number + digit
+      digits++
+    } else if (bytes[i] === 0x2d && digits > 0 && milliseconds < 0) {
+      milliseconds = number
+      number = digits = 0
+    } else digits = 16
+  }
+  if (digits === 0 || digits > 15) return bytes.length > idTextMax ? undefined : parseId(bytes.toString('latin1'))
+  return milliseconds < 0 ? streamIdOf(number, 0) : streamIdOf(milliseconds, number)
 }
 
 /** Compares the id at `at` in `bytes` with another one, or only their first `length` bytes. */

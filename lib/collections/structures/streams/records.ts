@@ -20,11 +20,14 @@ export function recordOf(item: Buffer): StoredRecord {
   return { key: viewOf(item, keyAt), value: viewOf(item, Math.min(1, keyAt), keyAt) }
 }
 
-class KeyPosition implements Probe {
+export class KeyPosition implements Probe {
   readonly #key: Buffer
   readonly #isAfterEqual: boolean
+  readonly #from: number
 
-  constructor(key: Buffer, isAfterEqual: boolean) {
+  /** The key begins at `from`. */
+  constructor(key: Buffer, isAfterEqual: boolean, from = 0) {
+    this.#from = from
     this.#key = key
     this.#isAfterEqual = isAfterEqual
   }
@@ -35,9 +38,9 @@ class KeyPosition implements Probe {
 
   isAfter(bytes: Buffer, start: number, end: number, isWhole: boolean): boolean | undefined {
     const key = this.#key
-    const keyAt = start + 1 + (bytes[start] as number)
+    const keyAt = start + 1 + (bytes[start] as number) - this.#from
     const length = Math.min(end - keyAt, key.length)
-    for (let i = 0; i < length; i++)
+    for (let i = this.#from; i < length; i++)
       if (bytes[keyAt + i] !== key[i]) return (bytes[keyAt + i] as number) < (key[i] as number)
     if (!isWhole) return key.length > length ? undefined : false
     return end - keyAt === key.length ? this.#isAfterEqual : end - keyAt < key.length

@@ -16,6 +16,7 @@ import { keyBytesOf } from '../nodes.ts'
 import { type Ranks, Sequence } from '../sequence.ts'
 import { type CollectionStore, readerOf } from '../store.ts'
 import { entryOfItem, IdPosition, itemOfEntry, type StreamEntry } from './entries.ts'
+import { fewIdsMax, IdMap, sortedByIds } from './id-map.ts'
 import { compareIds, isLowest, lowestId, type StreamId, streamIdBytes } from './ids.ts'
 import { Records } from './records.ts'
 
@@ -121,6 +122,18 @@ export class StoredStream extends Sequence<StreamEntry> implements StreamHistory
     return place && this.elementOf(this.tree.itemAt(place))
   }
 
+  /** Has a `has` and a `get` that are faster for rising ids. It is valid until the entries change. */
+  finder(): Pick<StoredStream, 'has' | 'get'> {
+    const map = this.#map()
+    return {
+      has: (id) => map.find(id) !== undefined,
+      get: (id) => {
+        const place = map.find(id)
+        return place && this.elementOf(this.tree.itemAt(place))
+      }
+    }
+  }
+
   /** Lets the stream exist without entries. It has to precede any change that adds data. */
   create(): void {
     this.grow()
@@ -154,6 +167,17 @@ export class StoredStream extends Sequence<StreamEntry> implements StreamHistory
     this.step(() => this.tree.remove(place, 1))
     if (compareIds(id, this.maxDeletedId) > 0) this.maxDeletedId = id
     return true
+  }
+
+  /** `remove` for many ids in any order. Returns how many entries existed. */
+  *removeAll(ids: StreamId[]): Steps<number> {
+    if (ids.length <= fewIdsMax) return yield* this.changeInSlices(ids.length, (i) => this.remove(ids[i] as StreamId))
+    let last = lowestId
+    const count = yield* this.#map().remove(yield* sortedByIds(this.store, ids, (id) => id), (id) => {
+      last = id
+    })
+    if (compareIds(last, this.maxDeletedId) > 0) this.maxDeletedId = last
+    return count
   }
 
   /** REQUIRES: no entry is above the last id, and at least as many were added as there are. */
@@ -225,6 +249,10 @@ export class StoredStream extends Sequence<StreamEntry> implements StreamHistory
     const end = copy(records.content, 0, records.content.length, bytes, rootsAt)
     copy(entries.content, 0, entries.content.length, bytes, end)
     return bytes
+  }
+
+  #map(): IdMap {
+    return new IdMap(this, { tree: this.tree, prefix: noBytes, valueBytes: 0, step: (change) => this.step(change) })
   }
 
   #placeOf(id: StreamId): BTreePosition | undefined {

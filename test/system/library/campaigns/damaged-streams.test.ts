@@ -4,7 +4,7 @@ import type { Entry } from '../../../../lib/base/source.ts'
 import { copyTo, deleteSubEntriesAt } from '../../../../lib/collections/structures/any.ts'
 import { itemsOf, portionedCountOf, portionOf } from '../../../../lib/collections/structures/elements.ts'
 import { rebuild } from '../../../../lib/collections/structures/rebuild.ts'
-import { claimIdle, deliverAgain, deliverNew, lagOf } from '../../../../lib/collections/structures/streams/delivery.ts'
+import { claimIdle, deliverAgain, deliverNew } from '../../../../lib/collections/structures/streams/delivery.ts'
 import { addGroup, findGroup, groupsOf } from '../../../../lib/collections/structures/streams/group.ts'
 import { type RecordShape, shapeOf } from '../../../../lib/collections/structures/streams/group-records.ts'
 import {
@@ -14,6 +14,7 @@ import {
   streamIdOf,
   textOfId
 } from '../../../../lib/collections/structures/streams/ids.ts'
+import { lagOf } from '../../../../lib/collections/structures/streams/lag.ts'
 import type { StoredRecord } from '../../../../lib/collections/structures/streams/records.ts'
 import { StoredStream } from '../../../../lib/collections/structures/streams/stream.ts'
 import { removeOldest } from '../../../../lib/collections/structures/streams/trim.ts'
@@ -41,6 +42,7 @@ function step(stream: StoredStream, store: WatchedStore, removedShare: number): 
   const group = findGroup(stream, name) ?? addGroup(stream, name, { lastId: lowestId, entriesRead: 0n })
   const { consumer } = group.meet(Buffer.from(`consumer ${store.below(3)}`), 1 + store.below(100))
   const id = streamIdOf(0, store.below(Number(stream.entriesAdded)))
+  const ids = Array.from({ length: 40 }, (_, i) => streamIdOf(0, id.readUInt32BE(12) + i))
   const value = Buffer.alloc(store.below(10) === 0 ? 300 : 100, '.')
   const claim = { consumer: () => consumer, nowMs: 200, minIdleMs: 0, isIdOnly: false }
   const adding = [
@@ -54,6 +56,7 @@ function step(stream: StoredStream, store: WatchedStore, removedShare: number): 
     () => finish(claimIdle(group, id, store.below(9) === 0 ? 2 ** 50 : 5, claim, nothing)),
     () => finish(deliverAgain(group, { consumer, countMax: 5 }, id, nothing)),
     () => lagOf(group),
+    () => removedShare > 0.4 && finish(store.below(2) === 0 ? group.acknowledgeAll(ids) : stream.removeAll(ids)),
     () => removedShare > 0.4 && finish<unknown>(store.below(3) === 0 ? group.delete() : group.deleteConsumer(consumer))
   ]
   const steps = store.random() < removedShare ? others : adding

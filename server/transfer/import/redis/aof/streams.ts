@@ -20,6 +20,7 @@ import { save, saveInSlices, streams } from '../../../../commands/base/collectio
 import type { Command } from '../../../../commands/base/command.ts'
 import { syntaxError } from '../../../../commands/base/expiry.ts'
 import type { Keyspace, Steps } from '../../../../commands/base/keyspace.ts'
+import { wholeNumberOf } from '../../../../commands/base/number.ts'
 import { idOf } from '../../../../commands/streams/ids.ts'
 import { pendingCommands } from '../../../../commands/streams/pending.ts'
 import { groupOf, meet } from '../../../../commands/streams/streams.ts'
@@ -140,23 +141,23 @@ const claimCreating: Command = {
   }
 }
 
-const limitRead: Command = {
-  name: 'AOF.XLIMITREAD',
-  arity: 3,
+const setRead: Command = {
+  name: 'AOF.XSETREAD',
+  arity: 4,
   flags: ['write', 'allow_oom'],
   keyFlags: ['RW update'],
   keys: oneKey,
   group: 'stream',
-  summary: 'Lowers the number of entries that a group has read to the number of those that were added.',
-  usage: 'key group',
+  summary: 'Sets the number of entries that a group has read, also above the number of those that were added.',
+  usage: 'key group entries-read',
   run: (db, args) => {
     const stream = streams.get(db, argument(args, 0))
     const group = findGroup(stream, argument(args, 1))
-    if (group !== undefined && (group.entriesRead ?? 0n) > stream.entriesAdded)
-      group.moveTo({ lastId: group.lastId, entriesRead: stream.entriesAdded })
+    const entriesRead = wholeNumberOf(argument(args, 2)) ?? 0n
+    if (entriesRead > stream.entriesAdded) group?.moveTo({ lastId: group.lastId, entriesRead })
     save(db, stream)
     return ok
   }
 }
 
-export const streamCommands: readonly Command[] = [xdelex, xackdel, trim, claimCreating, limitRead]
+export const streamCommands: readonly Command[] = [xdelex, xackdel, trim, claimCreating, setRead]

@@ -124,11 +124,12 @@ const optionWidths: ReadonlyMap<string, number> = new Map(
 const xclaim: Translation = (args, version = rdbVersions.redis72) =>
   version >= rdbVersions.redis72 ? [{ name: 'AOF.XCLAIM', args }] : undefined
 
-/** Redis 8 lowers ENTRIESREAD to the number of all entries that were added. */
-const xgroup: Translation = (args, version = 0) =>
-  version >= rdbVersions.redis8 && version < rdbVersions.valkey && args.length > 5
-    ? [{ name: 'XGROUP', args }, request('AOF.XLIMITREAD', args.slice(1, 3))]
-    : undefined
+/** Only Redis 8 lowers ENTRIESREAD to the number of all entries that were added, as varve does. */
+const xgroup: Translation = (args, version = 0) => {
+  const at = args.findLastIndex((_, i) => i > 3 && wordAt(args, i - 1) === 'ENTRIESREAD')
+  if (at < 5 || (version >= rdbVersions.redis8 && version < rdbVersions.valkey)) return undefined
+  return [{ name: 'XGROUP', args }, request('AOF.XSETREAD', [...args.slice(1, 3), ...args.slice(at, at + 1)])]
+}
 
 /** The operators of Redis 8.2, from AND, OR and XOR. All of them pad their sources to the longest. */
 const bitop: Translation = (args) => {
