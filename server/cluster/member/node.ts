@@ -21,8 +21,9 @@ import type { Plan } from './bootstrap/bootstrap.ts'
 import { freeBytesAt } from './free-bytes.ts'
 import { entryPayloads } from './log/payloads.ts'
 import { ClusterMember } from './member.ts'
-import { readAcknowledgements } from './membership/acknowledgement-file.ts'
+import { readAcknowledgements, readTermHistory } from './membership/acknowledgement-file.ts'
 import { type Arrival, arrivalAt } from './membership/arrival.ts'
+import { Claims } from './membership/claims.ts'
 import { Contacts } from './membership/contacts.ts'
 import { decodeDiscoveryRequest, encodeDiscovery, isDiscoveryRequest } from './membership/discovery.ts'
 import { asExclusion, Excluded } from './membership/exclusion.ts'
@@ -123,6 +124,7 @@ class NodeParts {
   #transport: Transport | undefined
   #reachability: Reachability | undefined
   #contacts: Contacts | undefined
+  #claims: Claims | undefined
   #store: ClusterMember | undefined
   #view: MemberView | undefined
   #member: Member | undefined
@@ -160,6 +162,8 @@ class NodeParts {
       },
       onLost: (peer) => this.#store?.lost(peer),
       onUnreachable: (peer) => this.#store?.unreachable(peer),
+      claimFor: (recipient) => this.#claims?.claimFor(recipient),
+      objectionTo: (peer, claim) => this.#claims?.objectionTo(peer, claim),
       onAddresses: (peer) => this.#contacts?.found(peer),
       onStatement: (statement, peer) => this.#answer(statement, peer)
     })
@@ -244,6 +248,7 @@ class NodeParts {
     view.snapshotCounts = services.snapshotCounts
     view.membership = store.participation?.changes
     store.cluster = view
+    this.#claims = this.#claimsOf(store, contacts, transport, clusterId)
     contacts.start()
     this.#timer = setInterval(() => setImmediate(() => store.tick()), tickMs)
     if (plan?.firstCampaigner === this.#id) store.campaignFirst()
@@ -296,12 +301,32 @@ class NodeParts {
       metadata: this.#metadata,
       applied: memberListOf(applied.membership),
       saved: isFounder ? undefined : await readAcknowledgements(this.#options.directory, clusterId),
+      savedHistory: await readTermHistory(this.#options.directory, clusterId),
+      incarnation: randomInt(memberIdMax),
+      objectionTo: (peer, claim) => this.#claims?.objectionTo(peer, claim),
+      hasHadLeader: () => this.#store?.leadership.lastLeader !== none,
       hasLeader: () => this.#store?.leadership.leader !== none,
       onChange: () => this.#view?.changed(),
-      onExcluded: (error) => this.#store?.fail(error)
+      onExcluded: (error) => {
+        if (this.#store?.isHalted === false) this.#store.fail(error)
+      }
     })
     await contacts.register()
     return contacts
+  }
+
+  #claimsOf(store: ClusterMember, contacts: Contacts, transport: Transport, clusterId: string): Claims | undefined {
+    if (store.participation === undefined) return undefined
+    return new Claims({
+      identity: this.#identity(clusterId),
+      incarnation: contacts.incarnation,
+      acknowledgements: store.participation.acknowledgements,
+      status: () => store.raftStatus,
+      members: () => contacts.members(),
+      welcomeOf: (id) => transport.welcomeOf(id),
+      hasLeader: () => store.leadership.leader !== none,
+      isArriving: () => contacts.isArriving
+    })
   }
 
   #failed(error: Error): void {

@@ -52,8 +52,12 @@ export function dial(wiring: Wiring, options: DialOptions): () => void {
       isInTlsHandshake = false
       const fault = security.handshakeFault(socket, 'listening')
       const { id: recipient = 0, route } = target
+      const claim = isForMembers(channel) ? wiring.claimFor(recipient) : undefined
       if (fault !== undefined) connection?.bye('own', fault)
-      else connection?.begin(helloFrame({ ...wiring.versions, identity: wiring.identity(), channel, recipient, route }))
+      else
+        connection?.begin(
+          helloFrame({ ...wiring.versions, identity: wiring.identity(), channel, recipient, route, claim })
+        )
     })
     socket.once('connect', () => {
       isInTlsHandshake = socket instanceof TLSSocket
@@ -102,13 +106,13 @@ function takeAnswer(
   if (kind !== frameKinds.welcome) throw badBytes(`a frame of kind ${kind} arrived before the welcome`)
   const welcome = readWelcome(reader)
   checkWelcome(welcome, wiring.identity(), channel, target)
-  // An older member that was offline during a forced upgrade must not receive records that it cannot read.
-  const outdated = isForMembers(channel) ? wiring.versionFault(welcome) : undefined
-  if (outdated !== undefined) throw new TransportFault('REFUSED', outdated)
   const { name } = welcome.identity
   const names =
     channel === 'shard' ? [name, address.host] : certificateNames(wiring.directory(), name, [addressText(address)])
   const fault = wiring.security.certificateFault(socket, names)
   if (fault !== undefined) throw tlsFault(`node "${name}" could not be authenticated: ${fault}`)
+  // Neither a copy nor an older member that was offline during a forced upgrade may receive records.
+  const objection = isForMembers(channel) ? wiring.objectionTo(welcome) : undefined
+  if (objection !== undefined) throw new TransportFault('REFUSED', objection)
   return welcome
 }

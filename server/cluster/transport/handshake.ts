@@ -3,14 +3,14 @@
 //
 //   both sides begin with the eight bytes "varvpeer"
 //   hello    := protocolMin varint · protocolMax varint · features varint · clusterId text · member ·
-//               channel uint8 · recipient varint · [route]
+//               channel uint8 · recipient varint · [route | claim text]
 //   route    := mapId text · fromId text · generation varint · toId text, only in the channel `shard`
-//   welcome  := protocol varint · features varint · clusterId text · member
+//   welcome  := protocol varint · features varint · clusterId text · member · [claim text]
 //   refusal  := code text · sentence text
 //
 // `clusterId` is empty before a cluster exists. `recipient` is the id of the node that is dialled, 0 for any node. A
 // node is refused if the membership knows its name with another id: it has lost its disk, and with it its votes and
-// acknowledgements, so it must join as a new member.
+// acknowledgements, so it must join as a new member. member/membership/claims.ts defines the claim.
 import type { NodeId } from '../raft/types.ts'
 import type { ByteReader } from './bytes.ts'
 import { type Channel, channels, isForMembers } from './channels.ts'
@@ -49,6 +49,7 @@ export interface Hello extends Versions {
   readonly identity: Identity
   readonly channel: Channel
   readonly recipient: NodeId
+  readonly claim?: string | undefined
   readonly route?: ShardRoute | undefined
 }
 
@@ -59,6 +60,7 @@ export interface Agreement {
 
 export interface Welcome extends Agreement {
   readonly identity: Identity
+  readonly claim?: string | undefined
 }
 
 const refusalCodes = [
@@ -87,6 +89,7 @@ export interface HandshakeRefusal {
 }
 
 const sentenceBytesMax = 2048
+const claimBytesMax = 4096
 
 /** Decides whether a hello is accepted. */
 export function checkHello(
@@ -160,7 +163,16 @@ export interface DialTarget {
   readonly route?: ShardRoute | undefined
 }
 
-export function helloFrame({ protocolMin, protocolMax, features, identity, channel, recipient, route }: Hello): Frame {
+export function helloFrame({
+  protocolMin,
+  protocolMax,
+  features,
+  identity,
+  channel,
+  recipient,
+  route,
+  claim
+}: Hello): Frame {
   return encodeFrame(frameKinds.hello, (writer) => {
     writer.varint(protocolMin)
     writer.varint(protocolMax)
@@ -169,6 +181,7 @@ export function helloFrame({ protocolMin, protocolMax, features, identity, chann
     writeMember(identity, writer)
     writer.uint8(channels.indexOf(channel))
     writer.varint(recipient)
+    if (claim !== undefined) writer.text(claim)
     if (route === undefined) return
     writer.text(route.mapId)
     writer.text(route.fromId)
@@ -184,22 +197,28 @@ export function readHello(reader: ByteReader): Hello {
   const channel = channels[reader.uint8()]
   if (channel === undefined) throw badBytes('the hello names an unknown lane')
   const hello = { ...versions, identity, channel, recipient: reader.varint() }
-  if (channel !== 'shard') return hello
+  if (channel !== 'shard') return { ...hello, claim: readClaim(reader) }
   const id = (): string => reader.text(clusterIdBytesMax)
   return { ...hello, route: { mapId: id(), fromId: id(), generation: reader.varint(), toId: id() } }
 }
 
-export function welcomeFrame({ protocol, features, identity }: Welcome): Frame {
+export function welcomeFrame({ protocol, features, identity, claim }: Welcome): Frame {
   return encodeFrame(frameKinds.welcome, (writer) => {
     writer.varint(protocol)
     writer.varint(features)
     writer.text(identity.clusterId)
     writeMember(identity, writer)
+    if (claim !== undefined) writer.text(claim)
   })
 }
 
 export function readWelcome(reader: ByteReader): Welcome {
-  return { protocol: reader.varint(), features: reader.varint(), identity: readIdentity(reader) }
+  return {
+    protocol: reader.varint(),
+    features: reader.varint(),
+    identity: readIdentity(reader),
+    claim: readClaim(reader)
+  }
 }
 
 export function refusalFrame({ code, sentence }: HandshakeRefusal): Frame {
@@ -214,6 +233,15 @@ export function readRefusal(reader: ByteReader): HandshakeRefusal {
   const known = refusalCodes.find((one) => one === code)
   // An unknown code of a later version still is a refusal.
   return { code: known ?? 'protocol', sentence: reader.text(sentenceBytesMax) }
+}
+
+/** Undefined if no text follows, as before version 0.4.0. */
+function readClaim(reader: ByteReader): string | undefined {
+  try {
+    return reader.text(claimBytesMax)
+  } catch {
+    return undefined
+  }
 }
 
 function readIdentity(reader: ByteReader): Identity {

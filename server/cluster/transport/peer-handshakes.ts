@@ -6,8 +6,8 @@ import { type HandshakeRefusal, type Hello, versionIn, type Welcome } from './ha
 
 export class PeerHandshakes {
   readonly #versions = new Map<NodeId, number>()
-  /** The addresses that each member stated when this node last dialled it. */
-  readonly #addresses = new Map<NodeId, string>()
+  /** What each member stated when this node last dialled it. */
+  readonly #welcomes = new Map<NodeId, Welcome>()
   #clusterVersion = 1
 
   /** Forgets all members that are not in `ids`. */
@@ -16,7 +16,7 @@ export class PeerHandshakes {
     for (const id of this.#versions.keys()) {
       if (ids.has(id)) continue
       this.#versions.delete(id)
-      this.#addresses.delete(id)
+      this.#welcomes.delete(id)
     }
   }
 
@@ -25,9 +25,13 @@ export class PeerHandshakes {
   }
 
   welcomed(welcome: Welcome): void {
-    const { id, addresses } = welcome.identity
+    const { id } = welcome.identity
     this.#versions.set(id, versionIn(welcome))
-    this.#addresses.set(id, String(addresses.peer))
+    this.#welcomes.set(id, welcome)
+  }
+
+  welcomeOf(id: NodeId): Welcome | undefined {
+    return this.#welcomes.get(id)
   }
 
   accepted({ peer, version }: Accepted): void {
@@ -45,9 +49,9 @@ export class PeerHandshakes {
     const { id, name, addresses } = hello.identity
     const outdated = this.versionFault(hello)
     if (outdated !== undefined) return { code: 'protocol', sentence: outdated }
-    const reached = this.#addresses.get(id)
+    const reached = String(this.#welcomes.get(id)?.identity.addresses.peer)
     if (!isReached || reached === String(addresses.peer)) return undefined
-    const sentence = `Member "${name}" is running at ${reached}. A copy of its directory cannot take part as well.`
+    const sentence = `Member "${name}" is running at ${reached}. A copy of its directory cannot take part as well. Stop one of them.`
     return { code: 'identity', sentence }
   }
 }

@@ -21,11 +21,11 @@ import { invariant } from '../raft/invariant.ts'
 import type { InstallSnapshot, NodeId, PeerMessage as RaftMessage } from '../raft/types.ts'
 import { type Accepted, Acceptor } from './acceptor.ts'
 import type { Address } from './address.ts'
-import { channelOf, peerMessageChannel, type SteadyChannel, steadyChannels } from './channels.ts'
+import { channelOf, isForMembers, peerMessageChannel, type SteadyChannel, steadyChannels } from './channels.ts'
 import type { EndCause } from './connection.ts'
 import { type Answer, answer, exchange, type OnStatement } from './exchange.ts'
 import { TransportFault } from './fault.ts'
-import { type HandshakeRefusal, type Hello, ownVersions, type Versions } from './handshake.ts'
+import { type HandshakeRefusal, type Hello, ownVersions, type Versions, type Welcome } from './handshake.ts'
 import type { Directory, ExpectedPeer, Identity, MemberInfo } from './identity.ts'
 import { Inbound } from './inbound.ts'
 import { defaultTransportLimits, type TransportLimits } from './limits.ts'
@@ -53,6 +53,10 @@ export interface TransportEvents {
   readonly onLost?: ((peer: NodeId) => void) | undefined
   /** A member has connected, and has stated its addresses. */
   readonly onAddresses?: ((peer: MemberInfo) => void) | undefined
+  /** The claim of this node in a handshake. */
+  readonly claimFor?: ((recipient: NodeId) => string | undefined) | undefined
+  /** Why an authenticated node with this claim must not use the channels of members, if so. */
+  readonly objectionTo?: ((peer: Identity, claim: string | undefined) => string | undefined) | undefined
   /** Without it snapshots are refused. */
   readonly onSnapshot?: OnSnapshot | undefined
   /** Answers the statements of nodes that want to form a cluster. Without it they are refused. */
@@ -129,7 +133,9 @@ export class Transport {
       onNotice: options.onNotice ?? (() => {}),
       identity: () => this.#identity,
       directory: () => this.#directory,
-      versionFault: (handshake) => this.#handshakes.versionFault(handshake)
+      claimFor: (recipient) => options.claimFor?.(recipient),
+      objectionTo: (handshake) =>
+        this.#handshakes.versionFault(handshake) ?? options.objectionTo?.(handshake.identity, handshake.claim)
     }
     this.#inbound = new Inbound(this.#wiring, options.onMessage, (peer, message) =>
       options.onPeerMessage?.(peer, message)
@@ -247,6 +253,11 @@ export class Transport {
     return this.#handshakes.versionOf(id)
   }
 
+  /** The handshake of this node's connection to a member; undefined while there is none. */
+  welcomeOf(id: NodeId): Welcome | undefined {
+    return this.#links.get(id)?.control.isReady === true ? this.#handshakes.welcomeOf(id) : undefined
+  }
+
   /** Whether messages can travel to a member and back. */
   isConnected(id: NodeId): boolean {
     const links = this.#links.get(id)
@@ -299,8 +310,14 @@ export class Transport {
     const { onSnapshot, onStatement } = this.#events
     const handler = channel === 'snapshot' ? onSnapshot : channel === 'bootstrap' ? onStatement : true
     const isReached = this.#links.get(identity.id)?.control.isReady === true
-    if (handler !== undefined) return this.#handshakes.refusalOf(hello, isReached)
+    if (handler !== undefined) return this.#handshakes.refusalOf(hello, isReached) ?? this.#refusalOfClaim(hello)
     return { code: 'lane', sentence: `Node "${this.#identity.name}" accepts no connections on the ${channel} lane.` }
+  }
+
+  #refusalOfClaim({ channel, recipient, identity, claim }: Hello): HandshakeRefusal | undefined {
+    if (!isForMembers(channel) || recipient !== this.#identity.id) return undefined
+    const sentence = this.#events.objectionTo?.(identity, claim)
+    return sentence === undefined ? undefined : { code: 'identity', sentence }
   }
 
   #accepted(accepted: Accepted): void {

@@ -1,6 +1,7 @@
 // Wiring: the settings, codecs and events that all parts of one transport share.
 import type { LookupFunction } from 'node:net'
 import type { Clock } from '../../../lib/internal/base.ts'
+import type { NodeId } from '../raft/types.ts'
 import { hostsOf } from './address.ts'
 import type { TransportFault } from './fault.ts'
 import type { Versions, Welcome } from './handshake.ts'
@@ -37,8 +38,9 @@ export interface Wiring {
   /** The identity and the directory change during the transport's life, so they are read at each use. */
   identity(): Identity
   directory(): Directory
-  /** Why a node with the features of this hello or welcome must not take part in the cluster, if so. */
-  versionFault(handshake: Pick<Welcome, 'features' | 'identity'>): string | undefined
+  /** Why a node with this hello or welcome must not take part in the cluster, if so. */
+  objectionTo(handshake: Pick<Welcome, 'features' | 'identity' | 'claim'>): string | undefined
+  claimFor(recipient: NodeId): string | undefined
 }
 
 /**

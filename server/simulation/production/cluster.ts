@@ -6,7 +6,7 @@ import type { Report } from '../../cluster/member/membership/peers.ts'
 import { emptyMembership } from '../../cluster/raft/membership.ts'
 import type { InstallSnapshot, LogIndex, NodeId, PeerMessage, Status, Term } from '../../cluster/raft/types.ts'
 import { Network } from '../network.ts'
-import type { Random } from '../random.ts'
+import { Random } from '../random.ts'
 import type { Scheduler } from '../scheduler.ts'
 import type { Trace } from '../trace.ts'
 import { Violation } from '../violation.ts'
@@ -56,11 +56,14 @@ export class ProductionCluster {
     interruptedBuilds: 0,
     joins: 0,
     oldCopies: 0,
+    clones: 0,
     recoveries: 0
   }
   /** The furthest that faults have set the clocks of a majority ahead. */
   majorityJumpMs = 0
   readonly #random: Random
+  readonly #options: ClusterOptions
+  readonly #copies: ProductionCluster[] = []
   readonly #hosts: Host[] = []
   readonly #leaders = new Map<Term, NodeId>()
   /** By index: the state after each applied entry, which must be equal on all nodes. */
@@ -69,7 +72,9 @@ export class ProductionCluster {
   readonly #deferredWork: (() => Promise<void>)[] = []
   #violation: Violation | undefined
 
-  constructor({ scheduler, time, trace, random, settings, firstId = 1, startShard }: ClusterOptions) {
+  constructor(options: ClusterOptions) {
+    const { scheduler, time, trace, random, settings, firstId = 1, startShard } = options
+    this.#options = options
     this.scheduler = scheduler
     this.trace = trace
     this.#random = random
@@ -99,6 +104,15 @@ export class ProductionCluster {
     return this.nodes.map(({ id }) => id)
   }
 
+  /** A cluster with the same members and no nodes yet, on a network of its own. It ends with this one. */
+  emptyCopy(): ProductionCluster {
+    const random = new Random(this.#random.next())
+    const copy = new ProductionCluster({ ...this.#options, random, settings: { ...this.#options.settings, voters: 0 } })
+    copy.memberList = this.memberList
+    this.#copies.push(copy)
+    return copy
+  }
+
   /** Ends a node for good. */
   retire(node: ProductionNode): void {
     this.kill(node)
@@ -111,7 +125,7 @@ export class ProductionCluster {
     this.memberList = memberList
     this.#leaders.clear()
     for (const node of this.nodes) {
-      node.peers.saved = []
+      node.peers.save([], [])
       if (!memberList.founding.voters.includes(node.id)) this.retire(node)
     }
   }
@@ -144,6 +158,7 @@ export class ProductionCluster {
 
   /** Completes the work that must finish before the next event. Throws the first violation that was found. */
   async finishEvent(): Promise<void> {
+    for (const copy of this.#copies) await copy.finishEvent()
     for (let work = this.#deferredWork.shift(); work !== undefined; work = this.#deferredWork.shift()) await work()
     if (this.#violation !== undefined) throw this.#violation
   }
@@ -174,6 +189,7 @@ export class ProductionCluster {
 
   /** Stops all nodes and releases their resources. */
   async end(): Promise<void> {
+    for (const copy of this.#copies) await copy.end()
     for (const node of this.nodes) node.crash('kill')
     for (const work of this.#deferredWork.splice(0)) await work()
     for (const host of this.#hosts) host.release()

@@ -109,6 +109,7 @@ export class ProductionFaults {
     shrink: (_fault, target) => this.operator.shrink(target),
     wipe: (_fault, target) => this.operator.wipe(target),
     oldCopy: (_fault, target) => this.operator.oldCopy(target),
+    clone: ({ second }, target) => this.operator.clone(target, second % 2 === 0),
     recover: () => this.operator.recover(),
     interrupt: (fault) => this.#interrupt(fault),
     leaveBehind: (fault) => this.#leaveBehind(fault),

@@ -276,6 +276,7 @@ export class ProductionNode {
     const { tickMs, driftPercent } = settings
     this.#member = member
     member.keepFrom(1)
+    this.peers.incarnation = this.#random.stream(`incarnation ${this.id} ${this.#incarnation}`).next()
     const incarnation = this.#incarnation
     const store = new ClusterMember({
       member,

@@ -18,6 +18,8 @@ import { directory, type ProductionNode } from './node.ts'
 import { memberInfoOf } from './peers.ts'
 
 const pollMs = 40
+/** For how many polls a cloned disk runs among the original members. */
+const clonePolls = 25
 const nodesMax = 6
 const yearMs = 365 * 24 * 3_600_000
 
@@ -88,13 +90,54 @@ export class Operator {
       await this.#until(() => cluster.nodes.every(knowsMore))
       await this.#whileStopped([target], async () => {
         await restoreDirectory(target.host, copy)
-        target.peers.saved = []
+        target.peers.save([], [])
         target.sent.isOldCopy = true
       })
       await this.#until(() => !cluster.nodes.includes(target))
       cluster.counts.oldCopies++
       await this.#replace(target)
     })
+  }
+
+  /** `isStopped`: the original stops for the copy, so both sides may elect their next leader in the same term. */
+  clone(target: ProductionNode, isStopped: boolean): FaultEffect {
+    const cluster = this.#cluster
+    return this.#begin(async () => {
+      const copy = cluster.emptyCopy()
+      await this.#until(() => cluster.leader !== undefined && cluster.nodes.every(({ store }) => store !== undefined))
+      const lastTerm = Math.max(...cluster.nodes.map(({ term }) => term))
+      await this.#whileStopped(isStopped ? cluster.nodes : [], async () => {
+        for (const original of cluster.nodes) {
+          const node = copy.addNode(original.id)
+          await node.bootstrap()
+          await copyDisk(original, node)
+          node.start()
+        }
+      })
+      const clone = copy.node(target.id) as ProductionNode
+      const rangeAfter = ({ peers }: ProductionNode, term: number, index: number) =>
+        peers.savedHistory.find((one) => one.term > term && one.last > index && one.leader !== undefined)
+      await this.#until(() => rangeAfter(clone, lastTerm, 0) !== undefined)
+      for (const node of copy.nodes) copy.kill(node)
+      // The original may commit nothing that the copy lacks for a while. Until then, the copy looks like its future.
+      const { last = 0, term = 0 } = rangeAfter(clone, lastTerm, 0) ?? {}
+      await this.#until(() => cluster.nodes.every((node) => rangeAfter(node, 0, last) !== undefined))
+      const knowsOtherEntry = ({ peers }: ProductionNode): boolean =>
+        peers.savedHistory.some((one) => one.first <= last && one.last >= last && (one.term !== term || one.leader))
+      if (cluster.nodes.every(knowsOtherEntry)) await this.#intrude(clone, target)
+    })
+  }
+
+  async #intrude(clone: ProductionNode, target: ProductionNode): Promise<void> {
+    const cluster = this.#cluster
+    await this.#whileStopped([target], async () => {
+      await copyDisk(clone, target)
+      target.sent.isOldCopy = true
+    })
+    let polls = 0
+    await this.#until(() => ++polls > clonePolls || !cluster.nodes.includes(target))
+    cluster.counts.clones++
+    await this.#replace(target)
   }
 
   /** All voters count as survivors, so the recovered cluster must have every acknowledged write. */
@@ -218,6 +261,11 @@ export class Operator {
   async #until(holds: () => boolean): Promise<void> {
     while (!holds()) await new Promise<void>((resolve) => this.#cluster.scheduler.after(pollMs, resolve))
   }
+}
+
+async function copyDisk(from: ProductionNode, to: ProductionNode): Promise<void> {
+  await restoreDirectory(to.host, await copyDirectory(from.host))
+  to.peers.save(from.peers.saved, from.peers.savedHistory)
 }
 
 function withSurvivor<Result>(node: ProductionNode, work: (survivor: Survivor) => Promise<Result>): Promise<Result> {

@@ -3,6 +3,7 @@
 
 import { type MemberList, ownVersion } from '../../cluster/member/membership/member-list.ts'
 import type { Acknowledgement, Peers, Report } from '../../cluster/member/membership/peers.ts'
+import type { TermHistory } from '../../cluster/member/membership/term-history.ts'
 import type { NodeId } from '../../cluster/raft/types.ts'
 import type { MemberInfo } from '../../cluster/transport/identity.ts'
 
@@ -21,6 +22,8 @@ export const memberInfoOf = (id: NodeId, name = String(id)): MemberInfo => ({
 
 export class SimulatedPeers implements Peers {
   saved: readonly Acknowledgement[] = []
+  savedHistory: TermHistory = []
+  incarnation = 0
   readonly #id: NodeId
   readonly #context: PeersContext
 
@@ -29,7 +32,8 @@ export class SimulatedPeers implements Peers {
     this.#context = context
   }
 
-  save(acknowledgements: readonly Acknowledgement[]): void {
+  save(acknowledgements: readonly Acknowledgement[], history: TermHistory): void {
+    this.savedHistory = history
     this.saved = acknowledgements
   }
 

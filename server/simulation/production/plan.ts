@@ -36,6 +36,8 @@ export const productionFaultKinds = [
   /** A member loses its directory, or gets an old copy of it, and comes back under a new id. */
   'wipe',
   'oldCopy',
+  /** Copies of all disks run as a cluster of their own. Then one of them takes the place of its original. */
+  'clone',
   /** All nodes stop, and a new cluster continues from the most complete log. */
   'recover',
   'split',
@@ -162,7 +164,18 @@ export const productionClasses: readonly [ProductionClass, ...ProductionClass[]]
   {
     name: 'losses',
     tuning: { faultEveryMs: 200 },
-    weights: { wipe: 6, oldCopy: 10, recover: 4, isolate: 3, oneWay: 1, kill: 3, power: 3, powerAll: 1, transfer: 2 }
+    weights: {
+      wipe: 6,
+      oldCopy: 10,
+      clone: 10,
+      recover: 4,
+      isolate: 3,
+      oneWay: 1,
+      kill: 3,
+      power: 3,
+      powerAll: 1,
+      transfer: 2
+    }
   },
   // WATCH, MULTI and scripts on the servers of all nodes.
   {

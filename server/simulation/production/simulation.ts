@@ -67,6 +67,7 @@ export interface ProductionTotals {
   /** Numbers of nodes that were admitted, of old copies that were recognized, and of recoveries of the cluster. */
   readonly joins: number
   readonly oldCopies: number
+  readonly clones: number
   readonly recoveries: number
   /** Number of reads that have found an entry expired. */
   readonly expired: number

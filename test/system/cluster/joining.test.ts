@@ -111,17 +111,6 @@ test('a cluster at new addresses does not dial the old ones, not even after a re
   expect([await site.get(1, 'first'), dialled]).toEqual(['1', 0])
 })
 
-test('a copy of a running member is refused at another address', async () => {
-  const site = await Site.ofThree()
-  await site.stop(3)
-  site.copy(3, 7)
-  await site.start(3)
-  await site.voters(1, 2, 3)
-  await site.start(7, { name: '3' })
-  await site.says(/^7: Member "3" is running at/)
-  expect(site.node(1).view.members[2]?.port).toBe(site.ports[3])
-})
-
 test.each([
   ['nothing listens', 8, /ECONNREFUSED/],
   ['another member listens', 2, /Node "2" answers there/]

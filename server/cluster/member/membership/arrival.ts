@@ -7,6 +7,7 @@ import { syncDirectory } from '../../../files/sync-directory.ts'
 import { type NodeId, none } from '../../raft/types.ts'
 import { NodeMetadata } from '../node-metadata.ts'
 import { isDamage } from '../table-repair.ts'
+import { removeAcknowledgements } from './acknowledgement-file.ts'
 
 export interface Arrival {
   readonly metadata: NodeMetadata
@@ -58,6 +59,8 @@ export async function setAside(directory: string, { metadata, id, loss }: Arriva
   }
   for (const file of (await readdir(directory)).filter(isDatabaseFile))
     await rename(join(directory, file), join(aside, file))
+  // They may come from a copy of the cluster.
+  await removeAcknowledgements(directory)
   for (const changed of [aside, parent, directory]) await syncDirectory(changed)
   const forgotten = { successorId: undefined, retired: undefined, bootstrap: undefined, hasRun: undefined }
   await metadata.save({ ...forgotten, memberId: id, lastLeader: none })

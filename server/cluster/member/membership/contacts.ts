@@ -7,6 +7,8 @@
 //    (address-changes.ts).
 // 3. A node whose own address has changed dials only its configured peers and the addresses that they confirm. A copy
 //    of a whole cluster thus leaves the original alone.
+// 4. A starting node that finds its own member running is a copy. It stops for good, because it could otherwise pass
+//    for a moved member when the original restarts.
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../../../lib/internal/base.ts'
 import { encodePeerMessage } from '../../../peers/messages.ts'
@@ -15,13 +17,15 @@ import type { ExpectedPeer, Identity, MemberInfo } from '../../transport/identit
 import type { Transport } from '../../transport/transport.ts'
 import type { NodeMetadata } from '../node-metadata.ts'
 import { AcknowledgementFile } from './acknowledgement-file.ts'
+import { parseClaim } from './claims.ts'
 import { type Answered, type DiscoveryResponse, discover } from './discovery.ts'
 import { Excluded } from './exclusion.ts'
 import { type ListedMember, type MemberList, withAddresses } from './member-list.ts'
 import type { Acknowledgement, Peers, Report } from './peers.ts'
 import { advertiseAdvice } from './reachability.ts'
+import type { TermHistory } from './term-history.ts'
 
-export interface ContactsContext {
+export interface ContactsContext extends Pick<Peers, 'saved' | 'savedHistory' | 'incarnation'> {
   readonly directory: string
   readonly identity: Identity
   readonly transport: Transport
@@ -30,11 +34,14 @@ export interface ContactsContext {
   readonly clock: Clock
   /** The member list of the last applied entry. */
   readonly applied: MemberList
-  readonly saved: Peers['saved']
   readonly hasLeader: () => boolean
+  /** Whether this process has known a leader. */
+  readonly hasHadLeader: () => boolean
+  /** @see Claims.objectionTo */
+  readonly objectionTo: (peer: Identity, claim: string | undefined) => string | undefined
   readonly onChange: () => void
   readonly onWarning?: (sentence: string) => void
-  /** The cluster has removed or replaced this member. */
+  /** The cluster has removed or replaced this member, or this node is a copy. */
   readonly onExcluded: (error: Error) => void
 }
 
@@ -45,15 +52,20 @@ const reportQueueBytesMax = 64 << 20
 
 export class Contacts implements Peers {
   readonly saved: Peers['saved']
+  readonly savedHistory: TermHistory
+  readonly incarnation: number
   readonly #context: ContactsContext
   readonly #file: AcknowledgementFile
   /** The members whose stored addresses are not dialled. */
   readonly #unconfirmed = new Set<NodeId>()
   /** The addresses with a discovery request in progress. */
   readonly #asked = new Set<string>()
+  /** The last objection that was logged for each address. */
+  readonly #objections = new Map<string, string>()
   #undialledRounds = 0
   #memberList: MemberList
   #cancel = (): void => {}
+  #hasMoved = false
   #isClosed = false
 
   constructor(context: ContactsContext) {
@@ -61,6 +73,8 @@ export class Contacts implements Peers {
     const { known } = metadata.state
     this.#context = context
     this.saved = context.saved
+    this.savedHistory = context.savedHistory
+    this.incarnation = context.incarnation
     this.#file = new AcknowledgementFile(directory, identity.clusterId, clock)
     this.#memberList = known?.clusterId === identity.clusterId ? known.roster : applied
   }
@@ -82,14 +96,19 @@ export class Contacts implements Peers {
     const { identity, applied, metadata } = this.#context
     const { members } = this.#memberList
     const before = members.find(({ id }) => id === identity.id)?.addresses.peer
-    const hasMoved = String(before) !== String(identity.addresses.peer)
+    this.#hasMoved = String(before) !== String(identity.addresses.peer)
     for (const { id } of members) {
-      if (id !== identity.id && (hasMoved || metadata.state.unconfirmed?.includes(id))) this.#unconfirmed.add(id)
+      if (id !== identity.id && (this.#hasMoved || metadata.state.unconfirmed?.includes(id))) this.#unconfirmed.add(id)
     }
     this.#memberList = withAddresses(this.#memberList, [identity])
     this.#connect()
     this.onMemberList(applied)
     this.#discover()
+  }
+
+  /** Whether this node has started at a new address, and has not had a leader since. */
+  get isArriving(): boolean {
+    return this.#hasMoved && !this.#context.hasHadLeader()
   }
 
   get memberList(): MemberList {
@@ -117,8 +136,8 @@ export class Contacts implements Peers {
     this.#context.transport.sendPeerMessage(to, encodePeerMessage('acknowledged', report), reportQueueBytesMax)
   }
 
-  save(acknowledgements: readonly Acknowledgement[]): void {
-    this.#file.save(acknowledgements)
+  save(acknowledgements: readonly Acknowledgement[], history: TermHistory): void {
+    this.#file.save(acknowledgements, history)
   }
 
   onMemberList(memberList: MemberList): void {
@@ -170,19 +189,45 @@ export class Contacts implements Peers {
   }
 
   #discover(): void {
-    const { clock, identity, peers, transport, hasLeader } = this.#context
+    const { clock, identity, peers, hasLeader } = this.#context
     this.#cancel = clock.after(discoveryEveryMs, () => this.#discover())
     this.#checkDialled()
     const others = this.#dialled().filter(({ id }) => id !== identity.id)
     if (hasLeader() && others.every(({ id }) => this.isConnected(id))) return
     for (const address of [...peers.flatMap((one) => one.addresses), ...others.flatMap((one) => one.addresses.peer)]) {
-      if (this.#asked.has(address)) continue
-      this.#asked.add(address)
-      void discover(transport, address, {}).then((answer) => {
-        this.#asked.delete(address)
-        if ('peer' in answer && answer.peer.clusterId === identity.clusterId) this.#learn(answer)
-      })
+      void this.#ask(address)
     }
+  }
+
+  async #ask(address: string): Promise<void> {
+    const { identity, transport, hasHadLeader, objectionTo } = this.#context
+    if (this.#asked.has(address)) return
+    this.#asked.add(address)
+    const answer = await discover(transport, address, {})
+    this.#asked.delete(address)
+    if (this.#isClosed || !('peer' in answer) || answer.peer.clusterId !== identity.clusterId) return
+    const { peer, claim, roster: memberList, reached } = answer
+    if (peer.id === identity.id) return this.#stopIfCopy(address, answer)
+    // The peer's connection may be stale, so only an answer from that address proves that the member runs there.
+    if (!hasHadLeader() && reached?.includes(identity.id) && !this.isConnected(peer.id)) {
+      for (const own of memberList?.members.find(({ id }) => id === identity.id)?.addresses.peer ?? [])
+        void this.#ask(own)
+    }
+    const objection = objectionTo(peer, claim)
+    if (objection === undefined) this.#learn(answer)
+    else if (this.#objections.get(address) !== objection) {
+      this.#objections.set(address, objection)
+      this.#context.onWarning?.(objection)
+    }
+  }
+
+  /** A node with the id of this one has answered. */
+  #stopIfCopy(address: string, { claim }: Answered): void {
+    const { identity, hasHadLeader, onExcluded } = this.#context
+    if (parseClaim(claim)?.incarnation === this.incarnation || hasHadLeader()) return
+    if (!this.#hasMoved && !identity.addresses.peer.includes(address)) return
+    const sentence = `Member "${identity.name}" is running at ${address}, so this data directory is a copy.`
+    onExcluded(new Excluded('MUST_REJOIN', sentence))
   }
 
   /** Warns once if this node reaches other members, and none of them reaches it. */

@@ -27,6 +27,7 @@ export interface DiscoveryResponse {
 
 export interface Answered extends DiscoveryResponse {
   readonly peer: Identity
+  readonly claim?: string | undefined
 }
 
 export const isDiscoveryRequest = (statement: Buffer): boolean => statement[0] === 0
@@ -63,8 +64,8 @@ export async function discover(
   const address = parseAddress(at)
   if (address === undefined) return new TransportFault('UNREACHABLE', `${at} is not an address.`)
   try {
-    const { peer, statement } = await transport.exchange(address, undefined, encodeDiscovery(request), 2)
-    return { ...decodeDiscoveryResponse(statement), peer }
+    const { peer, claim, statement } = await transport.exchange(address, undefined, encodeDiscovery(request), 2)
+    return { ...decodeDiscoveryResponse(statement), peer, claim }
   } catch (error) {
     if (error instanceof TransportFault) return error
     throw error

@@ -41,6 +41,8 @@ export const aloneMs = 1_200
 /** As many as a cluster has members. */
 const addressesMax = 64
 const alone = 'This node knows no other member. Name one in peers, or restore a backup if it was the only member.'
+const withoutMajority =
+  'If a majority has empty or old disks, stop all nodes and run "varve cluster recover" on the newest directory.'
 
 /** Ends the join before any other node has seen a plan. The node has to call `seed`, and start again without it. */
 export const mustSeed: Error = new Error('The new cluster has no data yet.')
@@ -184,7 +186,8 @@ export class Join {
         for (const address of online.flatMap(({ addresses }) => addresses.peer)) this.#addresses.add(address)
       }
       if (all.length === 0) reason = alone
-      this.#wait(reason ?? `Waiting for a leader among ${[...this.#addresses].join(', ')} to admit this node.`, isFault)
+      reason ??= `Waiting for a leader among ${[...this.#addresses].join(', ')} to admit this node. ${withoutMajority}`
+      this.#wait(reason, isFault)
     }
   }
 

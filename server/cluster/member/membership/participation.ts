@@ -32,6 +32,7 @@ export class Participation {
   applied(entries: readonly Entry[]): void {
     const { member, peers } = this.#context
     this.changes.entriesApplied(entries)
+    this.acknowledgements.entriesApplied(entries)
     if (member.applied.membership === this.#stored) return
     this.#stored = member.applied.membership
     peers.onMemberList(memberListOf(this.#stored))

@@ -3,6 +3,7 @@
 import type { LogIndex, NodeId, Term } from '../../raft/types.ts'
 import type { MemberInfo } from '../../transport/identity.ts'
 import type { MemberList } from './member-list.ts'
+import type { TermHistory } from './term-history.ts'
 
 /** What a member is known to have on disk: it has reached `term`, and has acknowledged the committed entry `index`. */
 export interface Acknowledgement {
@@ -20,13 +21,18 @@ export interface Report {
   readonly voters: readonly NodeId[]
   readonly applied: LogIndex
   readonly wantsReport: boolean
+  /** Missing before version 0.4.0. */
+  readonly history?: TermHistory
 }
 
 export interface Peers {
   /** The acknowledgements that earlier processes have saved; undefined if this process has founded the cluster. */
   readonly saved: readonly Acknowledgement[] | undefined
+  readonly savedHistory: TermHistory
+  /** A random number for this start of the process. */
+  readonly incarnation: number
   /** Saves acknowledgements in the background. */
-  save(acknowledgements: readonly Acknowledgement[]): void
+  save(acknowledgements: readonly Acknowledgement[], history: TermHistory): void
   /** The newest known members with their present addresses, including this one. They may be ahead of the log. */
   members(): readonly MemberInfo[]
   isConnected(id: NodeId): boolean

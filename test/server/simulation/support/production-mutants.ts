@@ -176,6 +176,46 @@ export const productionMutants: readonly SimulatedMutant[] = [
     ]
   },
   {
+    name: 'believes the report of a member whose history has diverged',
+    seedClass: 'losses',
+    edits: [
+      {
+        file: 'server/cluster/member/membership/acknowledgements.ts',
+        find: 'if (index !== undefined) {',
+        replace: 'if (false) {'
+      }
+    ]
+  },
+  {
+    name: 'takes the leaders of a cluster and of its copy in one term for the same',
+    seedClass: 'losses',
+    edits: [
+      { file: 'server/cluster/member/membership/term-history.ts', find: 'a.leader !== b.leader', replace: 'false' }
+    ]
+  },
+  {
+    name: 'overlooks that a cluster and its copy have committed an entry in different terms',
+    seedClass: 'losses',
+    edits: [
+      {
+        file: 'server/cluster/member/membership/term-history.ts',
+        find: 'a.term < b.term ? a.last >= b.first : b.last >= a.first',
+        replace: 'false'
+      }
+    ]
+  },
+  {
+    name: 'stops the original when it meets a copy that has diverged',
+    seedClass: 'losses',
+    edits: [
+      {
+        file: 'server/cluster/member/membership/acknowledgements.ts',
+        find: 'if (hasLostEntries(this.#history, history))',
+        replace: 'if (true)'
+      }
+    ]
+  },
+  {
     name: 'recovers a cluster from a survivor that is behind another one',
     seedClass: 'losses',
     edits: [

@@ -1,0 +1,124 @@
+// Claims: keeps copied directories out of a cluster. In each handshake, a member states what it has and whom it reaches.
+// The other side compares that with its own state before it takes a message, an address or a member list from the node.
+//
+// 1. An objection changes nothing, and the node dials again. So one that rests on a stale connection only delays it.
+// 2. The claim of a node at a new address never stops this member.
+// 3. Nodes before version 0.4.0 make no claim, and meet no objection here.
+import { createHash } from 'node:crypto'
+import type { LogIndex, NodeId, Term } from '../../raft/types.ts'
+import type { Welcome } from '../../transport/handshake.ts'
+import type { Identity, MemberInfo } from '../../transport/identity.ts'
+import { type Acknowledgements, isAcknowledgement } from './acknowledgements.ts'
+import type { Acknowledgement } from './peers.ts'
+import { divergenceOf, hasLostEntries, isTermHistory, type TermHistory } from './term-history.ts'
+
+/** Addresses are hashed, so that those of 64 members fit into a handshake. */
+interface Claim {
+  readonly incarnation: number
+  readonly term: Term
+  readonly lastIndex: LogIndex
+  readonly history: TermHistory
+  /** The members to which the sender is connected, with their addresses. */
+  readonly reached: readonly (readonly [NodeId, string])[]
+  /** What the sender knows of the recipient. */
+  readonly address?: string | undefined
+  readonly acknowledged?: Acknowledgement | undefined
+}
+
+export interface ClaimsContext {
+  readonly identity: Identity
+  readonly incarnation: number
+  readonly acknowledgements: Acknowledgements
+  readonly status: () => { readonly term: Term; readonly lastIndex: LogIndex }
+  readonly members: () => readonly MemberInfo[]
+  /** The handshake of the open connection to a member. */
+  readonly welcomeOf: (id: NodeId) => Welcome | undefined
+  readonly hasLeader: () => boolean
+  /** Whether this node has started at a new address, and has not had a leader since. */
+  readonly isArriving: () => boolean
+}
+
+const addressOf = ({ addresses }: MemberInfo): string =>
+  createHash('sha256').update(String(addresses.peer)).digest('base64url').slice(0, 8)
+
+export function parseClaim(text = ''): Claim | undefined {
+  try {
+    const claim = JSON.parse(text) as Claim
+    const { incarnation, term, lastIndex, history, reached, acknowledged } = claim
+    const isValid =
+      [incarnation, term, lastIndex].every(Number.isSafeInteger) &&
+      isTermHistory(history) &&
+      reached.every(Array.isArray) &&
+      (acknowledged === undefined || isAcknowledgement(acknowledged))
+    return isValid ? claim : undefined
+  } catch {
+    return undefined
+  }
+}
+
+export class Claims {
+  readonly #context: ClaimsContext
+
+  constructor(context: ClaimsContext) {
+    this.#context = context
+  }
+
+  claimFor(recipient: NodeId): string {
+    const { incarnation, acknowledgements, status, members, welcomeOf } = this.#context
+    const { term, lastIndex } = status()
+    const known = members().find(({ id }) => id === recipient)
+    const reached = members()
+      .flatMap(({ id }) => welcomeOf(id)?.identity ?? [])
+      .map((one) => [one.id, addressOf(one)] as const)
+    const ofRecipient = { address: known && addressOf(known), acknowledged: acknowledgements.of(recipient) }
+    const claim: Claim = { incarnation, term, lastIndex, history: acknowledgements.history, reached, ...ofRecipient }
+    return JSON.stringify(claim)
+  }
+
+  /** Returns why the node must not take part, if so. Stops this member if the claim shows that it is an old copy. */
+  objectionTo(peer: Identity, text: string | undefined): string | undefined {
+    const { identity, acknowledgements, members, status, hasLeader, isArriving, welcomeOf } = this.#context
+    const claim = parseClaim(text)
+    if (claim === undefined || peer.clusterId !== identity.clusterId) return undefined
+    const node = `Node "${peer.name}" at ${peer.addresses.peer}`
+    if ((parseClaim(welcomeOf(peer.id)?.claim) ?? claim).incarnation !== claim.incarnation)
+      return `${node} is connected already as another process. If both keep running, stop the one on the copied disk.`
+    const known = members().find(({ id }) => id === peer.id)
+    const knowsOwnAddress = claim.address === addressOf(identity)
+    const isInPlace = known === undefined ? knowsOwnAddress : addressOf(known) === addressOf(peer)
+    const index = divergenceOf(acknowledgements.history, claim.history)
+    if (index !== undefined) {
+      if (isInPlace && this.#isOutdated(peer.id, claim, index)) acknowledgements.stopDiverged(peer.id, index)
+      return (
+        `${node} and node "${identity.name}" have committed different entries from ${index} on: one of them has run ` +
+        'with old or copied disks. Stop that one, save its data with "varve checkpoint", and empty its directory.'
+      )
+    }
+    // While this member has a leader, its own cluster has no majority for a later one.
+    const hasLaterLeader = hasLeader() && claim.history.some(({ term }) => term > status().term)
+    if (this.#reachesCopy(claim) || (hasLaterLeader && !(isInPlace && knowsOwnAddress))) {
+      return `${node} and node "${identity.name}" follow different copies of the cluster. Give a copy only its own nodes as peers.`
+    }
+    if (isInPlace && claim.acknowledged !== undefined && (knowsOwnAddress || isArriving()))
+      acknowledgements.check(claim.acknowledged)
+    const { term = 0, index: lastIndex = 0 } = acknowledgements.of(peer.id) ?? {}
+    if (isInPlace || (claim.term >= term && claim.lastIndex >= lastIndex)) return undefined
+    return `${node} has an old copy of the member's directory. Stop it, or use "varve cluster replace ${peer.name}".`
+  }
+
+  #reachesCopy({ reached }: Claim): boolean {
+    const { identity, welcomeOf } = this.#context
+    return reached.some(([id, address]) => {
+      const own = id === identity.id ? identity : welcomeOf(id)?.identity
+      return own !== undefined && addressOf(own) !== address
+    })
+  }
+
+  /** Of two members that have diverged at `index`, the old copy is the one that has taken part in both histories. */
+  #isOutdated(peer: NodeId, { history, acknowledged, address }: Claim, index: LogIndex): boolean {
+    const { acknowledgements, identity } = this.#context
+    if (hasLostEntries(acknowledgements.history, history)) return true
+    if (hasLostEntries(history, acknowledgements.history) || address !== addressOf(identity)) return false
+    return (acknowledged?.index ?? 0) >= index && (acknowledgements.of(peer)?.index ?? 0) < index
+  }
+}
