@@ -193,7 +193,7 @@ export class Member {
   }
 
   /** Only with the option `archive`. */
-  get archiver(): Pick<Archiver, 'lead' | 'locate' | 'useClock'> | undefined {
+  get archiver(): Pick<Archiver, 'lead' | 'locate' | 'useClock' | 'useCluster'> | undefined {
     return this.#components.archiver
   }
 

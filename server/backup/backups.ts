@@ -1,9 +1,16 @@
 // Backups: the backups that a running server makes of its own data, on request and on a schedule. One runs at a time.
 // Requests that arrive meanwhile share the next run, so a backup always contains what was acknowledged before its request.
 import { stat, statfs } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { dirname, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { type Backup, type BucketOptions, backups, type Database, pruneBackups } from '../../lib/index.ts'
+import {
+  type Backup,
+  type BackupInfo,
+  type BucketOptions,
+  backups,
+  type Database,
+  pruneBackups
+} from '../../lib/index.ts'
 import { messageOf } from '../../lib/internal/base.ts'
 import { BaseRequests } from './base-requests.ts'
 
@@ -28,6 +35,7 @@ export interface BackupsOptions {
   /** Undefined: backups are only made on request. */
   readonly everyMs?: number | undefined
   readonly onEnd?: (outcome: BackupOutcome, place: string) => void
+  readonly onWarning?: (sentence: string) => void
 }
 
 /** The result of an attempt to make a backup. Attempts are numbered from 1 in each process. */
@@ -67,6 +75,13 @@ const retryMs = 5 * 60_000
 
 /** A bucket that does not answer delays the start of the server at most this long. */
 const listingMs = 5_000
+
+/** The backups of this database from another location stay until none has come from there for this long. */
+const otherWriterMs = 7 * 86_400_000
+
+const otherWriter = (place: string, others: readonly BackupInfo[]): string =>
+  `The backups ${others.map(({ id }) => id).join(', ')} in ${place} come from a copy of this database on another host or ` +
+  'path, and are kept. Unless this server has moved, give the copy its own backup.dir: a restore takes the newest backup of either.'
 
 export class Backups {
   readonly bases: BaseRequests
@@ -187,11 +202,22 @@ export class Backups {
   }
 
   async #prune(place: string, newest: Backup): Promise<unknown> {
-    const { dir, bucket, keep, isShared } = this.#options
-    if (place !== dir || isShared !== true) return pruneBackups(place, { ...bucket, keep })
-    const listed = await backups(place, bucket)
-    const own = listed.find(({ id }) => id === newest.id)?.database
-    const remove = listed.flatMap(({ id, database }) => (database === own ? id : [])).slice(0, -keep)
+    const { dir, bucket, keep, isShared, source, everyMs = 0, onWarning } = this.#options
+    // A clone has its own copy of a folder in the data directory.
+    if (isShared !== true && place.startsWith(source.database.path + sep))
+      return pruneBackups(place, { ...bucket, keep })
+    const listed = (await backups(place, bucket)).filter(({ error }) => error === undefined)
+    const own = listed.find(({ id }) => id === newest.id)
+    const others = listed.filter(
+      ({ database, location }) => database === own?.database && (location ?? own.location) !== own.location
+    )
+    const isWhole = place !== dir || isShared !== true
+    const candidates = listed.filter(({ database }) => isWhole || database === own?.database)
+    if (others.some((one) => one === candidates.at(-2))) onWarning?.(otherWriter(place, others))
+    const sinceMs = Date.now() - Math.max(otherWriterMs, 2 * everyMs)
+    const active = new Set(others.flatMap(({ location, createdMs }) => (createdMs > sinceMs ? [location] : [])))
+    if (isWhole && active.size === 0) return pruneBackups(place, { ...bucket, keep })
+    const remove = candidates.flatMap(({ id, location }) => (active.has(location) ? [] : id)).slice(0, -keep)
     return pruneBackups(place, { ...bucket, remove })
   }
 }

@@ -188,6 +188,7 @@ function openBackups(
     isShared: shards.etcd.endpoints.length > 0,
     keep,
     everyMs,
-    onEnd
+    onEnd,
+    onWarning: (sentence) => log.warn({ event: 'backup-conflict' }, sentence)
   })
 }

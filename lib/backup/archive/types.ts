@@ -3,7 +3,8 @@
 /**
  * - 'starting': the bucket has not answered yet, or a base backup that the log needs is not complete.
  * - 'ok': the last upload has succeeded, and the last audit has found all that a restore needs.
- * - 'failing': the last upload has failed and is tried again, or the archive is damaged and gets a new base backup.
+ * - 'failing': the last upload has failed and is tried again, the archive is damaged and gets a new base backup, or
+ *   another copy of the directory claims it.
  * - 'conflict': another database writes to the archive. This one uploads nothing more.
  * - 'standby': this member of a cluster does not lead, so another one uploads.
  */

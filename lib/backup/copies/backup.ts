@@ -11,7 +11,7 @@ import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
 import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
 import { type Catalogue, type CataloguedTable, idText } from './catalogue.ts'
 import { type BackupRepository, checkDestination, type Destination, withRepository } from './repository/repository.ts'
-import { type CopySource, withPinned } from './source.ts'
+import { type CopySource, locationOf, withPinned } from './source.ts'
 import { versionOfCopy } from './target.ts'
 
 /** Options of `backup`. */
@@ -116,7 +116,8 @@ class BackupRun {
       this.#cancellation.check()
       const { flushed, options, lineage, allowsCollections } = versionOfCopy(version)
       const described = { createdMs: clock(), database, flushed, options, lineage, allowsCollections, tables }
-      for (; !(await this.#repository.add({ id, timeline: base.timeline, ...described })); id++) {
+      const location = locationOf(this.#source)
+      for (; !(await this.#repository.add({ id, location, timeline: base.timeline, ...described })); id++) {
         if (base.id !== undefined)
           throw new VarveError('VARVE_EXISTS', `${this.#repository.place} has a backup ${id} already.`)
       }

@@ -26,6 +26,8 @@ export interface BackupInfo {
   readonly createdMs: number
   /** The id of the database, from its file IDENTITY. */
   readonly database: string
+  /** A hash of the database's host name and path, which tells it from a clone of its disk. Missing before version 0.4.0. */
+  readonly location?: string
   /** The backup contains all writes up to this sequence. */
   readonly sequence: number
   readonly tables: number
@@ -41,6 +43,7 @@ const infoOf = ({ id, catalogue, error }: Listed): BackupInfo => ({
   sequence: catalogue?.flushed.sequence ?? 0,
   tables: catalogue?.tables.length ?? 0,
   bytes: bytesOf((catalogue?.tables ?? []).map(({ table }) => table)),
+  ...(catalogue?.location === undefined ? {} : { location: catalogue.location }),
   ...(error === undefined ? {} : { error: error.message })
 })
 

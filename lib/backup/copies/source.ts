@@ -1,5 +1,7 @@
 // CopySource: the components of an open database that a checkpoint or backup uses.
 
+import { createHash } from 'node:crypto'
+import { hostname } from 'node:os'
 import type native from '#native'
 import { timers } from '../../base/timers.ts'
 import type { Disk } from '../../disk/fs.ts'
@@ -24,6 +26,16 @@ export interface CopySource {
   /** Aborted when the database is closed. */
   readonly closing: AbortSignal
 }
+
+/**
+ * A hash of where a database runs: its host and path, or the addresses of its cluster. Unlike anything in its directory,
+ * that tells it from most clones of its disk.
+ */
+export const locationOf = ({ directory }: CopySource, addresses?: readonly string[]): string =>
+  createHash('sha256')
+    .update(String(addresses?.toSorted() ?? [hostname(), directory]))
+    .digest('base64url')
+    .slice(0, 12)
 
 /**
  * Flushes, and runs `use` on a pinned version that contains everything that was visible at the call. The files of the

@@ -164,14 +164,18 @@ export class ClusterMember implements Store {
     const { history, dispatcher } = member.database
     this.changeLog = new ChangeLog({ history, dispatcher, databases, refresh: () => this.refresh() })
     this.#expiries = member.logsExpiries ? new LeaderExpiries(this) : undefined
-    this.#shareTime()
+    this.#connectStorage()
   }
 
-  #shareTime(): void {
+  #connectStorage(): void {
     const [member, { time }] = [this.#member, this]
     // With an empty entry, all members can remove expired data although nothing is written.
     member.database.on('time-wanted', () => time.advance(time.nowMs()))
     member.archiver?.useClock(() => (time.isSet ? time.clientMs() : undefined))
+    member.archiver?.useCluster({
+      addresses: () => this.#options.peers?.members().flatMap(({ addresses }) => addresses.peer) ?? [],
+      catchUp: () => this.refresh()
+    })
   }
 
   #handlePeerMessages(): void {

@@ -1,5 +1,5 @@
 // Tests the backups of a running server: on request, on a schedule, and through its data directory.
-import { existsSync, mkdirSync, readdirSync, utimesSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readdirSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { backups, open, restore } from '../../../lib/index.ts'
@@ -45,6 +45,27 @@ async function openBackups(options: Partial<BackupsOptions> = {}): Promise<Backu
   closers.push(() => opened.close())
   return opened
 }
+
+test('a clone and its original keep the backups of each other and warn, until one has been silent for a week', async () => {
+  await (await open(at('original'))).close()
+  cpSync(at('original'), at('clone'), { recursive: true })
+  const warned: string[] = []
+  const serve = async (name: string, keep: number) => {
+    const database = await open(at(name))
+    closers.push(() => database.close())
+    return openBackups({ source: { ...source, database }, keep, onWarning: () => warned.push(name) })
+  }
+  const [original, clone] = [await serve('original', 2), await serve('clone', 1)]
+  const ids = async () => (await backups(at('own'))).map(({ id }) => id)
+  for (const one of [original, original, clone, clone, original]) await one.start().ended
+  expect([await ids(), warned]).toEqual([
+    [2, 4, 5],
+    ['clone', 'original']
+  ])
+  vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 8 * 86_400_000 })
+  await original.start().ended
+  expect(await ids()).toEqual([5, 6])
+})
 
 describe('on request', () => {
   test('a backup shows one moment and has every write that was acknowledged before it', async () => {

@@ -47,6 +47,20 @@ export interface Jump {
   readonly toMs: number
 }
 
+/** The database that has written the latest records (writer/writers.ts). Version 0.3.0 only passes these notes on. */
+export interface WriterNotes {
+  readonly location: string
+  readonly keepMs: number
+  /** The writer at another location, up to the log object `number`. */
+  readonly former?:
+    | { readonly location: string; readonly keepMs: number; readonly number: number; readonly untilMs: number }
+    | undefined
+  /** Another copy of the directory shares the history up to this log object, and may be the original. */
+  readonly disputed?: number | undefined
+  /** The last log object of the copy from which the archive was taken back. */
+  readonly evicted?: Pick<LogObjectHeader, 'number' | 'last' | 'lineage'> & { readonly location: string }
+}
+
 /** What the writers have noted about their clocks (writer/dates.ts). */
 export interface ClockNotes {
   /** `last.index` when the notes were made. Version 0.3.0 makes none, but copies them from the previous header. */
@@ -107,6 +121,7 @@ export interface LogObjectHeader {
   readonly last: Position
   readonly records?: PackedFacts | undefined
   readonly clock?: ClockNotes
+  readonly writer?: WriterNotes | undefined
 }
 
 /** A header with the checksum that the next log object names. */
@@ -217,6 +232,22 @@ const areClockNotes = (clock: Partial<ClockNotes> | null, number: number): boole
     (jump) => isUpTo(number, jump?.number) && isCount(jump.sequence) && isUpTo(timeMsMax, jump.fromMs, jump.toMs)
   )
 
+const isLineage = (lineage: LogObjectHeader['lineage'] | undefined): boolean =>
+  isId(lineage?.line) &&
+  Array.isArray(lineage?.sessions) &&
+  lineage.sessions.every((session) => Array.isArray(session) && isId(session[0]) && isCount(session[1]))
+
+function areWriterNotes(writer: WriterNotes | null): boolean {
+  const { location, keepMs, former, disputed = 0, evicted } = writer ?? {}
+  return (
+    isId(location) &&
+    [keepMs, disputed].every(Number.isFinite) &&
+    (former === undefined || (isCount(former?.number) && [former.keepMs, former.untilMs].every(Number.isFinite))) &&
+    (evicted === undefined ||
+      (isLineage(evicted?.lineage) && [evicted.last?.index, evicted.last?.sequence].every(isCount)))
+  )
+}
+
 function isHeader(header: Partial<LogObjectHeader>): header is LogObjectHeader {
   const { number = 0, kind, lineage, stretch, last, records, logSize } = header
   return (
@@ -235,8 +266,7 @@ function isHeader(header: Partial<LogObjectHeader>): header is LogObjectHeader {
     (records?.dates === undefined || (Array.isArray(records.dates) && records.dates.every(Number.isSafeInteger))) &&
     typeof header.allowsCollections === 'boolean' &&
     isId(header.database) &&
-    isId(lineage?.line) &&
-    Array.isArray(lineage?.sessions) &&
-    lineage.sessions.every((session) => Array.isArray(session) && isId(session[0]) && isCount(session[1]))
+    (header.writer === undefined || areWriterNotes(header.writer)) &&
+    isLineage(lineage)
   )
 }

@@ -12,12 +12,13 @@ import { readIdentity } from '../../../disk/identity.ts'
 import type { ArchiveSettings } from '../../../options/archive.ts'
 import type { Bucket } from '../../buckets/bucket.ts'
 import type { Backup } from '../../copies/backup.ts'
-import type { CopySource } from '../../copies/source.ts'
+import { type CopySource, locationOf } from '../../copies/source.ts'
 import { Chain } from '../log/chain.ts'
 import type { ArchiveState, ArchiveStats } from '../types.ts'
 import { type BaseRequest, Bases } from './bases.ts'
 import type { LocalLog } from './local-log.ts'
 import { Uploader } from './uploader.ts'
+import { disputedArchive } from './writers.ts'
 
 export interface ArchiverContext {
   readonly settings: ArchiveSettings
@@ -25,6 +26,13 @@ export interface ArchiverContext {
   readonly local: LocalLog
   readonly source: CopySource
   readonly emit: Emit
+}
+
+/** What tells the archive of a member its cluster from a copy of that. */
+export interface ArchivingCluster {
+  addresses(): readonly string[]
+  /** Resolves when the member has applied all entries that were committed before the call. */
+  catchUp(): Promise<unknown>
 }
 
 /** All that belongs to one URL. */
@@ -62,6 +70,7 @@ export class Archiver {
   readonly #context: ArchiverContext
   readonly #openedIndex: number
   #place: Place
+  #cluster: ArchivingCluster | undefined
   #urlOf: (() => Promise<string>) | undefined
   readonly #wakeSignal = new WakeSignal()
   readonly #waiters = new Set<Waiter>()
@@ -92,11 +101,21 @@ export class Archiver {
   }
 
   #placeAt(url: string): Place {
-    const { local, source, emit, bucketAt } = this.#context
+    const { local, source, emit, bucketAt, settings } = this.#context
     const uploader = new Uploader({
       local,
       clock: source.clock,
       identity: () => readIdentity(source.disk, source.directory),
+      location: () => locationOf(source, this.#cluster?.addresses()),
+      keepMs: settings.keepMs,
+      catchUp: () => this.#cluster?.catchUp(),
+      onTakenBack: (error) => {
+        // A running base must not be completed, because the log after it is that of the copy.
+        this.#abortWork()
+        for (const { request } of this.#waiters) if (request) request.isBegun = false
+        this.#reportedMs = undefined
+        this.#report(error)
+      },
       onLoss: (error) => {
         if (error === this.#place.uploader.damage) this.#reportedMs = timers.monotonicMs()
         emit('archive-error', { error })
@@ -115,13 +134,21 @@ export class Archiver {
 
   async #moveTo(url: string): Promise<void> {
     const { bucket, bases } = this.#place
-    this.#role.abort()
-    this.#role = new AbortController()
+    this.#abortWork()
     await bases.ended()
     this.#context.local.keepFrom(1)
     this.#place = this.#placeAt(url)
     this.#roundError = undefined
     bucket.close()
+  }
+
+  #abortWork(): void {
+    this.#role.abort()
+    this.#role = new AbortController()
+  }
+
+  useCluster(cluster: ArchivingCluster): void {
+    this.#cluster = cluster
   }
 
   /** Gives a member the clock of its cluster, which returns undefined while it is not known. */
@@ -135,8 +162,7 @@ export class Archiver {
     this.#isLeading = isLeading
     // A follower may apply an entry long after its date.
     if (isLeading) this.#context.local.dates.restart()
-    this.#role.abort()
-    this.#role = new AbortController()
+    this.#abortWork()
     this.#roundError = undefined
     this.#place.uploader.noteRoleChange()
     this.#reject(notLeading())
@@ -155,7 +181,12 @@ export class Archiver {
 
   get #error(): Error | undefined {
     const { bases, uploader } = this.#place
-    return this.#isLeading ? (this.#roundError ?? bases.error ?? uploader.damage) : undefined
+    return this.#isLeading ? (this.#roundError ?? bases.error ?? uploader.damage ?? this.#dispute) : undefined
+  }
+
+  get #dispute(): Error | undefined {
+    const { uploader, bucket } = this.#place
+    return uploader.tail && uploader.writers.isDisputed(uploader.tail) ? disputedArchive(bucket.url) : undefined
   }
 
   get #state(): ArchiveState {
@@ -221,6 +252,8 @@ export class Archiver {
       this.#report(uploader.damage)
       this.#reject(uploader.damage, this.#round)
     }
+    const dispute = this.#dispute
+    if (dispute !== undefined) this.#report(dispute)
     this.#roundError = undefined
     this.#failuresInRow = 0
     if (this.#reportedMs !== undefined && this.#error === undefined) {
@@ -258,8 +291,7 @@ export class Archiver {
       return backoffMs(++this.#failuresInRow, backoff)
     }
     this.#context.local.keepFrom(Number.POSITIVE_INFINITY)
-    this.#role.abort()
-    this.#role = new AbortController()
+    this.#abortWork()
     this.#reject(error)
     return pauseMs.standby
   }

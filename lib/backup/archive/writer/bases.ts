@@ -99,7 +99,7 @@ export class Bases {
     const isUrgent = isRequested || (isAwaited && !uploader.isCovered)
     if (this.isBusy || (timers.monotonicMs() < this.#retryAtMs && !isUrgent)) return
     if (isRequested || this.#isDue(tail)) {
-      const id = await uploader.announce(chain)
+      const id = await uploader.announce(chain, isRequested)
       if (id !== undefined) this.#start(chain, this.#make(chain, id, requests))
     } else if (this.#isPruningDue(tail) || this.error !== undefined) {
       this.#prunedAt = { number: tail.number, isRepeated: this.#prunedAt?.number === tail.number }
@@ -172,13 +172,14 @@ export class Bases {
   }
 
   async #prune(chain: Chain): Promise<void> {
-    const { source, settings, uploader } = this.#context
+    const { source, uploader } = this.#context
+    const keepMs = uploader.writers.keepMsAt(uploader.tail, source.clock())
     const { number, atMs } = this.#seen
     const idleMs = Math.min(timers.monotonicMs() - atMs, pruneIntervalMs)
     const storeMs = (await chain.receivedMs(number)) + idleMs
     const present = { storeMs, writerMs: source.clock(), jumps: uploader.tail?.clock?.jumps ?? [] }
     await withRepository(source.outside, chain.bucket, 'remove', { signal: chain.signal }, (repository) =>
-      pruneOlder({ chain, repository, executor: source.outside.executor }, settings.keepMs, present)
+      pruneOlder({ chain, repository, executor: source.outside.executor }, keepMs, present)
     )
     this.#pruneAtMs = timers.monotonicMs() + pruneIntervalMs
   }

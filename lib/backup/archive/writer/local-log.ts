@@ -63,13 +63,18 @@ export class LocalLog {
     return writer.failure === undefined || this.isMember ? this.end.index : log.state().syncedIndex
   }
 
+  /** The last record of the log, which a member may not have applied. */
+  get appendedIndex(): number {
+    return this.#context.log.state().index
+  }
+
   isDropped(index: number): boolean {
     return index < this.#context.log.state().firstIndex
   }
 
   /** Whether a member has this entry, but has not applied it yet. */
   isUnapplied(index: number): boolean {
-    return index > this.end.index && index <= this.#context.log.state().index
+    return index > this.end.index && index <= this.appendedIndex
   }
 
   async sync(index: number): Promise<void> {
@@ -102,7 +107,7 @@ export class LocalLog {
   /**
    * Whether the log object belongs to the history of this database. Its records are compared if the log still has them.
    */
-  async has({ lineage, last, records }: Link): Promise<boolean> {
+  async has({ lineage, last, records }: Pick<Link, 'lineage' | 'last' | 'records'>): Promise<boolean> {
     const { end } = this
     if (last.index > end.index || !isInHistory(pointAt(lineage, last.sequence), this.lineage, end.sequence))
       return false

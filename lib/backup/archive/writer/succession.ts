@@ -1,7 +1,8 @@
 // Decides whether a database may write to an archive that it has not written last, and where its timeline begins.
 //
 // Only a successor takes an archive over: a restored, repaired or recovered form of a database that has written to it.
-// A lineage writes at most one timeline, so two databases never take the archive from each other in turn.
+// A replaced lineage never returns, so two databases do not take the archive from each other in turn. writers.ts decides
+// between the copies of one lineage.
 
 import { VarveError } from '../../../base/errors.ts'
 import { ancestryOf } from '../../../engine/tree/lineage.ts'

@@ -10,22 +10,25 @@
 import native from '#native'
 import { VarveError } from '../../../base/errors.ts'
 import { timers } from '../../../base/timers.ts'
+import { Cancellation } from '../../copies/cancellation.ts'
 import { type Chain, isDamagedOrCold, unlessDamagedOrCold } from '../log/chain.ts'
 import { following, type Link, type LogObjectHeader, type LogSize, type Position } from '../log/log-object.ts'
 import { Audit, stampOf } from './audit.ts'
 import { FenceWait } from './fence.ts'
 import { Lag } from './lag.ts'
-import type { LocalLog } from './local-log.ts'
 import { findLostEnd } from './lost-end.ts'
 import { checkSuccessor, conflict, startOf } from './succession.ts'
+import { takenBack, Writers, type WritersContext } from './writers.ts'
 
-export interface UploaderContext {
-  readonly local: LocalLog
+export interface UploaderContext extends WritersContext {
   /** Whole milliseconds since 1970. */
   readonly clock: () => number
   readonly identity: () => Promise<string>
   /** Some moments cannot be restored. The upload goes on. */
   readonly onLoss: (error: VarveError) => void
+  readonly onTakenBack: (error: VarveError) => void
+  /** @see ArchivingCluster.catchUp */
+  readonly catchUp: () => Promise<unknown> | undefined
 }
 
 /**
@@ -56,10 +59,12 @@ export class Uploader {
   #damage: VarveError | undefined
   #restorable: Position | undefined
   readonly #lag: Lag
+  readonly writers: Writers
 
   constructor(context: UploaderContext) {
     this.#context = context
     this.#openedMs = context.clock()
+    this.writers = new Writers(context)
     this.#lag = new Lag(context.local.end)
   }
 
@@ -101,6 +106,7 @@ export class Uploader {
 
   /** Another member may have written since, so what this one has seen of the archive is out of date. */
   noteRoleChange(): void {
+    this.writers.noteRoleChange()
     this.#audited = this.#damage = this.#checkedMs = undefined
   }
 
@@ -134,6 +140,7 @@ export class Uploader {
     this.#followAtMs = timers.monotonicMs() + checkMs.idleFollower
     if (tail === undefined) return
     const { lineage, version } = this.#context.local
+    this.writers.noteFollowed(tail)
     if (tail.lineage.line === lineage.line) this.#reach(tail)
     // The writer of the archive has become this member. The leader may not know that.
     else if (tail.lineage.line === version.lineage?.line) await this.#begin(chain, tail)
@@ -241,13 +248,40 @@ export class Uploader {
       if (await this.#fence.holds(chain, tail, this.#tail === undefined)) return false
       if (local.isUnapplied(tail.last.index)) return false
       if (local.isMember && tail.last.index > local.end.index && tail.last.term > local.end.term) {
-        throw new VarveError('VARVE_BUCKET', `The archive ${chain.bucket.url} has entries of a later leader.`)
+        await this.#catchUp(chain)
       }
-      if (!(await local.has(tail))) throw conflict(chain, 'diverged')
+      if (!(await this.writers.mayContinue(tail))) return this.#answerCopy(chain, tail)
+      this.writers.noteShared(tail)
       this.#reach(tail)
     }
     this.#checkedMs = timers.monotonicMs()
     return true
+  }
+
+  // Afterwards a member has the entries of a later leader, unless that one leads a copy of the cluster.
+  async #catchUp({ bucket, signal }: Chain): Promise<void> {
+    const caughtUp = this.#context.catchUp()?.then(
+      () => true,
+      () => false
+    )
+    if (caughtUp === undefined || !(await new Cancellation('The upload', signal).race(caughtUp)))
+      throw new VarveError('VARVE_BUCKET', `The archive ${bucket.url} has entries of a later leader.`)
+  }
+
+  // Another copy of this directory has continued the timeline.
+  async #answerCopy(chain: Chain, tail: Link): Promise<false> {
+    const { local, clock, identity, onTakenBack } = this.#context
+    const writer = await this.writers.answerTo(chain, tail)
+    const nowMs = clock()
+    if (writer?.evicted?.number !== tail.number) {
+      if (writer && (await chain.create({ ...following(tail, 'base', nowMs), writer })) === undefined) return false
+      this.writers.noteLost()
+      throw conflict(chain, 'diverged')
+    }
+    const start = await startOf(tail, local, { database: await identity(), openedMs: nowMs, nowMs })
+    this.#audited = this.#restorable = this.#logSize = undefined
+    if (await this.#append(chain, { ...start, writer }, undefined, tail)) onTakenBack(takenBack(chain, tail))
+    return false
   }
 
   /** Uploads at most one log object. Resolves to whether that had all records. REQUIRES: `isAttached`. */
@@ -287,10 +321,14 @@ export class Uploader {
     return true
   }
 
-  /** Resolves to the number for a new base, or to undefined if the chain has grown. REQUIRES: `isAttached`. */
-  async announce(chain: Chain): Promise<number | undefined> {
+  /**
+   * Resolves to the number for a new base, or to undefined if the chain has grown. A requested base ends a dispute.
+   * REQUIRES: `isAttached`.
+   */
+  async announce(chain: Chain, isRequested: boolean): Promise<number | undefined> {
     const header = following(this.#tail as Link, 'base', this.#context.clock())
-    const announcement = { ...header, announced: header.number, announcedMs: header.createdMs, logBytes: 0 }
+    const writer = isRequested && this.writers.isDisputed(header) ? this.writers.own : header.writer
+    const announcement = { ...header, writer, announced: header.number, announcedMs: header.createdMs, logBytes: 0 }
     return (await this.#append(chain, announcement)) ? header.number : undefined
   }
 
@@ -298,7 +336,8 @@ export class Uploader {
     const checkedMs = this.#checkedMs
     this.#checkedMs = undefined
     const logSize = this.#logSize
-    const created = await chain.create(this.#context.local.dates.addTo({ ...header, logSize }, before), packed)
+    const writer = this.writers.notesFor(header)
+    const created = await chain.create(this.#context.local.dates.addTo({ ...header, logSize, writer }, before), packed)
     if (created === undefined) return false
     if (logSize?.last === header.number - 1)
       this.#logSize = { ...logSize, last: header.number, bytes: logSize.bytes + created.bytes.length }
@@ -307,6 +346,7 @@ export class Uploader {
     this.counts.bytes += created.bytes.length
     // Log objects that wait for the garbage collector would cause a full collection several times a second.
     if (created.bytes.length > freedBytesMin) native.freeBuffer(created.bytes.buffer as ArrayBuffer)
+    this.writers.noteCreated(created.link)
     this.#reach(created.link)
     return true
   }

@@ -249,6 +249,25 @@ describe('in a cluster', () => {
     await expect(lead(clone, [a, b, empty, at(4, 2, put('c', '2'))])).rejects.toMatchObject(conflict)
   })
 
+  test('a leader takes the archive back from a copy of its cluster that has elected a later leader', async () => {
+    const world = await archiveWorld()
+    const [original, next, clone] = [await memberOf(world), await memberOf(world), await memberOf(world)]
+    for (const one of [original, next, clone])
+      one.archiver?.useCluster({ addresses: () => [one === clone ? 'test' : 'production'], catchUp: async () => {} })
+    const [a, empty] = [at(1, 1, put('a', '1')), at(2, 2, noop)]
+    original.archiver?.lead(true)
+    await lead(original, [a])
+    clone.log.append([a])
+    await clone.apply([a])
+    clone.archiver?.lead(true)
+    await lead(clone, [empty, at(3, 2, put('test', '1'))])
+    await original.database.flushArchive()
+    await expect(clone.database.flushArchive()).rejects.toMatchObject(conflict)
+    original.archiver?.lead(false)
+    await lead(next, [a, empty, at(3, 2, put('b', '1'))])
+    expect(await world.keysAt()).toEqual(['a', 'b'])
+  })
+
   test.each(['copied', 'recovered'])('a %s cluster takes over only the archive of its origin', async (how) => {
     const [own, foreign] = [await archiveWorld(), await archiveWorld()]
     await filled(foreign, 'x')
