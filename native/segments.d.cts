@@ -49,11 +49,14 @@ declare module './index.cjs' {
     sequenceMax: number
     timeMsMax: number
     memtable?: Memtable | undefined
+    wantsContents?: boolean
   }
   interface UnpackedRecords {
     last: LogPosition
     /** The next record exceeds `sequenceMax` or `timeMsMax`. */
     isAtLimit: boolean
+    /** With `wantsContents`: the decompressed contents of the blocks that were read, if there are any. */
+    contents?: Buffer
   }
   /** Lane `write`. Until the job has ended, nothing else may change the body or the memtable. */
   function unpackRecords(executor: Executor, body: Uint8Array, request: UnpackRequest): Job<UnpackedRecords>

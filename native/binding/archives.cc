@@ -68,12 +68,27 @@ struct UnpackWork {
   std::shared_ptr<Memtable> memtable;
   UnpackRequest request;
   UnpackedRecords unpacked;
+  bool wants_contents = false;
+  std::unique_ptr<char[]> contents;
+  size_t contents_bytes = 0;
 
-  Status Run(JobProgress*) { return UnpackRecords(request, &unpacked); }
+  Status Run(JobProgress*) {
+    std::string collected;
+    UnpackRequest collecting = request;
+    if (wants_contents) collecting.contents = &collected;
+    VARVE_TRY(UnpackRecords(collecting, &unpacked));
+    // A Buffer takes this memory over, so the event loop copies nothing.
+    contents = std::make_unique_for_overwrite<char[]>(collected.size());
+    contents_bytes = collected.copy(contents.get(), collected.size());
+    return Status::Ok();
+  }
   napi_value Result(Environment* environment) {
     ObjectBuilder object(environment->env());
     object.Set("last", MakeLogPosition(environment->env(), unpacked.last));
     object.Boolean("isAtLimit", unpacked.is_at_limit);
+    if (contents_bytes > 0) {
+      object.Set("contents", MakeBuffer(environment->env(), std::move(contents), contents_bytes));
+    }
     return object.value();
   }
 };
@@ -89,6 +104,7 @@ napi_value UnpackRecordsJob(napi_env env, napi_callback_info info) {
   work.request.sequence_max = request.Integer("sequenceMax");
   work.request.time_ms_max = request.Integer("timeMsMax");
   if (request.Has("memtable")) work.memtable = request.Share<Memtable>("memtable");
+  work.wants_contents = request.Has("wantsContents") && request.Boolean("wantsContents");
   if (request.failed()) return nullptr;
   work.request.memtable = work.memtable.get();
   // The body is borrowed last, because a getter of the request could detach it.

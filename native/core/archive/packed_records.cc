@@ -130,7 +130,10 @@ Status UnpackRecords(const UnpackRequest& request, UnpackedRecords* unpacked) {
   unpacked->last = request.after;
   BlockMemory memory;
   while (!body.empty() || !contents.empty()) {
-    if (contents.empty()) VARVE_TRY(TakePackedBlock(&body, &memory, &contents));
+    if (contents.empty()) {
+      VARVE_TRY(TakePackedBlock(&body, &memory, &contents));
+      if (request.contents) request.contents->append(contents);
+    }
     RecordHeader header;
     VARVE_TRY(TakePackedRecord(&contents, &header, &payload));
     if (header.index <= request.after.index) continue;

@@ -13,6 +13,7 @@
 #pragma once
 
 #include <memory>
+#include <string>
 
 #include "core/memtable/memtable.h"
 #include "core/wal/wal.h"
@@ -41,7 +42,8 @@ struct UnpackRequest {
   uint32_t body_crc = 0;
   LogPosition after;  // entries up to its index are skipped
   uint64_t sequence_max = 0, time_ms_max = 0;
-  Memtable* memtable = nullptr;  // null: the records are only checked
+  Memtable* memtable = nullptr;     // null: the records are only checked
+  std::string* contents = nullptr;  // if not null, it receives the contents of each block
 };
 
 struct UnpackedRecords {

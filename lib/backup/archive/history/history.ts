@@ -11,9 +11,9 @@ import { optionsAtOpen, settingsWith } from '../../../options/stored-options.ts'
 import { isUnreadable } from '../../copies/repository/repository.ts'
 import type { Chain } from '../log/chain.ts'
 import type { Link, LogObject, Position } from '../log/log-object.ts'
-import { unpack } from '../log/unpack.ts'
+import { contentsOf } from '../log/unpack.ts'
 import type { Route } from '../restore/spans.ts'
-import { blocksOf } from './packed-records.ts'
+import { recordsOf } from './packed-records.ts'
 import { HistorySegments, type SegmentsContext } from './segments.ts'
 
 /** Without `historyBytes`, the former writer still had its unflushed writes in the log. */
@@ -57,25 +57,21 @@ export class RestoredHistory {
     this.#last = undefined
     this.#nextNumber = listed[at]?.number ?? lastNumber
     for (const [, read] of chain.readAhead(listed.slice(at).filter(({ number }) => number < base.id))) {
-      const object = await read.then((one) => this.#checked(one)).catch(unlessLost)
+      const object = await read.catch(unlessLost)
       if (object !== undefined) await this.add(object)
     }
   }
 
-  async #checked(object: LogObject): Promise<LogObject> {
-    const { records } = object.link
-    const before = records && { index: records.firstIndex - 1, term: 0, sequence: 0, timeMs: 0 }
-    if (before !== undefined) await unpack(this.#chain, this.#context.disk.executor, object, before)
-    return object
-  }
-
-  /** Ignores a log object that it has, or that is too old. REQUIRES: `unpack` has accepted its records. */
-  async add({ link, body }: LogObject): Promise<void> {
+  /** Ignores a log object that it has, or that is too old or damaged. */
+  async add(object: LogObject): Promise<void> {
+    const { link } = object
     if (link.number < this.#nextNumber) return
+    const contents = await contentsOf(this.#chain, this.#context.disk.executor, object).catch(unlessLost)
+    if (contents === undefined) return
     if (link.previous !== this.#last?.checksum || link.basesFrom === link.number) await this.#clear()
     else if (link.kind === 'start') await this.#endLineage(this.#last, link.last)
     for (const [id, after] of link.lineage.sessions) this.#sessions.set(id, after)
-    for await (const records of blocksOf(body)) for (const record of records) await this.#segments.append(record)
+    for await (const record of recordsOf(contents)) await this.#segments.append(record)
     this.#last = link
     this.#nextNumber = link.number + 1
   }
