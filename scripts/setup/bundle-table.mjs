@@ -66,7 +66,10 @@ const rules = [
   ['common', /^server\/net\/(addresses|keep-alive|loopback|pem|tls-causes)$/],
   ['common', /^server\/files\//],
   ['cli', /^server\/cli\/(habits|program|terminal\/(exit|help-flags|leading-flags|output|paths))$/],
-  ['slots', /^server\/topology\/(slots|shards\/(health|map|map-parser|operation|slot-set|status))$/],
+  [
+    'slots',
+    /^server\/topology\/(slots|shards\/(health|map|map-parser|move-steps|operation|slot-set|status|suspension))$/
+  ],
   // The tests of the library use these without the server.
   ['virtual-time', /^server\/simulation\/(scheduler|production\/(engine-time|stepped-disk))$/],
   ['client-shards', /^server\/client\/shards\//],
@@ -75,7 +78,7 @@ const rules = [
   ['cli-support', /^server\/transfer\/(formulas|import\/(entry|report))$/],
   ['cli-asn1', /^server\/cli\/certificates\/(?!certs$)/],
   ['cli-commands', /^server\/cli\/shell\/(history|shell)$/],
-  ['shard-links', /^server\/shards\/(links\/|sharding$)/],
+  ['shard-links', /^server\/shards\/(links\/|sharding$|directory-marks$)/],
   ['shard-control', /^server\/shards\/(controller|etcd)\//],
   ['shard-copies', /^server\/shards\/copies\//],
   ['cli-copies', /^server\/cli\/copies\//],

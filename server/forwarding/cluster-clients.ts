@@ -166,7 +166,7 @@ export class ClusterClients {
       if (last?.stamp !== before?.stamp || isNewFence) server().trackingTable.invalidateAll()
       // A waiter may have met the fence of a move that was then aborted.
       if (last?.stamp !== before?.stamp || lastMoveOf(last) !== lastMoveOf(before)) server().waits.wakeAll()
-      if (last?.isRemoved === true) this.#disconnectSubscribers()
+      if (last?.isOutside === true) this.#disconnectSubscribers()
       if (last !== undefined && last.stamp !== before?.stamp)
         for (const { caller } of connections.values()) endMovedSubscriptions(caller, last)
     })

@@ -1,13 +1,17 @@
 // Sharding: the links, the moves and the control of one member. Every member has it, because its cluster can become a
 // shard while it runs.
+
 import type { ClusterNode } from '../cluster/member/node.ts'
 import type { ShardsConfig } from '../config/config.ts'
 import type { Log } from '../logging/log.ts'
 import { systemClock as clock } from '../net/clock.ts'
 import { FenceAge, figuresOf } from '../topology/shards/figures.ts'
+import { moveMarkerKey } from '../topology/shards/moves.ts'
+import { formerShardKey } from '../topology/shards/record.ts'
 import type { ServedShards } from '../topology/shards/view.ts'
 import { Control } from './controller/control.ts'
 import { LossCheck } from './controller/loss-check.ts'
+import { notedLoss, noteLoss, openDirectory } from './directory-marks.ts'
 import { findsKey } from './links/join.ts'
 import { Links } from './links/links.ts'
 import { Moves } from './moves/moves.ts'
@@ -24,7 +28,7 @@ export interface ShardingOptions {
 export interface Sharding {
   readonly shards: ServedShards
   /** Clients must not be served before it resolves. */
-  readonly ready: Promise<void> | undefined
+  readonly ready: Promise<unknown>
   /** Has to follow the stop of the server, and to precede that of the node. */
   close(): Promise<void>
 }
@@ -34,9 +38,19 @@ async function checkForLoss({ node, config, onLoss }: ShardingOptions): Promise<
   const isShard = (): boolean => store.shard.ownership !== undefined
   if (config.etcd.endpoints.length === 0 || isShard()) return undefined
   const hadKeys = await findsKey(store).catch(() => true)
+  const { path, systemBytes } = store.database
+  const noted = await notedLoss(path)
+  // Version 0.3.0 has left only the marker of its last move.
+  const traces = [formerShardKey, moveMarkerKey].map((key) => systemBytes.get(Buffer.from(key)).catch(() => true))
+  const wasShard = (await Promise.all(traces)).some(Boolean)
   if (isShard()) return undefined
-  const check = new LossCheck({ store, config, clock, hadKeys, onLoss })
-  shardChannel.onDialled = () => check.called()
+  if (noted !== undefined) return void onLoss(noted)
+  const end = async (message: string, isOldDisk: boolean): Promise<void> => {
+    if (isOldDisk) await noteLoss(path, message)
+    onLoss(message)
+  }
+  const check = new LossCheck({ store, config, clock, hadKeys, wasShard, onLoss: end })
+  shardChannel.onDialled = ({ memberId }) => check.called(memberId)
   const stop = store.shard.onChange(() => {
     stop()
     shardChannel.onDialled = undefined
@@ -47,9 +61,10 @@ async function checkForLoss({ node, config, onLoss }: ShardingOptions): Promise<
 
 export async function openSharding(options: ShardingOptions): Promise<Sharding> {
   const { node, config, log, isOverQuota } = options
+  const directory = await openDirectory(node.store.database.path)
   const lossCheck = await checkForLoss(options)
   const { store, view, shardChannel: channel } = node
-  const links = new Links({ store, state: store.shard, view, channel, clock, log })
+  const links = new Links({ store, state: store.shard, view, channel, clock, log, directory })
   const moves = new Moves({ store, calls: links.calls, clock, log, isOverQuota })
   const shards = Object.assign(links, { moves })
   const control = new Control({ store, shards, config, clock, log })
@@ -59,13 +74,13 @@ export async function openSharding(options: ShardingOptions): Promise<Sharding> 
   const stopMeasuring = store.shard.onChange(fenceMs)
   return {
     shards: Object.assign(controlled, { figures: () => figuresOf(controlled, store.shard.record, fenceMs()) }),
-    ready: lossCheck?.ready,
-    close: () => {
+    ready: Promise.all([lossCheck?.ready, links.ready]),
+    close: async () => {
       lossCheck?.close()
       stopMeasuring()
       control.close()
       moves.close()
-      return links.close()
+      await Promise.all([links.close(), directory.close()])
     }
   }
 }

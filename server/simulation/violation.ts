@@ -23,6 +23,7 @@ export type Guarantee =
   | 'entries expire by log time'
   | 'decisions see what is before them'
   | 'one owner a slot'
+  | 'a copy changes nothing'
   | 'each key is in one shard'
   | 'each increment counts once'
   | 'an expired key never returns'

@@ -96,7 +96,7 @@ export async function runServer(host: Host): Promise<void> {
     components.backups = await openBackups(source, served, config, log)
     const lost = rejectable()
     components.sharding = await shardingOf(components, config, log, lost.reject)
-    if (components.sharding?.ready) await untilAborted(Promise.race([lost.promise, components.sharding.ready]), signal)
+    if (components.sharding) await untilAborted(Promise.race([lost.promise, components.sharding.ready]), signal)
     const given = {
       store,
       shards: components.sharding?.shards,

@@ -10,6 +10,7 @@ import { Workspace, type Write } from '../../lib/internal/workspace.ts'
 import { type MoveMarker, moveMarkerKey } from '../topology/shards/moves.ts'
 import { Ownership } from '../topology/shards/ownership.ts'
 import { parseRecord, type ShardRecord, shardRecordKey } from '../topology/shards/record.ts'
+import { withoutSuperseded } from '../topology/shards/suspension.ts'
 import { slotAt } from '../topology/slots.ts'
 import { type BasicStore, type DecisionView, type ShardState, systemDatabase } from './store.ts'
 
@@ -46,12 +47,15 @@ export function ownershipIn(source: OwnedSource): Ownership | undefined {
   return write === undefined ? ownershipIn(source.beneath(systemDatabase).source) : ownershipAfter(write)
 }
 
-/** The only way to write the record. A full disk accepts it, because a move can make room. */
+/**
+ * The only way to write the record, so no record serves a slot against its own map. A full disk accepts it, because a
+ * move can make room.
+ */
 export function writeRecord(workspace: Workspace, record: ShardRecord | undefined): void {
   changed.add(workspace)
   if (record === undefined) workspace.del(systemDatabase, recordKey)
   else {
-    const value = Buffer.from(JSON.stringify(parseRecord(record)))
+    const value = Buffer.from(JSON.stringify(withoutSuperseded(parseRecord(record), workspace.nowMs)))
     workspace.put(systemDatabase, recordKey, value, undefined, putFlags.shrinking)
   }
 }

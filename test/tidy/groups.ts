@@ -177,7 +177,10 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/shards/links': [...internal('base'), ...server('peers topology store logging cluster/transport')],
   'server/shards/etcd': [...internal('base'), ...server('net config')],
   'server/shards/controller': [...internal('base'), ...server('topology store config logging shards/etcd')],
-  'server/shards': server('net topology config logging cluster/member shards/moves shards/links shards/controller'),
+  'server/shards': [
+    ...internal('base'),
+    ...server('net topology config logging cluster/member shards/moves shards/links shards/controller')
+  ],
   // server/server.ts, which connects the components.
   server: [
     ...server('protocol net topology backup store auth services config lua commands execute connection forwarding'),
@@ -188,7 +191,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib',
     'server',
     ...internal('base collections store member tools'),
-    ...server('protocol net topology store cluster/raft cluster/transport cluster/member shards/moves')
+    ...server('protocol net topology store cluster/raft cluster/transport cluster/member shards/moves shards/links')
   ],
   // `varve/server`, which starts and stops all components of a server, also for `varve serve`.
   'server/start': [

@@ -14,7 +14,7 @@ import { checkSubcommand } from './check.ts'
 import { detachSubcommand, rejoinSubcommand } from './copies.ts'
 import { follow } from './follow.ts'
 import { moveText, problemsOf, rateText, shardLines, statusLines } from './report.ts'
-import { copySettings, expectClientPort, groupAt, joinCluster, persist, ShardedCluster } from './requests.ts'
+import { copySettings, expectClientPort, groupAt, joinCluster, persist, request, ShardedCluster } from './requests.ts'
 import { handOverSettings, warnOfParameters } from './settings.ts'
 
 interface ChangeFlags extends ClientFlags {
@@ -40,6 +40,8 @@ export const shardsCommand = (): Command =>
     .addCommand(cancelSubcommand())
     .addCommand(rejoinSubcommand())
     .addCommand(detachSubcommand())
+    .addCommand(claimSubcommand())
+    .addCommand(forkSubcommand())
 
 function parseSeconds(text: string): number {
   if (/^\d+$/.test(text)) return Number(text)
@@ -229,4 +231,31 @@ const cancelSubcommand = (): Command =>
       if (operation === undefined) return conclude(flags, { changed: false }, 'No operation is in progress.')
       if (!flags.dryRun) await follow(cluster, operation)
       conclude(flags, { changed: true }, `The ${titleOf(operation)} ${flags.dryRun ? 'would be' : 'is'} cancelled.`)
+    })
+
+/** The request stays in the group that the flags name. */
+async function askGroup(flags: ChangeFlags, word: string, fields: object): Promise<Joined> {
+  const group = await groupAt(await targetOf(flags))
+  const argument = { ...fields, isDryRun: flags.dryRun === true }
+  return persist(flags.wait * 1_000, () => group.use((wire) => request(wire, word, argument) as Promise<Joined>))
+}
+
+const claimSubcommand = (): Command =>
+  changing('claim')
+    .description('declare that this group is the shard, after a move to new machines or a start from old disks')
+    .option('--accept-loss', 'delete the old keys of the slots that the shard has given away since')
+    .addHelpText('after', examples('varve shards claim --host 10.0.2.10', 'varve shards claim --accept-loss'))
+    .action(async (flags: ChangeFlags & { readonly acceptLoss?: boolean }) => {
+      const claimed = await askGroup(flags, 'CLAIM', { acceptsLoss: flags.acceptLoss })
+      concludeJoin(flags, 'This group', claimed, '. Never start its other disks again. See "varve shards status".')
+    })
+
+const forkSubcommand = (): Command =>
+  changing('fork')
+    .description('make this running copy of a shard part of a new cluster, such as a test system')
+    .argument('<name>', 'a new name for that cluster; use the same for the copy of each shard')
+    .addHelpText('after', examples('varve shards fork test-1 --host 10.0.9.10'))
+    .action(async (name: string, flags: ChangeFlags) => {
+      const forked = await askGroup(flags, 'FORK', { name })
+      concludeJoin(flags, 'This group', forked, ` of ${name}. Fork the copies of the other shards with the same name.`)
     })

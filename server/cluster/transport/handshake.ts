@@ -4,7 +4,7 @@
 //   both sides begin with the eight bytes "varvpeer"
 //   hello    := protocolMin varint · protocolMax varint · features varint · clusterId text · member ·
 //               channel uint8 · recipient varint · [route | claim text]
-//   route    := mapId text · fromId text · generation varint · toId text, only in the channel `shard`
+//   route    := mapId text · fromId text · generation varint · toId text · [memberId text], only in the channel `shard`
 //   welcome  := protocol varint · features varint · clusterId text · member · [claim text]
 //   refusal  := code text · sentence text
 //
@@ -43,6 +43,8 @@ export interface ShardRoute {
   readonly fromId: string
   readonly generation: number
   readonly toId: string
+  /** The member that the map has at the dialled address. */
+  readonly memberId?: string | undefined
 }
 
 export interface Hello extends Versions {
@@ -187,6 +189,7 @@ export function helloFrame({
     writer.text(route.fromId)
     writer.varint(route.generation)
     writer.text(route.toId)
+    if (route.memberId !== undefined) writer.text(route.memberId)
   })
 }
 
@@ -199,7 +202,8 @@ export function readHello(reader: ByteReader): Hello {
   const hello = { ...versions, identity, channel, recipient: reader.varint() }
   if (channel !== 'shard') return { ...hello, claim: readClaim(reader) }
   const id = (): string => reader.text(clusterIdBytesMax)
-  return { ...hello, route: { mapId: id(), fromId: id(), generation: reader.varint(), toId: id() } }
+  const route = { mapId: id(), fromId: id(), generation: reader.varint(), toId: id() }
+  return { ...hello, route: reader.left > 0 ? { ...route, memberId: id() } : route }
 }
 
 export function welcomeFrame({ protocol, features, identity, claim }: Welcome): Frame {

@@ -49,7 +49,7 @@ const gaveUpMs = new WeakMap<Caller, number>()
 /** The reply for a slot that is not owned. It names the address that CLUSTER SLOTS lists, on whichever port it is sent. */
 export function redirectTo(slot: number, { server }: Caller, ownership = server.store.shard?.ownership): Reply {
   if (ownership === undefined) return noOwner
-  if (ownership.fault !== undefined) return errorReply(ownership.fault, 'CLUSTERDOWN')
+  if (ownership.refusal !== undefined) return errorReply(ownership.refusal, 'CLUSTERDOWN')
   const { shardId, map } = ownership.record
   const live = server.cluster?.shards?.map ?? map
   const [recorded, learnt] = [rangeOf(map.ranges, slot), rangeOf(live.ranges, slot)]
@@ -80,7 +80,7 @@ export function checkKeys(keys: readonly Key[], ownership: Ownership | undefined
 
 /** The same for a request on all own slots. The keys of fenced slots may already have changed in the target. */
 export function checkAllSlots(ownership: Ownership | undefined): void {
-  if (ownership?.fault !== undefined) throw new SlotError(errorReply(ownership.fault, 'CLUSTERDOWN'))
+  if (ownership?.refusal !== undefined) throw new SlotError(errorReply(ownership.refusal, 'CLUSTERDOWN'))
   if (ownership?.isFenced === true) throw fenced
 }
 

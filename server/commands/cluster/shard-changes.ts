@@ -6,7 +6,7 @@ import { type Arguments, argument } from '../../protocol/description.ts'
 import { errorReply, missing, type Reply, textValue } from '../../protocol/reply.ts'
 import { parseMap } from '../../topology/shards/map-parser.ts'
 import { isRefusal, type JoinRequest, refusal, type ShardChange } from '../../topology/shards/status.ts'
-import type { ShardsView } from '../../topology/shards/view.ts'
+import type { Claim, ShardsView } from '../../topology/shards/view.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 
@@ -56,6 +56,16 @@ function changeOf({ kind, name, bytesPerSecond, isDryRun }: Fields): ShardChange
   throw new Error('kind must be rebalance, cancel, or remove with a name.')
 }
 
+const claimOf = ({ acceptsLoss, isDryRun }: Fields): Claim => ({
+  acceptsLoss: acceptsLoss === true,
+  isDryRun: Boolean(isDryRun)
+})
+
+function forkOf({ name, isDryRun }: Fields): [name: string, isDryRun: boolean] {
+  if (typeof name !== 'string' || !/^.{1,63}$/.test(name)) throw new Error('name must have 1 to 63 characters.')
+  return [name, Boolean(isDryRun)]
+}
+
 const status: Command = {
   name: 'VARVE.SHARDS STATUS',
   arity: 2,
@@ -95,4 +105,18 @@ const change: Command = {
   serve: (caller, args) => answer(caller, ({ control }) => control.change(requestIn(args, changeOf)))
 }
 
-export const shardChanges: readonly Command[] = [status, progress, joinCluster, change]
+const claim: Command = {
+  ...joinCluster,
+  name: 'VARVE.SHARDS CLAIM',
+  summary: 'Makes this copy of a shard the shard, for varve shards claim. Send it to the leader.',
+  serve: (caller, args) => answer(caller, (shards) => shards.claim(requestIn(args, claimOf)))
+}
+
+const fork: Command = {
+  ...joinCluster,
+  name: 'VARVE.SHARDS FORK',
+  summary: 'Makes this copy of a shard part of a new cluster, for varve shards fork. Send it to the leader.',
+  serve: (caller, args) => answer(caller, (shards) => shards.fork(...requestIn(args, forkOf)))
+}
+
+export const shardChanges: readonly Command[] = [status, progress, joinCluster, change, claim, fork]

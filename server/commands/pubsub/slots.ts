@@ -12,7 +12,7 @@ import { crossSlot, redirectTo } from '../base/slots.ts'
 export function channelRefusal(name: string, args: Arguments, caller: Caller): Reply | undefined {
   const ownership = caller.server.store.shard?.ownership
   if (ownership === undefined) return undefined
-  if (name !== 'SPUBLISH' && name !== 'SSUBSCRIBE' && !(name === 'PUBLISH' && ownership.isRemoved)) return undefined
+  if (name !== 'SPUBLISH' && name !== 'SSUBSCRIBE' && !(name === 'PUBLISH' && ownership.isOutside)) return undefined
   const slot = commonSlotOf(name === 'SSUBSCRIBE' ? args : args.slice(0, 1))
   if (slot === undefined) return crossSlot
   return ownership.owns(slot) ? undefined : redirectTo(slot, caller)
@@ -20,7 +20,7 @@ export function channelRefusal(name: string, args: Arguments, caller: Caller): R
 
 /** ioredis ignores this redirect when it subscribes again. It chooses another node only after the connection has ended. */
 export function dismissSubscriber(names: Arguments, caller: Caller): Reply | undefined {
-  if (caller.server.store.shard?.ownership?.isRemoved !== true) return undefined
+  if (caller.server.store.shard?.ownership?.isOutside !== true) return undefined
   caller.link.close()
   return redirectTo(slotOf(argument(names, 0)), caller)
 }

@@ -118,10 +118,12 @@ export class Control implements ShardControl {
   }
 
   async change(change: ShardChange): Promise<ShardOperation | undefined> {
+    const { shards, store } = this.#context
+    if (shards.muted !== undefined) throw refusal(shards.muted, store.shard?.record?.suspension === undefined)
     const key = controllerKey(mapOf(this.#context).id)
     const holder = holderIn(await this.#etcd.get(key).catch((error) => Promise.reject(refusalOf(error))))
     if (holder === undefined) throw refusal(this.#registration?.error ?? noController, true)
-    const { fields } = await this.#context.shards.calls
+    const { fields } = await shards.calls
       .call(holder.shardId, 'control.change', { fields: change })
       .catch(({ message }: Error) => {
         throw refusal(`The controller in the shard ${holder.shard} does not answer: ${message}`, true)

@@ -79,9 +79,10 @@ export class Registration {
   }
 
   async #round(): Promise<number> {
-    const { map, ownId } = this.#context.shards
+    const { map, ownId, muted } = this.#context.shards
     const own = map && shardOf(map, ownId)
-    if (map === undefined || own === undefined || !isLeader(this.#context) || this.#mirror.error !== undefined) {
+    const mayWrite = isLeader(this.#context) && muted === undefined
+    if (map === undefined || own === undefined || !mayWrite || this.#mirror.error !== undefined) {
       this.#failure = undefined
       this.#betterSinceMs = undefined
       await this.#resign()

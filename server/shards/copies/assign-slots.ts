@@ -2,12 +2,12 @@
 import {
   mergeMaps,
   mergeRanges,
-  type OwnedRange,
   type Shard,
   type ShardMap,
   shardOf,
   slotsIn,
-  slotsOfShard
+  slotsOfShard,
+  within
 } from '../../topology/shards/map.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'
 import { allSlots, intersectionOf, type Slots, slotsText, unionOf, without } from '../../topology/shards/slot-set.ts'
@@ -29,11 +29,6 @@ export interface Assignments {
 const nameIn = (map: ShardMap, id: string): string => shardOf(map, id)?.name ?? id
 
 export const shardNameOf = ({ map, shardId }: ShardRecord): string => nameIn(map, shardId)
-
-const within = (ranges: readonly OwnedRange[], slots: Slots): OwnedRange[] =>
-  ranges.flatMap((range) =>
-    intersectionOf([[range.first, range.last]], slots).map(([first, last]) => ({ ...range, first, last }))
-  )
 
 const knownTo = (records: readonly ShardRecord[]): ShardMap =>
   records.map(({ map, owned }): ShardMap => ({ ...map, ranges: mergeRanges(map.ranges, owned) })).reduce(mergeMaps)
@@ -137,7 +132,7 @@ export function assignSlotsInCluster(
   const faults: string[] = []
   const shards = records.map((record): Assignment => {
     const { shardId } = record
-    const [slots, had] = [slotsOfShard(map, shardId), slotsIn(record.owned)]
+    const [slots, had] = [slotsOfShard(map, shardId), unionOf(slotsIn(record.owned), record.outdated ?? [])]
     const lost = slotsText(without(slots, had))
     if (empty.includes(shardNameOf(record)))
       faults.push(`The keys of "${shardNameOf(record)}" are lost. It starts empty.`)

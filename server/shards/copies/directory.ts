@@ -85,7 +85,8 @@ export async function applyAssignment(
   db.acceptAllWrites()
   await rm(join(directory, markName), { force: true })
   const before = await recordIn(db)
-  const hasOthers = before?.move !== undefined || without(slotsIn(before?.owned ?? []), kept).length > 0
+  const hasOthers =
+    (before?.move ?? before?.outdated) !== undefined || without(slotsIn(before?.owned ?? []), kept).length > 0
   const deleted = hasOthers ? await deleteOthers(db, maskOf(kept), options) : 0
   await (record === undefined ? db.system.del(shardRecordKey) : db.system.put(shardRecordKey, record))
   await db.flush()

@@ -2,6 +2,7 @@
 //
 //   shards-<cluster id>/<name>-<shard id>   a shard; the folders of one sharded cluster are a *set*
 //   empty-<id>                              a group with `shards.*` and no keys, before it is added or after its removal
+//   suspended-<time>                        a suspended group, which must not write to the folder of its original
 //   the place itself                        any other group
 //
 // A restored set has a new cluster id, so it never writes to the folders of its original.
@@ -39,6 +40,7 @@ export function groupPlace(
   return async (place) => {
     const record = await recordIn(db)
     hadKeys = record === undefined && (hadKeys || !mayJoin || (await hasKeys(db)))
+    if (record?.suspension !== undefined) return below(place, `suspended-${record.suspension.sinceMs}`)
     if (record !== undefined) return below(place, folderOfShard(record))
     return hadKeys ? place : below(place, `empty-${short(groupId)}`)
   }

@@ -6,7 +6,7 @@
 //   answer   { digest, map, unreachable, health }
 
 import { isDeepStrictEqual } from 'node:util'
-import type { Fields } from '../../../lib/internal/base.ts'
+import { type Fields, noop } from '../../../lib/internal/base.ts'
 import type { ShardCalls } from '../../topology/shards/calls.ts'
 import type { Shard, ShardMap } from '../../topology/shards/map.ts'
 import { parseMap } from '../../topology/shards/map-parser.ts'
@@ -33,6 +33,7 @@ export class Announcer {
   readonly #contacts = new Map<string, Contact>()
   #unreachable = new Set<unknown>()
   #announced: ShardMap | undefined
+  #hasWarned = false
   #isClosed = false
 
   constructor(context: LinksContext, live: LiveMap, calls: ShardCalls) {
@@ -50,6 +51,7 @@ export class Announcer {
   /** On a leader, announces the changes of its members and slots. */
   update(): void {
     if (this.#isClosed || this.#live.own === undefined || !leads(this.#context.view)) return
+    if (this.#live.muted !== undefined) return
     this.#describe()
     const part = this.#ownPart()
     if (isDeepStrictEqual(part, this.#announced)) return
@@ -71,8 +73,9 @@ export class Announcer {
       this.#contacts.delete(id)
       this.#unreachable.delete(id)
     }
-    if (own === undefined) return
+    if (own === undefined || this.#live.muted !== undefined) return
     this.update()
+    if (leads(view) && view.term < own.stamp[1]) this.#describeAfterRollback(own).catch(noop)
     for (const shard of leaderOf(view) === undefined || leads(view) ? others : [own]) void this.#compare(shard)
   }
 
@@ -81,15 +84,31 @@ export class Announcer {
   }
 
   /** Only one process leads in a term, so two descriptions never have the same stamp. */
-  #describe(): void {
+  #describe(term = this.#context.view.term): void {
     const { own, map } = this.#live
     if (own === undefined || map === undefined) return
-    const { term, ownId: leaderId } = this.#context.view
+    const { ownId: leaderId } = this.#context.view
     const members = this.#context.members()
     const [generation, lastTerm, serial] = own.stamp
-    if (term < lastTerm || (term === lastTerm && isDeepStrictEqual(members, own.members))) return
+    if (term < lastTerm || (term === lastTerm && leaderId === own.leaderId && isDeepStrictEqual(members, own.members)))
+      return
     const stamp = [generation, term, term === lastTerm ? serial + 1 : 0] as const
     this.#live.learn({ ...map, shards: [{ ...own, members, leaderId, stamp }] })
+  }
+
+  /**
+   * The map has a later term than this leader. Either it is deposed, and its decision fails, or all disks of its group
+   * are from before that election. It then continues the stamps of that term, so that the others find it.
+   */
+  async #describeAfterRollback({ stamp }: Shard): Promise<void> {
+    const { state, view, log } = this.#context
+    const { term } = view
+    await state.change((record) => record)
+    if (this.#isClosed || this.#live.muted !== undefined || !leads(view) || view.term !== term) return
+    if (!this.#hasWarned)
+      log.warn({ term, lastTerm: stamp[1] }, 'this shard runs on old disks, and lacks its later writes')
+    this.#hasWarned = true
+    this.#describe(stamp[1])
   }
 
   #ownPart(): ShardMap | undefined {

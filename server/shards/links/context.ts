@@ -1,6 +1,7 @@
 // What the parts of the links get from their member.
 
 import type { Clock } from '../../../lib/internal/base.ts'
+import type { ShardConnection } from '../../cluster/transport/shards/connection.ts'
 import type { ShardChannel } from '../../cluster/transport/shards/shard-channel.ts'
 
 import type { Log } from '../../logging/log.ts'
@@ -9,13 +10,23 @@ import type { Store } from '../../store/store.ts'
 import type { ShardMember } from '../../topology/shards/map.ts'
 import type { ClusterView } from '../../topology/view.ts'
 
+export type Dialled = Pick<ShardConnection, 'call' | 'close' | 'idleMs' | 'isEnded'>
+
+export interface MemberDirectory {
+  /** Whether its files were copied since it was last adopted. A snapshot of a whole disk does not show that. */
+  readonly isCopy: boolean
+  /** Notes that the shard runs in this very directory. */
+  adopt(): void
+}
+
 export interface LinksContext {
+  readonly directory: MemberDirectory
   readonly store: Store
   readonly state: ShardState
   readonly view: ClusterView
-  readonly channel: ShardChannel
+  readonly channel: Pick<ShardChannel, 'host' | 'close'> & { open(...to: Parameters<ShardChannel['open']>): Dialled }
   readonly clock: Clock
-  readonly log: Log
+  readonly log: Pick<Log, 'debug' | 'info' | 'warn' | 'error'>
   /** The members of this group, as this one sees them. */
   readonly members: () => readonly ShardMember[]
 }

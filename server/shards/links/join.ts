@@ -20,7 +20,9 @@ const isRemoved = (record: ShardRecord, map = record.map): boolean =>
 
 const shardNameOf = ({ map, shardId }: ShardRecord): string => shardOf(map, shardId)?.name ?? shardId
 
-function newShard({ view, members }: LinksContext, name: string): Shard {
+function newShard({ view, members, state }: LinksContext, name: string): Shard {
+  if (state.record?.outdated !== undefined)
+    throw refusal('The group has hidden keys of outdated slots. Start it with empty directories.')
   if ((view.version ?? 1) < clusterVersionMin) {
     throw refusal(
       `Shards need cluster version ${clusterVersionMin}. Upgrade all members of the group, then run "varve cluster upgrade finalize".`

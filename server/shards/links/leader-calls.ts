@@ -48,6 +48,7 @@ export class LeaderCalls implements ShardCalls {
   }
 
   async call(shardId: string, name: string, { fields, bytes }: ShardMessage): Promise<ShardMessage> {
+    if (this.#live.muted !== undefined) throw new Error(this.#live.muted)
     const request = { head: { name, fields }, bytes }
     const isLocal = shardId === this.#live.ownId && leads(this.#context.view)
     const answer = await (isLocal
@@ -62,6 +63,7 @@ export class LeaderCalls implements ShardCalls {
     const { name, fields } = fieldsOf(head)
     try {
       if (!leads(this.#context.view)) return { head: { isFollower: true, leader: this.#ownLeader() } }
+      if (this.#live.muted !== undefined) throw new Error(this.#live.muted)
       const handler = this.#handlers.get(name)
       if (handler === undefined) throw new Error(`The shard does not accept the request ${name}.`)
       const answer = await handler({ fields: fieldsOf(fields), bytes }, fromShardId)

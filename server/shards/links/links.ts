@@ -1,19 +1,27 @@
 // Links: connects a member with the other shards of its cluster. On an unsharded member it only waits for a record.
-import { fieldsOf } from '../../../lib/internal/base.ts'
+
+import { fieldsOf, putFlags } from '../../../lib/internal/base.ts'
 import type { CallMessage } from '../../cluster/transport/shards/call-frames.ts'
+import { systemDatabase } from '../../store/store.ts'
 import type { KnownHealth } from '../../topology/shards/health.ts'
 import type { ShardMap, ShardMember } from '../../topology/shards/map.ts'
-import type { ShardClients, ShardLinks } from '../../topology/shards/view.ts'
-import { leads } from '../../topology/view.ts'
+import { formerShardKey } from '../../topology/shards/record.ts'
+import type { Joined } from '../../topology/shards/status.ts'
+import type { Claim, ShardClients, ShardLinks } from '../../topology/shards/view.ts'
+import { leaderOf, leads } from '../../topology/view.ts'
 import { Announcer } from './announcer.ts'
 import { Broadcast } from './broadcast.ts'
+import { claim, fork, undescribed } from './claim.ts'
 import { ShardConnections } from './connections.ts'
 import type { LinksContext } from './context.ts'
+import { Guard } from './guard.ts'
+import { Inquiry } from './inquiry.ts'
 import { found, join, left } from './join.ts'
 import { LeaderCalls } from './leader-calls.ts'
 import { LiveMap } from './live-map.ts'
 
 const tickMs = 1_000
+const suspended = { code: 'stranger', sentence: 'The group at this address is suspended. Its log says why.' } as const
 
 export class Links implements ShardLinks {
   readonly calls: LeaderCalls
@@ -21,6 +29,8 @@ export class Links implements ShardLinks {
   readonly #live: LiveMap
   readonly #connections: ShardConnections
   readonly #announcer: Announcer
+  readonly #inquiry: Inquiry
+  readonly #guard: Guard
   #clients: ShardClients | undefined
   #broadcast: Broadcast | undefined
   #stops: readonly (() => void)[] = []
@@ -34,30 +44,51 @@ export class Links implements ShardLinks {
     this.#connections = new ShardConnections(context.channel, this.#live)
     this.calls = new LeaderCalls(context, this.#live, this.#connections)
     this.#announcer = new Announcer(context, this.#live, this.calls)
+    this.#inquiry = new Inquiry(context, this.#live, this.#connections)
+    context.channel.host = {
+      admit: (route) => (context.state.record?.suspension ? suspended : this.#connections.admit(route)),
+      answer: (request, { fromId }) => this.#answer(request, fromId)
+    }
+    this.#guard = new Guard(context, this.#live, this.#inquiry)
+  }
+
+  /** Clients must not be served before it resolves. */
+  get ready(): Promise<void> {
+    return this.#guard.ready
+  }
+
+  get muted(): string | undefined {
+    return this.#live.muted
   }
 
   get ownId(): string | undefined {
     return this.#live.ownId
   }
 
+  /** A suspended group shows only its own addresses, so that the clients of a copy never reach the original. */
   get map(): ShardMap | undefined {
-    return this.#live.map
+    const { state, view } = this.#context
+    if (state.record?.suspension === undefined) return this.#live.map
+    const { map, shardId } = state.record
+    const own = { members: this.#members(), leaderId: leaderOf(view)?.id }
+    return { ...map, shards: map.shards.map((shard) => ({ ...undescribed(shard), ...(shard.id === shardId && own) })) }
   }
 
   /** Begins to answer and to announce, once the server listens. */
   start(clients: ShardClients): void {
-    const { channel, view, clock } = this.#context
+    const { view, clock } = this.#context
     this.#clients = clients
     this.#broadcast = new Broadcast(this.#context, this.#live, this.#connections, clients)
-    channel.host = {
-      admit: (route) => this.#connections.admit(route),
-      answer: (request, { fromId }) => this.#answer(request, fromId)
-    }
     const update = (): void => {
       if (this.map === undefined) return
       this.#cancelTick ??= clock.after(tickMs, () => this.#tick())
       // Listeners run while the member applies entries, where it cannot take a write.
-      queueMicrotask(() => this.#guarded(() => this.#announcer.update()))
+      queueMicrotask(() =>
+        this.#logFaults(() => {
+          this.#guard.update()
+          this.#announcer.update()
+        })
+      )
     }
     this.#stops = [this.#live.onChange(update), view.onChange(update)]
     this.#tick()
@@ -96,13 +127,27 @@ export class Links implements ShardLinks {
 
   async leave(): Promise<void> {
     const { map } = this
-    await this.#context.state.change((record) => left(record, map))
+    await this.#context.state.change((record, { workspace }) => {
+      const next = left(record, map)
+      if (record !== undefined && next === undefined)
+        workspace.put(systemDatabase, Buffer.from(formerShardKey), Buffer.from('true'), undefined, putFlags.shrinking)
+      return next
+    })
     void this.#announcer.tell('whole')
+  }
+
+  claim(request: Claim): Promise<Joined> {
+    return claim(this.#context, this.#live, this.#inquiry, request)
+  }
+
+  fork(name: string, isDryRun = false): Promise<Joined> {
+    return fork(this.#context, this.#live, name, isDryRun)
   }
 
   async close(): Promise<void> {
     for (const stop of this.#stops) stop()
     this.#cancelTick?.()
+    this.#guard.close()
     this.#announcer.close()
     this.#context.channel.close()
     await this.#broadcast?.close()
@@ -111,15 +156,19 @@ export class Links implements ShardLinks {
   }
 
   async #answer(request: CallMessage, fromShardId: string): Promise<CallMessage> {
-    const { name } = fieldsOf(request.head)
+    const { name, isInquiry, fields } = fieldsOf(request.head)
+    if (isInquiry === true) return this.#inquiry.answer(fieldsOf(fields))
+    // Until the server listens, the caller has to try the other members.
+    if (this.#clients === undefined) return { head: { isFollower: true } }
     if (name !== 'publish') return this.calls.answer(request, fromShardId)
-    this.#guarded(() => this.#broadcast?.receive(request))
+    this.#logFaults(() => this.#broadcast?.receive(request))
     return { head: {} }
   }
 
   #tick(): void {
     this.#cancelTick = this.map && this.#context.clock.after(tickMs, () => this.#tick())
-    this.#guarded(() => {
+    this.#logFaults(() => {
+      this.#guard.update()
       this.#connections.tick()
       this.#broadcast?.tick()
       this.#announcer.tick()
@@ -127,7 +176,7 @@ export class Links implements ShardLinks {
     })
   }
 
-  #guarded(work: () => void): void {
+  #logFaults(work: () => void): void {
     try {
       work()
     } catch (err) {

@@ -14,11 +14,15 @@ export class LiveMap {
   ownId: string | undefined
   map: ShardMap | undefined
   digest = ''
+  /** Why this member must not act for its shard. The Guard sets it. */
+  muted: string | undefined
   readonly #context: LinksContext
   readonly #listeners = new Set<() => void>()
   readonly #stop: () => void
   #recordedDigest = ''
   #isSaving = false
+  /** The last generation of this shard that is known to have a successor. */
+  #replaced = -1
 
   constructor(context: LinksContext) {
     this.#context = context
@@ -29,6 +33,10 @@ export class LiveMap {
   /** Undefined also if this shard was removed. */
   get own(): Shard | undefined {
     return this.shard(this.ownId)
+  }
+
+  get isReplaced(): boolean {
+    return this.own !== undefined && this.own.stamp[0] <= this.#replaced
   }
 
   get others(): readonly Shard[] {
@@ -49,8 +57,15 @@ export class LiveMap {
     if (map?.id !== other.id) return
     // A later generation of this shard is another group, which has taken its place.
     const shards = other.shards.filter(({ id, stamp }) => id !== own?.id || stamp[0] <= own.stamp[0])
+    if (own !== undefined && shards.length < other.shards.length) this.learnReplaced(own.stamp[0])
     this.#set(parseMap(mergeMaps(map, { ...other, shards })))
     this.save()
+  }
+
+  learnReplaced(generation: number): void {
+    if (generation <= this.#replaced) return
+    this.#replaced = generation
+    for (const listener of [...this.#listeners]) listener()
   }
 
   /** Has to be called again after a while, because the write can fail. */
@@ -58,6 +73,7 @@ export class LiveMap {
     const { view, state, log } = this.#context
     const { map, ownId, digest } = this
     if (map === undefined || this.#isSaving || digest === this.#recordedDigest || !leads(view)) return
+    if (this.muted !== undefined) return
     this.#isSaving = true
     const withMap = (record: ShardRecord | undefined): ShardRecord | undefined =>
       record !== undefined && record.shardId === ownId ? { ...record, map: mergeMaps(record.map, map) } : record
@@ -86,6 +102,7 @@ export class LiveMap {
       return
     }
     this.ownId = record?.shardId
+    if (known === undefined) this.#replaced = -1
     this.#recordedDigest = recorded === undefined ? '' : digestOf(recorded)
     this.#set(known && recorded ? mergeMaps(known, recorded) : recorded)
   }

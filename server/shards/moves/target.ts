@@ -10,11 +10,12 @@ import { countOf } from '../../peers/calls.ts'
 import { putMarker } from '../../store/shard-state.ts'
 import { type DecisionView, systemDatabase } from '../../store/store.ts'
 import type { ShardMessage } from '../../topology/shards/calls.ts'
-import { rangeOf, slotsIn } from '../../topology/shards/map.ts'
+import { rangeOf, slotsIn, within } from '../../topology/shards/map.ts'
 import { abortedIn, completedIn } from '../../topology/shards/move-steps.ts'
 import type { Move } from '../../topology/shards/moves.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'
 import { intersectionOf } from '../../topology/shards/slot-set.ts'
+import { cleaningOutdated } from '../../topology/shards/suspension.ts'
 import { writeBatch } from './batch.ts'
 import { type Decided, decideOnRecord, type MovesContext, skewMsMax, skewReason } from './context.ts'
 import {
@@ -73,6 +74,11 @@ export class MoveTarget {
       const reason = refusalOf(record, move)
       if (reason !== undefined) return { result: { state: 'aborted', reason } }
       if (record.move !== undefined) throw new Error('The target has to finish another move first.')
+      const stale = intersectionOf(record.outdated ?? [], move.slots)
+      if (stale.length > 0) {
+        const next = cleaningOutdated(record, stale, move.bytesPerSecond, view.nowMs)
+        return { result: { state: 'aborted', reason: 'The target first deletes its old keys of these slots.' }, next }
+      }
       view.workspace.del(systemDatabase, receivedKey)
       return { result: answerOf({ pieces: 0 }, view), next: { ...record, move } }
     })
@@ -222,5 +228,7 @@ function refusalOf(record: ShardRecord, move: Move): string | undefined {
   if (record.move?.step === 'copying') return 'The target is the source of another move. Repeat this one afterwards.'
   if (record.move === undefined && intersectionOf(slotsIn(record.owned), move.slots).length > 0)
     return 'The target owns some of these slots already.'
+  if (within(record.map.ranges, move.slots).some(({ epoch }) => epoch >= move.epoch))
+    return 'The target knows of a later owner of these slots.'
   return undefined
 }

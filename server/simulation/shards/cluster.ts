@@ -8,13 +8,15 @@ import type { Shard, ShardMap } from '../../topology/shards/map.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'
 import { slotCount } from '../../topology/slots.ts'
 import { ProductionCluster } from '../production/cluster.ts'
-import type { ProductionNode } from '../production/node.ts'
+import type { NodeContext, ProductionNode } from '../production/node.ts'
 import type { ShardParts } from '../production/served.ts'
+import type { ProductionSettings } from '../production/settings.ts'
 import type { VirtualTime } from '../production/time.ts'
 import { Random } from '../random.ts'
 import type { Scheduler } from '../scheduler.ts'
 import type { Trace } from '../trace.ts'
 import { CallNetwork } from './calls.ts'
+import { Disks, peerOf } from './disks.ts'
 import { Owners } from './owners.ts'
 import { drawGroupSettings, type ShardClass } from './plan.ts'
 
@@ -38,6 +40,8 @@ export class ShardedCluster {
   readonly groups: readonly ProductionCluster[]
   readonly nodes: readonly ProductionNode[]
   readonly calls: CallNetwork
+  readonly disks: Disks | undefined
+  readonly newGroup: (shardId: string, startShard: NodeContext['startShard']) => ProductionCluster
   readonly owners = new Owners()
   /** Is called before the next event when a member has applied a new record. */
   onStep: () => void = () => {}
@@ -61,11 +65,13 @@ export class ShardedCluster {
       random: random.stream('calls'),
       nodesOf: (id) => this.group(id).nodes
     })
-    this.groups = this.shardIds.map((id) => {
+    this.disks = seedClass.hasLinks ? new Disks(this, random.stream('links')) : undefined
+    const drawn = new Map<string, ProductionSettings>()
+    this.newGroup = (id, startShard) => {
       const own = new Random(random.next())
-      const settings = drawGroupSettings(own.stream('settings'), seedClass)
-      const startShard = this.#startShard.bind(this)
-      const group = new ProductionCluster({
+      const settings = drawn.get(id) ?? drawGroupSettings(own.stream('settings'), seedClass)
+      drawn.set(id, settings)
+      return new ProductionCluster({
         scheduler,
         time,
         trace,
@@ -74,11 +80,19 @@ export class ShardedCluster {
         firstId: 10 * Number(id) + 1,
         startShard
       })
+    }
+    this.groups = this.shardIds.map((id) => {
+      const group = this.newGroup(id, this.#startShard.bind(this))
       const skewMs = random.between(-skewMsMax, skewMsMax)
       for (const node of group.nodes) node.clockJumpMs = skewMs
       return group
     })
     this.nodes = this.groups.flatMap(({ nodes }) => nodes)
+  }
+
+  /** Includes those that were started from snapshots. */
+  get allGroups(): readonly ProductionCluster[] {
+    return this.disks === undefined ? this.groups : [...this.groups, ...this.disks.copies]
   }
 
   group(shardId: string): ProductionCluster {
@@ -126,11 +140,11 @@ export class ShardedCluster {
       this.#spread(record)
       this.onStep()
     }
-    for (const group of this.groups) await group.finishEvent()
+    for (const group of this.allGroups) await group.finishEvent()
   }
 
   async end(): Promise<void> {
-    for (const group of this.groups) await group.end()
+    for (const group of this.allGroups) await group.end()
   }
 
   #record(first: ShardRecord): void {
@@ -144,7 +158,8 @@ export class ShardedCluster {
   #describe(id: string): Shard {
     const members = this.group(id).ids.map((nodeId) => {
       const name = `node-${nodeId}`
-      return { id: name, name, host: name, port: 6379, tls: false, peer: [], isOnline: true }
+      const linked = this.disks && { id: String(nodeId), peer: [peerOf(String(nodeId))] }
+      return { id: name, name, host: name, port: 6379, tls: false, peer: [], isOnline: true, ...linked }
     })
     return { id, name: id, members, leaderId: members[0]?.id, stamp: [0, 1, 0] }
   }
@@ -165,6 +180,7 @@ export class ShardedCluster {
       }
     })
     this.#moves.set(node, moves)
+    const links = this.disks?.startLinks(shardIdOf(node.id), node, store, clock)
     const liveMap = (): ShardMap | undefined => this.#liveMap
     return {
       calls,
@@ -176,6 +192,7 @@ export class ShardedCluster {
       close: () => {
         this.calls.ended(node)
         moves.close()
+        void links?.close()
       }
     }
   }

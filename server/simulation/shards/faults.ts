@@ -100,6 +100,10 @@ export class ShardFaults {
         return void this.#controller.repeat(second)
       case 'controller':
         return this.#controller.die()
+      case 'oldDisk':
+      case 'replacedDisk':
+      case 'clone':
+        return this.#cluster.disks === undefined ? 'nothing' : this.#cluster.disks.make(fault, shardId)
       default:
         if (target.isLeader && (kind === 'kill' || kind === 'power' || kind === 'powerAll')) this.#countHit(shardId)
         return faults.make({ ...fault, kind }, target)

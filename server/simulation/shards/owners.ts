@@ -61,6 +61,8 @@ export class Owners {
 
   #check(changed: ShardRecord, records: readonly ShardRecord[]): void {
     const { shardId } = changed
+    if (changed.suspension !== undefined || changed.outdated !== undefined)
+      throw new Violation('a copy changes nothing', `The original of shard ${shardId} has stopped serving slots.`)
     const served = servedBy(changed)
     for (const other of records) {
       const shared = other === changed ? [] : intersectionOf(served, servedBy(other))

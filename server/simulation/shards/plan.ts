@@ -29,7 +29,11 @@ export const shardFaultKinds = [
   /** The controller cancels a move, repeats an earlier order, or dies. */
   'cancel',
   'repeat',
-  'controller'
+  'controller',
+  /** A snapshot of a group starts at its addresses, does so after it was replaced, or starts at others (disks.ts). */
+  'oldDisk',
+  'replacedDisk',
+  'clone'
 ] as const
 
 export type ShardFaultKind = (typeof shardFaultKinds)[number]
@@ -42,6 +46,8 @@ export interface ShardClass {
   readonly clients: Readonly<Partial<Record<WorkloadName, number>>>
   /** The wall clocks of each group differ from the true time by up to this much. */
   readonly skewMsMax?: number
+  /** Each process also runs the links between shards, which the faults of disks need. */
+  readonly hasLinks?: boolean
 }
 
 const crashes = { kill: 6, power: 5, powerAll: 1 }
@@ -69,7 +75,13 @@ export const shardClasses: readonly [ShardClass, ...ShardClass[]] = [
   { name: 'clocks', weights: { skew: 4, transfer: 1, kill: 2, power: 2 }, clients: { locks: 4 }, skewMsMax: 400 },
   { name: 'transactions', weights: mixed, clients: { transactions: 4 } },
   { name: 'collections', weights: mixed, clients: { collections: 3 } },
-  { name: 'queues', weights: { ...mixed, kill: 2, power: 1, powerAll: 0 }, clients: { queues: 5 } }
+  { name: 'queues', weights: { ...mixed, kill: 2, power: 1, powerAll: 0 }, clients: { queues: 5 } },
+  {
+    name: 'disks',
+    weights: { oldDisk: 6, replacedDisk: 3, clone: 6, kill: 1, power: 1, pause: 1, isolate: 1, transfer: 2 },
+    clients: { registers: 1, counters: 1 },
+    hasLinks: true
+  }
 ]
 
 export function drawGroupSettings(random: Random, { clients }: ShardClass): ProductionSettings {

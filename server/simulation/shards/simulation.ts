@@ -45,6 +45,9 @@ export interface ShardTotals extends Readonly<Hits> {
   readonly faults: number
   readonly movesDone: number
   readonly movesAborted: number
+  /** The groups from snapshots that have given up slots, and those that were suspended. */
+  readonly outdated: number
+  readonly suspended: number
   /** The numbers of keys and of collections that were checked at the end, on all nodes together. */
   readonly keys: number
   readonly verified: number
@@ -94,7 +97,7 @@ class ShardScenario implements AsyncScenario<ShardTotals, ShardFaultKind> {
     this.#seedClass = seedClass
     this.#random = random
     this.time = new VirtualTime(scheduler, () => {
-      for (const { host } of this.cluster.nodes) host.wake()
+      for (const { nodes } of this.cluster.allGroups) for (const { host } of nodes) host.wake()
     })
     this.cluster = new ShardedCluster({ scheduler, time: this.time, trace, random, seedClass })
     this.#controller = new Controller(this.cluster, random.stream('controller'))
@@ -120,6 +123,7 @@ class ShardScenario implements AsyncScenario<ShardTotals, ShardFaultKind> {
       faults: this.#faults.timetable.happened,
       movesDone: owners.count('done'),
       movesAborted: owners.count('aborted'),
+      ...(this.cluster.disks?.counts ?? { outdated: 0, suspended: 0 }),
       ...this.#faults.hits,
       ...this.#counts
     }
@@ -174,7 +178,8 @@ class ShardScenario implements AsyncScenario<ShardTotals, ShardFaultKind> {
   }
 
   #isAtRest(): boolean {
-    const { owners, groups } = this.cluster
+    const { owners, groups, disks } = this.cluster
+    if (disks?.isAtRest === false) return false
     return owners.running.length === 0 && this.#clients.every(({ isIdle }) => isIdle) && groups.every(hasConverged)
   }
 

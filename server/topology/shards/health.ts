@@ -2,13 +2,14 @@
 import { type ShardMap, shardOf, slotsIn, slotsOfShard } from './map.ts'
 import type { ShardRecord } from './record.ts'
 import { allSlots, type Slots, slotsText, unionOf, without } from './slot-set.ts'
+import { outdatedAdvice, suspensionAdvice } from './suspension.ts'
 
 export interface ShardHealth {
   /** The slots that the map gives to the shard, and that it does not serve. */
   readonly missing: Slots
   /** The slots that it claims, although the map gives them to another shard. */
   readonly contested: Slots
-  /** Sentences with the cause and the remedy, if the cause is not a disk from before a move. */
+  /** Sentences with the cause and the remedy, if the record has them. */
   readonly reason?: string | undefined
   /** The ids of the shards that its leader does not reach. */
   readonly unreachable?: readonly string[] | undefined
@@ -35,11 +36,13 @@ const shownRangesMax = 4
 export const briefSlotsText = (slots: Slots): string =>
   `${slotsText(slots.slice(0, shownRangesMax))}${slots.length > shownRangesMax ? ' ...' : ''}`
 
-export function healthOfRecord({ shardId, owned, move }: ShardRecord, map: ShardMap): ShardHealth {
+export function healthOfRecord(record: ShardRecord, map: ShardMap): ShardHealth {
+  const { shardId, owned, move, suspension } = record
   const given = map.removedIds.includes(shardId) ? [] : slotsOfShard(map, shardId)
+  if (suspension) return { missing: given, contested: [], reason: suspensionAdvice(suspension.cause, record) }
   // The target takes fenced slots before their source releases them.
   const served = without(slotsIn(owned), move?.step === 'fenced' ? move.slots : [])
-  return { missing: without(given, slotsIn(owned)), contested: without(served, given) }
+  return { missing: without(given, slotsIn(owned)), contested: without(served, given), reason: outdatedAdvice(record) }
 }
 
 export function problemOf(name: string, { missing, contested, reason }: ShardHealth): string | undefined {

@@ -1,6 +1,6 @@
 // ShardMap: what is known about the shards of a cluster and their slots. It only directs clients; the record of a shard
 // decides what that shard serves. Maps can be merged in any order, so an old copy never replaces newer knowledge.
-import { type SlotRange, type Slots, unionOf } from './slot-set.ts'
+import { intersectionOf, type SlotRange, type Slots, unionOf } from './slot-set.ts'
 
 export interface ShardMember {
   readonly id: string
@@ -23,7 +23,7 @@ export interface Shard {
   readonly members: readonly ShardMember[]
   /** The current leader, or the last known one. */
   readonly leaderId: string | undefined
-  /** Orders the descriptions of one shard. The generation grows when the group is recovered or restored. */
+  /** Orders the descriptions of one shard. The generation grows when the group is restored or claimed. */
   readonly stamp: readonly [generation: number, term: number, serial: number]
 }
 
@@ -52,6 +52,12 @@ export const slotsIn = (ranges: readonly OwnedRange[]): Slots =>
 
 export const slotsOfShard = ({ ranges }: ShardMap, id: string): Slots =>
   slotsIn(ranges.filter(({ shardId }) => shardId === id))
+
+/** The parts of the ranges that lie in these slots. */
+export const within = (ranges: readonly OwnedRange[], slots: Slots): OwnedRange[] =>
+  ranges.flatMap((range) =>
+    intersectionOf([[range.first, range.last]], slots).map(([first, last]) => ({ ...range, first, last }))
+  )
 
 /** The range that contains a slot, among ranges in ascending order. */
 export function rangeOf(ranges: readonly OwnedRange[], slot: number): OwnedRange | undefined {

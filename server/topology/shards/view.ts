@@ -5,10 +5,16 @@ import type { ShardFigures } from './figures.ts'
 import type { KnownHealth } from './health.ts'
 import type { ShardMap } from './map.ts'
 import type { MoveControl } from './moves.ts'
-import type { ShardControl } from './status.ts'
+import type { Joined, ShardControl } from './status.ts'
+
+export interface Claim {
+  /** Allows deleting the keys of outdated slots. */
+  readonly acceptsLoss: boolean
+  readonly isDryRun: boolean
+}
 
 /**
- * `found`, `join` and `leave` need the leader, can be repeated, and resolve once the record is applied. They reject
+ * The changes of the record need the leader, can be repeated, and resolve once the record is applied. They reject
  * with a ShardRefusal or a StoreError.
  */
 export interface ShardLinks {
@@ -17,6 +23,8 @@ export interface ShardLinks {
   /** The live map; undefined if the cluster is not sharded. Each change replaces the object. */
   readonly map: ShardMap | undefined
   readonly calls: ShardCalls
+  /** Why this member must not act for its shard (shards/links/guard.ts). */
+  readonly muted: string | undefined
   /** Calls the listener after each change of the map, until the returned function is called. */
   onChange(listener: () => void): () => void
   /**
@@ -36,6 +44,10 @@ export interface ShardLinks {
    * A shard without slots records its removal. The only shard of a cluster becomes an unsharded cluster, with its keys.
    */
   leave(): Promise<void>
+  /** Makes a suspended copy the shard, or accepts the outdated disks of a shard. */
+  claim(request: Claim): Promise<Joined>
+  /** Makes a suspended group a shard of a new cluster, together with the copies that get the same name. */
+  fork(name: string, isDryRun?: boolean): Promise<Joined>
 }
 
 export interface ShardsView extends ShardLinks {

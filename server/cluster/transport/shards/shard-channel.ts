@@ -23,7 +23,7 @@ const noShard: HandshakeRefusal = { code: 'stranger', sentence: 'The node is sta
 export class ShardChannel {
   host: ShardHost | undefined
   /** A node takes this one for a member of a shard. It has not been authenticated. */
-  onDialled: (() => void) | undefined
+  onDialled: ((route: ShardRoute) => void) | undefined
   readonly #wiring: Wiring
   readonly #accepted = new Set<Connection>()
 
@@ -37,7 +37,7 @@ export class ShardChannel {
   }
 
   admit(route: ShardRoute): Admission {
-    this.onDialled?.()
+    this.onDialled?.(route)
     return this.host?.admit(route) ?? noShard
   }
 

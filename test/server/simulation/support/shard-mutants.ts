@@ -18,7 +18,43 @@ const lostWrite: readonly Guarantee[] = [
   'nothing acknowledged is lost'
 ]
 
+const ofDisks = (name: string, seed: number, file: string, find: string, replace: string): ShardMutant => ({
+  name,
+  seedClass: 'disks',
+  seed,
+  breaks: ['one owner a slot', 'a copy changes nothing', 'liveness'],
+  edits: [{ file: `server/${file}.ts`, find, replace }]
+})
+
+const guard = 'shards/links/guard'
+
 export const shardMutants: readonly ShardMutant[] = [
+  ofDisks(
+    'keeps superseded slots of old disks',
+    7,
+    'topology/shards/suspension',
+    'if (slots.length === 0)',
+    'if (true)'
+  ),
+  ofDisks('serves from suspended disks', 1, 'topology/shards/ownership', 'if (suspension !== undefined)', 'if (false)'),
+  ofDisks('ignores that its disks were replaced', 1, guard, 'if (this.#live.isReplaced)', 'if (false)'),
+  ofDisks('accepts its disks on new hosts', 1, guard, ' && before === now', ''),
+  ofDisks('accepts copied disks on new ports', 1, guard, ' && !directory.isCopy', ''),
+  ofDisks(
+    'accepts its disks beside their original',
+    1,
+    'shards/links/inquiry',
+    'return answer !== undefined',
+    'return false'
+  ),
+  ofDisks('calls others from cloned disks', 1, 'shards/links/connections', 'if (muted !== undefined', 'if (false'),
+  ofDisks(
+    'does not announce disks from before an election',
+    1,
+    'shards/links/announcer',
+    'this.#describe(stamp[1])',
+    ''
+  ),
   {
     name: 'lifts the fence after 2 s',
     seedClass: 'partitions',
