@@ -22,15 +22,18 @@ export function countIn(fields: Fields, name: string): number {
 
 const urlOf = (text: string): URL | undefined => (URL.canParse(text) ? new URL(text) : undefined)
 
+const proxyHeaders = /^(x-)?forwarded(-|$)|^(via|x-real-ip|(x|true)-client-ip|cf-connecting-ip)$/
+
 export const isEncrypted = ({ socket }: IncomingMessage): boolean => socket instanceof TLSSocket
 
 /**
  * Whether a browser on this machine has sent the request. The name of the host counts, too, because any web site can
  * let its own name resolve to 127.0.0.1 (DNS rebinding).
  */
-export function isLocal({ socket, headers }: IncomingMessage): boolean {
+export function isLocal({ socket, headers, httpVersion }: IncomingMessage): boolean {
   const name = urlOf(`http://${headers.host}`)?.hostname.replace(/^\[|\]$/g, '') ?? ''
-  const isProxied = ['forwarded', 'x-forwarded-for', 'x-real-ip', 'via'].some((header) => header in headers)
+  // No browser uses HTTP/1.0, but a bare `proxy_pass` of nginx does, and adds no header.
+  const isProxied = httpVersion === '1.0' || Object.keys(headers).some((header) => proxyHeaders.test(header))
   return isLoopback(socket.remoteAddress ?? '') && isLoopback(name) && !isProxied
 }
 

@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import http from 'node:http'
 import https from 'node:https'
+import { connect } from 'node:net'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Caller } from '../../../server/commands/base/caller.ts'
 import { get } from '../../../server/commands/strings/get.ts'
@@ -102,10 +103,22 @@ test.each([
   [{ origin: 'http://other.example' }, 403],
   [{ host: 'varve.example' }, 403],
   [{ 'x-forwarded-for': '192.0.2.1' }, 403],
+  [{ 'x-forwarded-proto': 'https' }, 403],
   [{ 'content-type': 'text/plain' }, 415]
 ])('logins and actions with the header %j are refused', async (headers, status) => {
   expect((await call('login', root, headers)).status).toBe(status)
   expect((await call('action', { action: 'backup' }, { ...(await logIn(root)), ...headers })).status).toBe(status)
+})
+
+test.each([
+  ['1.0', 403],
+  ['1.1', 200]
+])('a login with HTTP/%s gets %i, because only proxies use 1.0', async (version, status) => {
+  const body = JSON.stringify(root)
+  const headers = `Host: localhost\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: ${body.length}`
+  const socket = connect(port.address)
+  socket.write(`POST /console/login HTTP/${version}\r\n${headers}\r\n\r\n${body}`)
+  expect((await socket.toArray()).join('')).toContain(`HTTP/1.1 ${status}`)
 })
 
 test.each([[null], [{ prefix: 1 }], [{ database: '16' }]])('the body %j is refused', async (fields) => {
