@@ -8,9 +8,13 @@ const reports =
   /^(INFO|LOLWUT|CLIENT (INFO|LIST)|CLUSTER (INFO|NODES)|MEMORY (DOCTOR|MALLOC-STATS)|LATENCY (DOCTOR|GRAPH))( |$)/i
 
 /** The lines of the reply to a request, for a terminal. */
-export function terminalLines(request: readonly Buffer[], reply: ReplyValue): string[] {
+export const terminalLines = (request: readonly Buffer[], reply: ReplyValue): string[] =>
+  reportLines(request, reply) ?? replyLines(reply, true)
+
+/** Undefined unless the reply is a text for people. */
+export function reportLines(request: readonly Buffer[], reply: ReplyValue): string[] | undefined {
   const isText = Buffer.isBuffer(reply) || typeof reply === 'string'
-  if (!isText || !reports.test(request.slice(0, 2).join(' '))) return replyLines(reply, true)
+  if (!isText || !reports.test(request.slice(0, 2).join(' '))) return undefined
   return `${reply}`.replace(/\r?\n$/, '').split(/\r?\n/)
 }
 

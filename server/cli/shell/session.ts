@@ -7,7 +7,7 @@ import { commands } from '../../commands/table.ts'
 import { endpointText } from '../../net/addresses.ts'
 import { acceptsCount } from '../../protocol/description.ts'
 import { ReplyError, type ReplyValue } from '../../protocol/resp-replies.ts'
-import { replyJson, replyLines, terminalLines } from '../../protocol/shell-replies.ts'
+import { replyJson, replyLines, reportLines } from '../../protocol/shell-replies.ts'
 import { hasTls } from '../../topology/shards/map.ts'
 import { callPage, printable } from '../connection/range.ts'
 import { ShardRouter } from '../connection/shard-routing.ts'
@@ -188,7 +188,7 @@ export class Shell {
 
   #show(request: readonly Buffer[], reply: ReplyValue): void {
     if (this.#notation === 'json') printJson(replyJson(reply))
-    else print((this.#notation === 'terminal' ? terminalLines(request, reply) : replyLines(reply)).join('\n'))
+    else print((reportLines(request, reply) ?? replyLines(reply, this.#notation === 'terminal')).join('\n'))
   }
 
   #fail(sentence: string): Outcome {

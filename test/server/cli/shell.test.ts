@@ -31,6 +31,11 @@ const shell = (input: string, ...args: string[]) =>
   varve(['shell', '--port', String(server.port), ...args], { env, input })
 
 describe('a shell', () => {
+  test('prints reports line by line, and escapes the line breaks of values', async () => {
+    const { stdout } = await shell('info server\nCLIENT LIST\nECHO "a\\nb"\n')
+    expect(stdout).toMatch(/^# Server\n(\w+:.*\n)+(id=.*\n)+"a\\nb"\n$/)
+  })
+
   test('runs the lines of stdin', async () => {
     const lines = ['SET hello "big\\tworld"', '', 'get hello', 'GET nobody', 'INCR n', 'MGET hello n nobody', 'MGET']
     const { code, stdout } = await shell(`${lines.join('\n')}\n`)
