@@ -66,6 +66,8 @@ const parameterNames = byWord({ '-a --pass --password': 'requirepass', '-d --dae
 function flagAdvice(command: string, flag: string, isMisspelt: boolean): string | undefined {
   const parameter = redisParameters.get(parameterNames.get(flag) ?? flag.slice(2))
   if (command === 'serve') return serverAdvice.get(flag) ?? parameter?.advice
+  if (flag === '--insecure' && (command === 'import' || command === 'doctor'))
+    return '--source-insecure accepts any certificate of the source.'
   if (command !== '' || isMisspelt || clientAdvice.has(flag)) return clientAdvice.get(flag)
   const first = 'Begin with a command: "varve serve" starts a server, and "varve shell" connects to one.'
   return flag === '--requirepass' ? `${first} ${parameter?.advice}` : first

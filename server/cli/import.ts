@@ -36,6 +36,7 @@ interface ImportFlags extends ClientFlags, SourceFlags, Pick<Mapping, 'value' | 
   readonly skipUnsupported?: boolean
   readonly sourceDb?: number
   readonly method?: Method
+  readonly allowPartial?: boolean
   readonly dir?: string
   readonly space?: string
 }
@@ -113,6 +114,7 @@ const serverOptions = (): Option[] => [
     '--method <method>',
     'read a running Redis as a replica, or with SCAN and DUMP (default: as a replica if it is allowed)'
   ).choices(methods),
+  new Option('--allow-partial', 'import even if a running Redis gives fewer keys than it counts'),
   ...sourceOptions()
 ]
 

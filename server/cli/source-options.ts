@@ -10,6 +10,10 @@ export const sourceOptions = (): Option[] => [
   new Option('--source-cert <file>', 'with rediss://: client certificate for the source'),
   new Option('--source-key <file>', 'private key of that certificate'),
   new Option(
+    '--source-insecure',
+    'do not verify the certificate of the source; with --source-ca, only ignore its host name'
+  ),
+  new Option(
     '--source-timeout <seconds>',
     `give up if the source is silent for so long (default: ${defaultTimeoutSeconds})`
   ).argParser(parseTimeout),

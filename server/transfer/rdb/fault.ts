@@ -1,8 +1,8 @@
 // Why bytes of the RDB format are refused.
 
 export class RdbFault extends Error {
-  /** After `unsupported` and `tooLarge`, the bytes may be valid for Redis. */
-  readonly kind: 'malformed' | 'truncated' | 'unsupported' | 'tooLarge'
+  /** After `unsupported`, `tooLarge` and the `unknownType` of a record, the bytes may be valid for Redis. */
+  readonly kind: 'malformed' | 'truncated' | 'unsupported' | 'tooLarge' | 'unknownType'
 
   /** The message is a clause without a full stop. */
   constructor(kind: RdbFault['kind'], message: string) {

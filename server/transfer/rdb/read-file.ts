@@ -4,7 +4,7 @@
 //   record  opcode · its data, or type · key · value (read-value.ts)
 //
 // Opcodes before a key give its expiry time and its database. A checksum of 0 means that the server wrote none.
-import { malformed, unsupported } from './fault.ts'
+import { malformed, RdbFault, unsupported } from './fault.ts'
 import type { RdbInput } from './input.ts'
 import { moduleNameIn, typeIn } from './read-value.ts'
 import { canSkip, skipModuleFields } from './skip-value.ts'
@@ -25,6 +25,12 @@ export const opcodes = {
   database: 254,
   end: 255
 } as const
+
+/** Redis Enterprise writes the last use of a key in RAM (107) and the number of a slot (121), each as one length. */
+const isEnterpriseOpcode = (byte: number): boolean => byte === 107 || byte === 121
+
+/** A field in the file of one shard of varve. It names the slots whose keys the file has. */
+export const slotsField = 'varve-slots'
 
 export const headerBytes = 9
 export const checksumBytes = 8
@@ -77,7 +83,7 @@ export class RdbRecords {
     for (;;) {
       this.offset = input.offset
       const byte = input.byte()
-      if (byte < opcodes.keyData) return this.#key(typeIn(this.version, byte))
+      if (byte < opcodes.keyData && !isEnterpriseOpcode(byte)) return this.#key(typeIn(this.version, byte))
       if (byte === opcodes.end) return undefined
       const record = this.#opcode(byte)
       if (record !== undefined) return record
@@ -85,7 +91,7 @@ export class RdbRecords {
   }
 
   #key(type: number): KeyRecord {
-    if (!canSkip(type)) malformed(`the type ${type % 256} is unknown`)
+    if (!canSkip(type)) throw new RdbFault('unknownType', `the type ${type % 256} is unknown`)
     const expiresAt = this.#expiresAt
     this.#expiresAt = undefined
     return { kind: 'key', database: this.#database, key: this.#input.string(), type, expiresAt }
@@ -96,7 +102,7 @@ export class RdbRecords {
     if (opcode === opcodes.expiryMs) this.#expiresAt = input.time()
     else if (opcode === opcodes.expirySeconds) this.#expiresAt = input.take(4).readInt32LE() * 1000
     else if (opcode === opcodes.database) this.#database = input.length()
-    else if (opcode === opcodes.idleTime) input.length()
+    else if (opcode === opcodes.idleTime || isEnterpriseOpcode(opcode)) input.length()
     else if (opcode === opcodes.frequency) input.skip(1)
     else if (opcode === opcodes.sizes || opcode === opcodes.slotSizes)
       for (let left = opcode === opcodes.sizes ? 2 : 3; left > 0; left--) input.length()

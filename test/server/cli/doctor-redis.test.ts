@@ -41,7 +41,7 @@ ok    databases     0, 3
 ok    eviction      none
 `
   })
-  const reading = /^(PING|INFO|SELECT|SCAN|TYPE|MEMORY USAGE|CONFIG GET|ACL USERS)\b/
+  const reading = /^(PING|INFO|CLUSTER SLOTS|SELECT|SCAN|TYPE|MEMORY USAGE|CONFIG GET|ACL USERS)\b/
   expect(redis.requests.filter((request) => !reading.test(request))).toEqual([])
 })
 

@@ -11,7 +11,7 @@ import { databaseIndexes } from '../../../store/store.ts'
 import { ValueCheck } from '../../rdb/check-value.ts'
 import { RdbFault } from '../../rdb/fault.ts'
 import { RdbInput } from '../../rdb/input.ts'
-import { checksumBytes, type KeyRecord, type RdbRecord, RdbRecords } from '../../rdb/read-file.ts'
+import { checksumBytes, type KeyRecord, type RdbRecord, RdbRecords, slotsField } from '../../rdb/read-file.ts'
 import { skipValue } from '../../rdb/skip-value.ts'
 import { shown } from '../entry.ts'
 import type { Report } from '../report.ts'
@@ -34,8 +34,12 @@ export interface RdbOptions {
   readonly mayGoOn?: boolean | undefined
   /** The keys and libraries for which it returns false are passed over. */
   readonly takes?: (record: RdbRecord) => boolean
+  /** Is called by the check, also for keys that have expired or are refused. */
+  readonly onCheckedKey?: ((record: KeyRecord) => void) | undefined
   /** Is called while the entries are read, for each key that varve cannot hold. */
   readonly onRefusedKey?: (record: KeyRecord, reason: string, offset: number) => void
+  /** Whether the file was downloaded by an import, which checks by itself that it has all slots. */
+  readonly isOfServer?: boolean | undefined
   /** Whether the file was put together from parts with checksums of their own, and needs none. */
   readonly wasChecksummed?: boolean | undefined
 }
@@ -155,15 +159,18 @@ export async function checkRdb(
   const { input } = walk
   if (file.length > smallBytesMax) {
     walk.onRead = () => progress.update({ done: input.offset, total: file.length })
-    file.sumAhead(file.length - checksumBytes)
+    file.sumAhead(endBeforeMark(file) - checksumBytes)
     // The young generation would grow to 48 MB, although few objects survive.
     setV8Flag('--semi-space-growth-factor=1')
   }
   try {
     for (let pauseAt = 0, record = walk.next(); record !== undefined; record = walk.next()) {
-      if (record.kind === 'key') findings.addKey(record, walk.refusalOf(record))
-      else if (record.kind === 'moduleData') findings.addModuleData(record.module)
+      if (record.kind === 'key') {
+        options.onCheckedKey?.(record)
+        findings.addKey(record, walk.refusalOf(record))
+      } else if (record.kind === 'moduleData') findings.addModuleData(record.module)
       else if (record.kind === 'library') findings.addLibrary(input.string().length)
+      else if (record.name === slotsField && !options.isOfServer) findings.addSlots(name, record.value)
       if (input.offset < pauseAt) continue
       pauseAt = input.offset + 2 ** 20
       walk.onRead()
@@ -175,15 +182,30 @@ export async function checkRdb(
       if (!options.wasChecksummed) options.report.assume(`${name} has no checksum, so a changed byte may go unnoticed.`)
     } else if (!stated.equals(await file.checksumOf(end)))
       throw failed(`${name} is damaged: the checksum at offset ${end} does not match the bytes before it. ${advice}`)
-    if (input.rest > 0 && options.mayGoOn !== true)
+    if (input.rest > 0 && input.offset !== endBeforeMark(file) && options.mayGoOn !== true)
       throw failed(`${name} has ${plural(input.rest, 'byte')} after its end at offset ${input.offset}. ${advice}`)
   } catch (error) {
+    if (error instanceof RdbFault && error.kind === 'unknownType' && (await isIntact(file))) {
+      const remedy = 'Import from the server that wrote it, with --method scan.'
+      throw failed(`${name} is intact, but cannot be imported: at offset ${walk.offset}, ${error.message}. ${remedy}`)
+    }
     throw walk.explained(error)
   } finally {
     progress.end()
   }
   if (shared === undefined) findings.conclude(name, walk.hasOneTarget)
   return { end: input.offset, refusedTypes: findings.refusedTypes }
+}
+
+/** A snapshot of unknown length is sent with a mark at its end, which `redis-cli --rdb -` leaves in its output. */
+function endBeforeMark(file: OpenFile): number {
+  const start = Math.max(0, file.length - 40)
+  return /^[\da-f]{40}$/.test(file.bytesAt(start, 40).toString('latin1')) ? start : file.length
+}
+
+async function isIntact(file: OpenFile): Promise<boolean> {
+  const end = endBeforeMark(file) - checksumBytes
+  return end > 0 && file.bytesAt(end, checksumBytes).equals(await file.checksumOf(end))
 }
 
 /** The check of a smaller file needs neither progress nor a second thread. */
@@ -223,6 +245,13 @@ export class Findings {
   addModuleData(module: string | undefined): void {
     const what = module === undefined ? 'What modules have attached to keys' : 'What modules store beside the keys'
     this.#options.report.assume(`${what}, such as search indexes, is not imported.`)
+  }
+
+  addSlots(name: string, slots: Buffer): void {
+    const text = slots.toString('latin1', 0, 200).replace(/[^\d -]/g, '?')
+    this.#options.report.assume(
+      `${name} is from one shard, with the slots ${text}. Import the files of the others too.`
+    )
   }
 
   addLibrary(bytes: number): void {

@@ -248,6 +248,56 @@ test('nothing is written if a master of a cluster is missing or damaged', async 
   expect(partial).toMatchObject({ code: 1, stderr: containing('0 of the 16384 slots') })
 })
 
+describe('an import takes no part of the data in silence', () => {
+  test.each([{ cluster_enabled: 1 }, { cluster_enabled: 0 }, {}])('a cluster with %j in INFO', async (fields) => {
+    const info = { redis_mode: 'standalone', ...fields }
+    const nodes = await mock.mockCluster({ keys: keys.slice(0, 1), info }, { keys: keys.slice(1, 2), info })
+    using one = nodes[0]
+    using _other = nodes[1]
+    expect(await importFrom(one.url)).toMatchObject({ code: 0, stored: all.slice(0, 2) })
+  })
+
+  test.each<[string, string, mock.MockOptions]>([
+    ['INFO', 'replica', { info: { db0: 'keys=9,expires=1' } }],
+    ['INFO', 'scan', { info: { db0: 'keys=9,expires=1' }, on: { DBSIZE: closing, CLUSTER: closing } }],
+    ['DBSIZE', 'replica', { on: { DBSIZE: () => ':9\r\n' } }],
+    ['DBSIZE', 'scan', { on: { INFO: forbidden, DBSIZE: () => ':9\r\n' } }]
+  ])('%s counts more keys than arrive with the method %s', async (_, method, options) => {
+    const stderr = containing('counts 9 keys in database 0, but gave 2')
+    expect(await importMock(options, '--method', method)).toMatchObject({ code: 1, stderr, stored: [] })
+    const allowed = await importMock(options, '--method', method, '--allow-partial')
+    expect(allowed).toMatchObject({ code: 0, stderr, stored: all })
+  })
+
+  test.each<[string, mock.MockOptions]>([
+    ['may have expired or been deleted', { info: { db0: 'keys=9,expires=8' } }],
+    ['counts 8 keys', { on: { DBSIZE: first(':9\r\n', ':1\r\n', ':8\r\n') } }],
+    ['was not checked', { on: { INFO: forbidden } }]
+  ])('a doubt is reported: %s', async (text, options) => {
+    expect(await importMock(options)).toMatchObject({ code: 0, stderr: containing(text), stored: all })
+  })
+
+  test.each([
+    ['0-8191', '0-8190'],
+    ['0-8191 [5->-b]', '0-8191 [5->-b]']
+  ])('a master has the slots %s, and then %s', async (...slots) => {
+    const CLUSTER: mock.Handler = () => bulk(`a 127.0.0.1:1@2 myself,master - 0 0 1 connected ${slots.shift()}\n`)
+    const nodes = await mock.mockCluster({ keys }, { on: { CLUSTER } })
+    using one = nodes[0]
+    using _other = nodes[1]
+    expect(await importFrom(one.url)).toMatchObject({ code: 1, stderr: containing('were moving'), stored: [] })
+  })
+
+  test('a user of varve sees only some keys', async () => {
+    await using source = await startServer({ password: 'secret' })
+    await using root = await Wire.connect({ host: '127.0.0.1', port: source.port, user: 'root', password: 'secret' })
+    await root.call('MSET', 'a', 1, 'b', 2)
+    await root.call('ACL', 'SETUSER', 'ada', 'on', '>secret', '~a*', '+@all')
+    const imported = await importFrom(`redis://ada@127.0.0.1:${source.port}`, [], { VARVE_SOURCE_PASSWORD: 'secret' })
+    expect(imported).toMatchObject({ code: 0, stderr: containing('only the keys that'), stored: ['0 a 1'] })
+  })
+})
+
 test('a Sentinel names its masters', async () => {
   const info = { redis_mode: 'sentinel', master0: 'name=shop,status=ok,address=127.0.0.1:6380,slaves=1' }
   expect(await importMock({ info })).toMatchObject({ code: 2, stderr: containing('redis://127.0.0.1:6380 for shop') })
@@ -332,6 +382,7 @@ test.each([
   [['a.csv', '--method', 'scan'], '--method needs the URL'],
   [['redis://127.0.0.1:1', '--format', 'csv'], '--format'],
   [['redis://127.0.0.1:1', '--source-ca', 'ca.pem'], 'rediss://'],
+  [['redis://127.0.0.1:1', '--source-insecure'], 'rediss://'],
   [['redis://127.0.0.1:1/x'], 'The database in the URL']
 ])('%j is refused', async (args, fault) => {
   expect(await varve(['import', ...args])).toMatchObject({ code: 2, stderr: containing(fault) })

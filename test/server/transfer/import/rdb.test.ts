@@ -271,3 +271,17 @@ describe('the command', () => {
     }
   })
 })
+
+test('the mark that `redis-cli --rdb -` leaves at the end is ignored, but the checksum is not', async () => {
+  const marked = (mark: string) => Buffer.concat([rdb(string('a')), Buffer.from(mark)])
+  const mark = '09af'.repeat(10)
+  expect(await read(marked(mark))).toEqual(['0 a v'])
+  expect(await read(marked(mark).fill('w', 21, 22))).toMatch(/checksum/)
+  expect(await read(marked('x'.repeat(40)))).toMatch(/40 bytes after its end/)
+})
+
+test('the opcodes of Redis Enterprise are skipped, and an unknown type in an intact file is not called damage', async () => {
+  expect(await read(rdb(`797ffffd100000006b${lengthOf(70_000)}${string('a')}`))).toEqual(['0 a v until 16000'])
+  expect(await read(rdb(`6500${string('a')}`))).toMatch(/^dump.rdb is intact, but .*the type 101 is unknown/)
+  expect(await read(rdb(string('a')).fill(0x65, 9, 10))).toMatch(/is damaged/)
+})

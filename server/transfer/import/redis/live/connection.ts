@@ -216,10 +216,12 @@ function dialExit(error: unknown, source: Source): Exit {
   return exit(exitCodes.connection, `Cannot connect to the source ${endpointText(source)}: ${reason}.`)
 }
 
+const insecureAdvice = '--source-insecure accepts any host name, and without --source-ca any certificate.'
+
 function handshakeExit(error: Error, socket: Socket, endpoint: string): Exit {
   const code = codeOf(error)
   const certificate = (fault: string): Exit =>
-    exit(exitCodes.connection, `The certificate of the source ${endpoint} ${fault}.`)
+    exit(exitCodes.connection, `The certificate of the source ${endpoint} ${fault}. ${insecureAdvice}`)
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
     return certificate(`is issued for other hosts (${handshakeCause(error)}). Name one of them in the URL`)
   }

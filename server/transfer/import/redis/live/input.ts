@@ -7,20 +7,29 @@ import { plural } from '../../../../cli/local/copying.ts'
 import { exit, exitCodes } from '../../../../cli/terminal/exit.ts'
 import { say } from '../../../../cli/terminal/output.ts'
 import { endpointText } from '../../../../net/addresses.ts'
+import type { KeyRecord } from '../../../rdb/read-file.ts'
 import { shown } from '../../entry.ts'
 import type { Input } from '../../input.ts'
 import { isEntry } from '../../read.ts'
 import { Download, downloadDirectory } from '../download.ts'
 import { openRdb, type RdbOptions } from '../rdb-file.ts'
+import { Completeness, type CompletenessOptions } from './completeness.ts'
 import { keyCountsOf } from './keys.ts'
 import { checkShardsCover, infoIn, type Node, nodesOf } from './nodes.ts'
 import { downloadSnapshot } from './replica.ts'
 import { downloadKeys } from './scan.ts'
 import { type Method, type SourceFlags, sourceOf } from './source.ts'
 
-export interface ServerOptions extends RdbOptions, SourceFlags {
+export interface ServerOptions extends RdbOptions, SourceFlags, CompletenessOptions {
   /** Undefined means as a replica if the source allows that, and else by SCAN. */
   readonly method?: Method | undefined
+}
+
+/** The download of one node. */
+interface Part {
+  readonly node: Node
+  readonly path: string
+  readonly completeness: Completeness
 }
 
 /** `target` is undefined unless the entries go to a server. */
@@ -37,14 +46,26 @@ export async function openServer(url: string, options: ServerOptions, target: Ta
     directory.remove()
   }
   try {
-    const pathOf = (i: number): string => join(directory.path, `${i}.rdb`)
+    const parts = await Promise.all(
+      nodes.map(
+        async (node, i): Promise<Part> => ({
+          node,
+          path: join(directory.path, `${i}.rdb`),
+          completeness: await Completeness.begin(node)
+        })
+      )
+    )
     const methods: Method[] = []
     // The moments of the nodes are closer together if no check lies between them.
-    for (const [i, node] of nodes.entries()) methods.push(await download(node, pathOf(i), reading))
+    for (const part of parts) methods.push(await download(part, reading))
+    await Promise.all(parts.map(({ completeness }) => completeness.end()))
     await checkShardsCover(nodes)
-    for (const [i, node] of nodes.entries()) {
+    for (const [i, { node, path, completeness }] of parts.entries()) {
       const name = `The data of ${endpointText(node.source)}`
-      files.push(await openRdb(pathOf(i), { ...reading, name, wasChecksummed: methods[i] === 'scan' }))
+      const isScan = methods[i] === 'scan'
+      const onCheckedKey = isScan ? undefined : ({ database }: KeyRecord) => completeness.addKeys(database, 1)
+      files.push(await openRdb(path, { ...reading, name, isOfServer: true, wasChecksummed: isScan, onCheckedKey }))
+      completeness.check(options)
     }
     const method = methods.includes('scan') ? 'scan' : 'replica'
     for (const sentence of sentencesOf(nodes, method, reading)) options.report.assume(sentence)
@@ -76,7 +97,10 @@ async function checkTarget(target: Target, nodes: readonly Node[], options: Serv
   throw exit(exitCodes.usage, 'The source and the target are the same server. Name the target with --host and --port.')
 }
 
-async function download(node: Node, path: string, { method, report, skipUnsupported }: ServerOptions): Promise<Method> {
+async function download(
+  { node, path, completeness }: Part,
+  { method, report, skipUnsupported }: ServerOptions
+): Promise<Method> {
   using file = new Download(path)
   const { source, info } = node
   const endpoint = endpointText(source)
@@ -92,7 +116,7 @@ async function download(node: Node, path: string, { method, report, skipUnsuppor
   if (info.get('master_link_status') === 'down') {
     report.assume(`${endpoint} is a replica without its master, so its data may be old or incomplete.`)
   }
-  await downloadKeys(node, file, { report, skipUnsupported })
+  await downloadKeys(node, file, { report, skipUnsupported, completeness })
   return 'scan'
 }
 

@@ -33,7 +33,7 @@ export async function nodesOf(source: Source, isSingle = false): Promise<readonl
   const hasAll = info.has('varve_version') && (await ownedAt(connection, info)) === undefined
   const mode = hasAll ? 'standalone' : await modeOf(connection, info)
   if (mode === 'sentinel') throw sentinelExit(connection, info)
-  const isInCluster = mode === 'cluster'
+  const isInCluster = mode === 'cluster' || (!hasAll && (await imitatesCluster(source, info)))
   if (!isInCluster || isSingle) return [{ source, info, isInCluster }]
   const nodes: Node[] = []
   for (const master of await mastersOf(connection)) {
@@ -115,6 +115,18 @@ async function modeOf(connection: SourceConnection, info: Info): Promise<string 
   if (!Array.isArray(hello)) return Array.isArray(await connection.call('CLUSTER', 'SLOTS')) ? 'cluster' : undefined
   const words = hello.map(String)
   return words[words.indexOf('mode') + 1]
+}
+
+/** Some imitations of Redis Cluster have another mode in INFO, and not all of them have `cluster_enabled`. */
+async function imitatesCluster(source: Source, info: Info): Promise<boolean> {
+  const isEnabled = info.get('cluster_enabled') === '1'
+  // A proxy may close the connection at this command.
+  using connection = await SourceConnection.open(source)
+  const ranges = await connection.call('CLUSTER', 'SLOTS').catch(() => null)
+  if (!Array.isArray(ranges) || ranges.length === 0) return isEnabled
+  // A single server may announce itself as the owner of all slots, at an address that cannot be reached from here.
+  const isAlone = ranges.length === 1 && String(ranges[0]).startsWith(`0,${slotCount - 1},`)
+  return !isAlone || (isEnabled && !(Number(partOf(info.get('db0') ?? '', 'keys')) > 0))
 }
 
 function sentinelExit({ endpoint, source }: SourceConnection, info: Info): Exit {

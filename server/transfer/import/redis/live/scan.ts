@@ -11,6 +11,7 @@ import { checksumBytes, opcodes } from '../../../rdb/read-file.ts'
 import { shown } from '../../entry.ts'
 import type { Report } from '../../report.ts'
 import type { Download } from '../download.ts'
+import type { Completeness } from './completeness.ts'
 import { Lost, SourceConnection, type SourceRequest } from './connection.ts'
 import { isForbidden, isKeyForbidden, keyCountsOf, pagesOfKeys, selectEach } from './keys.ts'
 import type { Node } from './nodes.ts'
@@ -20,6 +21,8 @@ export interface ScanOptions {
   /** Whether a key is left out if the source refuses to give it. */
   readonly skipUnsupported?: boolean | undefined
   readonly report: Report
+  /** Gets all keys that SCAN lists, because the report names those that are left out afterwards. */
+  readonly completeness: Completeness
 }
 
 const footerBytes = 10
@@ -117,6 +120,7 @@ class Scan {
     this.#output.length(database)
     let foundMs = performance.now()
     for await (const keys of pagesOfKeys(this.#connection, batchKeysMax)) {
+      this.#options.completeness.addKeys(database, keys.length)
       for (let at = 0; at < keys.length; ) {
         const batch = keys.slice(at, at + this.#batchKeys)
         at += batch.length

@@ -14,6 +14,7 @@ export interface SourceFlags {
   readonly sourceCa?: string
   readonly sourceCert?: string
   readonly sourceKey?: string
+  readonly sourceInsecure?: boolean
   /** In seconds. */
   readonly sourceTimeout?: number
   readonly singleNode?: boolean
@@ -39,8 +40,8 @@ const databaseCountMax = 2 ** 31
 
 export async function sourceOf(url: string, flags: SourceFlags): Promise<Source> {
   const { host, port, db, user, password, tls } = flagsOfUrl(url, 'the URL', databaseCountMax)
-  const { sourceCa, sourceCert, sourceKey, sourceTimeout = defaultTimeoutSeconds } = flags
-  if (!tls && (sourceCa ?? sourceCert ?? sourceKey) !== undefined) {
+  const { sourceCa, sourceCert, sourceKey, sourceInsecure, sourceTimeout = defaultTimeoutSeconds } = flags
+  if (!tls && (sourceCa ?? sourceCert ?? sourceKey ?? sourceInsecure) !== undefined) {
     throw exit(exitCodes.usage, 'Certificates for the source need TLS: begin the URL with rediss://.')
   }
   if (password !== undefined) {
@@ -60,7 +61,10 @@ export async function sourceOf(url: string, flags: SourceFlags): Promise<Source>
   }
 }
 
-async function tlsOf(host: string, { sourceCa, sourceCert, sourceKey }: SourceFlags): Promise<ConnectionOptions> {
+async function tlsOf(
+  host: string,
+  { sourceCa, sourceCert, sourceKey, sourceInsecure }: SourceFlags
+): Promise<ConnectionOptions> {
   if (sourceKey !== undefined && sourceCert === undefined) {
     throw exit(exitCodes.usage, '--source-key needs --source-cert.')
   }
@@ -77,7 +81,10 @@ async function tlsOf(host: string, { sourceCa, sourceCert, sourceKey }: SourceFl
     const fault = '--source-cert and --source-key are not a certificate and its private key in PEM format'
     throw exit(exitCodes.usage, `${fault} (${messageOf(error)}).`)
   }
-  return options
+  if (!sourceInsecure) return options
+  if (sourceCa !== undefined) return { ...options, checkServerIdentity: () => undefined }
+  say('The certificate of the source is not verified, so an attacker on the network can read its password and data.')
+  return { ...options, rejectUnauthorized: false }
 }
 
 /** Another node of the same cluster. If it is announced by its address, its certificate must have the name in the URL. */
