@@ -219,6 +219,5 @@ function printListing(dest: string, found: Listing): void {
     print(error ?? `${id}  ${made}  ${plural(tables, 'table')}  ${bytes} bytes  sequence ${sequence}`)
   }
   for (const span of found.spans) print(`restorable  ${spanText(span)}  series ${span.series}`)
-  if (isBucketUrl(dest) && found.backups.length + found.spans.length === 0)
-    say(`${dest} has nothing that can be restored.`)
+  if (found.backups.length + found.spans.length === 0) say(`${dest} has nothing that can be restored.`)
 }

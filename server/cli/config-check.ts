@@ -24,7 +24,9 @@ export const checkSubcommand = (): Command =>
       const { parseConfig } = await import('../config/load.ts')
       const result = parseConfig(readConfigFile(file), file)
       const faults = result.ok ? [] : result.faults
-      const notes = result.ok ? [...result.notes, ...peersNotes(result), ...etcdNotes(result, file)] : []
+      const notes = result.ok
+        ? [...result.notes, ...peersNotes(result), ...fileNotes(result), ...etcdNotes(result, file)]
+        : []
       if (json) printJson({ ok: result.ok, file, faults, notes })
       else {
         for (const line of [...faults, ...notes]) say(line)
@@ -37,6 +39,14 @@ export const checkSubcommand = (): Command =>
 function peersNotes(effective: Effective): string[] {
   const fault = peersFault(effective)
   return fault === undefined ? [] : [`Without VARVE_PEERS, varve serve refuses this file: ${fault}`]
+}
+
+/** The files may exist only on the machine of the server, or be readable only for its user. */
+function fileNotes({ settings }: Effective): string[] {
+  const names = [...settings]
+    .filter(([name, { value }]) => /[._](cert|key|ca|file)$/.test(name) && value)
+    .map(([name]) => name)
+  return names.length === 0 ? [] : [`The files of these settings were not checked: ${names.join(', ')}.`]
 }
 
 /** The environment of the server can add what is missing here, too. */

@@ -2,7 +2,7 @@
 import { extname } from 'node:path'
 import { Command, Option } from 'commander'
 import { Counts } from '../transfer/export/counts.ts'
-import { type Dataset, datasetOfDirectory, datasetOfServer } from '../transfer/export/dataset.ts'
+import { checkSpaces, type Dataset, datasetOfDirectory, datasetOfServer } from '../transfer/export/dataset.ts'
 import { formatOf, linesOf, type TextFormat } from '../transfer/export/format.ts'
 import { type Chunks, writeExport } from '../transfer/export/output.ts'
 import type { RdbNotes } from '../transfer/export/rdb.ts'
@@ -134,6 +134,7 @@ async function withPages(flags: ExportFlags, use: (pages: Pages) => Promise<Done
     )
   }
   return await withDirectory(dir, true, async (db) => {
+    await checkSpaces(db, { space, database: flags.db })
     if (flags.db === undefined && space === undefined) nameOthers(await filledDatabasesIn(db))
     return await use(await pagesOfSpace(db, await spaceOf(db, space, flags.db)))
   })

@@ -45,6 +45,7 @@ export const verifyCommand = (): Command =>
       if ((flags.maxAge ?? flags.tempDir ?? flags.unsharded) !== undefined)
         throw exit(exitCodes.usage, '--max-age, --temp-dir and --unsharded need --restore.')
       const result = await verifyAll(dir, await bucketOptionsOf(dir, flags))
+      if (result.files.length === 0) throw exit(exitCodes.failed, `There are no backups in ${dir}.`)
       if (flags.json) printJson(jsonOf(result))
       else for (const line of linesOf(result, isBucketUrl(dir))) print(line)
       if (result.ok) return
@@ -107,8 +108,9 @@ async function verifyAll(dir: string, bucket: BucketOptions): Promise<Verificati
   if (places === undefined) return verifyWithProgress(dir, bucket)
   const files: Verification['files'][number][] = []
   for (const place of places) {
-    for (const file of (await verifyWithProgress(place, bucket)).files)
-      files.push({ ...file, name: `${place}/${file.name}` })
+    const found = (await verifyWithProgress(place, bucket)).files
+    if (found.length === 0) say(`There are no backups in ${place}.`)
+    for (const file of found) files.push({ ...file, name: `${place}/${file.name}` })
   }
   return { ok: files.every(({ ok }) => ok), files }
 }

@@ -5,9 +5,10 @@ import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import type { MemberDigest } from '../../topology/verification.ts'
 import { addClientFlags, type ClientFlags, withClient } from '../connection/address.ts'
 import { itemsIn, mapIn, textIn } from '../connection/replies.ts'
+import { mapAt } from '../connection/shards.ts'
 import type { Wire } from '../connection/wire.ts'
 import { type Exit, exit, exitCodes } from '../terminal/exit.ts'
-import { examples, print, printJson } from '../terminal/output.ts'
+import { examples, print, printJson, say } from '../terminal/output.ts'
 import { Progress } from '../terminal/progress.ts'
 import { Leader } from './leader.ts'
 
@@ -20,7 +21,11 @@ export const verifySubcommand = (): Command =>
     .addHelpText('after', examples('varve cluster verify --json'))
     .action(async (flags: ClientFlags) => {
       const run = textIn(await (await Leader.find(flags)).call('VERIFY')) ?? ''
-      const members = await withClient(flags, (wire) => digestsOf(wire, run))
+      const members = await withClient(flags, async (wire) => {
+        const shards = (await mapAt(wire).catch(() => undefined))?.map.shards ?? []
+        if (shards.length > 1) say(`Only this one of ${shards.length} shards is checked. Run the command for each.`)
+        return digestsOf(wire, run)
+      })
       const fault = faultOf(members)
       if (flags.json) printJson({ ok: fault === undefined, members })
       else for (const member of members) print(lineOf(member))

@@ -2,6 +2,7 @@
 // because they skip the entries of tables; `varve verify` reads every byte.
 
 import { existsSync } from 'node:fs'
+import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { inspectManifest, inspectTable, inspectWal } from '../../../lib/internal/tools.ts'
 import { lockedText } from '../local/database-errors.ts'
@@ -11,7 +12,7 @@ import { sizeText } from '../terminal/output.ts'
 import { bad, type Finding, warning, well } from './finding.ts'
 
 export async function databaseFindings(directory: string): Promise<readonly Finding[]> {
-  if (!existsSync(join(directory, 'CURRENT'))) return [well('database', `${directory} has no database yet`)]
+  if (!existsSync(join(directory, 'CURRENT'))) return [await absenceFinding(directory)]
   const lock = await lockFinding(directory)
   const files = await Promise.all([
     fileFinding('manifest', 'edits', 'edit', (write) => inspectManifest(directory, write)),
@@ -23,6 +24,18 @@ export async function databaseFindings(directory: string): Promise<readonly Find
   const isBad = files.some(({ state }) => state === 'bad')
   const advice = 'copy the directory first; then varve verify lists the damaged files, and varve repair saves the rest'
   return [lock, ...files, ...(isBad ? [warning('what to do', advice)] : [])]
+}
+
+async function absenceFinding(directory: string): Promise<Finding> {
+  try {
+    const names = await readdir(directory)
+    if (names.some((name) => /^\d+\.(sst|wal)$/.test(name)))
+      return bad('database', `${directory} has data, but no file CURRENT. Copy the directory, then run varve repair`)
+    const advice = names.includes('backups') ? '. varve verify checks backups' : ''
+    return warning('database', `${directory} has no database yet, so none was checked${advice}`)
+  } catch (error) {
+    return bad('database', `cannot be read: ${messageOf(error)}`)
+  }
 }
 
 /** Opens the database read-only: this takes the lock unless it is shared, replays the whole log and reads the manifest. */

@@ -1,7 +1,7 @@
 // `varve doctor [dir]`: checks the machine and a data directory for problems. It writes nothing except one temporary
 // file, which measures the speed of the disk. `varve doctor <url>` checks a server of Redis before a move to varve,
 // or a bucket. With the configuration of a server, it checks its data directory, its shards and its etcd.
-import { existsSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { endpointText } from '../../net/addresses.ts'
@@ -15,7 +15,7 @@ import { exitCodes, messageOf } from '../terminal/exit.ts'
 import { examples, print, printJson } from '../terminal/output.ts'
 import { isBucketUrl, isServerUrl } from '../terminal/paths.ts'
 import { databaseFindings } from './database.ts'
-import { bad, type Finding } from './finding.ts'
+import { bad, type Finding, warning } from './finding.ts'
 import { machineFindings } from './machine.ts'
 import { shardFindings } from './shards.ts'
 
@@ -81,14 +81,20 @@ function parseSample(text: string): number {
   throw new InvalidArgumentError('It is a number of keys, or "all".')
 }
 
+const fileAdvice = '-f takes a configuration file, and varve import --dry-run checks a file with data'
+const urlAdvice = 'A server is named as redis://host:port'
+
 async function checkDirectory(dir: string, flags: DoctorFlags, shardFile?: string): Promise<Result> {
   refuseOptions(serverOptions(), flags)
   const path = resolve(dir)
   const refusal = await refuseOtherStore(path).catch(messageOf)
+  const isFile = existsSync(path) && !statSync(path).isDirectory()
   // The temporary file must not be written into the directory of another store.
-  const findings: Finding[] = [...(await machineFindings(refusal ? dirname(path) : path))]
+  const findings: Finding[] = [...(await machineFindings(refusal || isFile ? dirname(path) : path))]
   if (refusal) findings.push(bad('database', refusal))
+  else if (isFile) findings.push(bad('directory', `${path} is no directory. ${fileAdvice}`))
   else if (existsSync(path)) findings.push(...(await databaseFindings(path)), ...(await shardFindings(path, shardFile)))
+  else findings.push(warning('directory', `${path} does not exist, so no database was checked. ${urlAdvice}`))
   return { directory: path, findings }
 }
 

@@ -57,7 +57,7 @@ const descriptorsMin = 4_096
 
 function descriptorFinding(): Finding {
   const limit = /^Max open files\s+(\d+|unlimited)/m.exec(readIfThere('/proc/self/limits'))?.[1]
-  if (limit === undefined) return well('descriptors', 'the system does not report its limit')
+  if (limit === undefined) return warning('descriptors', 'not checked: the system does not report its limit')
   if (limit !== 'unlimited' && Number(limit) < descriptorsMin) {
     return warning('descriptors', `at most ${limit}; for many connections raise the limit with: ulimit -n 65536`)
   }
@@ -88,7 +88,7 @@ const freeMinShare = 0.1
 
 async function spaceFinding(place: string): Promise<Finding> {
   const { bavail, blocks, bsize } = await statfs(place)
-  if (blocks === 0) return well('space', 'the file system has no limit, or does not report it')
+  if (blocks === 0) return warning('space', 'not checked: the file system has no limit, or does not report it')
   const free = bavail * bsize
   const text = `${sizeText(free)} free of ${sizeText(blocks * bsize)}`
   const isLow = free < freeMinBytes || bavail < blocks * freeMinShare
@@ -102,7 +102,7 @@ const syncless = /^(volatile|nobarrier|barrier=0)$/
 
 function fileSystemFinding(place: string): Finding {
   const mount = mountOf(realpathSync(place), readIfThere('/proc/mounts'))
-  if (mount === undefined) return well('file system', 'the system does not report its type')
+  if (mount === undefined) return warning('file system', 'not checked: the system does not report its type')
   const { type, options } = mount
   const option = options.find((one) => syncless.test(one))
   if (option !== undefined) {

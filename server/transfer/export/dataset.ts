@@ -79,19 +79,32 @@ async function estimateKeys(wire: Wire, databases: readonly number[]): Promise<n
   return counts.length === 0 ? undefined : counts.reduce((sum, [, , keys]) => sum + Number(keys), 0)
 }
 
+/** Refuses a space that does not exist. If nothing is chosen, it names the spaces that the export leaves out. */
+export async function checkSpaces(
+  db: Database<Buffer, Buffer>,
+  { space, database }: Omit<Choice, 'range'>
+): Promise<void> {
+  const { spaceNameOf } = await import('../../store/databases.ts')
+  const listOf = (names: readonly string[]): string => names.map((name) => printable(Buffer.from(name))).join(', ')
+  if (space !== undefined && !db.spaces().includes(space))
+    throw exit(
+      exitCodes.failed,
+      `${db.path} has no space ${listOf([space])}. It has: ${listOf(db.spaces()) || 'none'}.`
+    )
+  const numbered = databaseIndexes.slice(1).map(spaceNameOf)
+  const others = db.spaces().filter((name) => !numbered.includes(name))
+  if ((space ?? database) === undefined && others.length > 0)
+    say(`The file has no spaces, so these are not exported: ${listOf(others)}. Export each with --space.`)
+}
+
 export async function datasetOfDirectory(db: Database<Buffer, Buffer>, choice: Choice): Promise<Dataset> {
+  await checkSpaces(db, choice)
   const open = async (database: number) => pagesOfSpace(db, await spaceOf(db, choice.space, database))
   if (choice.space !== undefined) return { databases: [0], libraries: [], estimatedKeys: undefined, open }
-  const [{ storedLibraries }, { Databases, spaceNameOf }] = await Promise.all([
+  const [{ storedLibraries }, { Databases }] = await Promise.all([
     import('../../lua/function-store.ts'),
     import('../../store/databases.ts')
   ])
-  const numbered = databaseIndexes.slice(1).map(spaceNameOf)
-  const others = db.spaces().filter((name) => !numbered.includes(name))
-  if (choice.database === undefined && others.length > 0) {
-    const names = others.map((name) => printable(Buffer.from(name))).join(', ')
-    say(`Redis has no spaces, so these are not exported: ${names}. Export each with --space.`)
-  }
   const databases = databasesOf(choice)
   if (!isWhole(choice)) return { databases, libraries: [], estimatedKeys: undefined, open }
   const summaries = (await new Databases(db, () => false).summaries()).filter((one) => databases.includes(one.database))
