@@ -113,7 +113,7 @@ type In<Asked extends ValueEncoding, Otherwise> = [Asked] extends [never] ? Othe
 
 /** Commands that change the state of their connection. They are not allowed, because calls share the connections. */
 const stateful =
-  /^(MULTI|EXEC|DISCARD|WATCH|UNWATCH|[PS]?(UN)?SUBSCRIBE|MONITOR|CLIENT REPLY|SELECT|HELLO|AUTH|QUIT|RESET|READONLY)$/i
+  /^(MULTI|EXEC|DISCARD|WATCH|UNWATCH|[PS]?(UN)?SUBSCRIBE|MONITOR|SYNC|CLIENT REPLY|SELECT|HELLO|AUTH|QUIT|RESET|READONLY)$/i
 const blocking = /^B(LPOP|RPOP|LMOVE|RPOPLPUSH|LMPOP|ZPOPMIN|ZPOPMAX|ZMPOP)$/i
 
 /** Whether it is XREAD or XREADGROUP with BLOCK. */

@@ -83,6 +83,7 @@ import { lcs } from './strings/lcs.ts'
 import { mset, msetnx } from './strings/mset.ts'
 import { psetex, set, setex, setnx } from './strings/set.ts'
 import { append, getrange, setrange, strlen, substr } from './strings/slice.ts'
+import { syncCommands } from './sync/sync.ts'
 import { apply } from './transactions/apply.ts'
 import { discard, exec, multi, unwatch, watch } from './transactions/transaction.ts'
 
@@ -154,6 +155,7 @@ const all: readonly Command[] = [
   ...nodes,
   ...clusters,
   ...backupCommands,
+  ...syncCommands,
   ...servers
 ]
 

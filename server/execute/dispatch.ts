@@ -51,7 +51,7 @@ export function dispatch(
     return (output?.wait(reply) ?? reply).then((late) => [late])
   }
   if (needsLeader(first) && caller.forwardsWrites) return forward(requests, caller)
-  const replies = first.kind === 'serve' ? serve(first, caller) : run(requests, caller, output)
+  const replies = first.kind === 'serve' ? serve(first, caller, false, output) : run(requests, caller, output)
   if (Array.isArray(replies) || forwarding === undefined || !needsLeader(first)) return replies
   return replies.then((late) => forwardRefused(late, () => requests, caller))
 }
@@ -65,11 +65,16 @@ export function run(requests: readonly AdmittedRequest[], caller: Caller, output
 const needsLeader = ({ kind, command: { flags } }: AdmittedRequest): boolean =>
   kind === 'write' || (kind === 'serve' && flags.includes('write') && !flags.includes('local'))
 
-export function serve(request: AdmittedRequest, caller: Caller, isInTransaction = false): Reply[] | Promise<Reply[]> {
+export function serve(
+  request: AdmittedRequest,
+  caller: Caller,
+  isInTransaction = false,
+  output?: Output
+): Reply[] | Promise<Reply[]> {
   const usedSlots = caller.server.activity.crossSlots.begin()
   usedSlots?.add(request)
   usedSlots?.end(request.command)
-  const reply = request.command.serve?.(caller, request.args, isInTransaction) as Reply | Promise<Reply>
+  const reply = request.command.serve?.(caller, request.args, isInTransaction, output) as Reply | Promise<Reply>
   if (!(reply instanceof Promise)) return [reply]
   return reply.then(
     (late) => [late],

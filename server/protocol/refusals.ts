@@ -17,7 +17,8 @@ export const refusedOfRedis7: readonly Refused[] = [
   },
   {
     names: 'SYNC PSYNC REPLCONF',
-    reason: 'varve replicates by Raft, to its own members only. `varve export dump.rdb` writes a file for Redis'
+    reason:
+      'varve replicates by Raft, to its own members only. `redis-cli --rdb` and `varve export dump.rdb` write a file for Redis'
   },
   {
     names: 'BGREWRITEAOF',

@@ -136,6 +136,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/commands/geo': [...forCommands, ...commands('sorted-sets')],
   'server/commands/hyperloglog': forCommands,
   'server/commands/keys': [...forCommands, ...server('transfer/rdb net')],
+  'server/commands/sync': [...forCommands, ...server('transfer/rdb lua')],
   'server/commands/sessions': forCommands,
   'server/commands/pubsub': forCommands,
   'server/commands/cluster': forCommands,
@@ -147,7 +148,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/commands': [
     ...forCommands,
     ...commands(`strings bitmaps hashes lists sets sorted-sets streams geo hyperloglog keys sessions pubsub cluster
-      transactions scripting server connection`)
+      transactions scripting server connection sync`)
   ],
   'server/execute': [
     ...forCommands,

@@ -15,7 +15,12 @@ export interface Command extends CommandDescription {
   /** It may run again if it needs the disk or much time, so all its effects must go through `db`. */
   readonly run?: (db: Keyspace, args: Arguments) => ReplyOrSteps
   /** In a transaction it is called after the writes are stored. If there is a `run` too, only those and scripts use it. */
-  readonly serve?: (caller: Caller, args: Arguments, isInTransaction: boolean) => Reply | Promise<Reply>
+  readonly serve?: (
+    caller: Caller,
+    args: Arguments,
+    isInTransaction: boolean,
+    output?: ChunkOutput
+  ) => Reply | Promise<Reply>
   /** Lets scripts call a command that has only `serve`. */
   readonly inScript?: (db: Keyspace, args: Arguments) => Reply
   /** Returns a promise if `run` has to wait for something, such as the interpreter. */
@@ -33,6 +38,12 @@ export interface Command extends CommandDescription {
   readonly blocking?: Blocking
   /** The request that a follower sends to the leader, if it is not the client's own. */
   readonly forwardedAs?: (request: CommandRequest, caller: Caller) => CommandRequest
+}
+
+/** Lets a command send the beginning of its reply before it returns the end. */
+export interface ChunkOutput {
+  /** Resolves when the client is ready for more. */
+  send(chunks: Reply[]): Promise<void>
 }
 
 /** The timeout of a command that may wait. Times are in milliseconds, and infinite for a wait without a limit. */

@@ -28,7 +28,7 @@ const commandFlags: Readonly<Record<string, Test>> = {
   denyoom: ({ flags, addsData }) => flags.includes('write') && !flags.includes('allow_oom') && addsData === undefined,
   admin: has('admin'),
   pubsub: has('pubsub'),
-  noscript: among(`${ofServer} ${scripts} SCRIPT FUNCTION BGSAVE SAVE FAILOVER MODULE WAIT ${pops}`),
+  noscript: among(`${ofServer} ${scripts} SCRIPT FUNCTION BGSAVE SAVE SYNC REPLCONF FAILOVER MODULE WAIT ${pops}`),
   blocking: has('blocking'),
   loading: among(withoutData),
   stale: among(`${withoutData} ${scripts} CLUSTER`),

@@ -2,7 +2,7 @@
 
 import type { PageEntry } from '../../cli/connection/range.ts'
 import { version } from '../../config/version.ts'
-import { RdbFileWriter } from '../rdb/write-file.ts'
+import { chunkBytesMax, RdbFileWriter } from '../rdb/write-file.ts'
 import type { Counts } from './counts.ts'
 
 export interface RdbContent {
@@ -19,8 +19,6 @@ export interface RdbNotes {
   /** The first stream that only the servers with the chosen `Framing` can read. */
   boundKey?: Buffer
 }
-
-const heldBytesMax = 2 ** 18
 
 /** Yields the bytes of the file. */
 export async function* rdbOf(content: RdbContent, counts: Counts, notes: RdbNotes): AsyncGenerator<Uint8Array> {
@@ -40,7 +38,7 @@ export async function* rdbOf(content: RdbContent, counts: Counts, notes: RdbNote
           if (isFirst) file.collection(key, chunk, expiresAt)
           else file.append(chunk)
           isFirst = false
-          if (file.bytesHeld >= heldBytesMax) yield* file.take()
+          if (file.bytesHeld >= chunkBytesMax) yield* file.take()
         }
         if (framing.matters) notes.boundKey ??= Buffer.from(key)
         counts.types.elements += collection.elementCount

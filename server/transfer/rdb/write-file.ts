@@ -6,13 +6,16 @@ import { opcodes } from './read-file.ts'
 import { stringType } from './read-value.ts'
 import { writeLibrary, writtenVersion } from './write-value.ts'
 
+/** A long value is split, because its checksum would block the event loop. */
+export const chunkBytesMax = 2 ** 18
+
 export class RdbFileWriter {
-  /** The size of the chunks that `take` would return. */
+  /** The size of the chunks that `take` would yield. */
   bytesHeld = 0
+  #hasEnded = false
   readonly #chunks: Uint8Array[] = []
   readonly #checksum = new Checksum()
   readonly #output = new RdbOutput((chunk) => {
-    this.#checksum.update(chunk)
     this.#chunks.push(chunk)
     this.bytesHeld += chunk.length
   })
@@ -51,13 +54,20 @@ export class RdbFileWriter {
   end(): void {
     this.#output.byte(opcodes.end)
     this.#output.flush()
-    this.#chunks.push(this.#checksum.digest())
+    this.#hasEnded = true
   }
 
-  /** Returns the next chunks of the file. Until `end`, the last bytes may be missing. */
-  take(): Uint8Array[] {
+  /** Yields the next chunks of the file, all of which have to be taken. Until `end`, the last bytes may be missing. */
+  *take(): Generator<Uint8Array> {
     this.bytesHeld = 0
-    return this.#chunks.splice(0)
+    for (const whole of this.#chunks.splice(0)) {
+      for (let at = 0; at < whole.length; at += chunkBytesMax) {
+        const chunk = whole.subarray(at, at + chunkBytesMax)
+        this.#checksum.update(chunk)
+        yield chunk
+      }
+    }
+    if (this.#hasEnded) yield this.#checksum.digest()
   }
 
   #begin(type: number, key: Uint8Array, expiresAt: number | undefined): void {

@@ -51,6 +51,14 @@ async function exported(...flags: string[]) {
 }
 
 describe.runIf(redis7.isThere())('Redis loads', () => {
+  test.each(['--rdb', '--functions-rdb'])('the file of redis-cli %s', async (flag) => {
+    const file = join(server.directory, `cli${flag}.rdb`)
+    const cli = tracked(spawn(redis7.tool('redis-cli'), ['-p', String(server.port), flag, file], { stdio: 'ignore' }))
+    expect(await once(cli, 'close')).toEqual([0, null])
+    const content = await contentOf(server)
+    expect(await loaded(file)).toEqual(flag === '--rdb' ? content : { ...content, keys: {} })
+  })
+
   test.each([
     ['--db 3', ['3 a:hash', '3 a:string', '3 b'], ['basics']],
     ['--db 7', [], ['basics']],

@@ -67,7 +67,9 @@ describe.runIf(redis7.isThere())('Redis 7.0', () => {
     await using source = await startServer()
     await fill(redis)
     expect((await varve(['import', urlOf(redis), '--port', String(source.port)])).code).toBe(0)
-    await expectImport([urlOf(source)], 'scan', await contentOf(redis))
+    const content = await contentOf(redis)
+    await expectImport([urlOf(source)], 'replica', content)
+    await expectImport([urlOf(source), '--method', 'scan'], 'scan', content)
   })
 
   test('TLS with its own CA, a client certificate and a password in a file', async () => {
@@ -100,6 +102,21 @@ describe.runIf(redis7.isThere())('Redis 7.0', () => {
       const ended = await varve(['import', ...args, '--dry-run'], { env })
       expect(ended).toMatchObject({ code: 3, stderr: expect.stringContaining(advice) })
     }
+  })
+
+  test('--source-insecure accepts a certificate of another host, and without --source-ca that of any CA', async () => {
+    using directory = temporaryDirectory()
+    const file = (name: string) => join(directory.path, name)
+    await varve(['certs', file('other'), '127.0.0.1'])
+    await varve(['certs', directory.path, '127.0.0.1'])
+    const [port] = await steadyPorts(1)
+    // The certificate of the CA itself is self-signed, and names no host.
+    const own = ['--tls-cert-file', file('ca.pem'), '--tls-key-file', file('ca-key.pem')]
+    await using _ = await redis7.start({ options: ['--tls-port', String(port), '--tls-auth-clients', 'no', ...own] })
+    const read = (...flags: string[]) => varve(['import', `rediss://127.0.0.1:${port}`, '--dry-run', ...flags])
+    expect(await read()).toMatchObject({ code: 3, stderr: expect.stringContaining('--source-insecure') })
+    expect(await read('--source-insecure')).toMatchObject({ code: 0, stderr: expect.stringContaining('not verified') })
+    expect((await read('--source-insecure', '--source-ca', file('other/ca.pem'))).code).toBe(3)
   })
 
   test('a replica gives its data, and says so if it has lost its master', async () => {
