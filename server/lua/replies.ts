@@ -142,7 +142,7 @@ export class ResultReader {
     if (typeof status === 'string') return status === 'OK' ? ok : encoded(`+${oneLine(status)}`)
     const [double, big, verbatim, map, set] = tags.map((tag) => field(tag))
     const numeric = (type: string, text: string) => (this.#isResp3 ? encoded(type + text) : latin1(text))
-    if (typeof double === 'number') return numeric(',', numberText(double, 17))
+    if (typeof double === 'number') return numeric(',', Number.isNaN(double) ? 'nan' : numberText(double, 17))
     if (typeof big === 'string') return numeric('(', oneLine(big))
     const [format, text] = ['format', 'string'].map((name) => isTable(verbatim) && field(name, stack.pairs(verbatim)))
     if (typeof format === 'string' && typeof text === 'string')

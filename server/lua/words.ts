@@ -6,6 +6,12 @@ import { copyOf, type Stack, types } from './stack.ts'
 const keptMax = 1_024
 const keptBytesMax = 48
 
+/** As since Redis 7.2, a large integer gets no exponent, with which commands would refuse it. */
+function argumentText(value: number): string {
+  const size = Math.abs(value)
+  return size >= 1e17 && size <= 2 ** 62 ? String(BigInt(value)) : numberText(value, 17)
+}
+
 export class Words {
   /** By the hash that Lua has for the string. */
   readonly #kept: Buffer[] = new Array<Buffer>(keptMax).fill(Buffer.alloc(0))
@@ -15,7 +21,7 @@ export class Words {
   /** Undefined if the slot holds neither a string nor a number. */
   at(stack: Stack, slot: number): Buffer | undefined {
     const type = stack.typeAt(slot)
-    if (type === types.number) return bytesOfText(numberText(stack.valueAt(slot) as number, 17))
+    if (type === types.number) return bytesOfText(argumentText(stack.valueAt(slot) as number))
     if (type !== types.string) return undefined
     const string = stack.word(slot)
     const length = stack.word(string + 12)

@@ -14,8 +14,8 @@ function timeoutOf(bytes: Buffer): number | string {
   const seconds = smallNumberOf(bytes) ?? (bytes.length < textBytesMax ? strtod(bytes.toString('latin1')) : undefined)
   if (seconds === undefined) return 'timeout is not a float or out of range'
   const ms = Math.ceil(seconds * 1_000)
-  // Redis converts it to a 64-bit integer, which is negative after an overflow.
-  if (ms < 0 || ms > 2 ** 63) return 'timeout is negative'
+  if (ms > 2 ** 63) return 'timeout is out of range'
+  if (ms < 0) return 'timeout is negative'
   return ms === 0 ? Number.POSITIVE_INFINITY : ms
 }
 

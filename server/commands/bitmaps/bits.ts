@@ -89,14 +89,12 @@ const bitcount: Command = {
   summary: 'The number of ones in a value, or in a range of its bytes or bits.',
   usage: 'key [start end [BYTE | BIT]]',
   *run(db, args) {
-    const key = argument(args, 0)
-    const entry = entryForBits(db, key, 'readAny')
-    if (entry === undefined) return integerReply(0)
-    const bitmap = bitmapOf(db, key, entry)
     if (args.length === 2 || args.length > 4) return syntaxError
     const [first, last] = args.length === 1 ? [0, -1] : [integerAt(args, 1), integerAt(args, 2)]
+    const [key, unit] = [argument(args, 0), unitAt(args, 3)]
+    const bitmap = bitmapOf(db, key, entryForBits(db, key, 'readAny'))
     if (first < 0 && last < 0 && first > last) return integerReply(0)
-    const [start, end] = rangeOf(bitmap, first, last, unitAt(args, 3))
+    const [start, end] = rangeOf(bitmap, first, last, unit)
     return integerReply(start < end ? yield* countOnes(bitmap, start, end) : 0)
   }
 }
@@ -113,12 +111,13 @@ const bitpos: Command = {
   *run(db, args) {
     const [key, bit] = [argument(args, 0), integerAt(args, 1)]
     if (bit !== 0 && bit !== 1) return errorReply('The bit argument must be 1 or 0.')
+    if (args.length > 5) return syntaxError
+    const [first, unit, hasEnd] = [args.length > 2 ? integerAt(args, 2) : 0, unitAt(args, 4), args.length > 3]
+    const last = hasEnd ? integerAt(args, 3) : -1
     const entry = entryForBits(db, key, 'readAny')
     if (entry === undefined) return integerReply(bit === 1 ? -1 : 0)
     const bitmap = bitmapOf(db, key, entry)
-    if (args.length > 5) return syntaxError
-    const [first, unit, hasEnd] = [args.length > 2 ? integerAt(args, 2) : 0, unitAt(args, 4), args.length > 3]
-    const [start, end] = rangeOf(bitmap, first, hasEnd ? integerAt(args, 3) : -1, unit)
+    const [start, end] = rangeOf(bitmap, first, last, unit)
     if (start >= end) return integerReply(-1)
     // Without an end, zeros follow the value.
     return integerReply((yield* firstBit(bitmap, bit === 1, start, end)) ?? (bit === 0 && !hasEnd ? end : -1))

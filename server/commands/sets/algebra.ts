@@ -42,7 +42,7 @@ function commandsOf(name: string, operation: SetOperation): Command[] {
     name: `${name}STORE`,
     arity: -3,
     flags: ['write'],
-    keyFlags: [operation === 'intersection' ? 'RW update' : 'OW update', 'RO access'],
+    keyFlags: ['OW update', 'RO access'],
     keys: allKeys,
     group: 'set',
     summary: `Stores the ${operation} of sets, and returns its size.`,

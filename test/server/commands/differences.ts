@@ -13,6 +13,9 @@ export interface Difference {
 
 const long = 'k'.repeat(65_536)
 
+const index = '( 0| -?[1-9]\\d{0,17})'
+const validBitRange = new RegExp(`^((BITCOUNT|BITPOS [01])(${index}{2}( BIT| BYTE)?)?|BITPOS [01]${index})$`, 'i')
+
 export const differences: readonly Difference[] = [
   {
     name: 'missing commands',
@@ -79,6 +82,16 @@ export const differences: readonly Difference[] = [
       name === 'LPOS' &&
       / RANK -9223372036854775808/i.test(args.join(' ')) &&
       varve.startsWith('-ERR value is out of range')
+  },
+  {
+    name: 'invalid ranges of bits',
+    reason: 'BITCOUNT and BITPOS check their arguments before the key, as Redis does since 7.4',
+    example: [['BITCOUNT', 'absent', 'a', 'b']],
+    allows: ([name, , ...args], redis, varve) =>
+      (name === 'BITCOUNT' || name === 'BITPOS') &&
+      !validBitRange.test([name, ...args].join(' ')) &&
+      /^(:0|:-1|-WRONGTYPE)/.test(redis) &&
+      /^-ERR (syntax error|value is not an integer)/.test(varve)
   },
   {
     name: 'the far future',

@@ -30,13 +30,15 @@ export function* generatedScripts(seed: number, count: number): Generator<string
     const layout = pick('<', '>', '!4') + pick(...'b B h H i I l L T f d i3 I5 i7 i9 I16'.split(' '))
     yield `local zero, t, n = tonumber('0'), ${table(0)}
       n = ${number()}
+      -- varve prints these integers and NaN as later versions do (later-fixes.test.ts).
+      local isLarge = math.abs(n) >= 1e17 and math.abs(n) <= 2^62
       local function try(f, ...) return {pcall(f, ...)} end
       local function bits(...) return cmsgpack.pack(...) end
       cjson.encode_number_precision(${pick(14, 14, 1 + below(14))}) cjson.encode_invalid_numbers(${pick('true', 'false', "'null'")})
       return {
         try(cjson.encode, t), try(cjson.encode, n), try(function() return bits(cjson.decode(cjson.encode(t))) end),
         try(function() return bits(cjson.decode('[${numeral()}]')) end),
-        bits(t, n), bits(cmsgpack.unpack(bits(t, n))), tostring(n), {double = n}, redis.call('echo', n),
+        bits(t, n), bits(cmsgpack.unpack(bits(t, n))), tostring(n), n ~= n or {double = n}, isLarge or redis.call('echo', n),
         struct.pack('${layout}', n), bits(struct.unpack('${layout}', '${[...bytes()].map((byte) => `\\${byte}`).join('')}'))
       }`
   }

@@ -100,7 +100,10 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
         ...requests.map((words) => `COMMAND GETKEYSANDFLAGS ${name} ${words}`)
       ])
       expect(names.length).toBeGreaterThan(15)
-      return expectSame(({ peer }) => peer.ask(requestsOf(lines.join(';'))))
+      // Later versions have corrected this flag (later-fixes.test.ts).
+      const corrected = (reply: string, at: number) =>
+        lines[at]?.includes('SINTERSTORE') ? reply.replace('+RW', '+OW') : reply
+      return expectSame(async ({ peer }) => (await peer.ask(requestsOf(lines.join(';')))).map(corrected))
     })
 
     test('COMMAND tells cluster clients where to send requests without keys', async () => {
