@@ -36,9 +36,9 @@ async function filled() {
   const store = await databaseStore()
   const { address } = await served({ store })
   const ask = await connectTo(address)
-  await ask('SETRANGE long 6000000 x')
-  await ask('SELECT 3')
   await ask('MSET', ...Array.from({ length: 1_200 }, (_, i) => i))
+  await ask('SELECT 3')
+  await ask('SETRANGE long 12000000 x')
   return { store, ask, port: address.port }
 }
 
