@@ -37,9 +37,9 @@ export const shardMutants: readonly ShardMutant[] = [
     'if (true)'
   ),
   ofDisks('serves from suspended disks', 1, 'topology/shards/ownership', 'if (suspension !== undefined)', 'if (false)'),
-  ofDisks('ignores that its disks were replaced', 1, guard, 'if (this.#live.isReplaced)', 'if (false)'),
+  ofDisks('ignores that its disks were replaced', 6, guard, 'if (this.#live.isReplaced)', 'if (false)'),
   ofDisks('accepts its disks on new hosts', 1, guard, ' && before === now', ''),
-  ofDisks('accepts copied disks on new ports', 1, guard, ' && !directory.isCopy', ''),
+  ofDisks('accepts copied disks on new ports', 13, guard, ' && !directory.isCopy', ''),
   ofDisks(
     'accepts its disks beside their original',
     1,
@@ -50,7 +50,7 @@ export const shardMutants: readonly ShardMutant[] = [
   ofDisks('calls others from cloned disks', 1, 'shards/links/connections', 'if (muted !== undefined', 'if (false'),
   ofDisks(
     'does not announce disks from before an election',
-    1,
+    9,
     'shards/links/announcer',
     'this.#describe(stamp[1])',
     ''
