@@ -18,7 +18,9 @@ export const putFlags = {
   /** It may be left out of the log if the same atomic batch writes its key again. */
   merged: 2,
   /** It belongs to a removal, so a full disk accepts it like a delete. */
-  shrinking: 4
+  shrinking: 4,
+  /** With `shrinking`: it adds data after a removal, so its workspace checks it against a part of the reserve. */
+  fromReserve: 8
 } as const
 
 /** The keys from `gte` on and below `lt`. A missing bound means no limit. */

@@ -239,6 +239,11 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     return this.components.admin.health
   }
 
+  /** @see Health.reserveRoomBytes @internal */
+  get reserveRoomBytes(): number {
+    return this.components.health.reserveRoomBytes
+  }
+
   /** The error of puts while the disk is full. @internal */
   get putRefusal(): Error | undefined {
     return this.components.health.refusal

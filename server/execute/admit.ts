@@ -3,7 +3,7 @@
 
 import { noAccess } from '../auth/access.ts'
 import { refusalOf } from '../auth/permission.ts'
-import type { Caller } from '../commands/base/caller.ts'
+import type { Caller, Transaction } from '../commands/base/caller.ts'
 import type { AdmittedRequest, Command, RequestKind } from '../commands/base/command.ts'
 import { lineCommands } from '../commands/line.ts'
 import { channelRefusal } from '../commands/pubsub/slots.ts'
@@ -24,6 +24,7 @@ import { subscriptionsOf } from '../services/pubsub/broker.ts'
 import { keyBytesMax } from '../store/store.ts'
 import { slotOf } from '../topology/slots.ts'
 import { movedReply } from './errors.ts'
+import { letsScriptGoOn, removesOrMoves } from './reserve.ts'
 import { earlyRefusal } from './slots.ts'
 
 /** The state of the script that makes a call. */
@@ -49,7 +50,8 @@ const shownBytesMax = 128
 export function admit(
   { name, spelt, args, clientName }: CommandRequest,
   caller: Caller,
-  origin: Origin
+  origin: Origin,
+  transaction: Transaction | undefined = caller.transaction
 ): AdmittedRequest {
   const command = (origin === 'line' ? lineCommands.get(name) : commandOf(name, args, caller)) ?? unknown
   let reply: Reply | undefined
@@ -58,7 +60,8 @@ export function admit(
   else if (command === unknown) reply = errorReply(unknownFault({ name, spelt, args }, caller, origin))
   else
     reply =
-      formRefusal(command, args, origin) ?? stateRefusal(asSent(command, clientName, caller), args, caller, origin)
+      formRefusal(command, args, origin) ??
+      stateRefusal(asSent(command, clientName, caller), args, caller, origin, transaction)
   return { name, spelt, args, command, kind: reply === undefined ? kindOf(command) : 'answered', reply }
 }
 
@@ -106,11 +109,19 @@ function scriptRefusal(command: Command, args: Arguments, { isReadOnly }: Script
 }
 
 /** The refusals that depend on the user, the connection or the server. */
-function stateRefusal(command: Command, args: Arguments, caller: Caller, origin: Origin): Reply | undefined {
+function stateRefusal(
+  command: Command,
+  args: Arguments,
+  caller: Caller,
+  origin: Origin,
+  transaction?: Transaction
+): Reply | undefined {
   const { activity, scripts } = caller.server
   if (typeof origin !== 'string') {
     const refusal = refusalOf(caller.access, command, args)
-    return refusal ?? (origin.passesQuota ? undefined : activity.quota.refusalOf(command, args))
+    if (refusal !== undefined || origin.passesQuota) return refusal
+    const overQuota = activity.quota.refusalOf(command, args)
+    return overQuota === undefined || letsScriptGoOn(command, args) ? undefined : overQuota
   }
   if (subscriptionsOf(caller) > 0 && caller.version === 2 && !command.flags.includes('subscribed')) {
     const allowed = '(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET'
@@ -119,15 +130,20 @@ function stateRefusal(command: Command, args: Arguments, caller: Caller, origin:
   return (
     refusalOf(caller.access, command, args) ??
     (origin === 'resp' ? redirection(command, args, caller) : undefined) ??
-    quotaRefusal(command, args, caller) ??
+    quotaRefusal(command, args, caller, transaction) ??
     (scripts.isBusy && origin === 'resp' ? busyRefusal(command) : undefined)
   )
 }
 
-/** A full shard gives slots away, and its clients must learn of that. */
-function quotaRefusal(command: Command, args: Arguments, caller: Caller): Reply | undefined {
+function quotaRefusal(command: Command, args: Arguments, caller: Caller, transaction?: Transaction): Reply | undefined {
   const refusal = caller.server.activity.quota.refusalOf(command, args)
-  return refusal && (earlyRefusal(command, args, caller) ?? refusal)
+  if (refusal === undefined) return undefined
+  if (transaction?.isBroken === false) {
+    const first = transaction.firstWrite ?? { command, args }
+    if (removesOrMoves(first.command, first.args)) return undefined
+  }
+  // A full shard gives slots away, and its clients must learn of that.
+  return earlyRefusal(command, args, caller) ?? refusal
 }
 
 /** These commands find and change the leader, which ends its script. */

@@ -46,6 +46,7 @@ import type { Ownership } from '../topology/shards/ownership.ts'
 import { slotOf } from '../topology/slots.ts'
 import { CommandCollections } from './collections.ts'
 import { countKeys } from './counting.ts'
+import { letsScriptGoOn, removesOrMoves, reserveFlagsOf } from './reserve.ts'
 import { abortMove } from './slots.ts'
 
 /**
@@ -97,6 +98,7 @@ export interface Runner {
 export function execute(db: DatabaseView, request: AdmittedRequest): ReplyOrSteps {
   for (const observer of db.caller.server.observers.executing) observer.executing(request, db)
   db.execution.usedSlots?.add(request, db.isInScript)
+  if (db.isInScript || db.within === 'transaction') db.execution.beginCommand(request, db.isInScript)
   const { run, inScript = run } = request.command
   try {
     const outcome = ((db.isInScript ? inScript : run) as NonNullable<typeof run>)(db, request.args)
@@ -165,6 +167,8 @@ export class Execution implements Executed {
   usedSlots: UsedSlots | undefined
   /** The size of its writes and its callbacks of `afterWrite`. */
   bytes = 0
+  /** Its first write lets it use the reserve of a full disk (reserve.ts). */
+  #mayUseReserve = false
   #slices = 0
   #slicesMax: number
   #drawn = 0
@@ -224,6 +228,16 @@ export class Execution implements Executed {
   forget(): void {
     this.workspace.forget()
     this.#strings?.forget()
+  }
+
+  get hasWritten(): boolean {
+    return this.workspace.writes.length > this.firstWrite
+  }
+
+  /** Has to precede each command of a script or transaction. */
+  beginCommand({ command, args }: AdmittedRequest, isInScript: boolean): void {
+    if (!this.hasWritten) this.#mayUseReserve = (isInScript ? letsScriptGoOn : removesOrMoves)(command, args)
+    this.workspace.addedFlags = this.#mayUseReserve ? reserveFlagsOf(command, args) : 0
   }
 
   beginRequest(): void {

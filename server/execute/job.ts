@@ -147,7 +147,8 @@ export class Job implements Decision<Reply[]>, SlicedJob {
 
   /** A blocked client that was woken goes on waiting, and a member that puts an element back must not lose it. */
   get isRefusable(): boolean {
-    return this.waiting?.readyKey === undefined && this.first.requestId?.step === undefined
+    const isPutBack = this.first.requestId?.step !== undefined && this.first.command.blocking === undefined
+    return this.waiting?.readyKey === undefined && !isPutBack
   }
 
   get canStream(): boolean {
@@ -187,6 +188,7 @@ export class Job implements Decision<Reply[]>, SlicedJob {
         if (reply === undefined) {
           const outcome = request.reply ?? slotRefusalOf(db, request) ?? execute(db, request)
           reply = isSteps(outcome) ? yield* outcome : outcome
+          execution.workspace.addedFlags = 0
           if (db.readyKey === undefined) execution.usedSlots?.end(request.command, db)
           if (db.isWaiting) return [reply]
           if (!db.isContinued || execution.isSpent) savePostponed(db)

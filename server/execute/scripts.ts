@@ -174,8 +174,7 @@ class Calls implements ScriptOrigin {
   }
 
   get passesQuota(): boolean {
-    const { workspace, firstWrite } = this.db.execution
-    return this.#allowsOom || workspace.writes.length > firstWrite
+    return this.#allowsOom || this.db.execution.hasWritten
   }
 
   answer(request: HostRequest): ReplyOrSteps {

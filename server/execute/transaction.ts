@@ -28,6 +28,7 @@ import { slotOf } from '../topology/slots.ts'
 import { admit } from './admit.ts'
 import { dispatch, serve } from './dispatch.ts'
 import { DatabaseView, execute, retrying, transactionBytesMax } from './execution.ts'
+import { removesOrMoves } from './reserve.ts'
 import { earlyRefusal } from './slots.ts'
 
 /** The largest size of a transaction's requests, and the approximate size of a request without its arguments. */
@@ -57,6 +58,7 @@ export function enqueue(request: AdmittedRequest, transaction: Transaction, call
   }
   // The request outlives the chunk that its arguments lie in.
   if (!transaction.isBroken) transaction.requests.push({ ...request, args: ownCopies(args) })
+  if (command.flags.includes('write')) transaction.firstWrite ??= transaction.requests.at(-1)
   return queued
 }
 
@@ -66,7 +68,7 @@ export async function exec(transaction: Transaction, caller: Caller): Promise<Re
     if (caller.server.scripts.isBusy) return abortedBy(`BUSY ${busyText}`)
     if (transaction.isBroken) return aborted
     // The rights of the user and the state of the server may have changed since the requests were queued.
-    const requests = transaction.requests.map((request) => admit(request, caller, 'resp'))
+    const requests = transaction.requests.map((request) => admit(request, caller, 'resp', transaction))
     const refusal = requests.find(({ reply }) => reply !== undefined)?.reply
     if (isRefusal(refusal)) recordDenial(caller, refusal.denial, 'multi')
     if (refusal?.kind === 'error') return refusal.code === 'OOM' ? abortedBy(`OOM ${refusal.message}`) : refusal
@@ -131,7 +133,7 @@ function* runAll(db: DatabaseView, requests: readonly AdmittedRequest[], watched
   }
   const replies: Reply[] = []
   const heldBytesMax = transactionBytesMax(db.caller)
-  const start = db.workspace.writes.length
+  const start = db.workspace.savepoint()
   let replyBytes = 0
   for (const request of requests) {
     if (replyBytes + db.heldBytes > heldBytesMax) {
@@ -141,8 +143,16 @@ function* runAll(db: DatabaseView, requests: readonly AdmittedRequest[], watched
         `A transaction writes and returns at most ${limit}. Nothing was written; divide it.`
       )
     }
+    // The removal for which the transaction was admitted may have found nothing.
+    const overQuota = db.execution.hasWritten
+      ? undefined
+      : db.caller.server.activity.quota.refusalOf(request.command, request.args)
+    if (overQuota?.kind === 'error' && !removesOrMoves(request.command, request.args)) {
+      db.workspace.rollback(start)
+      return abortedBy(`OOM ${overQuota.message}`)
+    }
     const reply = request.command.run === undefined ? missing : yield* retrying(db, () => execute(db, request))
-    db.execution.compact(start)
+    db.execution.compact(start.writes)
     replies.push(reply)
     replyBytes += sizeOf([reply])
     if (db.isSliceOver) yield

@@ -9,6 +9,10 @@ const overQuota = errorReply("command not allowed when used memory > 'maxmemory'
 
 const flushTicks = 5
 
+/** REQUIRES: the command has the flag `write`. */
+export const addsData = (command: CommandDescription, args: Arguments): boolean =>
+  command.addsData?.(args) ?? !command.flags.includes('allow_oom')
+
 export class Quota {
   readonly #store: Store
   #bytesMax = 0
@@ -40,7 +44,7 @@ export class Quota {
 
   refusalOf(command: CommandDescription, args: Arguments): Reply | undefined {
     if (!this.#isExceeded || !command.flags.includes('write')) return undefined
-    return (command.addsData?.(args) ?? !command.flags.includes('allow_oom')) ? overQuota : undefined
+    return addsData(command, args) ? overQuota : undefined
   }
 
   /** Has to be called about once a second. */

@@ -42,8 +42,8 @@ export class DatabaseWrites implements QueuedDatabase {
     this.#library?.setPositions(order.map((database) => this.databases.positionOf(database)))
   }
 
-  refusalOf(): Error | undefined {
-    return this.#engine.putRefusal
+  refusalOf(bytes: number, usesReserve = false): Error | undefined {
+    return usesReserve && bytes <= this.#engine.reserveRoomBytes ? undefined : this.#engine.putRefusal
   }
 
   roomBytes(): number {

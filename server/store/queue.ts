@@ -55,7 +55,7 @@ export interface QueuedDatabase {
    */
   commitInSlices(workspace: Workspace, check: () => void, sync: boolean): Promise<unknown>
   /** The error for puts of this total size; undefined if the disk has room for them. Removals are never refused. */
-  refusalOf(bytes: number): Error | undefined
+  refusalOf(bytes: number, usesReserve?: boolean): Error | undefined
   /** Once a batch has this size, further decisions are postponed. */
   roomBytes(): number
   /**
@@ -277,7 +277,8 @@ export class DecisionQueue {
    * holds the write lock, and the decision that took the lock has run. So the queue is empty.
    */
   async #commitInSlices<Result>(decision: Decision<Result>, workspace: Workspace, sync: boolean): Promise<Result> {
-    const refusal = workspace.grows ? this.#database.refusalOf(workspace.bytes) : undefined
+    const { grows, usesReserve, bytes } = workspace
+    const refusal = grows || usesReserve ? this.#database.refusalOf(bytes, !grows) : undefined
     if (refusal !== undefined) throw refusal
     let decided: { readonly result: Result } | undefined
     const check = (): void => {
@@ -357,7 +358,10 @@ export class DecisionQueue {
 
   /** Runs decisions until the batch has to end. It inserts the urgent ones into `waiting`. */
   #runAll(source: Source, waiting: Waiting[], unitsLeft: number): Ran {
-    const workspace = new Workspace(source, { checkRoom: roomCheckOf(this.#database) })
+    const workspace = new Workspace(source, {
+      checkRoom: roomCheckOf(this.#database),
+      checkReserve: roomCheckOf(this.#database, true)
+    })
     const roomBytes = this.#database.roomBytes()
     const outcomes: DecisionOutcome[] = []
     const ends: number[] = []
@@ -480,13 +484,13 @@ async function fetchFor(
  * Returns a check that throws if the disk has no room for a batch of the given size. It is called as the batch grows,
  * so only the call that does not fit fails.
  */
-function roomCheckOf(database: QueuedDatabase): (bytes: number) => void {
+function roomCheckOf(database: QueuedDatabase, usesReserve = false): (bytes: number) => void {
   // This size is known to fit. It grows in large steps, because a check may have to measure the disk.
   let checkedBytes = 0
   return (bytes) => {
     if (bytes <= checkedBytes) return
-    const isAmple = database.refusalOf(4 * bytes) === undefined
-    const refusal = isAmple ? undefined : database.refusalOf(bytes)
+    const isAmple = database.refusalOf(4 * bytes, usesReserve) === undefined
+    const refusal = isAmple ? undefined : database.refusalOf(bytes, usesReserve)
     if (refusal !== undefined) throw refusal
     checkedBytes = isAmple ? 4 * bytes : bytes
   }

@@ -55,6 +55,8 @@ interface Stop {
   readonly error: VarveError
   /** The space that the failed write needs. */
   neededBytes: number
+  /** The largest `spaceBytes` that was measured during the stop. */
+  spaceBytesMax: number
 }
 
 const checkBackoff: Backoff = { firstMs: 50, mostMs: 5_000 }
@@ -130,6 +132,19 @@ export class Health {
     return this.#reserveBytes ?? 0
   }
 
+  /**
+   * The largest write that may use the reserve although it adds data. Such writes get half of the reserve, or half of
+   * the space that was left if that is less. The rest stays for deletes and compactions.
+   */
+  get reserveRoomBytes(): number {
+    if (this.#stop === undefined) return Number.POSITIVE_INFINITY
+    if (this.#freeBytes === undefined || this.reserveBytes === 0) return 0
+    const leftBytes = Math.min(this.#stop.spaceBytesMax, this.#requiredBytes(0) - this.#upcomingBytes())
+    const keptBytes = leftBytes - Math.min(leftBytes, this.reserveBytes) / 2
+    // A write is stored twice: in the log, and in a table.
+    return Math.max(0, (this.spaceBytes - keptBytes) / 2)
+  }
+
   /** Starts a check of the lock and of the free space. Accepts puts again if there is enough. */
   check(): void {
     if (this.#isClosed || this.#poison !== undefined) return
@@ -163,6 +178,7 @@ export class Health {
       if (free !== undefined && free < this.#requiredBytes(0)) this.#stopPuts(reserveError(free, this.reserveBytes), 0)
       return
     }
+    if (free !== undefined) this.#stop.spaceBytesMax = Math.max(this.#stop.spaceBytesMax, this.spaceBytes)
     try {
       // Deletes need a writable log and manifest, even if puts stay refused.
       await this.#context.resumeAfterFullDisk()
@@ -201,7 +217,7 @@ export class Health {
   }
 
   #stopPuts(error: VarveError, neededBytes: number): void {
-    this.#stop = { error, neededBytes }
+    this.#stop = { error, neededBytes, spaceBytesMax: this.#freeBytes === undefined ? 0 : this.spaceBytes }
     this.#checks = 0
     this.counts.stops++
     this.#alarm.set(checkBackoff.firstMs)

@@ -38,6 +38,8 @@ interface Report {
   readonly needsAll: boolean
   /** The longest record that the member can store. */
   readonly roomBytes: number
+  /** @see Health.reserveRoomBytes. Members of varve 0.3.0 do not report it. */
+  readonly reserveRoomBytes: number
 }
 
 const reportTicks = 4
@@ -82,6 +84,17 @@ export class DiskSpace {
   get refusal(): Error | undefined {
     if (this.#isYielding) return undefined
     return this.#context.member.refusal ?? (this.#needsAll ? new VarveError('VARVE_DISK_FULL', othersFull) : undefined)
+  }
+
+  /** `refusal` for puts that may use a part of the reserve. The leader and a majority need room in that part. */
+  reserveRefusalOf(bytes: number): Error | undefined {
+    const { refusal } = this
+    const { member, driver } = this.#context
+    if (refusal === undefined || bytes > member.database.reserveRoomBytes) return refusal
+    const { id: ownId, membership } = driver.status
+    const hasRoom = (id: NodeId): boolean =>
+      id === ownId || this.#isUpWithRoom(id) || bytes <= (this.#reports.get(id)?.reserveRoomBytes ?? 0)
+    return jointIndex(membership, (id) => Number(hasRoom(id))) > 0 ? undefined : refusal
   }
 
   get #isFull(): boolean {
@@ -173,12 +186,13 @@ export class DiskSpace {
     return this.#roomBytes
   }
 
-  receive(from: NodeId, { isFull, isRefusing, needsAll, roomBytes }: Fields): void {
+  receive(from: NodeId, { isFull, isRefusing, needsAll, roomBytes, reserveRoomBytes }: Fields): void {
     const report = {
       isFull: isFull === true,
       isRefusing: isRefusing === true,
       needsAll: needsAll === true,
-      roomBytes: typeof roomBytes === 'number' ? roomBytes : ampleBytes
+      roomBytes: typeof roomBytes === 'number' ? roomBytes : ampleBytes,
+      reserveRoomBytes: typeof reserveRoomBytes === 'number' ? reserveRoomBytes : 0
     }
     this.#reports.set(from, { ...report, at: this.#ticks })
     this.#context.driver.holdAppends(from, report.isRefusing)
@@ -257,7 +271,8 @@ export class DiskSpace {
       isFull,
       isRefusing: this.#refused !== undefined,
       needsAll: this.#needsAll,
-      roomBytes: this.#roomBytes
+      roomBytes: this.#roomBytes,
+      reserveRoomBytes: Math.min(this.#context.member.database.reserveRoomBytes, this.#roomBytes)
     }
     const message = encodePeerMessage('disk', report)
     for (const id of membersOf(membership)) if (id !== ownId) this.#context.send(id, message)

@@ -64,6 +64,8 @@ export interface Transaction {
   bytes: number
   /** A queued request was refused, so EXEC has to fail. */
   isBroken: boolean
+  /** The first of the requests whose command has the flag `write`. */
+  firstWrite?: ObservedRequest | undefined
 }
 
 export class Caller implements Subscriber, ObservedClient {

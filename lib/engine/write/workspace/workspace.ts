@@ -45,15 +45,20 @@ export interface WorkspaceOptions {
    * it.
    */
   readonly checkRoom?: (bytes: number) => void
+  /** The same for puts with the flag `fromReserve`. */
+  readonly checkReserve?: (bytes: number) => void
 }
 
 /** The reads and writes of single keys. */
 export type KeyAccess = Pick<Workspace, 'get' | 'put' | 'del'>
 
 export class Workspace implements Source {
+  /** Flags for all further puts that are not shrinking. `rollback` clears them. */
+  addedFlags = 0
   readonly #source: Source
   readonly #set: WriteSet
   readonly #checkRoom: WorkspaceOptions['checkRoom']
+  readonly #checkReserve: WorkspaceOptions['checkReserve']
   readonly #calls: (() => void)[] = []
   /** With the position of their call. */
   #undos: (readonly [at: number, undo: (error: unknown) => void])[] | undefined
@@ -63,12 +68,14 @@ export class Workspace implements Source {
   #merges = true
   /** The position of the first put that is not shrinking. */
   #growsAt = never
+  #usesReserveAt = never
   #order: readonly number[] | undefined
 
   constructor(source: Source, options?: WorkspaceOptions) {
     this.#source = source
     this.#set = options?.writes ?? new WriteSet()
     this.#checkRoom = options?.checkRoom
+    this.#checkReserve = options?.checkReserve
   }
 
   get nowMs(): number {
@@ -91,6 +98,11 @@ export class Workspace implements Source {
   /** Whether it has a put that a full disk refuses. */
   get grows(): boolean {
     return this.#growsAt !== never
+  }
+
+  /** Whether it has a put with the flag `fromReserve`. */
+  get usesReserve(): boolean {
+    return this.#usesReserveAt !== never
   }
 
   /** An upper bound for the size of the writes in the log, if they are one atomic unit. */
@@ -176,13 +188,17 @@ export class Workspace implements Source {
   }
 
   /** An expiry time that has passed deletes the entry. */
-  put(space: number, key: Uint8Array, value: Uint8Array, expiresAt?: number, flags = 0): void {
+  put(space: number, key: Uint8Array, value: Uint8Array, expiresAt?: number, ownFlags = 0): void {
     if (expiresAt !== undefined && expiresAt <= this.nowMs) {
       this.del(space, key)
       return
     }
     const bytes = key.length + value.length + writeBytes
-    if ((flags & putFlags.shrinking) === 0) {
+    const flags = (ownFlags & putFlags.shrinking) === 0 ? ownFlags | this.addedFlags : ownFlags
+    if ((flags & putFlags.fromReserve) !== 0) {
+      this.#checkReserve?.(this.bytes + bytes)
+      this.#usesReserveAt = Math.min(this.#usesReserveAt, this.writes.length)
+    } else if ((flags & putFlags.shrinking) === 0) {
       this.#checkRoom?.(this.bytes + bytes)
       this.#growsAt = Math.min(this.#growsAt, this.writes.length)
     }
@@ -257,6 +273,8 @@ export class Workspace implements Source {
   rollback({ writes, calls, bytes, order }: Savepoint): void {
     this.#set.truncate(writes)
     if (this.#growsAt >= writes) this.#growsAt = never
+    if (this.#usesReserveAt >= writes) this.#usesReserveAt = never
+    this.addedFlags = 0
     if (this.#calls.length > calls) this.#calls.length = calls
     this.#undo(calls, undefined)
     this.#bytes = bytes
@@ -269,6 +287,10 @@ export class Workspace implements Source {
    */
   absorb(other: Workspace, spaceOf?: (space: number) => number): void {
     if (other.grows) this.#checkRoom?.(this.bytes + other.bytes)
+    if (other.usesReserve) {
+      this.#checkReserve?.(this.bytes + other.bytes)
+      this.#usesReserveAt = Math.min(this.#usesReserveAt, this.writes.length + other.#usesReserveAt)
+    }
     if (other.grows) this.#growsAt = Math.min(this.#growsAt, this.writes.length + other.#growsAt)
     for (const write of other.writes) {
       const space = spaceOf?.(write.space) ?? write.space

@@ -79,7 +79,8 @@ export class LeaderWrites {
       putZeroCopy: (runs) => this.#propose(runs),
       decide: (run, { mayBlock }) => this.#decide(run, mayBlock),
       commitInSlices: (workspace, check) => this.#commitInSlices(workspace, check),
-      refusalOf: (bytes) => disks.refusal ?? disks.refusalOf(bytes),
+      refusalOf: (bytes, usesReserve) =>
+        (usesReserve === true ? disks.reserveRefusalOf(bytes) : disks.refusal) ?? disks.refusalOf(bytes),
       ownership: this.#ownership,
       roomBytes: () => this.#backlog.roomBytes
     }
