@@ -92,7 +92,7 @@ test('a server above maxmemory', async () => {
   await wayOut(6, server.port as number, 'OOM')
 })
 
-if (isLong || true)
+if (isLong)
   test('a cluster above maxmemory, through a follower', async () => {
     await using cluster = await ClusterProcesses.start(withoutElections)
     for (const { port } of cluster.nodes) await (await connectTo({ port }))('CONFIG SET maxmemory 4mb')
