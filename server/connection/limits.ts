@@ -1,6 +1,5 @@
 // All limits that protect the server from its clients, with their defaults: sizes, numbers and times.
-import { scriptBytesForMemory } from '../lua/limits.ts'
-import { valueBytesForMemory } from '../protocol/long-arguments.ts'
+import { scriptBytesForMemory, valueBytesForMemory } from '../protocol/long-arguments.ts'
 import type { RequestLimits } from '../protocol/request.ts'
 
 export interface Limits extends RequestLimits {

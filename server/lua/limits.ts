@@ -1,14 +1,10 @@
 // The sizes that follow from `limits.script_memory`.
-import { availableMemoryBytes } from '../../lib/internal/base.ts'
+import { scriptBytesForMemory } from '../protocol/long-arguments.ts'
 import { errorReply, type Reply } from '../protocol/reply.ts'
 
 const scriptBytesMin = 128 * 2 ** 20
 /** The sandbox uses signed addresses of 32 bits, and needs some memory beside Lua's heap. */
 const heapBytesMax = 2_000 * 2 ** 20
-
-/** The default of the setting. */
-export const scriptBytesForMemory = (memoryBytes: number = availableMemoryBytes()): number =>
-  Math.max(scriptBytesMin, Math.min(2 ** 31, Math.floor(memoryBytes / 4)))
 
 export interface SizeLimit {
   readonly bytesMax: number

@@ -8,6 +8,9 @@ import { availableMemoryBytes, freedBytesMin } from '../../lib/internal/base.ts'
 export const valueBytesForMemory = (memoryBytes: number = availableMemoryBytes()): number =>
   Math.min(512 * 2 ** 20, Math.floor(memoryBytes / 16))
 
+/** The default of `limits.script_memory`. A script may receive a quarter of it, which is the longest value. */
+export const scriptBytesForMemory = (memoryBytes?: number): number => 4 * valueBytesForMemory(memoryBytes)
+
 /** The first bytes of an argument, and its whole length. */
 export interface Excerpt {
   readonly head: Buffer

@@ -9,7 +9,7 @@ import { keyNames, table } from '../../../server/config/keys.ts'
 import { loadConfig, parseConfig } from '../../../server/config/load.ts'
 import { shownSettings, yamlLines } from '../../../server/config/print.ts'
 import { defaultLimits, limitsForMemory } from '../../../server/connection/limits.ts'
-import { scriptBytesForMemory } from '../../../server/lua/limits.ts'
+import { scriptBytesForMemory } from '../../../server/protocol/long-arguments.ts'
 import { pageAt } from '../../support/pages.ts'
 
 const faultsOf = (text: string): readonly string[] => {

@@ -80,12 +80,13 @@ onDisks('a server with a full disk', async () => {
   await wayOut(5, port, 'MISCONF', () => useUpReserve(port))
 })
 
-onDisks('a cluster with full disks', async () => {
-  using mounts = new Mounts()
-  await using cluster = await ClusterProcesses.start({ ...withoutElections, directoryOf: (id) => diskOf(mounts, id) })
-  const { port } = await cluster.leader()
-  await wayOut(6, port, 'MISCONF', () => useUpReserve(port))
-})
+if (isLong)
+  onDisks('a cluster with full disks', async () => {
+    using mounts = new Mounts()
+    await using cluster = await ClusterProcesses.start({ ...withoutElections, directoryOf: (id) => diskOf(mounts, id) })
+    const { port } = await cluster.leader()
+    await wayOut(6, port, 'MISCONF', () => useUpReserve(port))
+  })
 
 test('a server above maxmemory', async () => {
   await using server = await serve({ path: scratch(), port: 0, config: { storage: { max_size: '4MiB' } } })
