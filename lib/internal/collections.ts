@@ -62,7 +62,7 @@ export {
   typeNames,
   typeOf
 } from '../collections/structures/head.ts'
-export { uint32At } from '../collections/structures/items.ts'
+export { copy, uint32At } from '../collections/structures/items.ts'
 export { StoredList } from '../collections/structures/list.ts'
 export { allocateKey, allocatePage, viewOf } from '../collections/structures/memory.ts'
 export {
@@ -74,6 +74,7 @@ export {
   type SubEntryStore
 } from '../collections/structures/orphans.ts'
 export { type Sampled, sample } from '../collections/structures/random.ts'
+export { ScoreArray } from '../collections/structures/score-array.ts'
 export type { Scored } from '../collections/structures/scores.ts'
 export { limitedRanks, type Ranks, type Sequence } from '../collections/structures/sequence.ts'
 export { StoredSet } from '../collections/structures/set.ts'
@@ -86,8 +87,10 @@ export {
   drain,
   each,
   fetched,
+  mapped,
   type Reader,
   readerOf,
+  readerOver,
   repeat,
   type Scanned,
   type Thresholds,

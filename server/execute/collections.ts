@@ -9,7 +9,7 @@ import { type Key, systemDatabase } from '../store/store.ts'
 
 /** @see DatabaseView */
 interface View extends Omit<Keyspace, 'collections'> {
-  readonly execution: { readonly workspace: Workspace; units: number; random(): number }
+  readonly execution: { readonly workspace: Workspace; readonly mode: string; units: number; random(): number }
   putSilently(key: Key, value: Uint8Array, expiresAt: number | undefined, flags: number): void
   delSilently(key: Key): void
   countWrite(isGranted: boolean, bytes: number): void
@@ -73,6 +73,10 @@ export class CommandCollections extends WorkspaceStore implements CollectionStor
     if (databases.allowsCollections) return
     if ((cluster?.version ?? 3) < 3) throw new CommandRefusal(notFinalized)
     throw new CacheMiss(() => databases.prepareCollections())
+  }
+
+  expectWrites(): void {
+    if (this.#execution.mode === 'snapshot') this.countWrite(0)
   }
 
   get(key: Key, wantsValue?: boolean): Entry | undefined {

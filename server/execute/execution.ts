@@ -34,7 +34,8 @@ import { checkAllSlots, checkKeys } from '../commands/base/slots.ts'
 import type { Invocation } from '../lua/host.ts'
 import { headOf, type Shape } from '../protocol/chunks.ts'
 import type { Arguments } from '../protocol/description.ts'
-import { arrayReply, type Reply, sizeOf, valueReply } from '../protocol/reply.ts'
+import { HeldItems } from '../protocol/held-items.ts'
+import { type Reply, valueReply } from '../protocol/reply.ts'
 import type { UsedSlots } from '../services/cross-slots.ts'
 import type { Executed, ObservedKeyspace } from '../services/observers.ts'
 import { examinedBy, ownedPart } from '../store/owned-keys.ts'
@@ -82,8 +83,8 @@ const keptDrawsMax = 1_000
 export interface Runner {
   readonly caller: Caller
   readonly first: AdmittedRequest
-  /** Whether chunks of a reply can be sent before it is complete. */
-  readonly canStream: boolean
+  /** Whether the reply goes straight to a connection, so that parts of it can be encoded or sent before it is complete. */
+  readonly isReplySent: boolean
   /** The read was tried as a write (`wantsWrite`), and the store has refused that. It must not ask again. */
   readonly isWriteRefused: boolean
   /** The random numbers that earlier attempts have drawn. */
@@ -538,16 +539,19 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     }
     const mayStream = this.#mayStream
     const bytesMax = this.within === 'transaction' || this.isInScript ? this.#heldBytesMax : heldBytesMax
-    const items: Reply[] = shape === 'array' ? [] : [headOf(count, shape)]
-    let bytes = 0
+    const items = this.heldItems()
     const add = (item: Reply): void => {
-      if (mayStream && bytes > streamedBytesMin) throw needsStreaming
-      if (bytes > bytesMax)
+      if (mayStream && items.weightAt(count) > streamedBytesMin) throw needsStreaming
+      if (items.bytes > bytesMax)
         throw new StoreError('TOO_LARGE', `the reply is longer than ${bytesMax >>> 20} MiB, ask for less at once`)
-      items.push(item)
-      bytes += sizeOf([item])
+      items.add(item)
     }
-    return { add, end: () => (shape === 'array' ? arrayReply(items) : { kind: 'many', replies: items }) }
+    return { add, end: () => items.end(shape) }
+  }
+
+  heldItems(): HeldItems {
+    const { mode, runner } = this.execution
+    return new HeldItems(this.within === undefined && mode !== 'short' && runner.isReplySent ? this.version : undefined)
   }
 
   value(length: number): ValueReply {
@@ -579,7 +583,8 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   }
 
   get #mayStream(): boolean {
-    return this.within === undefined && this.execution.mode === 'snapshot' && this.execution.runner.canStream
+    const { mode, runner } = this.execution
+    return this.within === undefined && mode === 'snapshot' && runner.isReplySent && runner.first.kind === 'read'
   }
 
   *flush(): Steps<void> {

@@ -151,8 +151,8 @@ export class Job implements Decision<Reply[]>, SlicedJob {
     return this.waiting?.readyKey === undefined && !isPutBack
   }
 
-  get canStream(): boolean {
-    return this.output !== undefined && this.first.kind === 'read' && this.caller.repliesToDrop === 0
+  get isReplySent(): boolean {
+    return this.output !== undefined && this.caller.repliesToDrop === 0
   }
 
   decide({ workspace, share }: DecisionView): Reply[] {

@@ -9,6 +9,18 @@ export function numberText(value: number, precision: number): string {
     const high = Math.trunc(value / 1e9)
     return (high | 0) + String((size - Math.abs(high) * 1e9) | 0).padStart(9, '0')
   }
+  // With over 22 binary places a number has too many digits for a tie, and with up to 4 it has too few.
+  if (
+    precision === 17 &&
+    size >= 1e-3 &&
+    size < 1e12 &&
+    (!Number.isInteger(size * 2 ** 22) || Number.isInteger(size * 16))
+  ) {
+    const text = value.toPrecision(17)
+    let end = text.length
+    while (text[end - 1] === '0') end--
+    return text.slice(0, end)
+  }
   const sign = (size > 0 ? value < 0 : hasSignBit(value)) ? '-' : ''
   if (!Number.isFinite(value)) return sign + (Number.isNaN(value) ? 'nan' : 'inf')
   // JavaScript rounds a tie up, and C to the even digit.

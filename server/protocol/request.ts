@@ -1,4 +1,5 @@
 // The interface of codecs, and the requests that they decode, independent of the protocol.
+import { SlabBuffer } from '../../lib/internal/base.ts'
 import type { Reply } from './reply.ts'
 
 export type Decoded =
@@ -74,11 +75,12 @@ export interface Codec {
 export function ownCopies(parts: readonly Buffer[]): Buffer[] {
   // Not allocated from Node's pool for short buffers, because that is shared memory, too.
   const all = Buffer.allocUnsafeSlow(parts.reduce((sum, { length }) => sum + length, 0))
+  const { buffer } = all
   let end = 0
   return parts.map((part) => {
-    const from = end
-    end += part.copy(all, from)
-    return all.subarray(from, end)
+    all.set(part, end)
+    end += part.length
+    return new SlabBuffer(buffer, end - part.length, part.length)
   })
 }
 

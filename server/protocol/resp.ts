@@ -82,7 +82,13 @@ export class RespCodec implements Codec {
     let at = 0
     if (this.#heldBytes > 0) at = this.#fill(chunk)
     else if (this.#inline.isUnfinished) at = this.#readInline(chunk, 0)
-    const end = at === -1 ? chunk.length : this.#decode(chunk, at)
+    const args = this.#args
+    // One copy of the chunk is much faster than one of each of its many short arguments.
+    const isCopied = at !== -1 && this.#missing > wholeArgumentsMax && this.#argsBytes < argumentBytes * args.length
+    const end = at === -1 ? chunk.length : this.#decode(isCopied ? (ownCopies([chunk])[0] as Buffer) : chunk, at)
+    // The arguments keep that copy only if `heldBytes` counts about as much for them.
+    if (isCopied && args === this.#args && chunk.length < 2 * argumentBytes * (args.length - this.#firstInChunk))
+      this.#firstInChunk = args.length
     if (end < chunk.length && !this.#isBroken) this.#hold(chunk, end)
     this.#ownArguments()
   }

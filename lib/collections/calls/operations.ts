@@ -126,9 +126,8 @@ function lookUp<Found>(
   })()
 }
 
-/** Makes `count` steps and saves. The answer is the number of steps that returned true, or the size of a list. */
-function change(collection: PlainCollection, count: number, step: (index: number) => boolean): Outcome<number> {
-  const counted = collection.change(count, step)
+/** Completes a change and saves. The answer is what the change has counted, or the size of a list. */
+function changed(collection: PlainCollection, counted: number | Steps<number>): Outcome<number> {
   const answer = (total: number): number => (collection instanceof StoredList ? collection.size : total)
   return typeof counted === 'number' ? saved(collection, answer(counted)) : savedAfter(collection, counted, answer)
 }
@@ -190,7 +189,7 @@ const combined = (operation: SetOperation) =>
     const operands: Operand[] = []
     yield* each(store, request.keys, (key, i) => operands.push(operandAt(store, request, key, i)))
     const read = (): Reader<Scored> => combine({ operation, operands, aggregate: request.flags.aggregate ?? 'sum' })
-    if (request.type === 'sortedSet') return yield* collect(store, inOrder(store, read))
+    if (request.type === 'sortedSet') return yield* collect(store, (yield* inOrder(store, read)).reader)
     const members: Buffer[] = []
     yield* drain(read(), ({ member }) => members.push(member))
     return members
@@ -200,22 +199,21 @@ function add(store: CollectionStore, request: CollectionRequest): Outcome<number
   const collection = open(store, request)
   const { items, flags } = request
   if (collection instanceof StoredHash) {
-    return change(collection, items.length / 2, (i) => {
+    const step = (i: number): boolean => {
       const field = bytesAt(request, 2 * i)
       return !(flags.only === 'new' && collection.has(field)) && collection.set(field, bytesAt(request, 2 * i + 1))
-    })
+    }
+    return changed(collection, collection.change(items.length / 2, step))
   }
   if (collection instanceof StoredSortedSet) {
-    const step = (i: number): boolean =>
-      collection.add(bytesAt(request, 2 * i), numberAt(request, 2 * i + 1), flags).outcome === 'added'
-    return change(collection, items.length / 2, step)
+    const elementAt = (i: number): Scored => ({ member: bytesAt(request, 2 * i), score: numberAt(request, 2 * i + 1) })
+    return changed(collection, collection.addMany(items.length / 2, elementAt, flags))
   }
-  if (collection instanceof StoredSet)
-    return change(collection, items.length, (i) => collection.insert(bytesAt(request, i)))
-  return change(collection, items.length, (i) => {
-    collection.push(bytesAt(request, i), flags.isLast === true)
-    return true
-  })
+  const counted =
+    collection instanceof StoredSet
+      ? collection.change(items.length, (i) => collection.insert(bytesAt(request, i)))
+      : collection.pushMany(items.length, (i) => bytesAt(request, i), flags.isLast === true)
+  return changed(collection, counted)
 }
 
 function increment(store: CollectionStore, request: CollectionRequest): number {
@@ -284,7 +282,8 @@ const operations: Operations = {
   add,
   delete(store, request) {
     const collection = open<Keyed>(store, request)
-    return change(collection, request.items.length, (i) => collection.remove(bytesAt(request, i)))
+    const counted = collection.removeMany(request.items.length, (i) => bytesAt(request, i))
+    return changed(collection, counted)
   },
   increment,
   pop,

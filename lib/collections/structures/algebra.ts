@@ -1,13 +1,11 @@
 // Unions, intersections and differences of sets and sorted sets, with bounded memory. The members of a set have the score 1.
 
-import { noBytes } from '../../base/empty.ts'
 import type { Steps } from '../../base/source.ts'
-import { BTree } from './b-tree.ts'
-import { keyBytesOf } from './nodes.ts'
-import { itemOf, Position, type Scored, scoredOf } from './scores.ts'
+import { inMemoryMax, ScoreArray } from './score-array.ts'
+import type { Scored } from './scores.ts'
 import type { StoredSet } from './set.ts'
-import { StoredSortedSet } from './sorted-set.ts'
-import { announce, type CollectionStore, drain, each, type Reader, readerOf } from './store.ts'
+import { isBefore, StoredSortedSet } from './sorted-set.ts'
+import { announce, type CollectionStore, drain, mapped, type Reader } from './store.ts'
 
 export type SetOperation = 'union' | 'intersection' | 'difference'
 export type Aggregate = 'sum' | 'min' | 'max'
@@ -25,10 +23,6 @@ export interface Combination {
   readonly aggregate: Aggregate
 }
 
-/** The most that a union merges, or that a pass of `inOrder` sorts, in memory. */
-const inMemoryMax = { size: 100_000, bytes: 16 * 2 ** 20 } as const
-const elementsPerRead = 256
-
 /** The elements of the result, each once and in no particular order. */
 export function combine({ operation, operands, aggregate }: Combination): Reader<Scored> {
   if (operation === 'union') return union(bySize(operands), aggregate)
@@ -44,78 +38,57 @@ export function* countOf(combination: Combination, limit = 0): Steps<number> {
   return count
 }
 
-/** Adds the result to an empty collection. @see Collection.fill */
+/** Adds the result to an empty collection. @see Collection.build */
 export function* combineInto(target: StoredSet | StoredSortedSet, combination: Combination): Steps<void> {
   const { operation, operands, aggregate } = combination
   // The target merges the members of a union, so each operand is read once however many there are.
   const isUnion = operation === 'union'
   const reader = isUnion ? chained(bySize(operands).map((operand) => () => weighted(operand))) : combine(combination)
-  if (target instanceof StoredSortedSet) {
-    return yield* target.fillAsWhole(reader, (element) => {
-      const before = isUnion ? target.scoreOf(element.member) : undefined
-      const score = before === undefined ? element.score : aggregated(aggregate, before, element.score)
-      target.add(element.member, score, { tellsZerosApart: true })
-      return element
-    })
-  }
-  yield* target.fill(reader, ({ member }) => {
-    target.insert(member)
-    return member
-  })
+  const merge = (before: number, score: number): number => aggregated(aggregate, before, score)
+  if (target instanceof StoredSortedSet) yield* target.addAsWhole(reader, { tellsZerosApart: true, merge })
+  else yield* target.addAll(mapped(reader, ({ member }) => member))
+}
+
+export interface Ordered {
+  readonly count: number
+  readonly reader: Reader<Scored>
 }
 
 /** Sorts distinct elements as a sorted set does. If they do not fit into memory, it reads them several times. */
-export function inOrder(store: CollectionStore, read: () => Reader<Scored>): Reader<Scored> {
-  let [tree, rank, isLastPass] = [scratchTree(store), 0, false]
-  return function* () {
-    if (rank === tree.size) {
-      if (isLastPass) return undefined
-      const last = rank === 0 ? undefined : tree.read(rank - 1, 1)[0]
-      tree = scratchTree(store)
-      rank = 0
-      isLastPass = yield* sortFirst(store, read(), tree, last)
-    }
-    if (store.isSliceOver) yield
-    const items = rank < tree.size ? tree.read(rank, elementsPerRead) : []
-    rank += items.length
-    return items.map(scoredOf)
+export function* inOrder(store: CollectionStore, read: () => Reader<Scored>): Steps<Ordered> {
+  let pass = yield* sortFirst(store, read(), undefined)
+  function* reader(): Steps<readonly Scored[] | undefined> {
+    const elements = yield* pass.reader()
+    if (elements !== undefined || pass.last === undefined) return elements
+    pass = yield* sortFirst(store, read(), pass.last)
+    return []
   }
+  return { count: pass.count, reader }
 }
 
-/** Fills the tree with the first elements after an item. Returns whether it has taken all. */
+/** Counts all elements, and sorts those after `after`. If they do not fit into memory, the reader ends with `last`. */
 function* sortFirst(
   store: CollectionStore,
   reader: Reader<Scored>,
-  tree: BTree,
-  last: Buffer | undefined
-): Steps<boolean> {
-  const start = last && new Position(last, 'both', true)
-  let end: Position | undefined
-  let bytes = 0
-  const add = ({ member, score }: Scored): void => {
-    const item = itemOf(score, member)
-    if (start?.isAfter(item, 0, item.length, true) === true || end?.isAfter(item, 0, item.length, true) === false)
-      return
-    tree.step(() => tree.insert(tree.search(new Position(item, 'both', false)), item))
-    bytes += item.length
-    while (tree.size > inMemoryMax.size || (bytes > inMemoryMax.bytes && tree.size > 1)) {
-      const dropped = tree.read(tree.size - 1, 1)[0] as Buffer
-      tree.step(() => tree.remove(tree.seek(tree.size - 1), 1))
-      bytes -= dropped.length
-      end = new Position(dropped, 'both', false)
-    }
+  after: Scored | undefined
+): Steps<Ordered & { readonly last: Scored | undefined }> {
+  let [held, count] = [new ScoreArray(store), 0]
+  let last: Scored | undefined
+  for (let elements = yield* reader(); elements !== undefined; elements = yield* reader()) {
+    count += elements.length
+    for (const element of elements)
+      if ((!after || isBefore(after, element)) && (!last || isBefore(element, last)))
+        held.push(element.member, element.score)
+    if (!held.isFull) continue
+    const kept = new ScoreArray(store)
+    yield* drain(held.reader(yield* held.order()), ({ member, score }) => {
+      kept.push(member, score)
+      return kept.size < 0.75 * inMemoryMax.size && kept.bytes < 0.75 * inMemoryMax.bytes
+    })
+    held = kept
+    last = kept.at(kept.size - 1)
   }
-  for (let all = yield* reader(); all !== undefined; all = yield* reader()) yield* each(store, all, add)
-  return end === undefined
-}
-
-/** Its pages are never written. */
-function scratchTree(store: CollectionStore): BTree {
-  return new BTree(
-    { store, key: noBytes, id: undefined },
-    { isPacked: true, content: noBytes, size: 0, nextPage: 0 },
-    keyBytesOf.item
-  )
+  return { count, reader: held.reader(yield* held.order()), last }
 }
 
 /** Redis adds the scores in this order, which decides how sums are rounded. */
@@ -136,9 +109,7 @@ function weighted({ collection, weight }: Operand): Reader<Scored> {
     element instanceof Uint8Array
       ? { member: element, score: weight }
       : { member: element.member, score: orZero(element.score * weight) }
-  return function* () {
-    return (yield* reader())?.map(scored)
-  }
+  return mapped(reader, scored)
 }
 
 function scoreIn({ collection }: Operand, member: Buffer): number | undefined {
@@ -151,7 +122,6 @@ type Rule = (other: Operand, score: number, found: number | undefined) => number
 
 /** The elements of `first` that are in none of `without`, after the rule was applied for each of `others`. */
 function filtered(first: Operand, others: readonly Operand[], without: readonly Operand[], rule: Rule): Reader<Scored> {
-  const { store } = first.collection
   const reader = weighted(first)
   const all = [...without, ...others]
   return function* () {
@@ -159,7 +129,10 @@ function filtered(first: Operand, others: readonly Operand[], without: readonly 
     for (const [i, other] of all.entries()) {
       if (elements === undefined || elements.length === 0) break
       const kept: Scored[] = []
-      yield* each(store, elements, ({ member, score }) => {
+      const given = elements
+      const members = given.map(({ member }) => member)
+      yield* other.collection.lookUpEach(members, (member, index) => {
+        const { score } = given[index] as Scored
         const found = scoreIn(other, member)
         const next = i >= without.length ? rule(other, score, found) : found === undefined ? score : undefined
         if (next !== undefined) kept.push({ member, score: next })
@@ -192,26 +165,15 @@ function union(operands: readonly Operand[], aggregate: Aggregate): Reader<Score
 function* merged(operands: readonly Operand[], aggregate: Aggregate): Steps<Reader<Scored> | undefined> {
   const { store, size } = (operands.at(-1) as Operand).collection
   if (size > inMemoryMax.size) return undefined
-  const scores = new Map<string, number>()
-  let bytes = 0
-  const fits = (): boolean => scores.size <= inMemoryMax.size && bytes <= inMemoryMax.bytes
+  const held = new ScoreArray(store, true)
   yield* drain(chained(operands.map((operand) => () => weighted(operand))), ({ member, score }) => {
-    const name = member.toString('latin1')
-    const before = scores.get(name)
-    scores.set(name, before === undefined ? score : aggregated(aggregate, before, score))
-    if (before === undefined) bytes += name.length
+    const index = held.indexOf(member)
+    if (index < 0) held.push(member, score)
+    else held.scores[index] = aggregated(aggregate, held.scores[index] as number, score)
     store.spend(1)
-    return fits()
+    return !held.isFull
   })
-  if (!fits()) return undefined
-  const entries = scores.entries()
-  return readerOf(store, () => {
-    const elements: Scored[] = []
-    for (const [name, score] of entries)
-      if (elements.push({ member: Buffer.from(name, 'latin1'), score }) === elementsPerRead) break
-    store.spend(elements.length)
-    return elements.length === 0 ? undefined : elements
-  })
+  return held.isFull ? undefined : held.reader()
 }
 
 function chained<Element>(readers: readonly (() => Reader<Element>)[]): Reader<Element> {

@@ -31,7 +31,7 @@ import { copy, uint32At, uint48At, writeUint32, writeUint48 } from './items.ts'
 import { Members } from './members.ts'
 import { allocatePage, viewOf } from './memory.ts'
 import { type Pages, pageKey } from './pages.ts'
-import { type CollectionStore, each, fetched, type Reader, readerOf, repeat, type Scanned } from './store.ts'
+import { announce, type CollectionStore, each, fetched, type Reader, readerOf, repeat, type Scanned } from './store.ts'
 import { deleteAllSubEntries, fewSubEntriesMax, ownerKey, putOwner } from './sub-entries.ts'
 
 /** A build stores its sub-entries after this many elements or bytes. */
@@ -40,6 +40,13 @@ const pagesPerStep = 256
 const elementsPerRead = 256
 /** Up to this number of steps, `change` uses no generator, which is faster. */
 const fewStepsMax = 4
+/** From this number of elements on, a change of a tree goes by runs, which costs more to set up. */
+export const bulkMin = 64
+/** A build does not know its size, and expects this one. */
+const builtElements = 2 ** 16
+/** Each read may keep a page in memory. */
+const gatheredReadsMax = 32
+const readAheadMembers = { min: 8, max: 32 } as const
 
 export abstract class Collection<Element> {
   // With more than four subclasses, V8 calls its runtime to define each public field. So they are only assigned.
@@ -62,6 +69,9 @@ export abstract class Collection<Element> {
   #hasGrown = false
   #isCleared = false
   #members: Members | undefined
+  #expected = 0
+  /** What a build has added since its last batch. */
+  #unstored: { elements: number; bytes: number } | undefined
 
   /** @throws VarveError: VARVE_WRONG_TYPE */
   constructor(store: CollectionStore, key: Uint8Array, entry: Entry | undefined, type: CollectionType) {
@@ -135,6 +145,19 @@ export abstract class Collection<Element> {
     return this
   }
 
+  /** Visits the members in order. Each visit has to look its member up, and must not change the collection. */
+  lookUpEach(members: readonly Buffer[], visit: (member: Buffer, index: number) => unknown): Steps<void> {
+    if (this.id === undefined || members.length < readAheadMembers.min) return each(this.store, members, visit)
+    let end = 0
+    return each(this.store, members, (member, index) => {
+      if (index === end) {
+        this.members.readAhead(members.slice(index, index + readAheadMembers.max))
+        end += readAheadMembers.max
+      }
+      visit(member, index)
+    })
+  }
+
   /**
    * Makes `count` steps, and returns how many of them returned true. A few steps run at once. If one of these throws a
    * CacheMiss, the host has to undo the writes and open the collection again.
@@ -148,6 +171,7 @@ export abstract class Collection<Element> {
 
   *changeInSlices(count: number, step: (index: number) => boolean): Steps<number> {
     let counted = 0
+    this.expect(count)
     yield* each(this.store, { length: count }, (_, i) => step(i) && counted++)
     return counted
   }
@@ -218,41 +242,71 @@ export abstract class Collection<Element> {
   }
 
   /**
-   * Adds all elements of a reader, and stores the sub-entries in several batches. They are invisible until `save`
-   * writes the head.
-   * REQUIRES: the collection was opened without an entry.
+   * Adds all that a reader has, and stores the sub-entries in several batches. They are invisible until `save` writes
+   * the head. `add` returns the number of bytes that it has added. REQUIRES: the collection was opened without an entry.
    */
-  fill<Given>(reader: Reader<Given>, add: (given: Given) => Element): Steps<void> {
-    return this.build(reader, (given) => this.bytesOf(add(given)))
-  }
-
-  /** `fill` for anything that the collection stores. `add` returns the number of bytes that it has added. */
   *build<Given>(reader: Reader<Given>, add: (given: Given) => number): Steps<void> {
-    let [count, bytes] = [0, 0]
+    this.beginBuild()
     for (let all = yield* reader(); all !== undefined; all = yield* reader()) {
+      let bytes = 0
       yield* each(this.store, all, (given) => {
         bytes += add(given)
       })
-      count += all.length
-      if (this.id === undefined || (count < batchMax.elements && bytes < batchMax.bytes)) continue
-      yield* this.#writePages()
-      putOwner(this.store, this.id, this.key, this.flags)
-      yield* this.store.flush()
-      count = bytes = 0
+      yield* this.built(all.length, bytes)
     }
   }
 
-  /** `fill` for a result whose encoding Redis chooses at the end. That decides whether a score can be -0. */
-  fillAsWhole<Given>(reader: Reader<Given>, add: (given: Given) => Element): Steps<void> {
-    return this.fill(reader, add)
+  /** `build` with elements. It reads those of a batch before it writes any, because unstored writes slow scans down. */
+  *addAll(reader: Reader<Element>): Steps<void> {
+    this.beginBuild()
+    for (let isAtEnd = false; !isAtEnd; ) {
+      const all: Element[] = []
+      let bytes = 0
+      for (let left = gatheredReadsMax; left > 0 && !isAtEnd && !isBatch(all.length, bytes); left--) {
+        const some = yield* reader()
+        isAtEnd = some === undefined
+        for (const element of some ?? []) {
+          all.push(element)
+          bytes += this.bytesOf(element)
+        }
+      }
+      yield* this.insertAll(all)
+      yield* this.built(all.length, bytes)
+    }
   }
 
-  /** `fill` with the elements as they are. */
-  addAll(reader: Reader<Element>): Steps<void> {
-    return this.fill(reader, (element) => {
-      this.insert(element)
-      return element
-    })
+  /** `addAll` for a result whose encoding Redis chooses at the end. That decides whether a score can be -0. */
+  addAsWhole(reader: Reader<Element>): Steps<void> {
+    return this.addAll(reader)
+  }
+
+  protected insertAll(elements: readonly Element[]): Steps<void> {
+    return each(this.store, elements, (element) => this.insert(element))
+  }
+
+  /** Has to be called before a change of many elements. */
+  protected expect(count: number): void {
+    announce(this.store, count)
+    if (count >= bulkMin) this.#expected = count
+  }
+
+  protected beginBuild(): void {
+    this.store.expectWrites?.()
+    this.#expected = builtElements
+  }
+
+  /** Counts what a build has added, and stores a batch when it is full. */
+  protected *built(elements: number, bytes: number): Steps<void> {
+    this.#unstored ??= { elements: 0, bytes: 0 }
+    // Many elements of a list or stream share one sub-entry, so its batches may be longer once it has proved large.
+    this.#unstored.elements += this.hasMembers || this.size < 4 * batchMax.elements ? elements : elements / 16
+    this.#unstored.bytes += bytes
+    if (this.id !== undefined && isBatch(this.#unstored.elements, this.#unstored.bytes)) {
+      this.#unstored = undefined
+      yield* this.#writePages()
+      putOwner(this.store, this.id, this.key, this.flags)
+      yield* this.store.flush()
+    }
   }
 
   /** The size of the elements in bytes, estimated from the first of them. */
@@ -285,6 +339,7 @@ export abstract class Collection<Element> {
 
   protected becomeLarge(): void {
     this.id = this.store.randomBytes(idBytes)
+    if (this.hasMembers) this.#members = new Members(this.store, this.id, this.#expected)
   }
 
   #writePages(): Steps<void> {
@@ -303,6 +358,8 @@ export abstract class Collection<Element> {
     return head
   }
 }
+
+const isBatch = (elements: number, bytes: number): boolean => elements >= batchMax.elements || bytes >= batchMax.bytes
 
 const empty: BTreeState = { isPacked: true, content: noBytes, size: 0, nextPage: 0 }
 

@@ -1,7 +1,8 @@
 // StoredList: values in the order in which they were pushed or inserted.
 import type { Entry, Steps } from '../../base/source.ts'
+import { bulkMin } from './collection.ts'
 import { Sequence } from './sequence.ts'
-import { type CollectionStore, drain, fetched, repeat } from './store.ts'
+import { type CollectionStore, drain, fetched, readerOver, repeat } from './store.ts'
 
 export class StoredList extends Sequence<Buffer> {
   constructor(store: CollectionStore, key: Uint8Array, entry: Entry | undefined) {
@@ -20,6 +21,28 @@ export class StoredList extends Sequence<Buffer> {
 
   push(value: Uint8Array, isLast: boolean): void {
     this.insertAt(isLast ? this.size : 0, value)
+  }
+
+  /** Pushes `count` values, and returns that number. @see Collection.change */
+  pushMany(count: number, valueAt: (index: number) => Uint8Array, isLast: boolean): number | Steps<number> {
+    if (count >= bulkMin) return this.#pushRuns(count, valueAt, isLast)
+    return this.change(count, (i) => {
+      this.push(valueAt(i), isLast)
+      return true
+    })
+  }
+
+  *#pushRuns(count: number, valueAt: (index: number) => Uint8Array, isLast: boolean): Steps<number> {
+    const reader = readerOver(this.store, count, valueAt, ({ length }) => length)
+    this.expect(count)
+    for (let values = yield* reader(); values !== undefined; values = yield* reader()) {
+      const run = isLast ? values : values.toReversed()
+      yield* fetched(this.store, () => {
+        this.grow()
+        this.step(() => this.tree.extend(run, isLast ? 'back' : 'front'))
+      })
+    }
+    return count
   }
 
   /** REQUIRES: the index is from 0 to the size. */
@@ -46,7 +69,7 @@ export class StoredList extends Sequence<Buffer> {
       this.reader(isReverse ? { start: size - count, end: size } : { start: 0, end: count }, isReverse),
       (item) => {
         index += isReverse ? -1 : 1
-        return !item.equals(value) || visit(index)
+        return !isSame(item, value) || visit(index)
       }
     )
   }
@@ -98,7 +121,7 @@ export class StoredList extends Sequence<Buffer> {
       const items = tree.read(first, Math.max(left, 2 * kept, 4), isReverse)
       const ranks: number[] = []
       for (let i = 0; i < items.length && ranks.length < left; i++)
-        if (items[i]?.equals(value) === true) ranks.push(isReverse ? first - i : first + i)
+        if (isSame(items[i] as Buffer, value)) ranks.push(isReverse ? first - i : first + i)
       if (isReverse) ranks.reverse()
       if (ranks.length > 0) this.step(() => tree.removeRanks(tree.seek(ranks[0] as number), ranks))
       kept += items.length - ranks.length
@@ -114,4 +137,12 @@ export class StoredList extends Sequence<Buffer> {
   protected elementOf(item: Buffer): Buffer {
     return item
   }
+}
+
+/** For short values, a loop is faster than the call of `equals`. */
+function isSame(item: Buffer, value: Uint8Array): boolean {
+  if (item.length !== value.length) return false
+  if (item.length > 64) return item.equals(value)
+  for (let i = item.length - 1; i >= 0; i--) if (item[i] !== value[i]) return false
+  return true
 }

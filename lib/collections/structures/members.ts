@@ -16,17 +16,33 @@ import { subEntriesOfKind, subEntryKey, subEntryKinds, subEntryPrefixBytes } fro
 const inKeyBytesMax = 200
 const memberAt = subEntryPrefixBytes + 4
 const hashes = 2 ** 32
+const filterBytesMax = 2 ** 20
 const pageBytesMax = 256 * 2 ** 10
 /** A random member is chosen in a window of hashes that holds this many on average. */
 const windowMembers = 8
+
+/** A signed 32-bit integer. It is a part of the stored format. */
+export function hashOf(seed: number, bytes: Uint8Array): number {
+  let hash = seed | 0
+  for (let i = 0; i < bytes.length; i++) {
+    hash = Math.imul(hash ^ (bytes[i] as number), 0x9e3779b1)
+    hash ^= hash >>> 15
+  }
+  hash = Math.imul(hash, 0x85ebca6b)
+  return hash ^ (hash >>> 13)
+}
 
 export class Members {
   readonly #store: CollectionStore
   readonly #id: Uint8Array
   /** The members that `readAhead` was given, their keys and what is stored under them, and the position of the next one. */
   #ahead: { members: readonly Uint8Array[]; keys: Buffer[]; stored: Values | undefined; next: number } | undefined
+  /** A Bloom filter of all members, with one bit for each. It spares the lookups while a new collection is filled. */
+  readonly #filter: Uint8Array | undefined
 
-  constructor(store: CollectionStore, id: Uint8Array) {
+  /** `expected`: there is no member yet, and about so many will be put. */
+  constructor(store: CollectionStore, id: Uint8Array, expected = 0) {
+    this.#filter = expected === 0 ? undefined : new Uint8Array(Math.min(4 * expected, filterBytesMax))
     this.#store = store
     this.#id = id
   }
@@ -35,24 +51,18 @@ export class Members {
     const isLong = member.length > inKeyBytesMax
     const name = isLong ? createHash('sha256').update(member).digest() : member
     const key = subEntryKey(this.#id, subEntryKinds.member, 4 + name.length)
-    let hash = uint32At(this.#id, 0)
-    for (let i = 0; i < name.length; i++) {
-      hash = Math.imul(hash ^ (name[i] as number), 0x9e3779b1)
-      hash ^= hash >>> 15
-    }
-    hash = Math.imul(hash, 0x85ebca6b)
-    writeUint32(key, subEntryPrefixBytes, ((hash ^ (hash >>> 13)) & ~1) | (isLong ? 1 : 0))
+    writeUint32(key, subEntryPrefixBytes, (hashOf(uint32At(this.#id, 0), name) & ~1) | (isLong ? 1 : 0))
     copy(name, 0, name.length, key, memberAt)
     if (isLong) this.#store.spend(member.length >>> 9)
     return key
   }
 
   has(key: Buffer): boolean {
-    return this.#store.getSubEntry(key, false) !== undefined
+    return this.#mayHave(hashIn(key)) && this.#store.getSubEntry(key, false) !== undefined
   }
 
   get(key: Buffer): Buffer | undefined {
-    return valueIn(key, this.#store.getSubEntry(key, true))
+    return this.#mayHave(hashIn(key)) ? valueIn(key, this.#store.getSubEntry(key, true)) : undefined
   }
 
   /** Reads members together, for calls of `find` in the same order. REQUIRES: nothing changes until then. */
@@ -68,7 +78,12 @@ export class Members {
   /** The value of a member. */
   find(member: Uint8Array): Buffer | undefined {
     const ahead = this.#ahead
-    if (ahead === undefined || !this.isAhead(member)) return this.get(this.keyOf(member))
+    if (ahead === undefined || !this.isAhead(member)) {
+      const isFiltered = this.#filter !== undefined && member.length <= inKeyBytesMax
+      return isFiltered && !this.#mayHave(hashOf(uint32At(this.#id, 0), member))
+        ? undefined
+        : this.get(this.keyOf(member))
+    }
     const key = ahead.keys[ahead.next] as Buffer
     const stored = ahead.stored === undefined ? null : ahead.stored[ahead.next]
     ahead.next++
@@ -76,6 +91,11 @@ export class Members {
   }
 
   put(key: Buffer, member: Uint8Array, value: Uint8Array, flags: number): void {
+    const filter = this.#filter
+    if (filter !== undefined) {
+      const bit = bitOf(filter, hashIn(key))
+      filter[bit >>> 3] = (filter[bit >>> 3] as number) | (1 << (bit & 7))
+    }
     if (!isDigest(key)) {
       this.#store.putSubEntry(key, value, flags)
       return
@@ -105,7 +125,7 @@ export class Members {
     const { entries, rest } = this.#store.pageSubEntries(this.#range(cursor, hashes), limits)
     if (rest === undefined) return { elements: pairsOf(entries), cursor: 0 }
     const last = uint32At(rest.gte as Uint8Array, subEntryPrefixBytes)
-    const before = entries.filter(([key]) => uint32At(key, subEntryPrefixBytes) < last)
+    const before = entries.slice(0, entries.findLastIndex(([key]) => uint32At(key, subEntryPrefixBytes) < last) + 1)
     if (before.length > 0) return { elements: pairsOf(before), cursor: last }
     return { elements: pairsOf(this.#first(this.#range(last, last + 1), hashes)), cursor: (last + 1) % hashes }
   }
@@ -125,6 +145,13 @@ export class Members {
     const key = this.#first({ ...range, values: false }, place + 1)[place]?.[0]
     const stored = key && this.#store.getSubEntry(key, true)
     return key && stored && pairOf(key, stored)
+  }
+
+  #mayHave(hash: number): boolean {
+    const filter = this.#filter
+    if (filter === undefined) return true
+    const bit = bitOf(filter, hash)
+    return ((filter[bit >>> 3] as number) & (1 << (bit & 7))) !== 0
   }
 
   #first(range: PageRange, count: number): Pair[] {
@@ -149,6 +176,9 @@ export class Members {
   }
 }
 
+const hashIn = (key: Buffer): number => uint32At(key, subEntryPrefixBytes) | 0
+const bitOf = (filter: Uint8Array, hash: number): number => (hash >>> 2) % (8 * filter.length)
+
 const isDigest = (key: Buffer): boolean => ((key[memberAt - 1] as number) & 1) === 1
 
 function pairOf(key: Buffer, stored: Buffer): Pair {
@@ -160,4 +190,4 @@ function pairOf(key: Buffer, stored: Buffer): Pair {
 const valueIn = (key: Buffer, stored: Buffer | undefined): Buffer | undefined =>
   stored === undefined || !isDigest(key) ? stored : pairOf(key, stored)[1]
 
-const pairsOf = (entries: readonly Pair[]): Pair[] => entries.map(([key, stored]) => pairOf(key, stored))
+const pairsOf = (entries: readonly Pair[]): Pair[] => entries.map((entry) => pairOf(entry[0], entry[1]))

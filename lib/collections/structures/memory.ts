@@ -23,3 +23,15 @@ export const allocateKey: (size: number) => Buffer = allocatorOf(16 * 2 ** 10)
 
 export const viewOf = (bytes: Uint8Array, start: number, end: number = bytes.length): Buffer =>
   new SlabBuffer(bytes.buffer, bytes.byteOffset + start, end - start)
+
+/** The numbers are not initialized. Few of them come from the pool of Buffer, which is faster than memory of their own. */
+export function allocateIntegers(count: number): Int32Array {
+  const { buffer, byteOffset } = Buffer.allocUnsafe(4 * count)
+  return new Int32Array(buffer, byteOffset, count)
+}
+
+/** @see allocateIntegers */
+export function allocateFloats(count: number): Float64Array {
+  const { buffer, byteOffset } = Buffer.allocUnsafe(8 * count)
+  return new Float64Array(buffer, byteOffset, count)
+}

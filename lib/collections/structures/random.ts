@@ -1,12 +1,19 @@
 // Random elements of hashes, sets and sorted sets. Each element has the same chance.
-import type { Collection } from './collection.ts'
+
+import type { Steps } from '../../base/source.ts'
+import { bulkMin, type Collection } from './collection.ts'
 import { damaged } from './head.ts'
-import { type Reader, readerOf } from './store.ts'
+import { inMemoryMax, ScoreArray } from './score-array.ts'
+import { drain, type Reader, readerOf, readerOver } from './store.ts'
 
 export interface Sampled<Element> extends Collection<Element> {
   /** One attempt to choose an element by two random numbers; undefined if it has failed. */
   pick(where: number, which: number): Element | undefined
   memberOf(element: Element): Buffer
+  /** Adds an element to an array in memory. */
+  hold(held: ScoreArray, element: Element): void
+  /** The element that `hold` was given after `index` others. */
+  heldAt(held: ScoreArray, index: number): Element
 }
 
 /** About every second attempt succeeds. */
@@ -18,8 +25,28 @@ const rememberedMax = 50_000
 
 /** `count` elements; if they are distinct, at most all. The collection must not change meanwhile. */
 export function sample<Element>(from: Sampled<Element>, count: number, isDistinct: boolean): Reader<Element> {
+  if (!isDistinct && count >= bulkMin && from.size > 0 && from.size <= Math.min(count * 8, inMemoryMax.size)) {
+    let reader: Reader<Element> | undefined
+    return function* () {
+      reader ??= (yield* pickedInMemory(from, count)) ?? picked(from, count, false)
+      return yield* reader()
+    }
+  }
   const isScanned = isDistinct && count > 1 && (count * pickCost >= from.size || count > rememberedMax)
   return isScanned ? selected(from, count) : picked(from, from.size === 0 ? 0 : count, isDistinct && count > 1)
+}
+
+/** Undefined if the collection is too large. */
+function* pickedInMemory<Element>(from: Sampled<Element>, count: number): Steps<Reader<Element> | undefined> {
+  const { store, size } = from
+  const held = new ScoreArray(store)
+  yield* drain(from.reader(), (element) => {
+    from.hold(held, element)
+    return held.bytes <= inMemoryMax.bytes
+  })
+  if (held.bytes > inMemoryMax.bytes) return undefined
+  const pick = (): Element => from.heldAt(held, Math.floor(store.random() * size))
+  return readerOver(store, count, pick, (element) => from.bytesOf(element))
 }
 
 function picked<Element>(from: Sampled<Element>, count: number, isDistinct: boolean): Reader<Element> {

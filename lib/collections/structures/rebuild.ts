@@ -3,9 +3,10 @@ import type { Steps } from '../../base/source.ts'
 import { type AnyCollection, classes } from './any.ts'
 import { Bitmap, copyOf } from './bitmaps/bitmap.ts'
 import type { Collection } from './collection.ts'
-import { scoreBytes, scoredOf } from './scores.ts'
+import { type Scored, scoreBytes, scoredOf } from './scores.ts'
 import { orders } from './sequence.ts'
 import { StoredSortedSet } from './sorted-set.ts'
+import { mapped } from './store.ts'
 import { rebuildStream } from './streams/mending.ts'
 import { StoredStream } from './streams/stream.ts'
 import { deleteAllSubEntries } from './sub-entries.ts'
@@ -30,11 +31,9 @@ export function* rebuild(source: AnyCollection | Bitmap, keepsSubEntries = false
   else yield* target.addAll(type === 'list' ? items() : source.scanner())
   if (target instanceof StoredSortedSet) {
     // The tree has the members whose own entries are lost.
-    yield* target.fill(items(), (item) => {
-      const element = item.length < scoreBytes ? { member: item, score: Number.NaN } : scoredOf(item)
-      if (!Number.isNaN(element.score)) target.add(element.member, element.score, { only: 'new' })
-      return element
-    })
+    const elementOf = (item: Buffer): Scored =>
+      item.length < scoreBytes ? { member: item, score: Number.NaN } : scoredOf(item)
+    yield* target.addAll(mapped(items(), elementOf), { only: 'new' })
   }
   target.expiresAt = source.expiresAt
   target.isCompact &&= source.isCompact

@@ -4,7 +4,17 @@ import { BTree, type BTreeState } from './b-tree.ts'
 import { Collection } from './collection.ts'
 import { keyBytesOf } from './nodes.ts'
 import type { Pages } from './pages.ts'
-import { announce, type CollectionStore, type Reader, readerOf, repeat, type Scanned } from './store.ts'
+import {
+  announce,
+  type CollectionStore,
+  drain,
+  fetched,
+  type Reader,
+  readerOf,
+  readerOver,
+  repeat,
+  type Scanned
+} from './store.ts'
 
 /** The ranks from `start` up to, but not including, `end`. */
 export interface Ranks {
@@ -22,6 +32,9 @@ export function limitedRanks({ start, end }: Ranks, offset: number, limit: numbe
 
 /** The `keyBytes` of the tree of each type. */
 export const orders = { list: keyBytesOf.none, sortedSet: keyBytesOf.item, stream: keyBytesOf.id } as const
+
+/** A pop of all elements deletes their sub-entries as one range if they are so many. */
+const clearedMin = 4_000
 
 export abstract class Sequence<Element> extends Collection<Element> {
   protected readonly tree: BTree
@@ -84,10 +97,11 @@ export abstract class Sequence<Element> extends Collection<Element> {
     return element
   }
 
-  /** Removes up to `count` elements at one end, and visits them from that end on. */
+  /** Removes up to `count` elements at one end, and visits them from that end on. REQUIRES: if none is left, only a save follows. */
   popMany(count: number, isLast: boolean, visit: (element: Element) => void): Steps<void> {
     let left = Math.min(count, this.size)
     announce(this.store, left)
+    if (left === this.size && left >= clearedMin) return this.#popAll(isLast, visit)
     return repeat(this.store, () => {
       const elements = left === 0 ? [] : this.#take(isLast ? this.size - 1 : 0, left, isLast)
       for (const element of elements) visit(element)
@@ -111,6 +125,18 @@ export abstract class Sequence<Element> extends Collection<Element> {
     return this.size > 0 && ranks.end - ranks.start === this.size ? this.clear() : this.removeRanks(ranks)
   }
 
+  /** REQUIRES: `insertNew` takes any elements, as that of a list or stream does. */
+  protected override *insertAll(elements: readonly Element[]): Steps<void> {
+    const reader = readerOver(
+      this.store,
+      elements.length,
+      (i) => elements[i] as Element,
+      (element) => this.bytesOf(element)
+    )
+    for (let run = yield* reader(); run !== undefined; run = yield* reader())
+      yield* fetched(this.store, () => this.insertNew(run))
+  }
+
   protected abstract elementOf(item: Buffer): Element
 
   /** The element has left the tree. */
@@ -132,10 +158,17 @@ export abstract class Sequence<Element> extends Collection<Element> {
 
   /** @see BTree.step */
   protected step<Result>(change: () => Result): Result {
+    this.store.expectWrites?.()
     const result = this.tree.step(change)
     this.isChanged = true
     if (this.id === undefined && !this.tree.isPacked) this.becomeLarge()
     return result
+  }
+
+  *#popAll(isLast: boolean, visit: (element: Element) => void): Steps<void> {
+    this.store.expectWrites?.()
+    yield* drain(this.reader(undefined, isLast), (element) => void visit(element))
+    yield* this.clear()
   }
 
   #take(rank: number, countMax: number, isReverse: boolean): Element[] {

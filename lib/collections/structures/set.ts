@@ -24,11 +24,14 @@ export class StoredSet extends Table<Buffer> {
     const count = Math.min(countMax, this.size)
     const popped: Buffer[] = []
     announce(this.store, count)
+    if (count > 0) this.store.expectWrites?.()
     yield* drain(this.sample(count, true), (member) => {
       visit?.(member)
       popped.push(member)
     })
-    yield* count > 1 && count === this.size ? this.clear() : each(this.store, popped, (member) => this.remove(member))
+    yield* count > 1 && count === this.size
+      ? this.clear()
+      : each(this.store, popped, (member) => this.remove(member, true))
     return popped
   }
 
@@ -44,8 +47,8 @@ export class StoredSet extends Table<Buffer> {
     return noBytes
   }
 
-  protected elementOf([member]: Pair): Buffer {
-    return member
+  protected elementOf(pair: Pair): Buffer {
+    return pair[0]
   }
 
   protected staysCompact(member: Uint8Array, _: Uint8Array, size: number): boolean {

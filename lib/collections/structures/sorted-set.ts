@@ -3,13 +3,25 @@
 import { noBytes } from '../../base/empty.ts'
 import type { Entry, Pair, Steps } from '../../base/source.ts'
 import type { BTreePosition } from './b-tree.ts'
+import { bulkMin } from './collection.ts'
 import { damaged } from './head.ts'
 import { endOf, startOf } from './items.ts'
 import { viewOf } from './memory.ts'
 import { sample } from './random.ts'
+import { ScoreArray } from './score-array.ts'
 import { itemOf, Position, type Scored, scoreAt, scoreBytes, scoredOf } from './scores.ts'
 import { type Ranks, Sequence } from './sequence.ts'
-import { type CollectionStore, drain, each, fetched, type Reader, type Scanned } from './store.ts'
+import {
+  type CollectionStore,
+  drain,
+  each,
+  fetched,
+  mapped,
+  type Reader,
+  readerOver,
+  repeat,
+  type Scanned
+} from './store.ts'
 
 export interface Bound<Value> {
   readonly value: Value
@@ -27,12 +39,22 @@ export interface AddOptions {
   readonly isIncrement?: boolean | undefined
   /** 0 in place of -0 counts as a change. */
   readonly tellsZerosApart?: boolean
+  /** Makes the new score of an existing member. */
+  readonly merge?: (before: number, given: number) => number
+  /** `addMany` also counts the members whose scores have changed. */
+  readonly countsChanged?: boolean
 }
 
 export interface Added {
   /** `skipped`: the options forbid the change. `invalid`: the sum of two infinities is not a number. */
   readonly outcome: 'added' | 'changed' | 'same' | 'skipped' | 'invalid'
   readonly score: number
+}
+
+/** Changes that are decided but not made. A member whose score changes is in both arrays. */
+interface Changes {
+  readonly removed: ScoreArray
+  readonly added: ScoreArray
 }
 
 const noOptions: AddOptions = {}
@@ -78,15 +100,11 @@ export class StoredSortedSet extends Sequence<Scored> {
 
   /** REQUIRES: the score is not NaN. */
   add(member: Uint8Array, given: number, options: AddOptions = noOptions): Added {
-    const { only, direction, isIncrement, tellsZerosApart } = options
     const key = this.id && this.members.keyOf(member)
     const before = this.#scoreOf(member, key)
-    if (only === (before === undefined ? 'existing' : 'new')) return { outcome: 'skipped', score: given }
-    const score = isIncrement === true && before !== undefined ? before + given : given
-    if (Number.isNaN(score)) return { outcome: 'invalid', score }
-    if (before !== undefined && direction !== undefined && (direction === 'up' ? score <= before : score >= before))
-      return { outcome: 'skipped', score }
-    if (tellsZerosApart === true ? Object.is(score, before) : score === before) return { outcome: 'same', score }
+    const added = decided(before, given, options)
+    if (!isChange(added)) return added
+    const { score } = added
     this.grow(member)
     const isCompact = this.isCompact && (before !== undefined || this.#fitsCompact(this.size + 1, member.length))
     // The compact encoding of Redis stores -0 as 0.
@@ -99,17 +117,40 @@ export class StoredSortedSet extends Sequence<Scored> {
     if (key !== undefined) this.members.put(key, member, viewOf(item, 0, scoreBytes), this.flags)
     else if (this.id !== undefined) this.#putAllMembers()
     this.isCompact = isCompact
-    return { outcome: before === undefined ? 'added' : 'changed', score }
+    return added
   }
 
-  override *fillAsWhole<Given>(reader: Reader<Given>, add: (given: Given) => Scored): Steps<void> {
+  /** Adds `count` elements in their order, and returns how many are new. @see Collection.change */
+  addMany(count: number, elementAt: (index: number) => Scored, options: AddOptions): number | Steps<number> {
+    if (count >= bulkMin) {
+      this.expect(count)
+      return this.#addSorted(readerOver(this.store, count, elementAt, this.bytesOf), options, false)
+    }
+    return this.change(count, (i) => {
+      const { member, score } = elementAt(i)
+      return isCounted(this.add(member, score, options), options)
+    })
+  }
+
+  /** Removes `count` members, and returns how many existed. @see Collection.change */
+  removeMany(count: number, memberAt: (index: number) => Uint8Array): number | Steps<number> {
+    if (count >= bulkMin && this.id !== undefined) return this.#removeSorted(count, memberAt)
+    return this.change(count, (i) => this.remove(memberAt(i)))
+  }
+
+  override *addAll(reader: Reader<Scored>, options: AddOptions = noOptions): Steps<void> {
+    this.beginBuild()
+    yield* this.#addSorted(reader, options, true)
+  }
+
+  override *addAsWhole(reader: Reader<Scored>, options?: AddOptions): Steps<void> {
     let longest = 0
-    this.isCompact = false
-    yield* this.fill(reader, (given) => {
-      const element = add(given)
+    const measured = (element: Scored): Scored => {
       longest = Math.max(longest, element.member.length)
       return element
-    })
+    }
+    this.isCompact = false
+    yield* this.addAll(mapped(reader, measured), options)
     if (!this.#fitsCompact(this.size, longest)) return
     this.isCompact = true
     const zero = { value: 0, isExclusive: false }
@@ -117,6 +158,98 @@ export class StoredSortedSet extends Sequence<Scored> {
     const ranks = yield* fetched(this.store, () => this.ranksByScore(zero, zero))
     yield* drain(this.reader(ranks), (element) => !Object.is(element.score, -0) || zeros.push(element))
     yield* each(this.store, zeros, ({ member }) => this.add(member, 0, { tellsZerosApart: true }))
+  }
+
+  /** Collects as many changes as fit into memory, and makes them in the order of the tree, so each leaf is copied once. */
+  *#addSorted(reader: Reader<Scored>, options: AddOptions, isBuild: boolean): Steps<number> {
+    const { store } = this
+    let changes: Changes | undefined
+    let counted = 0
+    const add = ({ member, score }: Scored): void => {
+      if (this.id !== undefined) changes ??= { removed: new ScoreArray(store), added: new ScoreArray(store, true) }
+      const added =
+        changes === undefined ? this.add(member, score, options) : this.#collect(changes, member, score, options)
+      if (isCounted(added, options)) counted++
+    }
+    for (;;) {
+      const elements = yield* reader()
+      if (elements !== undefined) yield* each(store, elements, add)
+      if (changes !== undefined && (elements === undefined || changes.added.isFull)) {
+        yield* this.#removeFromTree(changes.removed)
+        yield* this.#insertSorted(changes.added, isBuild)
+        changes = undefined
+      }
+      if (elements === undefined) return counted
+    }
+  }
+
+  /** `add` that only records its change. */
+  #collect({ removed, added }: Changes, member: Buffer, given: number, options: AddOptions): Added {
+    const index = added.indexOf(member)
+    const before = index < 0 ? this.scoreOf(member) : added.scores[index]
+    const result = decided(before, given, options)
+    if (!isChange(result)) return result
+    this.store.expectWrites?.()
+    this.grow(member)
+    this.isCompact &&=
+      before !== undefined || this.#fitsCompact(this.size + added.size - removed.size + 1, member.length)
+    const score = this.isCompact ? result.score + 0 : result.score
+    if (index >= 0) added.scores[index] = score
+    else {
+      if (before !== undefined) removed.push(member, before)
+      added.push(member, score)
+    }
+    return result
+  }
+
+  *#insertSorted(added: ScoreArray, isBuild: boolean): Steps<void> {
+    const reader = added.reader(yield* added.order())
+    for (let elements = yield* reader(); elements !== undefined; elements = yield* reader()) {
+      const items = elements.map(itemOfScored)
+      yield* this.#inRuns(items.length, (from) => this.tree.insertRun(items, from, positionAfter))
+      yield* each(this.store, elements, ({ member }, i) => this.#putMember(member, items[i] as Buffer))
+      if (isBuild)
+        yield* this.built(
+          items.length,
+          items.reduce((sum, { length }) => sum + length, 0)
+        )
+    }
+  }
+
+  *#removeSorted(count: number, memberAt: (index: number) => Uint8Array): Steps<number> {
+    const { store, size } = this
+    this.expect(count)
+    for (let index = 0; index < count; ) {
+      const removed = new ScoreArray(store)
+      yield* repeat(store, () => {
+        const member = memberAt(index)
+        const key = this.members.keyOf(member)
+        const score = this.#scoreOf(member, key)
+        if (score !== undefined) {
+          store.delSubEntry(key)
+          removed.push(member, score)
+        }
+        store.spend(1)
+        return ++index < count && !removed.isFull
+      })
+      yield* this.#removeFromTree(removed)
+    }
+    return size - this.size
+  }
+
+  *#removeFromTree(removed: ScoreArray): Steps<void> {
+    const reader = mapped(removed.reader(yield* removed.order()), itemOfScored)
+    for (let items = yield* reader(); items !== undefined; items = yield* reader())
+      yield* this.#inRuns(items.length, (from) => this.tree.removeRun(items, from, positionAfter))
+  }
+
+  /** `change` handles items from an index on, and returns their number. */
+  #inRuns(count: number, change: (from: number) => number): Steps<void> {
+    let from = 0
+    return repeat(this.store, () => {
+      from += this.step(() => change(from))
+      return from < count
+    })
   }
 
   #fitsCompact(size: number, memberBytes: number): boolean {
@@ -169,6 +302,14 @@ export class StoredSortedSet extends Sequence<Scored> {
     return this.at(Math.floor(where * this.size))
   }
 
+  hold(held: ScoreArray, { member, score }: Scored): void {
+    held.push(member, score)
+  }
+
+  heldAt(held: ScoreArray, index: number): Scored {
+    return held.at(index)
+  }
+
   memberOf({ member }: Scored): Buffer {
     return member
   }
@@ -203,7 +344,7 @@ export class StoredSortedSet extends Sequence<Scored> {
   }
 
   #placeOf(member: Uint8Array, score: number): BTreePosition {
-    return this.tree.search(new Position(itemOf(score, member), 'both', true), true)
+    return this.tree.search(positionAfter(itemOf(score, member)), true)
   }
 
   /** All pages of a tree that has just become large are in memory. */
@@ -221,7 +362,29 @@ export class StoredSortedSet extends Sequence<Scored> {
   }
 }
 
-const isBefore = (one: Scored, other: Scored): boolean =>
+/** What becomes of a member whose score is `before`. */
+function decided(before: number | undefined, given: number, options: AddOptions): Added {
+  const { only, direction, isIncrement, tellsZerosApart, merge } = options
+  if (only === (before === undefined ? 'existing' : 'new')) return { outcome: 'skipped', score: given }
+  const score = before === undefined ? given : isIncrement === true ? before + given : (merge?.(before, given) ?? given)
+  if (Number.isNaN(score)) return { outcome: 'invalid', score }
+  if (before === undefined) return { outcome: 'added', score }
+  if (direction !== undefined && (direction === 'up' ? score <= before : score >= before))
+    return { outcome: 'skipped', score }
+  const isSame = tellsZerosApart === true ? Object.is(score, before) : score === before
+  return { outcome: isSame ? 'same' : 'changed', score }
+}
+
+const isChange = ({ outcome }: Added): boolean => outcome === 'added' || outcome === 'changed'
+
+const isCounted = ({ outcome }: Added, { countsChanged }: AddOptions): boolean =>
+  outcome === 'added' || (outcome === 'changed' && countsChanged === true)
+
+const itemOfScored = ({ member, score }: Scored): Buffer => itemOf(score, member)
+
+const positionAfter = (item: Buffer): Position => new Position(item, 'both', true)
+
+export const isBefore = (one: Scored, other: Scored): boolean =>
   one.score < other.score || (one.score === other.score && one.member.compare(other.member) < 0)
 
 const scoredOfPair = ([member, score]: Pair): Scored => ({ member, score: scoreAt(score, 0) })

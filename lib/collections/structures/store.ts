@@ -46,6 +46,8 @@ export interface CollectionStore {
   randomBytes(count: number): Uint8Array
   /** Is called before a collection is created. It throws a CacheMiss until the directory has the format for that. */
   checkCreatable(): void
+  /** Is called before work that ends in writes. A host that begins again at the first write does so here, which is sooner. */
+  expectWrites?(): void
   get(key: Uint8Array, wantsValue?: boolean): Entry | undefined
   putHead(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void
   delHead(key: Uint8Array): void
@@ -124,6 +126,38 @@ export const readerOf =
   <Element>(store: CollectionStore, read: () => readonly Element[] | undefined): Reader<Element> =>
   () =>
     fetchedInSlice(store, read)
+
+const readMax = { elements: 256, bytes: 128 * 2 ** 10 } as const
+
+/** Reads `count` elements that are in memory. */
+export function readerOver<Element>(
+  store: CollectionStore,
+  count: number,
+  elementAt: (index: number) => Element,
+  bytesOf: (element: Element) => number
+): Reader<Element> {
+  let index = 0
+  return readerOf(store, () => {
+    const elements: Element[] = []
+    let bytes = 0
+    while (index < count && elements.length < readMax.elements && bytes < readMax.bytes) {
+      const element = elementAt(index++)
+      elements.push(element)
+      bytes += bytesOf(element)
+    }
+    store.spend((elements.length >>> 1) + (bytes >>> 10))
+    return elements.length === 0 ? undefined : elements
+  })
+}
+
+export const mapped =
+  <From, To>(reader: Reader<From>, map: (element: From) => To): Reader<To> =>
+  () =>
+    readMapped(reader, map)
+
+function* readMapped<From, To>(reader: Reader<From>, map: (element: From) => To): Steps<To[] | undefined> {
+  return (yield* reader())?.map(map)
+}
 
 /** It is no closure, because V8 makes a prototype and a hidden class for each one of a generator function. */
 function* fetchedInSlice<Result>(store: CollectionStore, read: () => Result): Steps<Result> {

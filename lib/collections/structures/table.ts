@@ -1,13 +1,14 @@
 // Table: what hashes and sets share: members that are found by their bytes. The content of a packed hash is a sequence of
 // items (items.ts), each field followed by its value; that of a packed set has only the members. Large ones use Members.
 import { noBytes } from '../../base/empty.ts'
-import type { Entry, Pair } from '../../base/source.ts'
+import type { Entry, Pair, Steps } from '../../base/source.ts'
 import { packedMax } from './b-tree.ts'
 import { Collection } from './collection.ts'
 import { damaged } from './head.ts'
 import { bytesAt, endOf, isAt, sizeOfItem, withGap, without, writeItem } from './items.ts'
 import { allocatePage } from './memory.ts'
 import { sample } from './random.ts'
+import type { ScoreArray } from './score-array.ts'
 import type { CollectionStore, Reader, Scanned } from './store.ts'
 
 /** Redis returns the members of a compact collection in a certain order, which only a packed one can keep. */
@@ -32,7 +33,9 @@ export abstract class Table<Element> extends Collection<Element> {
   }
 
   has(member: Uint8Array): boolean {
-    return this.id === undefined ? this.#find(member) >= 0 : this.members.has(this.members.keyOf(member))
+    if (this.id === undefined) return this.#find(member) >= 0
+    const { members } = this
+    return members.isAhead(member) ? members.find(member) !== undefined : members.has(members.keyOf(member))
   }
 
   override insertNew(elements: readonly Element[]): boolean {
@@ -63,20 +66,25 @@ export abstract class Table<Element> extends Collection<Element> {
     return true
   }
 
-  /** Returns whether the member existed. */
-  remove(member: Uint8Array): boolean {
+  /** Returns whether the member existed. `isKnown`: the caller has just read it. */
+  remove(member: Uint8Array, isKnown = false): boolean {
     if (this.id === undefined) {
       const at = this.#find(member)
       if (at < 0) return false
       this.content = without(this.content, at, this.#endOf(at))
     } else {
       const key = this.members.keyOf(member)
-      if (!this.members.has(key)) return false
+      if (!isKnown && !this.members.has(key)) return false
       this.store.delSubEntry(key)
     }
     this.size--
     this.isChanged = true
     return true
+  }
+
+  /** Removes `count` members, and returns how many existed. @see Collection.change */
+  removeMany(count: number, memberAt: (index: number) => Uint8Array): number | Steps<number> {
+    return this.change(count, (i) => this.remove(memberAt(i)))
   }
 
   scan(cursor: number, count: number): Scanned<Element> {
@@ -99,6 +107,16 @@ export abstract class Table<Element> extends Collection<Element> {
     for (let left = Math.floor(where * this.size); left > 0; left--) at = this.#endOf(at)
     this.store.spend(this.size >>> 7)
     return this.elementOf(this.#pairAt(at))
+  }
+
+  hold(held: ScoreArray, element: Element): void {
+    held.push(this.memberOf(element), 0)
+    if (this.#hasValues) held.push(this.valueIn(element), 0)
+  }
+
+  heldAt(held: ScoreArray, index: number): Element {
+    if (!this.#hasValues) return this.elementOf([held.memberAt(index), noBytes])
+    return this.elementOf([held.memberAt(2 * index), held.memberAt(2 * index + 1)])
   }
 
   abstract memberOf(element: Element): Buffer

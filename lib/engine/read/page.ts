@@ -45,6 +45,8 @@ export function decodePage(page: Page, encodings: PageEncodings, shape: Shape): 
   const isAlone = count === 1 && sizes[1] === slab.length
   const buffer = isAlone ? undefined : slab.buffer
   const { byteOffset } = slab
+  const keyBuffer = typeof keys !== 'string' && keyEncoding?.kind === 'buffer' ? keys.buffer : undefined
+  const keyOffset = typeof keys === 'string' ? 0 : keys.byteOffset
   let keyAt = 0
   let valueAt = page.start
   let ownAt = 0
@@ -54,6 +56,7 @@ export function decodePage(page: Page, encodings: PageEncodings, shape: Shape): 
       const keyEnd = keyAt + (sizes[2 * i] as number)
       let key: unknown
       if (typeof keys === 'string') key = keys.substring(keyAt, keyEnd)
+      else if (keyBuffer !== undefined) key = new SlabBuffer(keyBuffer, keyOffset + keyAt, keyEnd - keyAt)
       else if (keyEncoding !== undefined) key = decodeKey(keyEncoding, keys, keyAt, keyEnd)
       keyAt = keyEnd
       let value: unknown

@@ -101,7 +101,6 @@ function notify(db: Keyspace, { key, exists }: Collection<unknown>, event: strin
 }
 
 interface Changes {
-  readonly count: number
   readonly event?: string
   readonly reply?: (counted: number) => Reply
 }
@@ -110,11 +109,20 @@ interface Changes {
 export function change(
   db: Keyspace,
   collection: Collection<unknown>,
-  changes: Changes,
+  changes: Changes & { readonly count: number },
   step: (index: number) => boolean
 ): ReplyOrSteps {
-  const { count, event, reply = integerReply } = changes
-  const counted = collection.change(count, step)
+  return changed(db, collection, changes, collection.change(changes.count, step))
+}
+
+/** `change` for the outcome of a method such as `pushMany`. */
+export function changed(
+  db: Keyspace,
+  collection: Collection<unknown>,
+  changes: Changes,
+  counted: number | Steps<number>
+): ReplyOrSteps {
+  const { event, reply = integerReply } = changes
   if (typeof counted !== 'number') return finishChange(db, collection, changes, counted)
   save(db, collection, event)
   return reply(counted)

@@ -3,7 +3,6 @@ import {
   announce,
   type Collection,
   drain,
-  each,
   fetched,
   type Reader,
   repeat,
@@ -12,7 +11,7 @@ import {
 } from '../../../lib/internal/collections.ts'
 import type { Shape } from '../../protocol/chunks.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
-import { arrayReply, missing, type Reply, sizeOf, textValue, valueReply } from '../../protocol/reply.ts'
+import { arrayReply, missing, type Reply, textValue, valueReply } from '../../protocol/reply.ts'
 import { refuse, signedAt } from './arguments.ts'
 import type { Opener } from './collections.ts'
 import { syntaxError } from './expiry.ts'
@@ -42,7 +41,9 @@ export const flatPairs = <Element>(two: Two<Element>, shape: Shape = 'array'): F
   shape,
   width: 2,
   add: (array, element) => {
-    for (const item of two(element)) array.add(item)
+    const items = two(element)
+    array.add(items[0])
+    array.add(items[1])
   }
 })
 
@@ -75,26 +76,28 @@ export function* replyWithAll<Element>(
   form: Form<Element>,
   produce: (visit: (element: Element) => void) => Steps<void>
 ): Steps<Reply> {
-  const kept: Reply[] = []
-  let [count, bytes] = [0, 0]
-  const add = (item: Reply): void => {
-    kept.push(item)
-    bytes += sizeOf([item])
-  }
+  const kept = db.heldItems()
+  let count = 0
   yield* produce((element) => {
     count++
-    if (bytes <= keptBytesMax) form.add({ add }, element)
+    if (kept.weight <= keptBytesMax) form.add(kept, element)
   })
+  if (kept.count === count * form.width) return kept.end(db.version === 2 ? 'array' : form.shape)
   const array = db.array(count * form.width, form.shape)
-  if (kept.length === count * form.width) for (const item of kept) array.add(item)
-  else yield* produce((element) => form.add(array, element))
+  yield* produce((element) => form.add(array, element))
   return array.end()
 }
 
-/** One item for each argument after the key. */
-export function* replyForEach(db: Keyspace, args: Arguments, replyOf: (member: Buffer) => Reply): Steps<Reply> {
+/** One item for each argument after the key. `replyOf` looks it up in the collection. */
+export function* replyForEach(
+  db: Keyspace,
+  from: Collection<unknown>,
+  args: Arguments,
+  replyOf: (member: Buffer) => Reply
+): Steps<Reply> {
   const array = db.array(args.length - 1)
-  yield* each(db.collections, args.slice(1), (member) => array.add(replyOf(member)))
+  announce(db.collections, args.length)
+  yield* from.lookUpEach(args.slice(1), (member) => array.add(replyOf(member)))
   return array.end()
 }
 

@@ -16,6 +16,7 @@ import type { Workspace } from '../../../lib/internal/workspace.ts'
 import type { Invocation } from '../../lua/host.ts'
 import type { Shape } from '../../protocol/chunks.ts'
 import type { Arguments } from '../../protocol/description.ts'
+import type { HeldItems } from '../../protocol/held-items.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import type { Entry, Key, Range } from '../../store/store.ts'
 import type { Ownership } from '../../topology/shards/ownership.ts'
@@ -105,6 +106,8 @@ export interface Keyspace {
    * while the command runs. Commands that write are never sent so, and need no `count` for a plain array.
    */
   array(count?: number, shape?: Shape): ArrayReply
+  /** Collects the items of a reply whose length is not known. The caller limits their size. */
+  heldItems(): HeldItems
   /** Begins a value of this length as the reply. A long one is sent in chunks while the command runs. */
   value(length: number): ValueReply
   /**

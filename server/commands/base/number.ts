@@ -10,17 +10,17 @@ const [minus, zero] = [0x2d, 0x30]
 const smallDigitsMax = 15
 
 /** Parses an integer of up to 15 digits; undefined if the bytes are anything else. It is much faster than BigInt. */
-export function smallNumberOf(bytes: Uint8Array): number | undefined {
-  const start = bytes[0] === minus ? 1 : 0
-  if (bytes.length === start || bytes.length - start > smallDigitsMax) return undefined
-  if (bytes[start] === zero && bytes.length > 1) return undefined
+export function smallNumberOf(bytes: Uint8Array, from = 0): number | undefined {
+  const start = bytes[from] === minus ? from + 1 : from
+  if (bytes.length <= start || bytes.length - start > smallDigitsMax) return undefined
+  if (bytes[start] === zero && bytes.length > from + 1) return undefined
   let number = 0
   for (let i = start; i < bytes.length; i++) {
     const digit = (bytes[i] as number) - zero
     if (digit < 0 || digit > 9) return undefined
     number = 10 * number + digit
   }
-  return start === 0 ? number : -number
+  return start === from ? number : -number
 }
 
 /** Parses a 64-bit integer; undefined if the bytes are not one. */

@@ -28,3 +28,26 @@ export function numberTextOf(bytes: Buffer): string {
   const text = bytes.length > textBytesMax ? '?' : bytes.toString('latin1').replace(/\0.*/s, '')
   return text === '' ? '0' : text.replace(/^[ \t-\r]+/, '')
 }
+
+const exactDigitsMax = 16
+const powersOfTen = Array.from({ length: exactDigitsMax }, (_, power) => Number(`1e${power}`))
+
+/**
+ * The value of a few digits with an optional minus and point; undefined for any other bytes. Doubles hold the digits
+ * and the power of ten exactly, so their quotient is rounded correctly.
+ */
+export function digitsOf(bytes: Buffer): number | undefined {
+  const start = bytes[0] === 0x2d ? 1 : 0
+  if (bytes.length === start || bytes.length > exactDigitsMax) return undefined
+  let number = 0
+  let places = -1
+  for (let i = start; i < bytes.length; i++) {
+    const digit = (bytes[i] as number) - 0x30
+    if (digit >= 0 && digit <= 9) number = 10 * number + digit
+    else if (bytes[i] === 0x2e && places < 0 && i > start) places = bytes.length - 1 - i
+    else return undefined
+  }
+  if (!Number.isSafeInteger(number)) return undefined
+  const size = places > 0 ? number / (powersOfTen[places] as number) : number
+  return start === 0 ? size : -size
+}

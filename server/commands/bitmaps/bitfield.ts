@@ -1,7 +1,7 @@
 // BITFIELD and BITFIELD_RO: integers of any width at any position of a string, as in Redis.
 import { type Field, fetched, lengthFor, readField, wrapped, writeField } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
-import { arrayReply, errorReply, integerReply, missing, type Reply } from '../../protocol/reply.ts'
+import { errorReply, integerReply, missing, type Reply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
 import { notANumber, syntaxError } from '../base/expiry.ts'
@@ -26,14 +26,14 @@ const [signed, unsigned, numberSign] = Buffer.from('iu#')
 const operationUnits = 2
 
 function fieldOf(type: Buffer, offset: Buffer): Field {
-  const [isSigned, bits = 0] = [type[0] === signed, smallNumberOf(type.subarray(1))]
+  const [isSigned, bits = 0] = [type[0] === signed, smallNumberOf(type, 1)]
   if ((!isSigned && type[0] !== unsigned) || bits < 1 || bits > (isSigned ? 64 : 63))
     refuse('Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.')
   const position = offset[0] === numberSign ? positionOf(offset.subarray(1), bits) : positionOf(offset)
   return { position, bits, isSigned }
 }
 
-function* operationsOf(db: Keyspace, args: Arguments): Steps<Operation[]> {
+function* operationsOf(db: Keyspace, args: Arguments, mayWrite: boolean): Steps<Operation[]> {
   const operations: Operation[] = []
   let overflow: Overflow = 'WRAP'
   for (let i = 1; i < args.length; ) {
@@ -45,6 +45,7 @@ function* operationsOf(db: Keyspace, args: Arguments): Steps<Operation[]> {
       overflow = overflows.find((each) => each === given) ?? refuse('Invalid OVERFLOW type specified')
     } else {
       const { position, bits, isSigned } = fieldOf(argument(args, i + 1), argument(args, i + 2))
+      if (word !== 'GET' && mayWrite) db.collections.expectWrites?.()
       const operand = word === 'GET' ? 0n : (wholeNumberOf(argument(args, i + 3)) ?? refuse(notANumber))
       operations.push({ position, bits, isSigned, word, operand, overflow })
     }
@@ -70,13 +71,13 @@ function valueAfter(operation: Operation, before: bigint): bigint | undefined {
 
 function* run(db: Keyspace, args: Arguments, mayWrite: boolean): Steps<Reply> {
   const [key, store] = [argument(args, 0), db.collections]
-  const operations = yield* operationsOf(db, args)
+  const operations = yield* operationsOf(db, args, mayWrite)
   const length = operations.reduce((most, each) => (each.word === 'GET' ? most : Math.max(most, lengthFor(each))), 0)
   if (length > 0 && !mayWrite) return errorReply('BITFIELD_RO only supports the GET subcommand')
   const bitmap = bitmapOf(db, key, entryForBits(db, key, length > 0 ? 'getAny' : 'readAny'))
   const grows = length > bitmap.length
   if (grows) yield* prepareBits(db, bitmap, length)
-  const replies: Reply[] = []
+  const replies = db.heldItems()
   let isChanged = false
   for (const operation of operations) {
     const before = yield* fetched(store, () => readField(bitmap, operation))
@@ -86,13 +87,13 @@ function* run(db: Keyspace, args: Arguments, mayWrite: boolean): Steps<Reply> {
       yield* fetched(store, () => writeField(bitmap, operation, after))
     }
     isChanged ||= after !== undefined && operation.word !== 'GET' && (grows || after !== before)
-    replies.push(after === undefined ? missing : integerReply(operation.word === 'SET' ? before : after))
+    replies.add(after === undefined ? missing : integerReply(operation.word === 'SET' ? before : after))
     store.spend(operationUnits)
     if (db.isSliceOver) yield
   }
   yield* saveBits(db, bitmap)
   if (isChanged) db.notify('setbit', key)
-  return arrayReply(replies)
+  return replies.end('array')
 }
 
 function onlyGets(args: Arguments): boolean {

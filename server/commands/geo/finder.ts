@@ -141,6 +141,7 @@ const sizeOf = ({ member }: Match): number => member.length + itemOverheadBytes
 /** The first `count` matches in the direction. It holds up to twice as many. Equal distances keep their order. */
 export function* bestOf(set: StoredSortedSet, finder: Finder, direction: Direction, count: number): Steps<Match[]> {
   const compare = (a: Match, b: Match): number => direction * (a.distance - b.distance) || a.order - b.order
+  const keyOf = ({ distance }: Match): number => direction * distance
   let kept: Match[] = []
   let last: Match | undefined
   let bytes = 0
@@ -153,13 +154,13 @@ export function* bestOf(set: StoredSortedSet, finder: Finder, direction: Directi
       // A copy does not keep the page from which the bytes were read.
       kept.push({ member: Buffer.from(match.member), score: match.score, distance: match.distance, order: match.order })
       if (kept.length < (last === undefined ? count : 2 * count)) continue
-      kept = yield* sorted(set.store, kept, compare)
+      kept = yield* sorted(set.store, kept, keyOf, compare)
       bytes -= yield* trim(set.store, kept, count)
       last = kept.at(-1)
       finder.cutoff = last?.distance
     }
   }
-  kept = yield* sorted(set.store, kept, compare)
+  kept = yield* sorted(set.store, kept, keyOf, compare)
   kept.length = Math.min(kept.length, count)
   return kept
 }

@@ -1,9 +1,9 @@
 // GEOADD, GEOPOS, GEOHASH and GEODIST: members of a sorted set whose scores are positions, as in Redis.
-import { type AddOptions, each } from '../../../lib/internal/collections.ts'
+import { type AddOptions, each, type Scored } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { missing, missingArray, type Reply, textValue } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
-import { change, sortedSets } from '../base/collections.ts'
+import { changed, sortedSets } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyForEach } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
@@ -35,13 +35,15 @@ function addingOf(args: Arguments): Adding {
 
 function addScores(db: Keyspace, args: Arguments, adding: Adding, scores: ArrayLike<number>): ReplyOrSteps {
   const set = sortedSets.get(db, argument(args, 0))
-  return change(db, set, { count: adding.count, event: 'zadd' }, (i) => {
-    const { outcome } = set.add(argument(args, adding.from + 3 * i + 2), scores[i] as number, adding)
-    return outcome === 'added' || (adding.countsChanged && outcome === 'changed')
+  const elementAt = (i: number): Scored => ({
+    member: argument(args, adding.from + 3 * i + 2),
+    score: scores[i] as number
   })
+  return changed(db, set, { event: 'zadd' }, set.addMany(adding.count, elementAt, adding))
 }
 
 function* addMany(db: Keyspace, args: Arguments, adding: Adding): Steps<Reply> {
+  db.collections.expectWrites?.()
   const scores = new Float64Array(adding.count)
   yield* each(db.collections, scores, (_, i) => {
     scores[i] = scoreOfPoint(pointAt(args, adding.from + 3 * i))
@@ -77,7 +79,7 @@ const positionsCommand = (name: string, what: string, replyOf: (point: Point) =>
   usage: 'key [member [member ...]]',
   run: (db, args) => {
     const set = sortedSets.read(db, argument(args, 0))
-    return replyForEach(db, args, (member) => {
+    return replyForEach(db, set, args, (member) => {
       const score = set.scoreOf(member)
       db.collections.spend(1)
       return score === undefined ? nil : replyOf(pointOf(score))

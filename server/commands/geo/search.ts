@@ -1,6 +1,13 @@
 // GEOSEARCH, GEOSEARCHSTORE and the older GEORADIUS commands: the members of a sorted set in a circle or a box, as in Redis.
 // Only a sorted result is held in memory. Any other is sent or stored while it is found.
-import { drain, type Reader, readerOf, type StoredSortedSet } from '../../../lib/internal/collections.ts'
+import {
+  drain,
+  each,
+  type Reader,
+  readerOf,
+  type Scored,
+  type StoredSortedSet
+} from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { arrayReply, emptyArray, integerReply, type Reply, valueReply } from '../../protocol/reply.ts'
 import { sortedSets, store } from '../base/collections.ts'
@@ -43,6 +50,7 @@ function readerOver(db: Keyspace, matches: readonly Match[]): Reader<Match> {
   return readerOf(db.collections, () => {
     if (end >= matches.length) return undefined
     end += matchesAtOnce
+    db.collections.spend(matchesAtOnce >>> 1)
     return matches.slice(end - matchesAtOnce, end)
   })
 }
@@ -70,12 +78,16 @@ function* fill(search: Search, result: StoredSortedSet): Steps<void> {
   const { db, set, query, area, unit } = search
   const direction = query.takesAny || query.count >= set.size ? undefined : query.direction
   const matches = direction === undefined ? unsorted(search) : readerOver(db, yield* inOrder(search, direction))
-  yield* result.fillAsWhole(matches, ({ member, score }) => {
-    const stored = query.storesDistance ? distanceOf(area.center, pointOf(score), nearest) / unit : score
-    db.collections.spend(query.storesDistance ? 15 : 0)
-    result.add(member, stored)
-    return { member, score: stored }
-  })
+  function* withDistances(): Steps<Scored[] | undefined> {
+    const some = yield* matches()
+    const elements: Scored[] = []
+    yield* each(db.collections, some ?? [], ({ member, score }) => {
+      elements.push({ member, score: distanceOf(area.center, pointOf(score), nearest) / unit })
+      db.collections.spend(15)
+    })
+    return some && elements
+  }
+  yield* result.addAsWhole(query.storesDistance ? withDistances : matches)
 }
 
 function* run(db: Keyspace, args: Arguments, syntax: Syntax): Steps<Reply> {

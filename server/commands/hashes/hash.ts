@@ -133,7 +133,7 @@ const hmget: Command = {
   usage: 'key field [field ...]',
   run: (db, args) => {
     const hash = hashes.read(db, argument(args, 0))
-    return replyForEach(db, args, (field) => valueOrMissing(hash.get(field)))
+    return replyForEach(db, hash, args, (field) => valueOrMissing(hash.get(field)))
   }
 }
 

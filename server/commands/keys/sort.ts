@@ -3,18 +3,23 @@
 
 import { noBytes } from '../../../lib/internal/base.ts'
 import {
+  allocateKey,
+  announce,
   collectionOf,
+  copy,
   drain,
   each,
+  mapped,
   type Reader,
   readerOf,
+  readerOver,
+  ScoreArray,
   type Scored,
   StoredHash,
   type StoredList,
   StoredSet,
   type StoredSortedSet,
-  StoredStream,
-  sorted
+  StoredStream
 } from '../../../lib/internal/collections.ts'
 import { canAccessRange } from '../../auth/access.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
@@ -28,7 +33,7 @@ import { replyWith, singles } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
 import { type Keyspace, type Steps, wrongType } from '../base/keyspace.ts'
 import { itemOverheadBytes, sortedBytesMax } from '../base/sorting.ts'
-import { isOutOfRange, numberTextOf, strtod } from '../base/strtod.ts'
+import { digitsOf, isOutOfRange, numberTextOf, strtod } from '../base/strtod.ts'
 
 const star = 0x2a
 const tooLarge = errorReply('there are too many elements to sort; keep them in a sorted set instead', 'TOO_LARGE')
@@ -84,22 +89,17 @@ function lookUp(db: Keyspace, pattern: Buffer, element: Buffer): Buffer | undefi
   if (pattern.length === 1 && pattern[0] === 0x23) return element
   const at = pattern.indexOf(star)
   if (at < 0) return undefined
-  const arrow = pattern.indexOf('->', at)
+  const arrow = at === pattern.length - 1 ? -1 : pattern.indexOf('->', at)
   const end = arrow < 0 || arrow + 2 === pattern.length ? pattern.length : arrow
   if (end - 1 + element.length > keyBytesMax) return undefined
-  const key = Buffer.concat([pattern.subarray(0, at), element, pattern.subarray(at + 1, end)])
+  const key = allocateKey(end - 1 + element.length)
+  key.set(element, copy(pattern, 0, at, key, 0))
+  copy(pattern, at + 1, end, key, at + element.length)
   const entry = db.readAny(key)
   const collection = collectionOf(db.collections, key, entry)
   if (end < pattern.length)
     return collection instanceof StoredHash ? collection.get(pattern.subarray(end + 2)) : undefined
   return collection === undefined ? entry && db.whole(key, entry).value : undefined
-}
-
-interface Item {
-  readonly element: Buffer
-  /** What ALPHA compares. A missing one comes first. */
-  text: Buffer | undefined
-  score: number
 }
 
 const memberOf = (element: Buffer | Scored): Buffer => (element instanceof Uint8Array ? element : element.member)
@@ -112,33 +112,29 @@ function scoreOf(bytes: Buffer): number {
     : score
 }
 
-function* itemsOf(db: Keyspace, reader: Reader<Buffer | Scored>, options: Options): Steps<Item[]> {
-  const { by, keepsOrder, isAlpha } = options
-  const items: Item[] = []
+/** Returns a function that finds an element by its position in the result. */
+function* sorted(db: Keyspace, reader: Reader<Buffer | Scored>, options: Options): Steps<(rank: number) => Buffer> {
+  const { by, keepsOrder, isAlpha, isDescending } = options
+  const elements = new ScoreArray(db.collections)
   let bytes = 0
-  const held = (given: Buffer, overheadBytes: number): Buffer => {
-    bytes += given.length + overheadBytes
-    // A copy does not keep the page from which the bytes were read.
-    return bytes > sortedBytesMax ? refuse(tooLarge) : Buffer.from(given)
+  const counted = (given: Buffer): Buffer => {
+    bytes += given.length + itemOverheadBytes
+    return bytes > sortedBytesMax ? refuse(tooLarge) : given
   }
-  yield* drain(reader, (given) => {
-    const element = held(memberOf(given), itemOverheadBytes)
-    items.push({ element, text: element, score: 0 })
-  })
-  if (keepsOrder) return items
-  yield* each(db.collections, items, (item) => {
-    const value = by === undefined ? item.element : lookUp(db, by, item.element)
-    if (!isAlpha) item.score = value === undefined ? 0 : scoreOf(value)
-    else if (by !== undefined) item.text = value && held(value, itemOverheadBytes)
-  })
-  const order = (a: Item, b: Item): number => (options.isDescending ? compare(b, a) : compare(a, b))
-  return yield* sorted(db.collections, items, order, ({ text }) => 1 + ((text?.length ?? 0) >>> 12))
-}
-
-function compare(a: Item, b: Item): number {
-  if (a.score !== b.score) return a.score < b.score ? -1 : 1
-  if (a.text === undefined || b.text === undefined) return Number(a.text !== undefined) - Number(b.text !== undefined)
-  return a.text.compare(b.text)
+  yield* drain(reader, (given) => elements.push(counted(memberOf(given)), 0))
+  if (keepsOrder) return (rank) => elements.memberAt(rank)
+  const compared = isAlpha && by !== undefined ? new ScoreArray(db.collections) : elements
+  if (!isAlpha || by !== undefined) {
+    yield* each(db.collections, { length: elements.size }, (_, i) => {
+      const value = by === undefined ? elements.memberAt(i) : lookUp(db, by, elements.memberAt(i))
+      if (!isAlpha) elements.scores[i] = value === undefined ? 0 : (digitsOf(value) ?? scoreOf(value))
+      // A missing value comes before an empty one.
+      else if (value === undefined) compared.push(noBytes, -1)
+      else compared.push(counted(value), 0)
+    })
+  }
+  const order = yield* compared.order(isDescending ? -1 : 1)
+  return (rank) => elements.memberAt(order[rank] as number)
 }
 
 /** The elements that LIMIT selects, and their number. */
@@ -157,9 +153,15 @@ function* selected(
   // A set has no order of its own that could be stored or given to a script.
   const needsOrder = options.keepsOrder && (options.destination !== undefined || db.isInScript)
   const byBytes = { ...options, by: undefined, keepsOrder: false, isAlpha: true }
-  const items = yield* itemsOf(db, source.reader(), needsOrder ? byBytes : options)
-  let index = start
-  return [readerOf(db.collections, () => (index < end ? [(items[index++] as Item).element] : undefined)), end - start]
+  announce(db.collections, size)
+  const at = yield* sorted(db, source.reader(), needsOrder ? byBytes : options)
+  const reader = readerOver(
+    db.collections,
+    end - start,
+    (i) => at(start + i),
+    ({ length }) => length
+  )
+  return [reader, end - start]
 }
 
 /** For each element, the values of the patterns. They come one at a time, because each may be long. */
@@ -185,16 +187,14 @@ function* run(db: Keyspace, args: Arguments, mayStore: boolean): Steps<Reply> {
   const entry = db.readAny(key)
   const source = entry === undefined ? lists.create(db, key) : collectionOf(db.collections, key, entry)
   if (source === undefined || source instanceof StoredHash || source instanceof StoredStream) return wrongType
+  if (options.destination !== undefined) db.collections.expectWrites?.()
   const [elements, count] = yield* selected(db, source, options)
-  const gets = options.gets.length > 0 ? options.gets : [Buffer.from('#')]
-  const values = valuesOf(db, elements, gets)
+  const { gets } = options
+  const values = gets.length === 0 ? mapped(elements, memberOf) : valuesOf(db, elements, gets)
   if (options.destination === undefined)
-    return yield* replyWith(db, singles(valueOrMissing), count * gets.length, values)
+    return yield* replyWith(db, singles(valueOrMissing), count * Math.max(1, gets.length), values)
   const result = lists.create(db, options.destination)
-  yield* result.fill(values, (value = noBytes) => {
-    result.insert(value)
-    return value
-  })
+  yield* result.addAll(mapped(values, (value) => value ?? noBytes))
   return yield* store(db, result, 'sortstore')
 }
 

@@ -13,7 +13,7 @@ import {
 } from '../../protocol/reply.ts'
 import { countAt, isSecondOf, keysAfterCount, multiPopOf } from '../base/arguments.ts'
 import { atOnce, blockingPop, type Pop } from '../base/blocking.ts'
-import { change, firstFilled, lists, save, saveInSlices } from '../base/collections.ts'
+import { changed, firstFilled, lists, save, saveInSlices } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 
@@ -36,10 +36,8 @@ function pushCommand(name: string, isLast: boolean, needsList: boolean): Command
     run: (db, args) => {
       const list = lists.get(db, argument(args, 0))
       const count = needsList && list.size === 0 ? 0 : args.length - 1
-      return change(db, list, { count, event, reply: () => integerReply(list.size) }, (i) => {
-        list.push(argument(args, i + 1), isLast)
-        return true
-      })
+      const pushed = list.pushMany(count, (i) => argument(args, i + 1), isLast)
+      return changed(db, list, { event, reply: () => integerReply(list.size) }, pushed)
     }
   }
 }

@@ -114,7 +114,7 @@ const smismember: Command = {
   usage: 'key member [member ...]',
   run: (db, args) => {
     const set = sets.read(db, argument(args, 0))
-    return replyForEach(db, args, (member) => integerReply(Number(set.has(member))))
+    return replyForEach(db, set, args, (member) => integerReply(Number(set.has(member))))
   }
 }
 

@@ -72,8 +72,8 @@ function commandsOf(name: string, operation: SetOperation): Command[] {
     usage: `numkeys key [key ...]${options} [WITHSCORES]`,
     *run(db, args) {
       const parsed = yield* parse(db, args, name, operation, 'reply')
-      const sorted = inOrder(db.collections, () => combine(parsed))
-      return yield* replyWith(db, formOf(db, parsed.withScores), yield* countOf(parsed), sorted)
+      const { count, reader } = yield* inOrder(db.collections, () => combine(parsed))
+      return yield* replyWith(db, formOf(db, parsed.withScores), count, reader)
     }
   }
   const storing: Command = {

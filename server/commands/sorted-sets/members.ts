@@ -12,7 +12,7 @@ import {
   valueReply
 } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
-import { change, save, sortedSets } from '../base/collections.ts'
+import { changed, save, sortedSets } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { type Form, flatPairs, randomReply, replyForEach, scanReply } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
@@ -60,6 +60,7 @@ function add(db: Keyspace, args: Arguments, adding: Adding): ReplyOrSteps {
 }
 
 function* addMany(db: Keyspace, args: Arguments, adding: Adding): Steps<Reply> {
+  db.collections.expectWrites?.()
   const scores = new Float64Array((args.length - adding.from) / 2)
   yield* each(db.collections, scores, (_, i) => {
     scores[i] = scoreOf(argument(args, adding.from + 2 * i))
@@ -76,10 +77,11 @@ function addChecked(db: Keyspace, args: Arguments, adding: Adding, scores: Array
     save(db, set, 'zincr')
     return outcome === 'skipped' ? missing : doubleReply(score)
   }
-  return change(db, set, { count: scores.length, event: 'zadd' }, (i) => {
-    const { outcome } = set.add(argument(args, adding.from + 2 * i + 1), scores[i] as number, adding)
-    return outcome === 'added' || (adding.countsChanged && outcome === 'changed')
+  const elementAt = (i: number): Scored => ({
+    member: argument(args, adding.from + 2 * i + 1),
+    score: scores[i] as number
   })
+  return changed(db, set, { event: 'zadd' }, set.addMany(scores.length, elementAt, adding))
 }
 
 const zadd: Command = {
@@ -117,7 +119,8 @@ const zrem: Command = {
   usage: 'key member [member ...]',
   run: (db, args) => {
     const set = sortedSets.get(db, argument(args, 0))
-    return change(db, set, { count: args.length - 1, event: 'zrem' }, (i) => set.remove(argument(args, i + 1)))
+    const removed = set.removeMany(args.length - 1, (i) => argument(args, i + 1))
+    return changed(db, set, { event: 'zrem' }, removed)
   }
 }
 
@@ -156,7 +159,7 @@ const zmscore: Command = {
   usage: 'key member [member ...]',
   run: (db, args) => {
     const set = sortedSets.read(db, argument(args, 0))
-    return replyForEach(db, args, (member) => scoreReply(set.scoreOf(member)))
+    return replyForEach(db, set, args, (member) => scoreReply(set.scoreOf(member)))
   }
 }
 

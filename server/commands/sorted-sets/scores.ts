@@ -4,26 +4,12 @@ import { doubleReply, valueReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
 import { type Form, pairs, singles } from '../base/elements.ts'
 import type { Keyspace } from '../base/keyspace.ts'
-import { isOutOfRange, numberTextOf, strtod, textBytesMax } from '../base/strtod.ts'
-
-const exactDigitsMax = 16
-
-/** The value of digits that a double holds exactly; undefined for any other bytes. */
-function digitsOf(bytes: Buffer): number | undefined {
-  if (bytes.length === 0 || bytes.length > exactDigitsMax) return undefined
-  let number = 0
-  for (let i = 0; i < bytes.length; i++) {
-    const digit = (bytes[i] as number) - 0x30
-    if (digit < 0 || digit > 9) return undefined
-    number = 10 * number + digit
-  }
-  return Number.isSafeInteger(number) ? number : undefined
-}
+import { digitsOf, isOutOfRange, numberTextOf, strtod, textBytesMax } from '../base/strtod.ts'
 
 /** A number that is too large or too small for a double is refused. */
 export function scoreOf(bytes: Buffer, fault = 'value is not a valid float'): number {
-  const whole = digitsOf(bytes)
-  if (whole !== undefined) return whole
+  const short = digitsOf(bytes)
+  if (short !== undefined) return short
   const text = bytes.length > textBytesMax ? '' : bytes.toString('latin1')
   const score = strtod(text) ?? refuse(fault)
   return isOutOfRange(text, score) ? refuse(fault) : score

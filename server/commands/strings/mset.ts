@@ -35,6 +35,7 @@ export const msetnx: Command = {
   usage: 'key value [key value ...]',
   *run(db, args) {
     if (args.length % 2 !== 0) return unpaired('msetnx')
+    db.collections.expectWrites?.()
     let exists = false
     yield* eachKey(db, argumentsAt(everySecond, args), (key) => (exists ||= db.get(key, false) !== undefined))
     return exists ? integerReply(0) : yield* putAll(db, args, integerReply(1))

@@ -86,9 +86,15 @@ export class RdbOutput {
   /** Returns false unless the bytes are the decimal form of a 32-bit integer. */
   #integer(bytes: Uint8Array): boolean {
     if (bytes.length > integerDigitsMax || (bytes[0] ?? 0xff) > 0x39) return false
-    const text = String.fromCharCode(...bytes)
-    const number = Number(text) | 0
-    if (String(number) !== text) return false
+    const start = bytes[0] === 0x2d ? 1 : 0
+    if (bytes.length === start || (bytes[start] === 0x30 && bytes.length > 1)) return false
+    let number = 0
+    for (let i = start; i < bytes.length; i++) {
+      const digit = (bytes[i] as number) - 0x30
+      if (digit < 0 || digit > 9) return false
+      number = 10 * number + (start === 0 ? digit : -digit)
+    }
+    if (number !== (number | 0)) return false
     const kind = number === (number << 24) >> 24 ? 0 : number === (number << 16) >> 16 ? 1 : 2
     const width = integerBytes[kind] as number
     this.byte(firstInteger + kind)

@@ -8,14 +8,15 @@
 //
 // Hashes whose fields can expire have a time beside each field. They are read as long as no field has one.
 import { noBytes, type Steps } from '../../../lib/internal/base.ts'
-import type {
-  AnyElement,
-  Collection,
-  CollectionType,
-  PlainElement,
-  Reader,
-  StoredStream,
-  StreamElement
+import {
+  type AnyElement,
+  type Collection,
+  type CollectionType,
+  mapped,
+  type PlainElement,
+  type Reader,
+  type StoredStream,
+  type StreamElement
 } from '../../../lib/internal/collections.ts'
 import { bytesOfItem, Intset, type Item, type Items, Listpack, Ziplist, Zipmap } from './compact.ts'
 import { malformed, unsupported } from './fault.ts'
@@ -229,10 +230,12 @@ export function* fillFrom(target: Collection<unknown>, source: RdbCollection): S
   }
   if (source.type === 'stream')
     return yield* target.build(paced as Reader<StreamElement>, streamFillerOf(target as StoredStream))
-  yield* target.fillAsWhole(paced, (element) => {
-    const { size } = target
-    target.insert(element)
-    return target.size > size ? element : malformed(repeatedMember)
-  })
+  let count = 0
+  const counted = (element: AnyElement): AnyElement => {
+    count++
+    return element
+  }
+  yield* target.addAsWhole(mapped(paced, counted))
+  if (target.size < count) malformed(repeatedMember)
   if (target.size === 0) malformed('the collection is empty')
 }

@@ -163,7 +163,7 @@ describe('algebra', () => {
       store.coldShare = 0.05
       const target = new classes.sortedSet(store, bytes('t'), undefined)
       finish(combineInto(target, combination))
-      const replied = all(inOrder(store, () => combine(combination)))
+      const replied = all(finish(inOrder(store, () => combine(combination))).reader)
       expect(replied).toHaveLength({ union: 1_000, intersection: 50, difference: 400 }[operation])
       expect(textsOf(replied)).toEqual(textsOf(all(target.reader())))
       expect(target.scoreOf(bytes('m560'))).toBe(operation === 'difference' ? undefined : 4 * (560 % 97) + 2)
@@ -183,7 +183,9 @@ describe('algebra', () => {
       passes++
       return combine({ operation: 'union', operands, aggregate: 'min' })
     }
-    expect(all(inOrder(store, read)).map(({ score }) => score + 17)).toEqual(Array.from({ length: 18 }, (_, i) => i))
+    expect(all(finish(inOrder(store, read)).reader).map(({ score }) => score + 17)).toEqual(
+      Array.from({ length: 18 }, (_, i) => i)
+    )
     expect(passes).toBe(2)
   })
 })

@@ -16,6 +16,7 @@ import { scratch } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { redis8 } from '../redis/support/products.ts'
 import { BitmapRound, bitmapSpans } from './bitmap-rounds.ts'
+import { bulkRequests } from './bulk-requests.ts'
 import { eventsOf, type Pair, Rounds } from './collection-rounds.ts'
 import { areAlike, GeoRound } from './geo-rounds.ts'
 import { HyperLogLogRound } from './hyperloglog-rounds.ts'
@@ -28,6 +29,7 @@ const streamCommandsMin = campaign('differential streams', { short: 6_000, long:
 const bitmapRounds = campaign('differential bitmaps', { short: bitmapSpans.length, long: 700 })
 const geoRoundsMin = campaign('differential geo', { short: 5, long: 2_000 })
 const sketchRoundsMin = campaign('differential HyperLogLogs', { short: 6, long: 1_000, instrumented: 3 })
+const bulkSize = campaign('differential bulk commands', { short: 4_200, long: 50_000 })
 const batchMin = 400
 
 const wordsOf = (request: Request): string[] => request.map((word) => word.toString('latin1'))
@@ -170,6 +172,16 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       report('differential collections', { commands: rounds.count })
       await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', '')])
       for (const { redis, varve } of [pair, listeners]) for (const peer of [redis, varve]) peer[Symbol.dispose]()
+    })
+
+    test.each([2, 3])('answer commands with thousands of elements with the same bytes, in RESP%i', async (version) => {
+      const pair = await connectBoth()
+      await askBoth(pair, [requestOf('HELLO', String(version))])
+      for (const request of bulkRequests(randomOf(seed + version), bulkSize)) {
+        const [theirs, ours] = await askBoth(pair, [request])
+        expect(ours[0] === theirs[0], `seed ${seed}: ${request.slice(0, 4)}`).toBe(true)
+      }
+      for (const peer of [pair.redis, pair.varve]) peer[Symbol.dispose]()
     })
 
     test('answer random commands for streams alike, also in scripts and with notifications', async () => {

@@ -3,7 +3,7 @@
 import type { Steps } from '../../../base/source.ts'
 import { type BTree, type BTreePosition, endRankOf, type Probe } from '../b-tree.ts'
 import { damaged } from '../head.ts'
-import { copy, copyOf, endOf, startOf } from '../items.ts'
+import { copy, copyOf, endOf, startOf, uint32At } from '../items.ts'
 import { allocateKey } from '../memory.ts'
 import type { PageOwner } from '../pages.ts'
 import { sorted } from '../sorting.ts'
@@ -43,7 +43,8 @@ export function* sortedByIds<Item>(
       if (end >= items.length || order(items[end - 1] as Item, items[end] as Item) > 0) return false
     return true
   })
-  return end >= items.length ? items : yield* sorted(store, items, order)
+  const timeOf = (item: Item): number => uint32At(idOf(item), 0) * 2 ** 32 + uint32At(idOf(item), 4)
+  return end >= items.length ? items : yield* sorted(store, items, timeOf, order)
 }
 
 export class IdMap {

@@ -257,13 +257,17 @@ export class StoredSource implements Source {
     for (let bytes = 0; entries.length < limits.entriesMax && bytes < limits.bytesMax; ) {
       if (reader.isAtEnd) return { entries, rest: undefined }
       if (!reader.hasItem && !reader.read(this.#tier)) break
-      const entry = reader.take()
-      if (entry === undefined) continue
-      entry[1] ??= noBytes
-      bytes += entry[0].length + entry[1].length
-      entries.push(entry as [Buffer, Buffer])
-      // The value that a reader makes of it may be long.
-      if (isPaged({ value: entry[1], isTyped: (entry as Pair).isTyped })) break
+      for (const entry of reader.takeSome(limits.entriesMax - entries.length)) {
+        entry[1] ??= noBytes
+        bytes += entry[0].length + entry[1].length
+        entries.push(entry as [Buffer, Buffer])
+        // The value that a reader makes of a paged string may be long.
+        if (
+          bytes >= limits.bytesMax ||
+          ((entry as Pair).isTyped === true && isPaged({ value: entry[1], isTyped: true }))
+        )
+          return { entries, rest: rangeAfter(range, entry[0]) }
+      }
     }
     const last = entries.at(-1)
     return last && { entries, rest: rangeAfter(range, last[0]) }
