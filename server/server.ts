@@ -98,6 +98,8 @@ export interface ServerOptions extends Listening {
   readonly onScriptLog?: (message: ScriptMessage) => void
   /** A command took longer than the threshold of the slow log. */
   readonly onSlow?: ((entry: SlowEntry) => void) | undefined
+  /** A client is disconnected because of the limit with this name. */
+  readonly onLimit?: ((client: string, setting: string) => void) | undefined
 }
 
 /**
@@ -114,6 +116,7 @@ export class Server {
   readonly #nodeId: number
   readonly #statistics = new Statistics()
   readonly #limits: Limits
+  readonly #onLimit: ServerOptions['onLimit']
   readonly #onFault: (error: unknown) => void
   readonly #connections = new Map<number, ClientConnection>()
   readonly #callers = new Map<number, Caller>()
@@ -137,6 +140,7 @@ export class Server {
     this.#nodeId = options.nodeId ?? 1
     this.#limits = { ...defaultLimits, ...options.limits }
     this.#onFault = options.onFault ?? (() => {})
+    this.#onLimit = options.onLimit
     this.#users = options.users ?? new Users()
     this.#clock = options.clock ?? systemClock
     this.#memory = new Memory(
@@ -389,6 +393,7 @@ export class Server {
       limits: this.#limits,
       server: this.#view,
       memory: this.#memory,
+      onLimit: this.#onLimit,
       onFault: this.#onFault
     })
     this.#connections.set(id, connection)
@@ -398,7 +403,9 @@ export class Server {
 
   #reject(socket: Connection): void {
     this.#statistics.counts.connectionsRejected++
-    const reply = errorReply(`too many connections, the limit is ${this.#limits.connectionsMax}`)
+    const reply = errorReply(
+      `too many connections, the limit is ${this.#limits.connectionsMax}; raise limits.connections (maxclients)`
+    )
     socket.on('error', () => {})
     // The protocol of the client is not known yet. Clients of both understand an error of RESP.
     socket.write(encodeResp([reply], 2))
@@ -469,7 +476,7 @@ export class Server {
       stalls,
       nowMs: this.#clock.dateMs,
       monotonicMs: this.#clock.monotonicMs,
-      cursors: new CursorTable(random),
+      cursors: new CursorTable(random, this.#limits),
       random,
       status: () => store.status(),
       engineStats: () => store.engineStats()

@@ -113,6 +113,9 @@ export interface ServerConfig {
     readonly requestBytesMax: number | undefined
     readonly inputBytesTotalMax: number | undefined
     readonly outputBytesTotalMax: number | undefined
+    readonly pushedBytesMax: number | undefined
+    readonly cursorsMax: number | undefined
+    readonly prefixesMax: number | undefined
     readonly handshakeMs: number | undefined
     readonly requestMs: number | undefined
     readonly stalledMs: number | undefined
@@ -204,6 +207,9 @@ const limitsOf = (values: Values): ServerConfig['limits'] => ({
   requestBytesMax: values['limits.request'],
   inputBytesTotalMax: values['limits.input'],
   outputBytesTotalMax: values['limits.output'],
+  pushedBytesMax: values['limits.subscriber'],
+  cursorsMax: values['limits.cursors'],
+  prefixesMax: values['limits.tracking_prefixes'],
   handshakeMs: values['limits.handshake_ms'],
   requestMs: values['limits.request_ms'],
   stalledMs: values['limits.stalled_ms'],

@@ -216,22 +216,34 @@ const keys = {
   'limits.connections': optional(integer(1, 1_000_000), 'number of connections; default: 1 000'),
   'limits.line': optional(size, 'longest line of the line protocol; default: 1 MiB'),
   'limits.bulk': optional(size, 'longest argument in the Redis protocol; default: 1/16 of the memory, at most 512 MiB'),
-  'limits.arguments': optional(integer(1, 2 ** 24), 'arguments of one request; default: 1 048 576'),
+  'limits.arguments': optional(
+    integer(1, 2 ** 26),
+    'arguments of one request; default: 1/1024 of the memory, at most 8 388 608'
+  ),
   'limits.request': optional(
     size,
-    'all arguments of a request in the Redis protocol together; default: 1/8 of the memory, at most 1 GiB'
+    '[memory of a request](server/limits.md) or transaction; default: 1/8 of the memory, at most 1 GiB'
   ),
   'limits.input': optional(
     size,
-    'unfinished requests of all connections together; default: 1/16 of the memory, at most 128 MiB'
+    'waiting requests of all connections together; default: 1/16 of the memory, at most 512 MiB'
   ),
-  'limits.output': optional(size, 'unsent replies of all connections together; default: 32 MiB'),
+  'limits.output': optional(
+    size,
+    'unsent replies of all connections together; default: 1/32 of the memory, at most 256 MiB'
+  ),
+  'limits.subscriber': optional(size, 'unread messages of a connection, or `0B` for no limit; default: 32 MiB'),
+  'limits.cursors': optional(integer(1, 10_000_000), 'cursors of scans that the server remembers; default: 100 000'),
+  'limits.tracking_prefixes': optional(integer(1, 1_000_000), 'prefixes that a connection tracks; default: 10 000'),
   'limits.handshake_ms': optional(milliseconds, 'time to log in, including the TLS handshake; default: 10 000'),
   'limits.request_ms': optional(
     milliseconds,
-    'time for a request to arrive, plus 1 ms for each of its bytes; default: 30 000'
+    'time for a request to arrive, plus 1 ms for each of its bytes; default: 0, which means no limit'
   ),
-  'limits.stalled_ms': optional(milliseconds, 'time in which a client must take some of its replies; default: 30 000'),
+  'limits.stalled_ms': optional(
+    milliseconds,
+    'time in which a client must take some of its replies; default: 0, which means no limit'
+  ),
   'limits.idle_ms': optional(milliseconds, 'time without a request; default: 0, which means no limit'),
   'limits.tcp_keepalive': optional(
     integer(0, keepAliveSecondsMax),

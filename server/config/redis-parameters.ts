@@ -22,6 +22,32 @@ export function redisBytes(text: string): number | undefined {
   return Number.isSafeInteger(bytes) ? bytes : undefined
 }
 
+/**
+ * The hard limits of the class `pubsub` in a value of client-output-buffer-limit, or the reason why it is refused. Soft
+ * limits and those of replicas have no effect.
+ */
+export function subscriberLimits(text: string): number[] | string {
+  const parts = text.toLowerCase().trim().split(/\s+/)
+  if (parts.length % 4 !== 0) return 'Wrong number of arguments in buffer limit configuration.'
+  const sizes: number[] = []
+  for (let at = 0; at < parts.length; at += 4) {
+    const [kind = '', hard = '', soft = '', softSeconds = ''] = parts.slice(at, at + 4)
+    const bytes = redisBytes(hard)
+    if (!['normal', 'slave', 'replica', 'pubsub'].includes(kind))
+      return 'Invalid client class specified in buffer limit configuration.'
+    if (bytes === undefined || redisBytes(soft) === undefined || !/^\d+$/.test(softSeconds))
+      return 'Error in hard, soft or soft_seconds setting in buffer limit configuration.'
+    if (kind === 'normal' && bytes > 0) return 'Normal clients share one limit: set maxmemory-clients.'
+    if (kind === 'pubsub') sizes.push(bytes)
+  }
+  return sizes
+}
+
+function subscriberSize(text: string): string | undefined {
+  const sizes = subscriberLimits(text)
+  return typeof sizes === 'string' || sizes.length === 0 ? undefined : `${sizes.at(-1)}B`
+}
+
 const size = (text: string): string => (redisBytes(text) === undefined ? text : `${redisBytes(text)}B`)
 const seconds = (text: string): string | undefined => (/^\d+$/.test(text) ? `${text}000` : undefined)
 const words = (names: Readonly<Record<string, string>>) => (text: string) => names[text.toLowerCase()] ?? text
@@ -56,6 +82,10 @@ export const redisParameters: ReadonlyMap<string, RedisParameter> = new Map(
     bind: sameAs('server.host', ' to one address; 0.0.0.0 means all', (text) =>
       /\s|^-/.test(text) ? undefined : text === '*' ? '0.0.0.0' : text
     ),
+    'client-output-buffer-limit': {
+      ...sameAs('limits.subscriber', ' for the class pubsub, or limits.output for all clients', subscriberSize),
+      fixed: 'normal 0 0 0'
+    },
     'client-query-buffer-limit': sameAs('limits.request', '', size),
     'cluster-enabled': { fixed: 'no', advice: `${replication.advice} "varve shards" splits the keys among clusters.` },
     daemonize: { ...foreground, fixed: 'no' },
@@ -75,6 +105,7 @@ export const redisParameters: ReadonlyMap<string, RedisParameter> = new Map(
     masterauth: replication,
     maxclients: sameAs('limits.connections'),
     maxmemory: sameAs('storage.max_size', ' to limit the data on disk, or storage.cache_size for the cache', size),
+    'maxmemory-clients': { advice: 'Set limits.input and limits.output in the configuration.' },
     'maxmemory-policy': {
       fixed: 'noeviction',
       advice: 'varve evicts nothing: let keys expire. Above storage.max_size, it refuses to add data.'

@@ -3,10 +3,9 @@
 //
 //   socket ─▶ RequestReader ─▶ Requests ─▶ Answering ─▶ ReplyWriter ─▶ socket
 //
-// The memory that a client can occupy by not reading its replies is bounded: one chunk of input is served at a time,
-// the socket is paused while another chunk waits, and replies are sent in slices of about `replyBytesMax`, each after
-// the client has taken the one before. Published messages are sent between replies; a client that does not take them is
-// disconnected.
+// One chunk of input is served at a time, and the socket is paused while another waits. Replies are sent in slices of
+// about `replyBytesMax`, with published messages between them. Many clients send a whole pipeline before they read, so a
+// connection whose replies are not taken goes on reading, as far as memory.ts allows.
 
 import type { Identity } from '../auth/users.ts'
 import type { Link, ServerView } from '../commands/base/caller.ts'
@@ -41,6 +40,7 @@ export interface ConnectionContext {
   readonly memory: Memory
   /** Reports an internal error of the server; the affected connection is closed. */
   readonly onFault: (error: unknown) => void
+  readonly onLimit?: ((client: string, setting: string) => void) | undefined
 }
 
 /** The reason why serving has to wait: for replies, for room in the socket, or for a read barrier. */
@@ -49,9 +49,8 @@ type Wait = Promise<Reply[] | undefined> | BarrierNeeded
 /** Longer chunks are worth a lookup of their own and do not join the common lookup of a turn. */
 const preparedBytesMax = 1_024
 
-/** A connection is closed if this much input arrives while it waits. A chunk takes some memory besides its bytes. */
-const waitedBytesMax = 64 * 2 ** 20
-const chunkBytes = 200
+/** With more undecoded input than this, other connections are served between two chunks. */
+const turnBytesMax = 128 * 2 ** 10
 
 export class ClientConnection implements Link, Writing, BarrierWaiter {
   readonly caller: Caller
@@ -64,6 +63,8 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
   readonly closed: Promise<void>
   inputBytes = 0
   outputBytes = 0
+  quietTicks = 0
+  isWaiting = false
   readonly #socket: Connection
   readonly #context: ConnectionContext
   readonly #reader: RequestReader
@@ -73,11 +74,13 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
   /** Decoded requests, not all of them answered. */
   #requests: Requests | undefined
   #isServing = false
-  /** While a request waits for a write: the approximate memory of the input that has arrived since. */
-  #waitedBytes: number | undefined
+  /** The bytes sent and the requests decoded up to the last tick. */
+  #progress = 0
   #stage: Stage = stages.open
   /** Input has arrived since the last tick. */
   #isActive = false
+  /** The client has left the replies to its present input unread for a whole tick. */
+  #isLate = false
   #endsWithReply = false
   #whenServed: Promise<void> | undefined
   #resolveServed: (() => void) | undefined
@@ -109,12 +112,12 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
     socket.on('data', (chunk: Buffer) => this.#receive(chunk))
     socket.on('end', () => this.#drain())
     socket.on('drain', () => this.#writer.drained())
-    socket.on('timeout', () => socket.destroy())
+    socket.on('timeout', () => this.disconnect('limits.stalled_ms'))
     // A reset by the client is an ordinary end of the connection; 'close' follows.
     socket.on('error', () => {})
     socket.on('close', () => {
       this.caller.leave()
-      this.#writer.closed()
+      this.#writer.stopWaiting()
       this.#finishIfClosed()
     })
   }
@@ -140,7 +143,7 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
   }
 
   get isServing(): boolean {
-    return this.#isServing && this.#waitedBytes === undefined
+    return this.#isServing && !this.isWaiting
   }
 
   get codec(): Codec | undefined {
@@ -182,6 +185,12 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
 
   /** Disconnects a client that exceeds its time limits; called about once a second. */
   tick(nowMs: number): void {
+    const progress = this.#writer.sentBytes + this.#reader.requestCount
+    const isMoving = this.#isActive || progress !== this.#progress || (this.isServing && !this.isBlocked)
+    this.quietTicks = isMoving ? 0 : this.quietTicks + 1
+    this.#progress = progress
+    if (this.quietTicks > 0 && this.isBlocked) this.#isLate = true
+    if (this.isBlocked) this.regulate()
     if (this.#isActive) this.#activeMs = nowMs
     this.#isActive = false
     this.caller.keptSnapshot?.tick(nowMs)
@@ -190,6 +199,7 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
         isAuthenticated: this.caller.isAuthenticated,
         isBusy:
           this.#isServing ||
+          this.#socket.isPaused() ||
           subscriptionsOf(this.caller) > 0 ||
           this.#context.server.activity.monitors.clients.has(this.caller),
         isUnfinished: this.#reader.decoder.isUnfinished,
@@ -235,10 +245,27 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
 
   /** A connection that waits goes on reading, because it would not notice its closing otherwise. */
   setWaiting(isWaiting: boolean): void {
-    this.#waitedBytes = isWaiting ? this.#reader.undecodedBytes : undefined
+    this.isWaiting = isWaiting
     if (!isWaiting) return
     this.#requests?.own()
-    if (this.#socket.isPaused()) this.#socket.resume()
+    this.regulate()
+  }
+
+  /** Decides whether the socket is read, and whether requests run although earlier replies are not taken. */
+  regulate(): void {
+    if (this.hasEnded) return
+    const { memory } = this.#context
+    const hasRequests = this.#reader.undecodedBytes > 0 || this.#requests?.isAtEnd === false
+    const wantsInput = !this.isServing || this.isBlocked
+    if (!wantsInput || !memory.mayReceive(this, !hasRequests && !this.isWaiting)) this.#socket.pause()
+    else if (this.#socket.isPaused()) this.#socket.resume()
+    if (hasRequests && this.#stage < stages.closing && memory.mayRunAhead(this, this.#isLate))
+      this.#writer.stopWaiting()
+  }
+
+  disconnect(setting: string): void {
+    if (!this.isGone) this.#context.onLimit?.(this.address, setting)
+    this.destroy()
   }
 
   /** Closes the connection at once. */
@@ -279,10 +306,9 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
     this.#isActive = true
     this.#context.server.statistics.counts.bytesReceived += chunk.length
     this.#context.server.statistics.counts.socketReads++
-    if (this.#waitedBytes !== undefined) {
-      this.#waitedBytes += chunk.length + chunkBytes
-      if (this.#waitedBytes > waitedBytesMax) this.destroy()
-      else this.#reader.keep(chunk)
+    if (this.isWaiting || (this.#isServing && this.isBlocked)) {
+      this.#reader.keep(chunk)
+      this.regulate()
       return
     }
     this.#reader.push(chunk)
@@ -317,8 +343,9 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
       const wait = this.#answerNow()
       if (wait !== undefined) return wait
       if (this.#stage === stages.closing) this.#end()
-      this.#requests = this.#stage === stages.ended ? undefined : this.#reader.next()
+      this.#requests = this.hasEnded ? undefined : this.#reader.next()
       if (this.#requests === undefined) return undefined
+      if (this.#reader.undecodedBytes > turnBytesMax) return new Promise((resolve) => setImmediate(resolve, undefined))
     }
   }
 
@@ -362,11 +389,11 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
   }
 
   #served(): void {
-    this.#isServing = false
+    this.#isServing = this.#isLate = false
     this.#requests = undefined
     this.#resolveServed?.()
     this.#whenServed = this.#resolveServed = undefined
-    if (this.#socket.isPaused()) this.#socket.resume()
+    if (this.inputBytes > 0 || this.#socket.isPaused()) this.regulate()
     if (this.#stage !== stages.open || (this.#endsWithReply && this.#isBetweenCalls)) this.#end()
     this.#finishIfClosed()
   }

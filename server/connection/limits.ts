@@ -12,10 +12,7 @@ export interface Limits extends RequestLimits {
   /** The largest total size of the arguments of a RESP request. */
   readonly requestBytesMax: number
   readonly connectionsMax: number
-  /**
-   * Replies are written to the socket once this many bytes are ready. Further requests wait until the client has taken
-   * them.
-   */
+  /** Replies are written to the socket once this many bytes are ready. */
   readonly replyBytesMax: number
   /** The largest number of operations in one batch. */
   readonly batchMax: number
@@ -25,9 +22,11 @@ export interface Limits extends RequestLimits {
   readonly lookupMax: number
   /** The number of keys in a connection's first lookup, when the length of its values is not known yet. */
   readonly firstLookupMax: number
-  /** The number of channels and patterns that one connection may subscribe to. */
-  readonly subscriptionsMax: number
-  /** A subscriber with more unread messages than this is disconnected. */
+  /** The number of SCAN cursors that the server remembers. */
+  readonly cursorsMax: number
+  /** The number of prefixes that one connection may track. */
+  readonly prefixesMax: number
+  /** A subscriber with more unread messages than this is disconnected; 0 means never. */
   readonly pushedBytesMax: number
   /** The time a client has to close its side after the last reply is sent. */
   readonly lingerMs: number
@@ -38,9 +37,9 @@ export interface Limits extends RequestLimits {
   readonly chunkBytesMax: number
   /** The time from the connection to a successful login, with the TLS handshake. Applies where a login is required. */
   readonly handshakeMs: number
-  /** The time for a request to arrive completely, plus one millisecond for each byte of it that has arrived. */
+  /** The time for a request to arrive completely, plus one millisecond for each byte of it; 0 means no limit. */
   readonly requestMs: number
-  /** A client that takes none of its replies for this time is disconnected. */
+  /** A client that takes none of its replies for this time is disconnected; 0 means never. */
   readonly stalledMs: number
   /** A connection without a request for this time is closed; 0 means never. */
   readonly idleMs: number
@@ -50,30 +49,30 @@ export interface Limits extends RequestLimits {
   readonly scriptMs: number
   /** The memory of a script, from which its other limits follow (lua/limits.ts). */
   readonly scriptBytesMax: number
-  /**
-   * The total size of the unfinished requests of all connections, without the longest one. Above it, connections are
-   * closed, beginning with the one with the second-longest request.
-   */
+  /** The totals of all connections: requests that have not run, and unsent replies (memory.ts). */
   readonly inputBytesTotalMax: number
-  /**
-   * The total size of the unsent replies of all connections. Above it, clients that do not read their replies can be
-   * disconnected (memory.ts).
-   */
   readonly outputBytesTotalMax: number
 }
 
 /** The defaults that depend on the memory of the machine or container. */
 export function limitsForMemory(
   memoryBytes?: number
-): Pick<Limits, 'bulkBytesMax' | 'requestBytesMax' | 'inputBytesTotalMax'> {
+): Pick<Limits, 'bulkBytesMax' | 'requestBytesMax' | 'argumentsMax' | 'inputBytesTotalMax' | 'outputBytesTotalMax'> {
   const bulkBytesMax = valueBytesForMemory(memoryBytes)
-  return { bulkBytesMax, requestBytesMax: 2 * bulkBytesMax, inputBytesTotalMax: Math.min(bulkBytesMax, 128 * 2 ** 20) }
+  return {
+    bulkBytesMax,
+    requestBytesMax: 2 * bulkBytesMax,
+    // An argument takes about 128 bytes of the heap.
+    argumentsMax: Math.max(2 ** 20, Math.floor(bulkBytesMax / 64)),
+    inputBytesTotalMax: bulkBytesMax,
+    outputBytesTotalMax: Math.max(32 * 2 ** 20, Math.floor(bulkBytesMax / 2))
+  }
 }
 
 export const defaultLimits: Limits = {
   ...limitsForMemory(),
   lineBytesMax: 2 ** 20,
-  argumentsMax: 2 ** 20,
+  hasSettings: true,
   connectionsMax: 1_000,
   replyBytesMax: 64 * 2 ** 10,
   batchMax: 1_000,
@@ -82,15 +81,15 @@ export const defaultLimits: Limits = {
   lingerMs: 1_000,
   chunkBytesMax: 16 * 2 ** 10,
   handshakeMs: 10_000,
-  requestMs: 30_000,
-  stalledMs: 30_000,
+  requestMs: 0,
+  stalledMs: 0,
   idleMs: 0,
   keepAliveSeconds: 300,
   scriptMs: 0,
   scriptBytesMax: scriptBytesForMemory(),
-  outputBytesTotalMax: 32 * 2 ** 20,
-  subscriptionsMax: 10_000,
-  pushedBytesMax: 8 * 2 ** 20
+  cursorsMax: 100_000,
+  prefixesMax: 10_000,
+  pushedBytesMax: 32 * 2 ** 20
 }
 
 /** Limits for requests before the login, so that an unauthenticated client can occupy little memory. */

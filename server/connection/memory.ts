@@ -1,14 +1,13 @@
-// Memory: bounds the memory of all connections together, for unfinished requests and for unsent replies.
+// Memory: bounds the memory of all connections together, for requests that have not run and for unsent replies.
 //
-// 1. The unfinished requests without the longest one stay within `inputBytesTotalMax`, so one client may send a long
-//    value, but many may not do so at once. Above the limit, connections are closed, beginning with the one with the
-//    second-longest request.
-// 2. Few asynchronous lookups run at a time, and each ends with the value that reaches its size limit, so the memory
-//    that they take is known before many more begin. Lookups that need no disk complete within the call and are not
-//    counted.
-// 3. While unsent replies exceed `outputBytesTotalMax`, clients that read long values wait. If such a client waits,
-//    connections that took none of their replies for a second are closed. If the total without the largest connection
-//    exceeds twice the limit, the next largest connections that do not read are closed at once.
+// 1. Above `inputBytesTotalMax`, connections that hold much input are not read. One at a time may complete its request.
+// 2. The requests of a client that does not read wait as input. When that is used up they run, and their replies wait,
+//    up to `outputBytesTotalMax`.
+// 3. Above that, clients read long values one at a time. Few asynchronous lookups run at once, and each ends with the
+//    value that reaches its size limit, so the memory that they take is known before many more begin.
+// 4. If connections wait for memory that no client frees, the one that holds most is closed.
+// 5. Messages and the replies of writes cannot wait. If the output without the largest connection exceeds twice its
+//    limit, the next largest connections that do not read are closed at once.
 import type { Limits } from './limits.ts'
 
 /** A connection with the memory that is accounted to it. */
@@ -20,18 +19,38 @@ export interface Holder {
   readonly isBlocked: boolean
   /** The last values that the client read were long. */
   readonly expectsLong: boolean
-  destroy(): void
+  /** A request such as BLPOP waits for another client. */
+  readonly isWaiting: boolean
+  /** The ticks since the client sent or took a byte, or the server worked for it. */
+  readonly quietTicks: number
+  /** Makes the connection ask `mayReceive` and `mayRunAhead` again. */
+  regulate(): void
+  /** Closes the connection because of the limit with this name. */
+  disconnect(setting: string): void
 }
 
 const lookupsMax = 32
+/** A connection with less input is always read, so that short requests never wait for memory. */
+const inputBytesMin = 16 * 2 ** 10
+/** The replies that may wait for a late client while there is room for its input. */
+const lateBytesMax = 32 * 2 ** 20
+const stuckTicks = 3
+/** How long a client may pause within its request while other requests wait for the memory. */
+const unfinishedTicksMax = 10
+
+const isStuck = (holder: Holder | undefined): boolean => holder === undefined || holder.quietTicks >= stuckTicks
 
 export class Memory {
   readonly #limits: Limits
   readonly #holders: () => Iterable<Holder>
   /** Lookups that wait to begin, in order. */
   #waiting: (() => void)[] = []
-  /** The connections that did not read at the last tick, with the size of their unsent replies then. */
-  #stalled = new Map<Holder, number>()
+  /** The connections that are not read for lack of memory. */
+  readonly #paused = new Set<Holder>()
+  #isResumePlanned = false
+  /** The connections that may exceed the totals, by one request and by one lookup. */
+  #overInput: Holder | undefined
+  #overOutput: Holder | undefined
   #inputBytes = 0
   #outputBytes = 0
   #lookups = 0
@@ -63,11 +82,37 @@ export class Memory {
     return this.#evicted
   }
 
-  /** Sets the size of a connection's unfinished requests. */
+  /** Sets the size of a connection's requests that have not run. */
   input(holder: Holder, bytes: number): void {
     this.#inputBytes += bytes - holder.inputBytes
     holder.inputBytes = bytes
-    if (this.#inputBytes > this.#limits.inputBytesTotalMax) this.#relieveInput()
+    if (this.#hasInputRoom) this.#planResume()
+  }
+
+  get #hasInputRoom(): boolean {
+    return this.#inputBytes < this.#limits.inputBytesTotalMax
+  }
+
+  /** After a refusal, `regulate` is called later. `isWithinRequest`: all its input belongs to one unfinished request. */
+  mayReceive(holder: Holder, isWithinRequest: boolean): boolean {
+    const hasRoom = this.#hasInputRoom || holder.inputBytes < inputBytesMin
+    if (!hasRoom && isWithinRequest) this.#overInput ??= holder
+    const mayReceive = hasRoom || (isWithinRequest && this.#overInput === holder)
+    if (mayReceive) this.#paused.delete(holder)
+    else this.#paused.add(holder)
+    return mayReceive
+  }
+
+  requestArrived(holder: Holder): void {
+    if (this.#overInput !== holder) return
+    this.#overInput = undefined
+    this.#planResume()
+  }
+
+  /** Whether requests may run while the client takes no replies. A late client may be waiting for their effects. */
+  mayRunAhead(holder: Holder, isLate: boolean): boolean {
+    if (!this.#hasInputRoom && holder.inputBytes >= inputBytesMin) return this.hasRoom
+    return isLate && holder.outputBytes < lateBytesMax && 2 * this.#outputBytes < this.#limits.outputBytesTotalMax
   }
 
   /** Whether long values may be read. */
@@ -93,36 +138,47 @@ export class Memory {
     const held = Math.max(0, holder.outputBytes + bytes)
     this.#outputBytes += held - holder.outputBytes
     holder.outputBytes = held
+    if (held === 0 && this.#overOutput === holder) this.#overOutput = undefined
     if (bytes < 0 && this.#waiting.length > 0) this.#wakeAll()
     else if (this.#outputBytes > this.#relieveAbove) this.#relieveOutput()
   }
 
   /** Removes a closed connection from the totals. */
   forget(holder: Holder): void {
-    this.#inputBytes -= holder.inputBytes
-    holder.inputBytes = 0
+    this.#paused.delete(holder)
+    this.requestArrived(holder)
+    this.input(holder, 0)
     this.output(holder, -holder.outputBytes)
   }
 
-  /**
-   * Called once a second. If a lookup waits for room, closes the connections that took no replies since the last call.
-   */
+  /** Has to be called once a second, after the ticks of the connections. */
   tick(): void {
-    const stalled = new Map<Holder, number>()
-    if (this.#waiting.length > 0) {
-      for (const holder of this.#holders()) {
-        if (!holder.isBlocked || holder.outputBytes === 0) continue
-        if (this.#stalled.get(holder) === holder.outputBytes) this.#evict(holder)
-        else stalled.set(holder, holder.outputBytes)
-      }
+    if (this.#paused.size > 0 && !this.#hasInputRoom) this.#relieveInput()
+    if (this.#waiting.length > 0 && isStuck(this.#overOutput)) {
+      for (const holder of largestFirst(this.#holders(), outputOf))
+        if (!this.hasRoom && holder.isBlocked && isStuck(holder)) this.#evict(holder, 'limits.output')
     }
-    this.#stalled = stalled
     this.#relieveAbove = 2 * this.#limits.outputBytesTotalMax
     this.#wakeAll()
+    this.#planResume()
+  }
+
+  #planResume(): void {
+    if (this.#paused.size === 0 || this.#isResumePlanned) return
+    this.#isResumePlanned = true
+    setImmediate(() => {
+      const paused = largestFirst(this.#paused, totalOf)
+      this.#isResumePlanned = false
+      this.#paused.clear()
+      for (const holder of paused) holder.regulate()
+    })
   }
 
   #mayBegin(holder: Holder): boolean {
-    return this.#lookups < lookupsMax && (!holder.expectsLong || this.hasRoom)
+    if (this.#lookups >= lookupsMax) return false
+    if (!holder.expectsLong || this.hasRoom) return true
+    this.#overOutput ??= holder
+    return this.#overOutput === holder
   }
 
   async #waitToBegin(holder: Holder): Promise<void> {
@@ -137,31 +193,35 @@ export class Memory {
   }
 
   #relieveInput(): void {
-    const [longest, ...others] = largestFirst(this.#holders(), 'inputBytes')
-    for (const holder of others) {
-      if (this.#inputBytes - (longest?.inputBytes ?? 0) <= this.#limits.inputBytesTotalMax) return
-      this.#evict(holder)
-    }
+    const over = this.#overInput
+    const [largest] = largestFirst(this.#holders(), totalOf)
+    const cannotRun = (holder: Holder) => isStuck(holder) && (holder.isWaiting || (holder.isBlocked && !this.hasRoom))
+    if (largest !== undefined && isStuck(largest) && isStuck(over) && [...this.#paused].some(cannotRun))
+      this.#evict(largest, this.hasRoom ? 'limits.input' : 'limits.input and limits.output')
+    else if (over !== undefined && over.quietTicks >= unfinishedTicksMax) this.#evict(over, 'limits.input')
   }
 
   #relieveOutput(): void {
     const { outputBytesTotalMax } = this.#limits
-    const [longest, ...others] = largestFirst(this.#holders(), 'outputBytes')
+    const [longest, ...others] = largestFirst(this.#holders(), outputOf)
     const isOver = (times: number) => this.#outputBytes - (longest?.outputBytes ?? 0) > times * outputBytesTotalMax
     if (isOver(2)) {
-      for (const holder of others) if (isOver(1) && holder.isBlocked) this.#evict(holder)
+      for (const holder of others) if (isOver(1) && holder.isBlocked) this.#evict(holder, 'limits.output')
     }
     this.#relieveAbove = Math.max(2 * outputBytesTotalMax, this.#outputBytes + outputBytesTotalMax / 8)
   }
 
-  #evict(holder: Holder): void {
+  #evict(holder: Holder, setting: string): void {
     this.#evicted++
     this.#onEvict()
     this.forget(holder)
-    holder.destroy()
+    holder.disconnect(`${setting} (maxmemory-clients)`)
   }
 }
 
-function largestFirst(holders: Iterable<Holder>, by: 'inputBytes' | 'outputBytes'): Holder[] {
-  return [...holders].filter((holder) => holder[by] > 0).sort((a, b) => b[by] - a[by])
+const outputOf = (holder: Holder): number => holder.outputBytes
+const totalOf = (holder: Holder): number => holder.inputBytes + holder.outputBytes
+
+function largestFirst(holders: Iterable<Holder>, bytesOf: (holder: Holder) => number): Holder[] {
+  return [...holders].filter((holder) => bytesOf(holder) > 0).sort((a, b) => bytesOf(b) - bytesOf(a))
 }

@@ -6,6 +6,7 @@ import { type HeldOutput, turn } from '../net/turn.ts'
 import type { Reply } from '../protocol/reply.ts'
 import type { Codec } from '../protocol/request.ts'
 import type { Store } from '../store/store.ts'
+import { ByteQueue } from './byte-queue.ts'
 
 /**
  * Values and replies longer than this are freed as soon as they are sent, because the garbage collector would free them
@@ -34,13 +35,15 @@ export interface OutboxOwner {
 export class Outbox implements HeldOutput {
   readonly #socket: Connection
   readonly #owner: OutboxOwner
+  /** Encoded output that waits for the socket's next 'drain'. */
+  readonly #backlog = new ByteQueue()
   #replies: Reply[] = []
   /** The rest of a long reply that is being sent in chunks. */
   #chunks: Iterator<Buffer, void> | undefined
   /** Long values among the replies whose memory has no other user. They are freed once they are encoded. */
   #owned: Uint8Array[] = []
   #bytes = 0
-  /** The size of the messages that were pushed since the client had last taken everything. */
+  /** The size of the messages that the client has not taken, at most. */
   #pushedBytes = 0
   #isFlushPlanned = false
   /** The turn will call `release`. */
@@ -64,7 +67,12 @@ export class Outbox implements HeldOutput {
 
   /** The bytes that the system has not taken yet. */
   get unsentBytes(): number {
-    return this.#bytes + (this.#held?.length ?? 0) + this.#socket.writableLength
+    return this.#bytes + this.#backlog.bytes + (this.#held?.length ?? 0) + this.#socket.writableLength
+  }
+
+  /** The part of `unsentBytes` that is encoded. */
+  get encodedBytes(): number {
+    return this.unsentBytes - this.#bytes
   }
 
   /** `isOwned`: the memory of the values has no other user. */
@@ -78,15 +86,14 @@ export class Outbox implements HeldOutput {
   /** Lets the socket copy short replies. Returns false, without an effect, if it cannot or other output comes first. */
   sendCopy(bytes: Buffer): boolean {
     const isFirst = this.#replies.length === 0 && this.#chunks === undefined && !this.#isHeld
-    if (!isFirst || this.#socket.copies?.(bytes.length) !== true) return false
+    if (!isFirst || this.#backlog.bytes > 0 || this.#socket.copies?.(bytes.length) !== true) return false
     if (this.#owner.maySend(bytes.length)) this.#socket.write(bytes)
     return true
   }
 
   /** Adds a published message. Returns the size of the messages that the client has not taken. */
   push(reply: Reply, bytes: number): number {
-    if (this.#socket.writableLength === 0 && this.#replies.length === 0) this.#pushedBytes = 0
-    this.#pushedBytes += bytes
+    this.#pushedBytes = Math.min(this.#pushedBytes, this.unsentBytes) + bytes
     this.#replies.push(reply)
     this.#bytes += bytes
     if (!this.#owner.isServing && !this.#isFlushPlanned) {
@@ -114,7 +121,7 @@ export class Outbox implements HeldOutput {
     const replies = this.#replies
     const { codec } = this.#owner
     if (this.#chunks !== undefined && !this.#sendChunks()) return false
-    if (replies.length === 0 || this.#socket.destroyed || codec === undefined) return true
+    if (replies.length === 0 || this.#socket.destroyed || codec === undefined) return this.#backlog.bytes === 0
     this.#replies = []
     if (this.#bytes > chunkBytes) {
       const owned = new Set(this.#owned)
@@ -147,6 +154,16 @@ export class Outbox implements HeldOutput {
   finish(): void {
     for (let flushed = this.flush(); !flushed && this.#chunks !== undefined; ) flushed = this.flush()
     this.release()
+    while (this.#backlog.bytes > 0 && !this.#socket.destroyed) this.sendBacklog()
+  }
+
+  /** Has to be called when the socket has room again. Returns false if the backlog has filled it. */
+  sendBacklog(): boolean {
+    while (this.#backlog.bytes > 0) {
+      this.#writeHeld()
+      if (!this.#socket.write(this.#backlog.next(longBytes, false) as Buffer)) return false
+    }
+    return true
   }
 
   #discardOwned(): void {
@@ -157,6 +174,11 @@ export class Outbox implements HeldOutput {
 
   #send(bytes: Buffer): boolean {
     if (!this.#owner.maySend(bytes.length)) return true
+    if (this.#backlog.bytes > 0 || this.#socket.writableNeedDrain) {
+      if (bytes.length > longBytes) this.#backlog.push(bytes)
+      else this.#backlog.pushCopy(bytes)
+      return false
+    }
     if (this.#owner.isServing) return this.#hold(bytes)
     this.#writeHeld()
     return this.#write(bytes)

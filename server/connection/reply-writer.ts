@@ -28,6 +28,7 @@ export class ReplyWriter implements OutboxOwner {
   readonly #outbox: Outbox
   /** Bytes of replies sent before the login. */
   #earlyReplyBytes = 0
+  #encodedBytes = 0
   /** Ends the wait for room in the socket. */
   #wake: (() => void) | undefined
   /** While a reply is streamed, the messages that wait for its end. */
@@ -60,6 +61,11 @@ export class ReplyWriter implements OutboxOwner {
 
   get unsentBytes(): number {
     return this.#outbox.unsentBytes
+  }
+
+  /** The bytes that the system has taken so far. */
+  get sentBytes(): number {
+    return this.#encodedBytes - this.#outbox.encodedBytes
   }
 
   get isEmpty(): boolean {
@@ -100,7 +106,10 @@ export class ReplyWriter implements OutboxOwner {
       this.#memory.output(this.#connection, bytes)
       this.#outbox.add(chunks, bytes, true)
     }
-    for (let full = this.write(); full !== undefined; full = this.write()) await full
+    for (let full = this.write(); full !== undefined; full = this.write()) {
+      await full
+      if (this.isEmpty && !this.isInChunks) return
+    }
   }
 
   /** Adds a message that is no reply to a request. Disconnects a client that leaves too many such messages unread. */
@@ -111,9 +120,9 @@ export class ReplyWriter implements OutboxOwner {
       delayed.messages.push(message)
       delayed.bytes += bytes
     }
-    if ((delayed?.bytes ?? this.#outbox.push(message, bytes)) > this.#limits.pushedBytesMax) {
+    if ((delayed?.bytes ?? this.#outbox.push(message, bytes)) > (this.#limits.pushedBytesMax || Infinity)) {
       this.#connection.caller.server.statistics.counts.subscribersCut++
-      this.#connection.destroy()
+      this.#connection.disconnect('limits.subscriber (client-output-buffer-limit)')
     } else if (delayed === undefined) this.#memory.output(this.#connection, bytes)
   }
 
@@ -139,6 +148,10 @@ export class ReplyWriter implements OutboxOwner {
 
   /** The socket has room again. */
   drained(): void {
+    if (!this.#outbox.sendBacklog()) {
+      this.#account()
+      return
+    }
     if (this.#wake !== undefined) {
       // A socket that takes every chunk at once drains within the same turn of the event loop. The next chunk of a long
       // reply waits for the next turn, so that other connections are served between two chunks.
@@ -150,13 +163,14 @@ export class ReplyWriter implements OutboxOwner {
     if (!this.isServing) this.flushed(!this.#outbox.flush())
   }
 
-  /** The socket is closed, so the wait for room ends. */
-  closed(): void {
+  /** Ends the wait for room: the socket is closed, or further replies are to wait in memory. */
+  stopWaiting(): void {
     this.#wake?.()
   }
 
   /** Closes unauthenticated connections after 1 KiB of replies. */
   maySend(bytes: number): boolean {
+    this.#encodedBytes += bytes
     this.#connection.caller.server.statistics.counts.bytesSent += bytes
     this.#connection.caller.server.statistics.counts.socketWrites++
     if (this.#connection.caller.isAuthenticated) return true
@@ -169,19 +183,26 @@ export class ReplyWriter implements OutboxOwner {
   /** Messages were written while the connection was idle. */
   flushed(isFull: boolean): void {
     if (isFull) this.#socket.setTimeout(this.#limits.stalledMs)
-    else this.#memory.output(this.#connection, -this.#connection.outputBytes)
+    this.#account(isFull ? this.unsentBytes : 0)
+  }
+
+  #account(bytes: number = this.unsentBytes): void {
+    this.#memory.output(this.#connection, (this.#socket.destroyed ? 0 : bytes) - this.#connection.outputBytes)
   }
 
   async #whenDrained(): Promise<undefined> {
     const socket = this.#socket
     // The socket's own timer, because only the socket sees how much of a long write the system has taken.
     socket.setTimeout(this.#limits.stalledMs)
+    // A corked socket is full until the end of the turn, even if the client reads.
+    const check = setImmediate(() => this.#connection.regulate())
     await new Promise<void>((resolve) => {
       this.#wake = resolve
       if (socket.destroyed) resolve()
     })
+    clearImmediate(check)
     this.#wake = undefined
     socket.setTimeout(0)
-    this.#memory.output(this.#connection, this.#outbox.bytes - this.#connection.outputBytes)
+    this.#account()
   }
 }

@@ -2,9 +2,9 @@
 // plain text, see text-input.ts), and decodes the bytes chunk by chunk, because decoded requests take several times the
 // memory of their bytes. It reports the memory of undecoded input and unfinished requests to `Memory`.
 import type { Caller } from '../commands/base/caller.ts'
-import { type Codec, type Decoded, ownCopies } from '../protocol/request.ts'
+import type { Codec, Decoded } from '../protocol/request.ts'
 import { RespCodec } from '../protocol/resp.ts'
-import { Inbox } from './inbox.ts'
+import { ByteQueue } from './byte-queue.ts'
 import { earlyLimits, type Limits } from './limits.ts'
 import type { Holder, Memory } from './memory.ts'
 import { Requests } from './requests.ts'
@@ -22,7 +22,7 @@ export class RequestReader {
   readonly #holder: Holder
   readonly #limits: Limits
   readonly #memory: Memory
-  readonly #inbox = new Inbox()
+  readonly #inbox = new ByteQueue()
   readonly #resp: RespCodec
   #text: TextInput | undefined
   /** The input with which a connection changes from plain text to RESP. */
@@ -69,13 +69,14 @@ export class RequestReader {
 
   /** `push` for input that may stay for long. */
   keep(chunk: Buffer): void {
-    this.#inbox.push(ownCopies([chunk])[0] as Buffer)
+    this.#inbox.pushCopy(chunk)
     this.#memory.input(this.#holder, this.decoder.heldBytes + this.#inbox.bytes)
   }
 
   /** Drops the input that is not decoded yet. */
   clear(): void {
     this.#inbox.clear()
+    this.#memory.input(this.#holder, this.decoder.heldBytes)
   }
 
   /** Decodes the next chunk of input; undefined if there is none. REQUIRES: all earlier replies are encoded. */
@@ -128,6 +129,7 @@ export class RequestReader {
 
   #requestsOf(decoded: Decoded[], codec: Codec): Requests {
     this.#codec = codec
+    if (decoded.length > 0) this.#memory.requestArrived(this.#holder)
     for (const item of decoded) this.#requestCount += item.kind === 'burst' ? item.count - item.from : 1
     return new Requests(decoded, this.#caller, codec.name)
   }

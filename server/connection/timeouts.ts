@@ -40,7 +40,7 @@ export class Timeouts {
       this.#unfinishedMs = nowMs
     }
     if (!progress.isAuthenticated && nowMs - this.#connectedMs > handshakeMs) return true
-    if (nowMs - this.#unfinishedMs > requestMs + progress.heldBytes) return true
+    if (requestMs > 0 && nowMs - this.#unfinishedMs > requestMs + progress.heldBytes) return true
     return idleMs > 0 && nowMs - Math.max(this.#busyMs, progress.activeMs) > idleMs
   }
 }

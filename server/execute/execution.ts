@@ -36,6 +36,7 @@ import { headOf, type Shape } from '../protocol/chunks.ts'
 import type { Arguments } from '../protocol/description.ts'
 import { HeldItems } from '../protocol/held-items.ts'
 import { type Reply, valueReply } from '../protocol/reply.ts'
+import { heldBytesMin, requestSetting } from '../protocol/request.ts'
 import type { UsedSlots } from '../services/cross-slots.ts'
 import type { Executed, ObservedKeyspace } from '../services/observers.ts'
 import { examinedBy, ownedPart } from '../store/owned-keys.ts'
@@ -70,11 +71,11 @@ const sliceUnits = 1_000
 const shortSlicesMax = 4
 /** A longer array is sent in chunks where that is possible. */
 const streamedBytesMin = 2 ** 20
-/** The limit for an array that is kept in memory. */
-const heldBytesMax = 64 * 2 ** 20
+/** The memory of an item of an array that is kept in memory, without its bytes. */
+const itemBytes = 128
 /** The limit for the writes and replies of a transaction. */
 export const transactionBytesMax = ({ server }: Caller): number =>
-  Math.max(4 * heldBytesMax, server.limits.requestBytesMax)
+  Math.max(4 * heldBytesMin, server.limits.requestBytesMax)
 /** The approximate memory of a write or a callback of `afterWrite`, without its bytes. */
 const effectBytes = 200
 const keptDrawsMax = 1_000
@@ -538,12 +539,13 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
       return { add: (item) => void execution.chunks.push(item), end }
     }
     const mayStream = this.#mayStream
-    const bytesMax = this.within === 'transaction' || this.isInScript ? this.#heldBytesMax : heldBytesMax
+    const isAlone = this.within !== 'transaction' && !this.isInScript
+    let room = isAlone ? this.caller.heldBytesMax : this.#heldBytesMax
     const items = this.heldItems()
     const add = (item: Reply): void => {
       if (mayStream && items.weightAt(count) > streamedBytesMin) throw needsStreaming
-      if (items.bytes > bytesMax)
-        throw new StoreError('TOO_LARGE', `the reply is longer than ${bytesMax >>> 20} MiB, ask for less at once`)
+      if (items.bytes > heldBytesMin && items.bytes > room) throw this.#tooLarge('reply')
+      if (isAlone) room -= itemBytes
       items.add(item)
     }
     return { add, end: () => items.end(shape) }
@@ -582,14 +584,18 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     return this.isInScript ? this.caller.server.scripts.lua.limits.effects.bytesMax : transactionBytesMax(this.caller)
   }
 
+  #tooLarge(what: string): StoreError {
+    const setting = this.isInScript ? 'limits.script_memory' : requestSetting
+    return new StoreError('TOO_LARGE', `the ${what} is too large; ask for less at once, or raise ${setting}`)
+  }
+
   get #mayStream(): boolean {
     const { mode, runner } = this.execution
     return this.within === undefined && mode === 'snapshot' && runner.isReplySent && runner.first.kind === 'read'
   }
 
   *flush(): Steps<void> {
-    if (this.within !== undefined && this.heldBytes > this.#heldBytesMax)
-      throw new StoreError('TOO_LARGE', 'the result is too large for a transaction, a script or a client session')
+    if (this.within !== undefined && this.heldBytes > this.#heldBytesMax) throw this.#tooLarge('result')
     if (this.within === undefined && this.workspace.writes.length > 0)
       yield this.execution.flush?.() ?? Promise.resolve()
   }

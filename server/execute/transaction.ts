@@ -21,7 +21,7 @@ import {
   type Reply,
   sizeOf
 } from '../protocol/reply.ts'
-import { ownCopies } from '../protocol/request.ts'
+import { heldBytesMin, ownCopies, requestSetting } from '../protocol/request.ts'
 import { endAll, isChanged, type Watched, watchesOf } from '../services/watched-keys.ts'
 import { StoreError } from '../store/store.ts'
 import { slotOf } from '../topology/slots.ts'
@@ -31,8 +31,7 @@ import { DatabaseView, execute, retrying, transactionBytesMax } from './executio
 import { removesOrMoves } from './reserve.ts'
 import { earlyRefusal } from './slots.ts'
 
-/** The largest size of a transaction's requests, and the approximate size of a request without its arguments. */
-const bytesMax = 64 * 2 ** 20
+/** The approximate size of a request without its arguments. */
 const requestBytes = 200
 
 export const aborted = errorReply('Transaction discarded because of previous errors.', 'EXECABORT')
@@ -50,14 +49,16 @@ export function enqueue(request: AdmittedRequest, transaction: Transaction, call
     transaction.isBroken = true
     return refusal
   }
+  if (transaction.isBroken) return queued
+  transaction.argumentCount += args.length
   transaction.bytes += args.reduce((sum, { length }) => sum + length, requestBytes)
-  if (transaction.bytes > bytesMax) {
+  if (transaction.bytes > heldBytesMin && !caller.mayKeep()) {
     transaction.isBroken = true
-    transaction.requests.length = 0
-    return errorReply('the transaction is too large, its requests may hold 64 MiB', 'TOO_LARGE')
+    transaction.requests.length = transaction.bytes = transaction.argumentCount = 0
+    return errorReply(`the transaction is too large; divide it, or raise ${requestSetting}`, 'TOO_LARGE')
   }
   // The request outlives the chunk that its arguments lie in.
-  if (!transaction.isBroken) transaction.requests.push({ ...request, args: ownCopies(args) })
+  transaction.requests.push({ ...request, args: ownCopies(args) })
   if (command.flags.includes('write')) transaction.firstWrite ??= transaction.requests.at(-1)
   return queued
 }
@@ -140,7 +141,7 @@ function* runAll(db: DatabaseView, requests: readonly AdmittedRequest[], watched
       const limit = `${Math.floor(heldBytesMax / 2 ** 20)} MiB`
       throw new StoreError(
         'TOO_LARGE',
-        `A transaction writes and returns at most ${limit}. Nothing was written; divide it.`
+        `A transaction writes and returns at most ${limit}. Nothing was written; divide it, or raise ${requestSetting}.`
       )
     }
     // The removal for which the transaction was admitted may have found nothing.

@@ -13,7 +13,6 @@ import type { Wait as QueuedWait, SpaceNumbers, Waiter, WaitOutcome, Work } from
 import type { Workspace } from '../../lib/internal/workspace.ts'
 import { noAccess } from '../auth/access.ts'
 import { isRefusal, refusalOf } from '../auth/permission.ts'
-import { refuse } from '../commands/base/arguments.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import type { AdmittedRequest, Blocking } from '../commands/base/command.ts'
 import type { Wait } from '../commands/base/keyspace.ts'
@@ -30,9 +29,6 @@ import type { Output } from './sliced-execution.ts'
 
 export const unblocked = errorReply('client unblocked via CLIENT UNBLOCK', 'UNBLOCKED')
 
-/** A waiter enters and leaves all its wait queues synchronously. This limit keeps that from blocking the event loop. */
-const keysMax = 10_000
-
 export const mayWait = ({ command, args, reply }: AdmittedRequest): boolean =>
   command.blocking !== undefined && reply === undefined && command.blocking.timeoutOf(args) !== undefined
 
@@ -40,7 +36,6 @@ export const mayWait = ({ command, args, reply }: AdmittedRequest): boolean =>
 export function runWaiting(request: AdmittedRequest, caller: Caller, output?: Output): Reply[] | Promise<Reply[]> {
   let waiting: WaitingRequest | undefined
   const onWait = (wait: Wait, isInOrder: boolean): void => {
-    if (wait.keys.length > keysMax) refuse(`a command can wait for at most ${keysMax} keys`)
     waiting ??= new WaitingRequest(request, caller, wait, isInOrder)
   }
   const next = (replies: Reply[]) => waiting?.complete(replies[0] as Reply, output) ?? replies

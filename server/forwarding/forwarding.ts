@@ -34,6 +34,7 @@ import {
   type ForwardRequest,
   type ForwardResponse,
   hasLongArray,
+  messageBytesMax,
   parseForwardRequest,
   parseForwardResponse,
   plain,
@@ -52,6 +53,8 @@ interface PendingRequest {
 
 /** After this time without an answer, the outcome is reported as unknown. */
 const answerTimeoutMs = 5_000
+/** A long request gets further time at this rate. */
+const bytesPerMs = 4_096
 /** The same after a change of leader. A member that has handed over answers at once. */
 const formerLeaderMs = 1_000
 /** The pause before a refused request is sent again. */
@@ -197,9 +200,13 @@ export class Forwarder implements Forwarding {
     if (leader.id === view.ownId) return this.#execute(payload)
     const id = ++this.#lastId
     const message = encodeForwardRequest({ ...payload, id, run: server().runId })
-    if (message.length > queuedBytesMax) return repeated(tooLarge, count)
+    if (message.length > messageBytesMax) return repeated(tooLarge, count)
     if (view.peerMessages?.send(leader.id, message, queuedBytesMax) !== true) return repeated(refused, count)
-    return this.#pending.add(id, { to: leader.id, untilMs: nowMs() + answerTimeoutMs, count })
+    return this.#pending.add(id, {
+      to: leader.id,
+      untilMs: nowMs() + answerTimeoutMs + Math.floor(message.length / bytesPerMs),
+      count
+    })
   }
 
   #receive(from: string, { id, run, replies }: ForwardResponse): void {
@@ -243,7 +250,7 @@ export class Forwarder implements Forwarding {
     const encode = (some: readonly Reply[]) =>
       encodePeerMessage('forwarded', { id, run, replies: some.map(plain) } satisfies ForwardResponse)
     const message = encode(replies)
-    const isTooLong = message.length > queuedBytesMax
+    const isTooLong = message.length > messageBytesMax
     // If the answer cannot be sent, the other member runs into its timeout and reports an unknown outcome.
     this.#context.view.peerMessages?.send(
       from,
@@ -263,7 +270,7 @@ export class Forwarder implements Forwarding {
   }: ForwardPayload): Promise<readonly Reply[]> {
     const server = this.#context.server()
     const caller = Caller.detached(server, server.users.identityOf(user), version, database)
-    if (watched !== undefined) caller.transaction = { requests: [], bytes: 0, isBroken: false }
+    if (watched !== undefined) caller.transaction = { requests: [], bytes: 0, argumentCount: 0, isBroken: false }
     const accepted = requests.map(({ name, args, clientName }) =>
       accept({ kind: 'request', name, args, clientName }, caller, language)
     )

@@ -46,7 +46,14 @@ export interface RequestLimits {
   readonly argumentsMax: number
   /** All arguments together. */
   readonly requestBytesMax: number
+  /** The limits can be configured, so errors name their settings. */
+  readonly hasSettings?: boolean
 }
+
+export const requestSetting = 'limits.request (client-query-buffer-limit)'
+
+/** What a command may hold in memory, however low `requestBytesMax` is. */
+export const heldBytesMin: number = 64 * 2 ** 20
 
 /** Decodes requests and encodes replies. Each connection has its own codec, which holds the unfinished request. */
 export interface Codec {

@@ -16,7 +16,7 @@ import { carriageReturn, lineFeed } from './line-ends.ts'
 import { LineSplitter } from './lines.ts'
 import { noteOwnBuffer } from './long-arguments.ts'
 import type { Reply } from './reply.ts'
-import { type Codec, type Decoded, ownCopies, type RequestLimits, spells } from './request.ts'
+import { type Codec, type Decoded, ownCopies, type RequestLimits, requestSetting, spells } from './request.ts'
 import { burstAt } from './resp-bursts.ts'
 import { encodeResp } from './resp-encoder.ts'
 
@@ -250,7 +250,8 @@ export class RespCodec implements Codec {
   #beginRequest(chunk: Buffer, at: number, lineEnd: number): boolean {
     const count = numberIn(chunk, at + 1, lineEnd)
     if (count === undefined || count > this.limits.argumentsMax) {
-      return this.#break('Protocol error: invalid multibulk length')
+      const advice = count !== undefined && count < 2 ** 31 ? this.#advice('limits.arguments') : ''
+      return this.#break(`Protocol error: invalid multibulk length${advice}`)
     }
     this.#missing = Math.max(count, 0)
     return true
@@ -261,13 +262,21 @@ export class RespCodec implements Codec {
     if (chunk[at] !== dollar) return this.#break(`Protocol error: expected '$', got '${shown(chunk[at])}'`)
     const length = numberIn(chunk, at + 1, lineEnd)
     if (length === undefined || length < 0 || length > this.limits.bulkBytesMax) {
-      return this.#break('Protocol error: invalid bulk length')
+      // What Redis refuses too gets exactly its error.
+      const isValid = length !== undefined && length >= 0 && length <= 2 ** 29
+      const advice = isValid ? this.#advice('limits.bulk (proto-max-bulk-len)') : ''
+      return this.#break(`Protocol error: invalid bulk length${advice}`)
     }
     if (this.#argsBytes + length > this.limits.requestBytesMax) {
-      return this.#break('Protocol error: the arguments of a request are too long together')
+      const advice = this.#advice(requestSetting)
+      return this.#break(`Protocol error: the arguments of a request are too long together${advice}`)
     }
     this.#bulk = length
     return true
+  }
+
+  #advice(setting: string): string {
+    return this.limits.hasSettings === true ? `; raise ${setting}` : ''
   }
 
   #finish(): void {

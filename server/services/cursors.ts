@@ -16,8 +16,8 @@ export interface CursorOwner {
 
 interface Position extends CursorOwner {
   readonly cursor: string
-  /** The key at which the scan continues. */
-  readonly next: Buffer
+  /** The key at which the scan continues, as latin1 text, which keeps no shared buffer in memory. */
+  readonly next: string
   /** The cursor of the previous step. */
   readonly before: string | undefined
   /** @see Ownership.stamp */
@@ -30,8 +30,6 @@ interface Share {
   weight: number
 }
 
-const weightMax = 10_000
-
 /** A cursor counts once, and once more for each KiB of its key. */
 const weightOf = ({ next }: Position): number => 1 + (next.length >> 10)
 
@@ -39,11 +37,13 @@ export class CursorTable {
   readonly #positions = new Map<string, Position>()
   readonly #users = new Map<string, Share>()
   readonly #connections = new Map<number, Share>()
+  readonly #weightMax: number
   #weight = 0
   #last: number
 
   /** `random` returns a number from 0 to below 1. */
-  constructor(random: () => number) {
+  constructor(random: () => number, { cursorsMax }: { readonly cursorsMax: number }) {
+    this.#weightMax = cursorsMax
     this.#last = 1 + Math.floor(random() * 2 ** 48)
   }
 
@@ -53,7 +53,7 @@ export class CursorTable {
     if (position?.user !== user || position.stamp !== stamp) return undefined
     this.#remove(position)
     this.#insert(position)
-    return position.next
+    return Buffer.from(position.next, 'latin1')
   }
 
   /** Creates a cursor for a scan that continues at `next`. `before` is the cursor of the current request. */
@@ -61,9 +61,9 @@ export class CursorTable {
     const grandparent = this.#at(this.#at(before)?.before)
     if (grandparent !== undefined) this.#remove(grandparent)
     const cursor = String(++this.#last)
-    // The key may be a view into a large buffer, which the copy does not keep in memory.
-    this.#insert({ id, user, cursor, next: Buffer.from(next), before, stamp })
-    while (this.#weight > weightMax) this.#remove(this.#shareToShrink(id).positions.values().next().value as Position)
+    this.#insert({ id, user, cursor, next: next.toString('latin1'), before, stamp })
+    while (this.#weight > this.#weightMax)
+      this.#remove(this.#shareToShrink(id).positions.values().next().value as Position)
     return cursor
   }
 
@@ -73,7 +73,7 @@ export class CursorTable {
 
   #shareToShrink(connection: number): Share {
     const own = this.#connections.get(connection)
-    if (own !== undefined && own.weight > weightMax / 10) return own
+    if (own !== undefined && own.weight > this.#weightMax / 10) return own
     return [...this.#users.values()].reduce((largest, share) => (share.weight > largest.weight ? share : largest))
   }
 

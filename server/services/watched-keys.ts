@@ -1,6 +1,7 @@
 // WatchedKeys: the keys that one connection watches. A key has changed if its entry has another sequence than at WATCH,
 // if its slot has another epoch, or if the store has touched its watch (store/watches.ts).
 
+import { heldBytesMin, requestSetting } from '../protocol/request.ts'
 import { readEntries } from '../store/reading.ts'
 import { type Entry, type Key, type Reads, StoreError } from '../store/store.ts'
 import type { KeyWatch, Watches } from '../store/watches.ts'
@@ -28,9 +29,15 @@ export function endAll(watched: Iterable<Watched>, watches: Watches | undefined)
   for (const { watch } of watched) watches?.end(watch)
 }
 
-/** The same limit as for the requests of a transaction. */
-const bytesMax = 64 * 2 ** 20
+interface Watcher {
+  readonly database: number
+  readonly reads: Reads
+  mayKeep(addedBytes: number): boolean
+}
+
+/** What each key counts toward `heldBytesMin`, and the further memory of its objects. */
 const overheadBytes = 128
+const objectBytes = 384
 
 export class WatchedKeys {
   /** By database and latin1 text. */
@@ -42,20 +49,20 @@ export class WatchedKeys {
     return this.#keys.size
   }
 
-  async add(
-    keys: readonly Buffer[],
-    database: number,
-    reads: Reads,
-    watches: Watches,
-    ownership?: Ownership
-  ): Promise<void> {
+  get memoryBytes(): number {
+    return this.#bytes + objectBytes * this.size
+  }
+
+  async add(keys: readonly Buffer[], watcher: Watcher, watches: Watches, ownership?: Ownership): Promise<void> {
+    const { database, reads } = watcher
     const added = new Map<string, Buffer>()
     let bytes = this.#bytes
     for (const key of keys) {
       const text = `${database} ${key.toString('latin1')}`
       if (this.#keys.has(text) || added.has(text)) continue
       bytes += key.length + overheadBytes
-      if (bytes > bytesMax) throw new StoreError('TOO_LARGE', 'A connection watches at most 64 MiB of keys.')
+      if (bytes > heldBytesMin && !watcher.mayKeep(bytes - this.#bytes + objectBytes * added.size))
+        throw new StoreError('TOO_LARGE', `Too many keys are watched; raise ${requestSetting}.`)
       // The key may be a view into a large chunk, which the copy does not keep in memory.
       added.set(text, Buffer.from(key))
     }

@@ -63,6 +63,7 @@ export async function listen(
         if (isStale) log.warn({ event: 'stale' }, 'this member is not up to date: check its network and its disk')
         else log.info({ event: 'fresh' }, 'this member is up to date again')
       },
+      onLimit: (client, setting) => log.warn({ client }, `a client is disconnected because of ${setting}`),
       onSlow: slowCommandLogger(log, () => performance.now()),
       onScriptLog: scriptLogger(log, () => performance.now())
     })

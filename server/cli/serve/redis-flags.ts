@@ -6,10 +6,10 @@ import { speltValue } from '../../config/readers.ts'
 import { redisParameters } from '../../config/redis-parameters.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 
-/** As in Redis, the value of `--bind` and `--save` can consist of several arguments. */
+/** As in Redis, the value of some flags can consist of several arguments. */
 export function addRedisFlags(command: Command): Command {
   for (const [name, { key, fixed }] of redisParameters) {
-    const value = name === 'bind' || name === 'save' ? '<values...>' : '<value>'
+    const value = ['bind', 'save', 'client-output-buffer-limit'].includes(name) ? '<values...>' : '<value>'
     if ((key ?? fixed) !== undefined) command.addOption(new Option(`--${name} ${value}`).hideHelp())
   }
   return command

@@ -7,6 +7,7 @@ import type { Backups } from '../../backup/backups.ts'
 import type { Scripts } from '../../lua/scripts.ts'
 import type { CommandDescription, CommandRequest } from '../../protocol/description.ts'
 import type { Reply } from '../../protocol/reply.ts'
+import { heldBytesMin } from '../../protocol/request.ts'
 import type { Activity } from '../../services/activity.ts'
 import type { CursorTable } from '../../services/cursors.ts'
 import type { KeptSnapshot } from '../../services/kept-snapshot.ts'
@@ -59,6 +60,7 @@ export interface Link {
 }
 
 export interface Transaction {
+  argumentCount: number
   readonly requests: ObservedRequest[]
   /** The approximate memory that the queued requests use, in bytes. */
   bytes: number
@@ -102,6 +104,7 @@ export class Caller implements Subscriber, ObservedClient {
   /** The snapshot of PAGE … PIN; undefined as long as the connection never had one. */
   keptSnapshot: KeptSnapshot | undefined
   #identity: Identity
+  #checkedBytes = 0
 
   constructor(id: number, server: ServerView, link: Link, identity = server.users.guest) {
     this.id = id
@@ -146,6 +149,28 @@ export class Caller implements Subscriber, ObservedClient {
   /** Whether its writes have to be forwarded, because this member does not lead. */
   get forwardsWrites(): boolean {
     return this.server.forwarding?.isNeededFor(this) === true && this.link.address !== ''
+  }
+
+  /** The limit for a result that a command has to hold in memory. */
+  get heldBytesMax(): number {
+    return Math.max(heldBytesMin, this.server.limits.requestBytesMax)
+  }
+
+  /** The approximate memory of its transaction, watched keys and subscriptions. */
+  get #keptBytes(): number {
+    const { bytes = 0, argumentCount = 0 } = this.transaction ?? {}
+    return bytes + 200 * argumentCount + this.watched.memoryBytes + this.server.broker.bytesOf(this)
+  }
+
+  /** Whether it may add to those. All connections share one limit, and are added up once for each MiB. */
+  mayKeep(addedBytes = 0): boolean {
+    const own = this.#keptBytes + addedBytes
+    if (Math.abs(own - this.#checkedBytes) < 2 ** 20) return true
+    let total = own
+    for (const other of this.server.clients.values()) if (other !== this) total += other.#keptBytes
+    if (total > this.server.limits.requestBytesMax) return false
+    this.#checkedBytes = own
+    return true
   }
 
   push(message: Reply): void {
@@ -277,7 +302,7 @@ interface ServedLimits {
   /** Applies to new connections only. */
   keepAliveSeconds: number
   readonly connectionsMax: number
-  readonly bulkBytesMax: number
-  readonly subscriptionsMax: number
-  readonly pushedBytesMax: number
+  bulkBytesMax: number
+  pushedBytesMax: number
+  readonly prefixesMax: number
 }

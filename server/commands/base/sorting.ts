@@ -1,5 +1,7 @@
-// The memory of the commands that have to hold all their elements in order to sort them.
+// The limit of the commands that sort all their elements in memory.
+import { heldBytesMin } from '../../protocol/request.ts'
+import type { Keyspace } from './keyspace.ts'
 
-/** The limit for the elements of one command, each with the overhead. */
-export const sortedBytesMax = 64 * 2 ** 20
+/** The limit for the elements of one command, each with the overhead. While they are sorted, they take twice that. */
+export const sortedBytesMax = ({ caller }: Keyspace): number => Math.max(heldBytesMin, caller.heldBytesMax / 2)
 export const itemOverheadBytes = 128

@@ -14,8 +14,11 @@ import type { Entry } from '../../store/store.ts'
 import { refuse } from './arguments.ts'
 import { type Keyspace, type Steps, wrongType } from './keyspace.ts'
 
-/** The longest plain value that a command may create. */
-export const valueBytesMax: number = valueBytesForMemory()
+const valueBytesMin = valueBytesForMemory()
+
+/** The longest plain value or payload that a command may create. */
+export const valueBytesMax = ({ server }: Keyspace['caller']): number =>
+  Math.max(valueBytesMin, server.limits.bulkBytesMax)
 export const tooLong: Reply = errorReply('string exceeds maximum allowed size (proto-max-bulk-len)')
 
 export const isCollection = (entry: Entry | undefined): boolean => entry?.isTyped === true && !isPaged(entry)
@@ -47,7 +50,7 @@ function allowsPages({ caller, database }: Keyspace): boolean {
 /** Prepares a bit write that makes the string at least this long. @see Bitmap.prepare */
 export function prepareBits(db: Keyspace, bitmap: Bitmap, length: number): Steps<void> {
   const inPages = Math.max(length, bitmap.length) > plainBytesMax && (bitmap.id !== undefined || allowsPages(db))
-  if (!inPages && length > Math.max(bitmap.length, valueBytesMax)) refuse(tooLong)
+  if (!inPages && length > Math.max(bitmap.length, valueBytesMax(db.caller))) refuse(tooLong)
   return bitmap.prepare(length, inPages)
 }
 

@@ -5,16 +5,16 @@ import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { arrayReply, errorReply, integerReply, ok, type Reply, textValue, valueReply } from '../../protocol/reply.ts'
 import type { TrackingOptions } from '../../services/tracking/tracker.ts'
 import { Tracker } from '../../services/tracking/tracker.ts'
+import { keyBytesMax } from '../../store/store.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { outsideTransactions } from '../base/command.ts'
 import { notANumber, syntaxError } from '../base/expiry.ts'
 import { wholeNumberOf } from '../base/number.ts'
 
-/** Every write is compared with every prefix. */
-const prefixesMax = 100
-const prefixBytesMax = 1_024
-const tooManyPrefixes = `a connection tracks at most ${prefixesMax} prefixes of ${prefixBytesMax} bytes`
+const tooManyPrefixes = 'the connection tracks too many prefixes; raise limits.tracking_prefixes'
+/** Up to this number, all pairs are compared, so that an error names the same overlap as in Redis. */
+const pairedMax = 100
 const switchesMode = (modes: string): string =>
   `You can't switch ${modes} before disabling tracking for this client, and then re-enabling it with a different mode.`
 
@@ -40,8 +40,11 @@ function parse(args: Arguments, caller: Caller): Parsed | Reply {
 function parseValue(parsed: Parsed, word: string, value: Buffer | undefined, caller: Caller): Reply | undefined {
   if (value === undefined || (word !== 'PREFIX' && word !== 'REDIRECT')) return syntaxError
   if (word === 'PREFIX') {
-    const fits = value.length <= prefixBytesMax && parsed.prefixes.push(value.toString('latin1')) <= prefixesMax
-    return fits ? undefined : errorReply(tooManyPrefixes)
+    const fits =
+      value.length <= keyBytesMax && parsed.prefixes.push(value.toString('latin1')) <= caller.server.limits.prefixesMax
+    return fits
+      ? undefined
+      : errorReply(value.length > keyBytesMax ? 'the prefix is longer than any key' : tooManyPrefixes)
   }
   if (parsed.redirect !== 0) return errorReply('A client can only redirect to a single other client')
   const id = wholeNumberOf(value)
@@ -65,7 +68,16 @@ function modeFault({ words, prefixes }: Parsed, before: TrackingOptions['mode'] 
   return isSwitch ? switchesMode('OPTIN/OPTOUT mode') : undefined
 }
 
-function prefixFault(added: readonly string[], existing: readonly string[]): string | undefined {
+/** A prefix counts once for each KiB that it begins. */
+function prefixFault(added: readonly string[], existing: readonly string[], countMax: number): string | undefined {
+  const all = [...existing, ...added]
+  if (all.reduce((sum, { length }) => sum + Math.ceil(length / 1_024), 0) > countMax) return tooManyPrefixes
+  if (added.length <= pairedMax) return overlapFault(added, existing)
+  const at = all.sort().findIndex((prefix, i) => all[i + 1]?.startsWith(prefix))
+  return at === -1 ? undefined : overlapFault(all.slice(at, at + 2), [])
+}
+
+function overlapFault(added: readonly string[], existing: readonly string[]): string | undefined {
   for (const [i, prefix] of added.entries()) {
     const other = [...existing, ...added.slice(i + 1)].find(
       (each) => each.startsWith(prefix) || prefix.startsWith(each)
@@ -74,12 +86,12 @@ function prefixFault(added: readonly string[], existing: readonly string[]): str
     const which = existing.includes(other) ? 'an existing' : 'another provided'
     return `Prefix '${prefix}' overlaps with ${which} prefix '${other}'. Prefixes for a single client must not overlap.`
   }
-  return added.length + existing.length > prefixesMax ? tooManyPrefixes : undefined
+  return undefined
 }
 
 function turnOn(parsed: Parsed, caller: Caller): Reply {
   const { mode: before, prefixes: existing = [] } = caller.tracking?.options ?? {}
-  const fault = modeFault(parsed, before) ?? prefixFault(parsed.prefixes, existing)
+  const fault = modeFault(parsed, before) ?? prefixFault(parsed.prefixes, existing, caller.server.limits.prefixesMax)
   if (fault !== undefined) return errorReply(fault)
   const { words, redirect } = parsed
   // Redis accepts this and sends no invalidations, so the client's cache would become stale.

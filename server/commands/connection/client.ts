@@ -21,7 +21,7 @@ const subcommand = (word: string, rest: Subcommand): Command => ({
 
 /** Checks a name. It must not contain spaces, because CLIENT LIST separates its fields by them. */
 export function nameFault(name: Buffer, what: string): Reply | undefined {
-  if (name.length > 1_024) return errorReply(`${what} are at most 1024 bytes long.`)
+  if (name.length > 65_535) return errorReply(`${what} are at most 65535 bytes long.`)
   for (const byte of name) {
     if (byte < 0x21 || byte > 0x7e) return errorReply(`${what} cannot contain spaces, newlines or special characters.`)
   }

@@ -12,9 +12,10 @@ import {
   sorted
 } from '../../../lib/internal/collections.ts'
 import { errorReply } from '../../protocol/reply.ts'
+import { requestSetting } from '../../protocol/request.ts'
 import { refuse } from '../base/arguments.ts'
 import type { Steps } from '../base/keyspace.ts'
-import { itemOverheadBytes, sortedBytesMax } from '../base/sorting.ts'
+import { itemOverheadBytes } from '../base/sorting.ts'
 import type { Area } from './area.ts'
 import { type Cell, centerOf, depthMax, firstScoreOf, pointOf, quartersOf, southOf, westOf } from './grid.ts'
 import { distanceOf, earthRadius, radiansOf } from './sphere.ts'
@@ -132,14 +133,20 @@ export class Finder {
 }
 
 const tooLarge = errorReply(
-  'there are too many members to sort; use a small COUNT or a smaller area, or leave out ASC and DESC',
+  `there are too many members to sort; use a small COUNT, leave out ASC and DESC, or raise ${requestSetting}`,
   'TOO_LARGE'
 )
 
 const sizeOf = ({ member }: Match): number => member.length + itemOverheadBytes
 
 /** The first `count` matches in the direction. It holds up to twice as many. Equal distances keep their order. */
-export function* bestOf(set: StoredSortedSet, finder: Finder, direction: Direction, count: number): Steps<Match[]> {
+export function* bestOf(
+  set: StoredSortedSet,
+  finder: Finder,
+  direction: Direction,
+  count: number,
+  bytesMax: number
+): Steps<Match[]> {
   const compare = (a: Match, b: Match): number => direction * (a.distance - b.distance) || a.order - b.order
   const keyOf = ({ distance }: Match): number => direction * distance
   let kept: Match[] = []
@@ -150,7 +157,7 @@ export function* bestOf(set: StoredSortedSet, finder: Finder, direction: Directi
       if (last !== undefined && compare(match, last) > 0) continue
       bytes += sizeOf(match)
       set.store.spend(1 + (match.member.length >>> 12))
-      if (bytes > sortedBytesMax) refuse(tooLarge)
+      if (bytes > bytesMax) refuse(tooLarge)
       // A copy does not keep the page from which the bytes were read.
       kept.push({ member: Buffer.from(match.member), score: match.score, distance: match.distance, order: match.order })
       if (kept.length < (last === undefined ? count : 2 * count)) continue

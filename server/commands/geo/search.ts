@@ -15,6 +15,7 @@ import type { Command } from '../base/command.ts'
 import { type Form, replyWith, replyWithAll, singles } from '../base/elements.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { smallNumberOf } from '../base/number.ts'
+import { sortedBytesMax } from '../base/sorting.ts'
 import { Area } from './area.ts'
 import { bestOf, type Direction, Finder, type Match } from './finder.ts'
 import { pointOf } from './grid.ts'
@@ -36,11 +37,12 @@ function unsorted({ set, area, query }: Search): Reader<Match> {
   return () => finder.read()
 }
 
-function inOrder({ set, area, query }: Search, direction: Direction): Steps<Match[]> {
+function inOrder({ db, set, area, query }: Search, direction: Direction): Steps<Match[]> {
   const { count, takesAny } = query
   const all = Number.POSITIVE_INFINITY
-  if (takesAny || count >= set.size) return bestOf(set, new Finder(set, area, count), direction, all)
-  return bestOf(set, new Finder(set, area, all, direction), direction, count)
+  if (takesAny || count >= set.size)
+    return bestOf(set, new Finder(set, area, count), direction, all, sortedBytesMax(db))
+  return bestOf(set, new Finder(set, area, all, direction), direction, count, sortedBytesMax(db))
 }
 
 const matchesAtOnce = 32

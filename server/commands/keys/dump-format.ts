@@ -26,7 +26,7 @@ const tooLong = errorReply('string exceeds maximum allowed size (proto-max-bulk-
 
 const overLimit = (bytesMax: number): Reply =>
   errorReply(
-    `a payload holds at most ${bytesMax} bytes of a collection: copy it with varve export and varve import`,
+    `a payload holds at most ${bytesMax} bytes of a collection: copy it with varve export and varve import, or raise limits.bulk`,
     'TOO_LARGE'
   )
 

@@ -16,6 +16,7 @@ import type { Command } from '../base/command.ts'
 import { expiryOf, notANumber, syntaxError, timeOf } from '../base/expiry.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
+import { valueBytesMax } from '../base/strings.ts'
 import { type DumpedCollection, decodeDump, encodeDump } from './dump-format.ts'
 
 export const dump: Command = {
@@ -30,7 +31,12 @@ export const dump: Command = {
     const key = argument(args, 0)
     const entry = db.readAny(key)
     if (entry === undefined) return missing
-    return valueReply(yield* encodeDump(collectionOf(db.collections, key, entry) ?? db.whole(key, entry).value))
+    return valueReply(
+      yield* encodeDump(
+        collectionOf(db.collections, key, entry) ?? db.whole(key, entry).value,
+        valueBytesMax(db.caller)
+      )
+    )
   }
 }
 
@@ -55,7 +61,7 @@ export const restore: Command = {
     if (exists && !options.has('REPLACE')) return errorReply('Target key name already exists.', 'BUSYKEY')
     const expiresAt = expiresAtOf(argument(args, 1), options.has('ABSTTL'), db.nowMs)
     if (typeof expiresAt === 'object') return expiresAt
-    const value = decoded.get(payload) ?? (yield* decodeDump(payload))
+    const value = decoded.get(payload) ?? (yield* decodeDump(payload, valueBytesMax(db.caller)))
     if ('kind' in value) return value
     if (!Buffer.isBuffer(value)) return yield* restoreCollection(db, key, value, expiresAt)
     if (value.length > 2 ** 16) decoded.set(payload, value)

@@ -5,14 +5,12 @@ import { BulkStrings } from '../../protocol/bulk-strings.ts'
 import { argument } from '../../protocol/description.ts'
 import { globOf } from '../../protocol/glob.ts'
 import { errorReply, integerReply, type Reply, valueOrMissing } from '../../protocol/reply.ts'
+import { requestSetting } from '../../protocol/request.ts'
 import type { Command } from '../base/command.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { eachPage } from '../base/keyspace.ts'
 import { isAll } from '../base/scan-options.ts'
 import { someKeys } from './scan.ts'
-
-/** The limit for replies that are collected in memory before they are sent, in bytes. */
-export const gatheredBytesMax = 64 * 2 ** 20
 
 export const keys: Command = {
   name: 'KEYS',
@@ -29,10 +27,11 @@ export const keys: Command = {
       { ...rangeOfPrefix(glob?.prefix ?? noBytes), values: false, collections: true },
       (entries) => {
         for (const [key] of entries) if (glob === undefined || glob.matches(key)) found.add(key)
-        return found.bytes <= gatheredBytesMax
+        return found.bytes <= db.caller.heldBytesMax
       }
     )
-    if (!isWhole) return errorReply('there are too many such keys for one reply, use SCAN', 'TOO_LARGE')
+    if (!isWhole)
+      return errorReply(`there are too many such keys for one reply, use SCAN or raise ${requestSetting}`, 'TOO_LARGE')
     return { kind: 'bulk-strings', values: found }
   }
 }

@@ -15,6 +15,7 @@ import { notANumber, syntaxError } from '../base/expiry.ts'
 import { CommandRefusal } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
 import { checkKeys, pastFence, SlotError } from '../base/slots.ts'
+import { valueBytesMax } from '../base/strings.ts'
 import { encodeDump } from './dump-format.ts'
 import { MigrateTarget, TargetError } from './migrate-target.ts'
 
@@ -133,7 +134,12 @@ async function dumpOf(
     checkKeys(checked, await pinned.ownership(), caller)
     return await pinned.run(function* (store) {
       const entry = yield* fetched(store, () => store.get(key))
-      return entry && { entry, payload: yield* encodeDump(collectionOf(store, key, entry) ?? entry.value) }
+      return (
+        entry && {
+          entry,
+          payload: yield* encodeDump(collectionOf(store, key, entry) ?? entry.value, valueBytesMax(caller))
+        }
+      )
     })
   } finally {
     await pinned.close()

@@ -6,13 +6,13 @@ import { isEmpty, type Pair } from '../../../lib/internal/base.ts'
 import { fetched, sizeOf } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, ok, type Reply } from '../../protocol/reply.ts'
+import { heldBytesMin, requestSetting } from '../../protocol/request.ts'
 import type { Range } from '../../store/store.ts'
 import type { Command } from '../base/command.ts'
 import { notANumber, syntaxError } from '../base/expiry.ts'
 import type { Keyspace, Steps, Walk } from '../base/keyspace.ts'
 import { eachPage } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
-import { gatheredBytesMax } from './keys.ts'
 
 export const range: Command = {
   name: 'RANGE',
@@ -83,9 +83,14 @@ export function* entriesIn(db: Keyspace, walk: Walk): Steps<Reply> {
       entries.push(entry)
       bytes += entry[0].length + (entry.isTyped === true ? sizeOf(entry[1]) : entry[1].length) + entryBytes
     }
-    return bytes <= gatheredBytesMax
+    // The objects of an entry take about 256 bytes.
+    return bytes <= Math.max(heldBytesMin, db.caller.heldBytesMax - 256 * entries.length)
   })
-  if (!isWhole) return errorReply('there is too much in this range for one reply, give a limit', 'TOO_LARGE')
+  if (!isWhole)
+    return errorReply(
+      `there is too much in this range for one reply, give a limit or raise ${requestSetting}`,
+      'TOO_LARGE'
+    )
   for (const [i, { 0: key, 1: value, isTyped }] of entries.entries()) {
     if (isTyped !== true) continue
     const head = { value, isTyped, sequence: 0, expiresAt: undefined }

@@ -24,6 +24,7 @@ import {
 import { canAccessRange } from '../../auth/access.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, type Reply, valueOrMissing } from '../../protocol/reply.ts'
+import { requestSetting } from '../../protocol/request.ts'
 import { keyBytesMax } from '../../store/store.ts'
 import { slotOf } from '../../topology/slots.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
@@ -36,7 +37,10 @@ import { itemOverheadBytes, sortedBytesMax } from '../base/sorting.ts'
 import { digitsOf, isOutOfRange, numberTextOf, strtod } from '../base/strtod.ts'
 
 const star = 0x2a
-const tooLarge = errorReply('there are too many elements to sort; keep them in a sorted set instead', 'TOO_LARGE')
+const tooLarge = errorReply(
+  `there are too many elements to sort; keep them in a sorted set, or raise ${requestSetting}`,
+  'TOO_LARGE'
+)
 
 interface Options {
   by?: Buffer | undefined
@@ -119,7 +123,7 @@ function* sorted(db: Keyspace, reader: Reader<Buffer | Scored>, options: Options
   let bytes = 0
   const counted = (given: Buffer): Buffer => {
     bytes += given.length + itemOverheadBytes
-    return bytes > sortedBytesMax ? refuse(tooLarge) : given
+    return bytes > sortedBytesMax(db) ? refuse(tooLarge) : given
   }
   yield* drain(reader, (given) => elements.push(counted(memberOf(given)), 0))
   if (keepsOrder) return (rank) => elements.memberAt(rank)

@@ -4,6 +4,7 @@
 import { type Arguments, allKeys, argument, oneKey } from '../../protocol/description.ts'
 import { globMatches } from '../../protocol/glob.ts'
 import { arrayReply, errorReply, integerReply, type Reply, valueReply } from '../../protocol/reply.ts'
+import { requestSetting } from '../../protocol/request.ts'
 import {
   type ChannelKind,
   reportedCount,
@@ -43,13 +44,13 @@ function subscription(name: string, kind: SubscriptionKind, summary: string): Co
 }
 
 function subscribeAll(caller: Caller, word: string, kind: SubscriptionKind, names: Arguments): Reply {
-  const { broker, limits } = caller.server
+  const { broker } = caller.server
   const replies: Reply[] = []
   for (const name of names) {
     if (name.length > keyBytesMax) replies.push(errorReply(`the name is longer than ${keyBytesMax} bytes`))
     // The rights may have changed while the request waited behind others.
     else if (!canSubscribe(caller.access, kind, name)) replies.push(revoked)
-    else if (subscriptionsOf(caller) >= limits.subscriptionsMax) replies.push(errorReply(tooMany(limits)))
+    else if (subscriptionsOf(caller) >= subscriptionsMin && !caller.mayKeep()) replies.push(tooMany)
     else replies.push(subscriptionReply(word, name, broker.subscribe(caller, kind, name)))
   }
   return many(replies)
@@ -57,8 +58,9 @@ function subscribeAll(caller: Caller, word: string, kind: SubscriptionKind, name
 
 const revoked = errorReply('this user has no permissions to access one of the channels used as arguments', 'NOPERM')
 
-const tooMany = ({ subscriptionsMax }: { readonly subscriptionsMax: number }): string =>
-  `too many subscriptions, the limit of a connection is ${subscriptionsMax}`
+/** A connection may have so many subscriptions, whatever memory the others use. */
+const subscriptionsMin = 10_000
+const tooMany = errorReply(`too many subscriptions; raise ${requestSetting}`)
 
 function unsubscription(name: string, kind: SubscriptionKind, summary: string): Command {
   return {

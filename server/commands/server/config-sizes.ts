@@ -1,22 +1,26 @@
 // The parameters of CONFIG that are sizes. They take the units of Redis: k, m and g for powers of 1 000, and kb, mb and
 // gb for powers of 1 024.
 import { totalmem } from 'node:os'
-import { redisBytes } from '../../config/redis-parameters.ts'
+import { redisBytes, subscriberLimits } from '../../config/redis-parameters.ts'
 import type { ServerView } from '../base/caller.ts'
 
 type Change = (server: ServerView) => void
 
 interface SizeParameter {
-  readonly get: (server: ServerView) => number
+  readonly get: (server: ServerView) => number | string
   /** Returns the reason if the value is refused. */
   readonly set: (text: string) => Change | string
 }
 
-function sizeSetting(min: number, assign: (server: ServerView, bytes: number) => void): SizeParameter['set'] {
+function sizeSetting(
+  min: number,
+  assign: (server: ServerView, bytes: number) => void,
+  max: number = Number.MAX_SAFE_INTEGER
+): SizeParameter['set'] {
   return (text) => {
     const bytes = redisBytes(text)
     if (bytes === undefined) return 'argument must be a memory value'
-    if (bytes < min) return `argument must be between ${min} and ${Number.MAX_SAFE_INTEGER} inclusive`
+    if (bytes < min || bytes > max) return `argument must be between ${min} and ${max} inclusive`
     return (server) => assign(server, bytes)
   }
 }
@@ -33,6 +37,29 @@ export const queryBufferLimit: SizeParameter = {
   set: sizeSetting(2 ** 20, ({ limits }, bytes) => {
     limits.requestBytesMax = bytes
   })
+}
+
+/** The store takes no value above 1 GiB. */
+export const bulkLimit: SizeParameter = {
+  get: ({ limits }) => limits.bulkBytesMax,
+  set: sizeSetting(
+    2 ** 20,
+    ({ limits }, bytes) => {
+      limits.bulkBytesMax = bytes
+    },
+    2 ** 30
+  )
+}
+
+export const outputBufferLimit: SizeParameter = {
+  get: ({ limits }) => `normal 0 0 0 slave 0 0 0 pubsub ${limits.pushedBytesMax} 0 0`,
+  set: (text) => {
+    const sizes = subscriberLimits(text)
+    if (typeof sizes === 'string') return sizes
+    return ({ limits }) => {
+      limits.pushedBytesMax = sizes.at(-1) ?? limits.pushedBytesMax
+    }
+  }
 }
 
 export const sparseSketchLimit: SizeParameter = {

@@ -13,7 +13,14 @@ import type { ServerView } from '../base/caller.ts'
 import { type Command, refusedCommand } from '../base/command.ts'
 import { container } from '../base/container.ts'
 import { wholeNumberOf } from '../base/number.ts'
-import { clientMemory, maxmemory, queryBufferLimit, sparseSketchLimit } from './config-sizes.ts'
+import {
+  bulkLimit,
+  clientMemory,
+  maxmemory,
+  outputBufferLimit,
+  queryBufferLimit,
+  sparseSketchLimit
+} from './config-sizes.ts'
 
 interface Parameter {
   readonly get: (server: ServerView) => string | number
@@ -118,6 +125,7 @@ const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
   ['appendonly', fixed('yes')],
   ['bind', { get: ({ host }) => host }],
   ['busy-reply-threshold', scriptTime('busyAfterMs')],
+  ['client-output-buffer-limit', outputBufferLimit],
   ['client-query-buffer-limit', queryBufferLimit],
   ['client-reply-off', replyOff],
   ['cluster-enabled', fixed('no')],
@@ -158,7 +166,7 @@ const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
   ['maxmemory-samples', fixed(5)],
   ['notify-keyspace-events', keyspaceEvents],
   ['port', { get: ({ port }) => port }],
-  ['proto-max-bulk-len', { get: ({ limits }) => limits.bulkBytesMax }],
+  ['proto-max-bulk-len', bulkLimit],
   ['replicaof', leaderAddress],
   ['save', fixed('')],
   ['script-timeout', scriptTime('timeoutMs')],

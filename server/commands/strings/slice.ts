@@ -72,7 +72,7 @@ export const append: Command = {
     if (entry?.isTyped === true) return writePaged(db, bitmapOf(db, key, entry), lengthOf(entry), tail, 'append')
     // Redis stores the first APPEND to a key like a SET.
     if (entry === undefined) db.put(key, tail, undefined, 'append')
-    else if (length > valueBytesMax) return tooLong
+    else if (length > valueBytesMax(db.caller)) return tooLong
     else putEdited(db, key, Buffer.concat([entry.value, tail], length), entry.expiresAt, 'append')
     return integerReply(length)
   }
@@ -96,7 +96,7 @@ export const setrange: Command = {
     const before = lengthOf(entry)
     if (patch.length === 0) return integerReply(before)
     if (entry?.isTyped === true) return writePaged(db, bitmapOf(db, key, entry), from, patch, 'setrange')
-    if (from + patch.length > valueBytesMax) return tooLong
+    if (from + patch.length > valueBytesMax(db.caller)) return tooLong
     const value = Buffer.alloc(Math.max(before, from + patch.length))
     entry?.value.copy(value)
     patch.copy(value, from)

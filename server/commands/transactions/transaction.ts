@@ -16,7 +16,7 @@ export const multi: Command = {
   summary: 'Begins a transaction. The following commands are queued until EXEC.',
   serve: (caller) => {
     if (caller.transaction !== undefined) return errorReply('MULTI calls can not be nested')
-    caller.transaction = { requests: [], bytes: 0, isBroken: false }
+    caller.transaction = { requests: [], bytes: 0, argumentCount: 0, isBroken: false }
     return ok
   }
 }
@@ -59,7 +59,7 @@ export const watch: Command = {
   summary: 'Lets EXEC do nothing if one of these keys is written before it.',
   usage: 'key [key ...]',
   serve: async (caller, keys) => {
-    const { transaction, watched, reads, database, server } = caller
+    const { transaction, watched, reads, server } = caller
     const { shard, watches } = server.store
     if (transaction !== undefined) return errorReply('WATCH inside MULTI is not allowed')
     const served = async () => {
@@ -68,7 +68,7 @@ export const watch: Command = {
       return shard?.ownership
     }
     // If the slot moves before its keys are read, EXEC finds another epoch.
-    await watched.add(keys, database, reads, watches, shard?.ownership && (await pastFence(caller, served)))
+    await watched.add(keys, caller, watches, shard?.ownership && (await pastFence(caller, served)))
     return ok
   }
 }

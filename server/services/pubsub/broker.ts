@@ -37,6 +37,7 @@ interface Topic {
   readonly subscribers: Set<Subscriber>
 }
 
+const memoryOf = (name: string): number => 512 + 2 * name.length
 const latin1Name = (bytes: Buffer): string => bytes.toString('latin1')
 
 /** Counts of messages that were published at this member of a cluster. */
@@ -52,6 +53,13 @@ export class Broker {
     channels: new Map(),
     patterns: new Map(),
     shardChannels: new Map()
+  }
+
+  readonly #bytes = new WeakMap<Subscriber, number>()
+
+  /** The approximate memory of its subscriptions. */
+  bytesOf(subscriber: Subscriber): number {
+    return this.#bytes.get(subscriber) ?? 0
   }
 
   get channelCount(): number {
@@ -72,6 +80,7 @@ export class Broker {
     // The copy lives as long as the subscription and does not keep the received chunk in memory.
     const own = Buffer.from(bytes)
     const name = latin1Name(own)
+    if (!subscriber[kind].has(name)) this.#bytes.set(subscriber, this.bytesOf(subscriber) + memoryOf(name))
     subscriber[kind].set(name, own)
     const topic = this.#topics[kind].get(name)
     if (topic === undefined) this.#topics[kind].set(name, { bytes: own, subscribers: new Set([subscriber]) })
@@ -82,6 +91,7 @@ export class Broker {
   unsubscribe(subscriber: Subscriber, kind: SubscriptionKind, bytes: Buffer): number {
     const name = latin1Name(bytes)
     if (subscriber[kind].delete(name)) {
+      this.#bytes.set(subscriber, this.bytesOf(subscriber) - memoryOf(name))
       const subscribers = this.#topics[kind].get(name)?.subscribers
       subscribers?.delete(subscriber)
       if (subscribers?.size === 0) this.#topics[kind].delete(name)

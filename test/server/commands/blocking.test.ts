@@ -183,8 +183,9 @@ describe('a wait', () => {
     const lines = ['MULTI', 'BLPOP k 0', 'BRPOPLPUSH k to 0', 'XREAD BLOCK 0 STREAMS s $', 'EXEC']
     expect((await pipeline(ask, ...lines)).at(-1)).toBe('*3 *-1 $-1 *-1')
     expect(await ask('EVAL', "return redis.call('blmpop', 0, 1, 'k', 'left')", 0)).toBe('$-1')
-    expect(await ask('BLPOP', ...numbers(10_001), 0)).toMatch(/at most 10000 keys/)
+    const wide = await block(`BLPOP ${numbers(10_001).join(' ')} 1`)
     clock.pass(1)
+    expect(await wide.reply).toBe('*-1')
     expect(await all[0]?.reply).toBe('*-1')
     clock.pass(5)
     await (await connect())('ZADD k 1 m')

@@ -92,12 +92,15 @@ describe('over network connections', () => {
   })
 
   test('the subscriptions of a connection are limited and end with it', async () => {
-    const server = await served({ limits: { subscriptionsMax: 2 } })
+    const server = await served({ limits: { requestBytesMax: 2 ** 20 } })
     const peer = await peerOf(server, 3)
-    expect(await ask(peer, 'SUBSCRIBE a b c', 3)).toContain(
-      '-ERR too many subscriptions, the limit of a connection is 2\r\n'
+    const names = Array.from({ length: 10_001 }, (_, i) => i)
+    expect(await ask(peer, `SUBSCRIBE ${names.join(' ')}`, 10_001)).toContain(
+      '-ERR too many subscriptions; raise limits.request (client-query-buffer-limit)\r\n'
     )
-    expect(server.view.broker.channelCount).toBe(2)
+    expect(server.view.broker.channelCount).toBe(10_000)
+    await ask(peer, 'CONFIG SET client-query-buffer-limit 1gb')
+    expect(await ask(peer, 'SUBSCRIBE a')).toContain(':10001')
     expect(await ask(peer, 'RESET')).toBe('+RESET\r\n')
     expect(server.view.broker.channelCount).toBe(0)
     const raw = await clientOf(server)

@@ -137,7 +137,7 @@ test('a scan continues at its position while other keys are added and removed', 
 })
 
 test('the cursor table is bounded, and a scan keeps two cursors', () => {
-  const table = new CursorTable(() => 0.5)
+  const table = new CursorTable(() => 0.5, { cursorsMax: 10_000 })
   const key = Buffer.from('key')
   const owner = { id: 1, user: 'default' }
   const cursors: string[] = []

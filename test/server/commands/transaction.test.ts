@@ -6,6 +6,7 @@ import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { scratch } from '../../support/directory.ts'
 import { askLines, peerAt } from '../support/ask.ts'
 import { type RawClient, requestOf } from '../support/raw-client.ts'
+import { served } from '../support/served.ts'
 
 let store: DatabaseStore
 let server: Server
@@ -116,14 +117,14 @@ test('replies about the connection keep their position in the transaction', asyn
 })
 
 test('the size of a transaction is limited', async () => {
-  const peer = await peerAt(server.address)
+  const peer = await peerAt((await served({ limits: { requestBytesMax: 2 ** 25 } })).address)
   const piece = Buffer.alloc(16 * 2 ** 20)
   const requests = [requestOf('MULTI'), ...Array(5).fill(requestOf('SET', 'large', piece)), requestOf('EXEC')]
   const replies = await peer.ask(requests)
   expect(replies.slice(3)).toEqual([
     '+QUEUED\r\n',
-    '-TOO_LARGE the transaction is too large, its requests may hold 64 MiB\r\n',
-    '-TOO_LARGE the transaction is too large, its requests may hold 64 MiB\r\n',
+    '-TOO_LARGE the transaction is too large; divide it, or raise limits.request (client-query-buffer-limit)\r\n',
+    '+QUEUED\r\n',
     '-EXECABORT Transaction discarded because of previous errors.\r\n'
   ])
   expect(await askLines(peer, 'EXISTS large')).toEqual([':0'])

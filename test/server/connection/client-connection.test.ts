@@ -144,7 +144,7 @@ describe('many requests', () => {
     expect(store.lookups.reduce((sum, length) => sum + length)).toBe(170)
   })
 
-  test('a client that does not read its replies is not read from, and loses none', async () => {
+  test('a client that does not read its replies takes little memory, and loses none', async () => {
     const { server, store } = await start()
     const value = 'v'.repeat(64 * 2 ** 10)
     store.set('k', value)
@@ -217,7 +217,9 @@ describe('the server', () => {
     expect(await first.exchange('PING\n', '+PONG\n')).toBe('+PONG\n')
     expect(await second.exchange('PING\n', '+PONG\n')).toBe('+PONG\n')
     const third = await client(server)
-    expect(await third.rest()).toBe('-ERR too many connections, the limit is 2\r\n')
+    expect(await third.rest()).toBe(
+      '-ERR too many connections, the limit is 2; raise limits.connections (maxclients)\r\n'
+    )
     first.send('QUIT\n')
     first.end()
     await once(first.socket, 'close')

@@ -7,9 +7,8 @@ import { type Holder, Memory } from '../../../server/connection/memory.ts'
 import { type Progress, Timeouts } from '../../../server/connection/timeouts.ts'
 import { RespCodec } from '../../../server/protocol/resp.ts'
 import { MemoryStore } from '../support/memory-store.ts'
-import { type RawClient, respOf } from '../support/raw-client.ts'
+import { respOf } from '../support/raw-client.ts'
 import { clientOf, FakeClock, served } from '../support/served.ts'
-import { turns } from '../support/turns.ts'
 
 const pong = '+PONG\r\n'
 const ping = respOf('PING').toString()
@@ -64,7 +63,10 @@ describe('memory', () => {
     isBlocked = false
     expectsLong = false
     isGone = false
-    destroy() {
+    isWaiting = false
+    quietTicks = 0
+    regulate() {}
+    disconnect() {
       this.isGone = true
     }
   }
@@ -76,42 +78,46 @@ describe('memory', () => {
     return { memory, clients: clients as [Client, Client, Client] }
   }
 
-  test('the longest unfinished request is spared, the next longest is closed', () => {
+  test('above the limit one request at a time arrives, and its client is closed if it stops', () => {
     const { memory, clients } = start(3)
-    const [long, second, third] = clients
-    memory.input(long, 500_000)
-    memory.input(second, 600)
-    memory.input(third, 400)
-    expect(clients.map(({ isGone }) => isGone)).toEqual([false, false, false])
-    memory.input(third, 401)
+    const [first, second] = clients
+    const readers = () => clients.map((client) => memory.mayReceive(client, true))
+    memory.input(first, 500_000)
+    memory.input(second, 600_000)
+    expect(readers()).toEqual([true, false, true])
+    memory.requestArrived(first)
+    expect(memory.mayReceive(second, true)).toBe(true)
+    expect(readers()).toEqual([false, true, true])
+    first.quietTicks = 100
+    memory.tick()
+    expect(memory.evicted).toBe(0)
+    second.quietTicks = 10
+    memory.tick()
     expect(clients.map(({ isGone }) => isGone)).toEqual([false, true, false])
-    expect(memory.inputBytes).toBe(500_401)
-    memory.input(long, 0)
-    memory.forget(third)
-    expect(memory.inputBytes).toBe(0)
+    expect(memory.inputBytes).toBe(500_000)
   })
 
-  test('a lookup of long values waits until connections that read nothing are closed', async () => {
+  test('above the limit one client at a time reads long values, and the largest is closed if that stops too', async () => {
     const { memory, clients } = start(3)
-    const [slow, stuck, other] = clients
-    memory.output(slow, 60_000)
-    memory.output(stuck, 40_000)
-    slow.isBlocked = true
-    stuck.isBlocked = true
-    expect(memory.beginLookup(other)).toBeUndefined()
+    const [late, second, third] = clients
+    const stuck = { isBlocked: true, quietTicks: 3 }
+    memory.output(Object.assign(late, stuck), 100_000)
+    second.expectsLong = third.expectsLong = true
+    expect(memory.beginLookup(second)).toBeUndefined()
+    memory.output(second, 40_000)
     memory.endLookup()
-    other.expectsLong = true
-    const turn = memory.beginLookup(other)
+    const turn = memory.beginLookup(third)
     expect(turn).toBeInstanceOf(Promise)
     memory.tick()
-    memory.output(slow, 1_000)
+    expect(memory.evicted).toBe(0)
     await new Promise(setImmediate)
+    Object.assign(second, stuck)
     memory.tick()
-    expect([slow.isGone, stuck.isGone]).toEqual([false, true])
+    expect([late.isGone, second.isGone]).toEqual([true, false])
     await turn
     // Output that a closed connection still had in flight is not subtracted again.
-    memory.output(stuck, -5_000)
-    expect(memory.outputBytes).toBe(61_000)
+    memory.output(late, -5_000)
+    expect(memory.outputBytes).toBe(40_000)
   })
 
   test('far above the limit, the connection that holds most and does not read is closed at once', () => {
@@ -227,12 +233,12 @@ describe('lengths', () => {
   })
 
   test.each([
-    [{ bulkBytesMax: 10 }, '*2\r\n$3\r\nGET\r\n$11\r\n', 'invalid bulk length'],
-    [{ argumentsMax: 3 }, '*4\r\n', 'invalid multibulk length'],
+    [{ bulkBytesMax: 10 }, '*2\r\n$3\r\nGET\r\n$11\r\n', 'invalid bulk length; raise limits.bulk (proto-max-bulk-len)'],
+    [{ argumentsMax: 3 }, '*4\r\n', 'invalid multibulk length; raise limits.arguments'],
     [
       { requestBytesMax: 10 },
       '*3\r\n$3\r\nGET\r\n$5\r\nabcde\r\n$3\r\n',
-      'the arguments of a request are too long together'
+      'the arguments of a request are too long together; raise limits.request (client-query-buffer-limit)'
     ]
   ])('%j', async (limits, bytes, reason) => {
     const client = await clientOf(await served({ limits }))
@@ -240,29 +246,41 @@ describe('lengths', () => {
     expect(await client.rest()).toBe(`-ERR Protocol error: ${reason}\r\n`)
   })
 
-  test('the total size of unfinished requests is limited', async () => {
-    const server = await served({ limits: { inputBytesTotalMax: 100_000 } })
-    const longest = await clientOf(server)
-    const { counts } = server.statistics
-    const sentAll = async (client: RawClient, text: string): Promise<void> => {
-      const received = counts.bytesReceived + text.length
-      await client.sent(text)
-      while (counts.bytesReceived < received) await new Promise(setImmediate)
-      // The session decodes the bytes at the end of the turn.
-      await turns(50)
+  test('long requests that exceed the total wait for each other', async () => {
+    const server = await served({ clock: new FakeClock(), limits: { inputBytesTotalMax: 100_000 } })
+    const clients = await Promise.all(Array.from({ length: 8 }, () => clientOf(server)))
+    let peak = 0
+    const memory = server.memory as Memory
+    const input = memory.input.bind(memory)
+    memory.input = (holder, bytes) => {
+      input(holder, bytes)
+      peak = Math.max(peak, server.memory.inputBytes)
     }
-    await sentAll(longest, `*2\r\n$3\r\nGET\r\n$1000000\r\n${'x'.repeat(500_000)}`)
-    // A buffer counts with up to twice the bytes that it holds.
-    const longestBytes = server.memory.inputBytes
-    expect(longestBytes).toBeGreaterThanOrEqual(500_000)
-    expect(longestBytes).toBeLessThan(1_001_000)
-    const others = await Promise.all(Array.from({ length: 20 }, () => clientOf(server)))
-    for (const other of others) await sentAll(other, `*2\r\n$3\r\nGET\r\n$100000\r\n${'x'.repeat(20_000)}`)
-    expect(await (await clientOf(server)).exchange(ping, pong)).toBe(pong)
-    expect(server.memory.evicted).toBeGreaterThan(0)
-    expect(server.memory.inputBytes - longestBytes).toBeLessThanOrEqual(100_000)
-    await longest.sent(`${'x'.repeat(500_000)}\r\n`)
-    expect((await longest.bytes(5)).toString()).toBe('-ERR ')
+    const replies = await Promise.all(clients.map((client) => client.reply('SET', 'k', Buffer.alloc(2e6))))
+    expect(replies).toEqual(Array(8).fill('+OK\r\n'))
+    expect(peak).toBeLessThan(6e6)
+  })
+
+  test('CONFIG has the limits under their names in Redis', async () => {
+    const server = await served()
+    const client = await clientOf(server)
+    const set = (value: string) =>
+      client.reply('CONFIG', 'SET', 'proto-max-bulk-len', '2mb', 'client-output-buffer-limit', value)
+    expect(await client.reply('CONFIG', 'GET', 'client-output-*')).toContain('pubsub 33554432 0 0')
+    for (const value of ['pubsub 1', 'other 0 0 0', 'pubsub x 0 0', 'normal 1 0 0'])
+      expect(await set(value)).toMatch(/^-ERR/)
+    expect(await set('normal 0 0 0 pubsub 64mb 8mb 60')).toBe('+OK\r\n')
+    expect(server.view.limits).toMatchObject({ bulkBytesMax: 2 ** 21, pushedBytesMax: 2 ** 26 })
+  })
+
+  test('a connection tracks as many prefixes as the setting allows', async () => {
+    const client = await clientOf(await served({ limits: { prefixesMax: 201 } }))
+    const prefixes = Array.from({ length: 200 }, (_, i) => ['PREFIX', `${i}:`]).flat()
+    const track = (...words: string[]) => client.reply('CLIENT', 'TRACKING', 'ON', 'BCAST', ...words)
+    await client.reply('HELLO', 3)
+    expect(await track(...prefixes, 'PREFIX', '7:a')).toContain('overlaps')
+    expect(await track(...prefixes)).toBe('+OK\r\n')
+    expect(await track('PREFIX', 'a', 'PREFIX', 'b')).toContain('limits.tracking_prefixes')
   })
 
   test.each([

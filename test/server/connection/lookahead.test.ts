@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect, test } from 'vitest'
 import type { Spans } from '../../../lib/base/spans.ts'
-import { Inbox } from '../../../server/connection/inbox.ts'
+import { ByteQueue } from '../../../server/connection/byte-queue.ts'
 import { Lookahead } from '../../../server/connection/lookahead.ts'
 import { type Burst, burstAt } from '../../../server/protocol/resp-bursts.ts'
 import type { Reads, RespOutput } from '../../../server/store/store.ts'
@@ -145,8 +145,8 @@ test('many connections share few lookups and read current values', async () => {
   }
 })
 
-test('an inbox returns its input in chunks, and by lines on request', () => {
-  const inbox = new Inbox()
+test('a byte queue returns its input in chunks, and by lines on request', () => {
+  const inbox = new ByteQueue()
   expect(inbox.next(10, false)).toBe(undefined)
   inbox.push(Buffer.from('one\ntwo'))
   inbox.push(Buffer.from('three'))

@@ -40,6 +40,14 @@ describe.runIf(
 
   const tlsOf = (options: Partial<TlsOptions> = {}): TlsOptions => ({ ...certificates.first, ...options })
 
+  test('a pipeline may be sent before any reply is read', async () => {
+    const socket = await secure(await served({ tls: tlsOf(), limits: { inputBytesTotalMax: 2 ** 20 } }))
+    const value = 'v'.repeat(20_000)
+    const requests = Buffer.concat([...Array(1_000).fill(respOf('ECHO', value)), respOf('QUIT')])
+    await new Promise((resolve) => socket.write(requests, resolve))
+    expect((await allOf(socket)) === `${`$20000\r\n${value}\r\n`.repeat(1_000)}+OK\r\n`).toBe(true)
+  })
+
   test('both protocols work over TLS', async () => {
     const server = await served({ tls: tlsOf() })
     const resp = await secure(server)

@@ -107,5 +107,7 @@ test('a server that does not reply causes a timeout', async () => {
 test('a refused connection is reported', async () => {
   const { server } = await start(new MemoryStore(), 1)
   const second = await LineClient.connect(server.address)
-  await expect(second.ping()).rejects.toMatchObject({ message: 'too many connections, the limit is 1' })
+  await expect(second.ping()).rejects.toMatchObject({
+    message: 'too many connections, the limit is 1; raise limits.connections (maxclients)'
+  })
 })

@@ -78,12 +78,18 @@ test('the longest member is stored, and a longer one is refused', async () => {
 })
 
 test('a pop whose reply is too long removes nothing', async () => {
-  const { call } = await filledWorld()
+  const { call } = await filledWorld({ limits: { requestBytesMax: 2 ** 25 } })
   const members = membersOf(66).map((member) => member.padEnd(mebibyte, '.'))
   for (const member of members) await Promise.all([call('RPUSH', 'list', member), call('SADD', 'set', member)])
   const replies = [await call('LPOP', 'list', 66), await call('SPOP', 'set', 66)]
-  expect(replies).toEqual(Array(2).fill('-TOO_LARGE the reply is longer than 64 MiB, ask for less at once'))
+  expect(replies).toEqual(
+    Array(2).fill(
+      '-TOO_LARGE the reply is too large; ask for less at once, or raise limits.request (client-query-buffer-limit)'
+    )
+  )
   expect([await call('LLEN', 'list'), await call('SCARD', 'set')]).toEqual([66, 66])
+  await call('CONFIG', 'SET', 'client-query-buffer-limit', '1gb')
+  expect(await call('LPOP', 'list', 66)).toHaveLength(66)
 })
 
 test.each(types)('a long %s reaches a slow reader in pieces, as it was when the reply began', async (type) => {

@@ -21,10 +21,13 @@ test('a transaction cannot collect endless random members', async () => {
   expect(await ask('EXISTS other')).toBe(':0')
 })
 
-test('SORT refuses to hold more than 64 MiB', async () => {
+test('SORT refuses to hold more than limits.request allows', async () => {
   const ask = await start()
+  await ask('CONFIG SET client-query-buffer-limit 32mb')
   await ask('RPUSH l', ...Array.from({ length: 65 }, () => 'm'))
   await ask('SET weight-m', 'w'.repeat(2 ** 20))
   expect(await ask('SORT l BY weight-* ALPHA STORE other')).toMatch(/^-TOO_LARGE/)
   expect(await ask('EXISTS other')).toBe(':0')
+  await ask('CONFIG SET client-query-buffer-limit 1gb')
+  expect(await ask('SORT l BY weight-* ALPHA STORE other')).toBe(':65')
 })

@@ -28,11 +28,30 @@ test('EXISTS counts keys with values that would not fit into a reply', async () 
 })
 
 test.each([
-  [512, { bulkBytesMax: 32 * MiB, requestBytesMax: 64 * MiB, inputBytesTotalMax: 32 * MiB }],
-  [2_048, { bulkBytesMax: 128 * MiB, requestBytesMax: 256 * MiB, inputBytesTotalMax: 128 * MiB }],
-  [65_536, { bulkBytesMax: 512 * MiB, requestBytesMax: 1_024 * MiB, inputBytesTotalMax: 128 * MiB }]
+  [
+    512,
+    { bulkBytesMax: 32 * MiB, requestBytesMax: 64 * MiB, inputBytesTotalMax: 32 * MiB, outputBytesTotalMax: 32 * MiB }
+  ],
+  [
+    2_048,
+    {
+      bulkBytesMax: 128 * MiB,
+      requestBytesMax: 256 * MiB,
+      inputBytesTotalMax: 128 * MiB,
+      outputBytesTotalMax: 64 * MiB
+    }
+  ],
+  [
+    65_536,
+    {
+      bulkBytesMax: 512 * MiB,
+      requestBytesMax: 1_024 * MiB,
+      inputBytesTotalMax: 512 * MiB,
+      outputBytesTotalMax: 256 * MiB
+    }
+  ]
 ])('the default limits fit into %i MiB of memory', (memory, limits) => {
-  expect(limitsForMemory(memory * MiB)).toEqual(limits)
+  expect(limitsForMemory(memory * MiB)).toMatchObject(limits)
 })
 
 test('a value is stored whole, and shown in the slow log, although the memory of its request is freed early', async () => {

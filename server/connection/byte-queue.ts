@@ -1,10 +1,13 @@
-// Inbox: received bytes that are not decoded yet. They are decoded in chunks, because decoded requests that wait to run
-// take several times the memory of their bytes.
+// ByteQueue: the bytes of a connection that wait to be decoded or sent.
 import { lineFeed } from '../protocol/line-ends.ts'
 
-export class Inbox {
+const blockBytes = 16 * 2 ** 10
+
+export class ByteQueue {
   readonly #chunks: Buffer[] = []
   #bytes = 0
+  /** The unused rest of the block that ends with the last chunk. */
+  #room: Buffer | undefined
 
   get bytes(): number {
     return this.#bytes
@@ -13,6 +16,24 @@ export class Inbox {
   push(chunk: Buffer): void {
     this.#chunks.push(chunk)
     this.#bytes += chunk.length
+    this.#room = undefined
+  }
+
+  /** Adds a copy, which keeps no shared buffer in memory. Short chunks are joined. */
+  pushCopy(chunk: Buffer): void {
+    const last = this.#chunks.at(-1)
+    let copied = 0
+    if (last !== undefined && this.#room !== undefined) {
+      copied = chunk.copy(this.#room)
+      this.#chunks[this.#chunks.length - 1] = Buffer.from(last.buffer, last.byteOffset, last.length + copied)
+      this.#room = this.#room.subarray(copied)
+      this.#bytes += copied
+    }
+    if (copied === chunk.length) return
+    const block = Buffer.allocUnsafeSlow(Math.max(blockBytes, chunk.length - copied))
+    const length = chunk.copy(block, 0, copied)
+    this.push(block.subarray(0, length))
+    this.#room = block.subarray(length)
   }
 
   clear(): void {
