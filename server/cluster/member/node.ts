@@ -324,7 +324,8 @@ class NodeParts {
       status: () => store.raftStatus,
       members: () => contacts.members(),
       welcomeOf: (id) => transport.welcomeOf(id),
-      hasLeader: () => store.leadership.leader !== none,
+      memberListIndex: () => contacts.memberList.index,
+      leader: () => store.leadership.leader,
       isArriving: () => contacts.isArriving
     })
   }

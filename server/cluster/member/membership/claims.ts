@@ -1,8 +1,8 @@
-// Claims: keeps copied directories out of a cluster. In each handshake, a member states what it has and whom it reaches.
+// Claims: keeps copied directories out of a cluster. In each handshake, a member states what it has and what it reaches.
 // The other side compares that with its own state before it takes a message, an address or a member list from the node.
 //
 // 1. An objection changes nothing, and the node dials again. So one that rests on a stale connection only delays it.
-// 2. The claim of a node at a new address never stops this member.
+// 2. The claim of a node at a new address, or of a removed member, never stops this member.
 // 3. Nodes before version 0.4.0 make no claim, and meet no objection here.
 import { createHash } from 'node:crypto'
 import type { LogIndex, NodeId, Term } from '../../raft/types.ts'
@@ -17,6 +17,7 @@ interface Claim {
   readonly incarnation: number
   readonly term: Term
   readonly lastIndex: LogIndex
+  readonly memberListIndex: LogIndex
   readonly history: TermHistory
   /** The members to which the sender is connected, with their addresses. */
   readonly reached: readonly (readonly [NodeId, string])[]
@@ -31,9 +32,10 @@ export interface ClaimsContext {
   readonly acknowledgements: Acknowledgements
   readonly status: () => { readonly term: Term; readonly lastIndex: LogIndex }
   readonly members: () => readonly MemberInfo[]
+  readonly memberListIndex: () => LogIndex
   /** The handshake of the open connection to a member. */
   readonly welcomeOf: (id: NodeId) => Welcome | undefined
-  readonly hasLeader: () => boolean
+  readonly leader: () => NodeId
   /** Whether this node has started at a new address, and has not had a leader since. */
   readonly isArriving: () => boolean
 }
@@ -44,9 +46,9 @@ const addressOf = ({ addresses }: MemberInfo): string =>
 export function parseClaim(text = ''): Claim | undefined {
   try {
     const claim = JSON.parse(text) as Claim
-    const { incarnation, term, lastIndex, history, reached, acknowledged } = claim
+    const { incarnation, term, lastIndex, memberListIndex, history, reached, acknowledged } = claim
     const isValid =
-      [incarnation, term, lastIndex].every(Number.isSafeInteger) &&
+      [incarnation, term, lastIndex, memberListIndex].every(Number.isSafeInteger) &&
       isTermHistory(history) &&
       reached.every(Array.isArray) &&
       (acknowledged === undefined || isAcknowledgement(acknowledged))
@@ -64,20 +66,21 @@ export class Claims {
   }
 
   claimFor(recipient: NodeId): string {
-    const { incarnation, acknowledgements, status, members, welcomeOf } = this.#context
+    const { incarnation, acknowledgements, status, members, memberListIndex, welcomeOf } = this.#context
     const { term, lastIndex } = status()
     const known = members().find(({ id }) => id === recipient)
     const reached = members()
       .flatMap(({ id }) => welcomeOf(id)?.identity ?? [])
       .map((one) => [one.id, addressOf(one)] as const)
     const ofRecipient = { address: known && addressOf(known), acknowledged: acknowledgements.of(recipient) }
-    const claim: Claim = { incarnation, term, lastIndex, history: acknowledgements.history, reached, ...ofRecipient }
+    const ofLog = { term, lastIndex, memberListIndex: memberListIndex(), history: acknowledgements.history }
+    const claim: Claim = { incarnation, ...ofLog, reached, ...ofRecipient }
     return JSON.stringify(claim)
   }
 
   /** Returns why the node must not take part, if so. Stops this member if the claim shows that it is an old copy. */
   objectionTo(peer: Identity, text: string | undefined): string | undefined {
-    const { identity, acknowledgements, members, status, hasLeader, isArriving, welcomeOf } = this.#context
+    const { identity, acknowledgements, members, status, leader, isArriving, welcomeOf } = this.#context
     const claim = parseClaim(text)
     if (claim === undefined || peer.clusterId !== identity.clusterId) return undefined
     const node = `Node "${peer.name}" at ${peer.addresses.peer}`
@@ -85,7 +88,9 @@ export class Claims {
       return `${node} is connected already as another process. If both keep running, stop the one on the copied disk.`
     const known = members().find(({ id }) => id === peer.id)
     const knowsOwnAddress = claim.address === addressOf(identity)
-    const isInPlace = known === undefined ? knowsOwnAddress : addressOf(known) === addressOf(peer)
+    // An unknown node has joined since if its member list is newer. Otherwise it was removed or replaced.
+    const hasNewerList = claim.memberListIndex > this.#context.memberListIndex()
+    const isInPlace = known === undefined ? knowsOwnAddress && hasNewerList : addressOf(known) === addressOf(peer)
     const index = divergenceOf(acknowledgements.history, claim.history)
     if (index !== undefined) {
       if (isInPlace && this.#isOutdated(peer.id, claim, index)) acknowledgements.stopDiverged(peer.id, index)
@@ -94,8 +99,10 @@ export class Claims {
         'with old or copied disks. Stop that one, save its data with "varve checkpoint", and empty its directory.'
       )
     }
+    // A learner never campaigns, so it remembers a leader that has fallen silent.
+    const hasLeader = leader() === identity.id || welcomeOf(leader()) !== undefined
     // While this member has a leader, its own cluster has no majority for a later one.
-    const hasLaterLeader = hasLeader() && claim.history.some(({ term }) => term > status().term)
+    const hasLaterLeader = hasLeader && claim.history.some(({ term }) => term > status().term)
     if (this.#reachesCopy(claim) || (hasLaterLeader && !(isInPlace && knowsOwnAddress))) {
       return `${node} and node "${identity.name}" follow different copies of the cluster. Give a copy only its own nodes as peers.`
     }

@@ -11,9 +11,14 @@ interface Side {
   /** What it knows the other side to have acknowledged. */
   readonly acknowledged?: number
   readonly reaches?: number
+  /** Default: it leads. */
+  readonly leader?: number
+  readonly members?: readonly number[]
+  readonly memberListIndex?: number
 }
 
-function sideOf(id: number, { history, places = 'ooo', acknowledged = 0, reaches }: Side) {
+function sideOf(id: number, side: Side) {
+  const { history, places = 'ooo', acknowledged = 0, reaches } = side
   const identityOf = (id: number) => ({
     id,
     name: String(id),
@@ -38,9 +43,10 @@ function sideOf(id: number, { history, places = 'ooo', acknowledged = 0, reaches
     incarnation: id,
     acknowledgements: acknowledgements as Acknowledgements,
     status: () => ({ term, lastIndex }),
-    members: () => [1, 2, 3].map(identityOf),
+    members: () => (side.members ?? [1, 2, 3]).map(identityOf),
+    memberListIndex: () => side.memberListIndex ?? 0,
     welcomeOf: (id) => (id === reaches ? { protocol: 1, features: 0, identity: identityOf(id) } : undefined),
-    hasLeader: () => true,
+    leader: () => side.leader ?? id,
     isArriving: () => false
   })
   return { claims, state, identity: identityOf(id) }
@@ -91,6 +97,30 @@ test.each<[string, Side, Side, 'accepts' | 'refuses' | 'stops']>([
     { history: ledBy(1) },
     { history: current, places: 'oon' },
     'refuses'
+  ],
+  [
+    'a later leader at a new address, for a replica whose leader has fallen silent',
+    { history: old, leader: 2 },
+    { history: ledBy(3), places: 'onn' },
+    'accepts'
+  ],
+  [
+    'the same while its leader is connected',
+    { history: old, leader: 2, reaches: 2 },
+    { history: ledBy(3), places: 'onn' },
+    'refuses'
+  ],
+  [
+    'a member that was removed after a restore',
+    { history: ledBy(1), members: [1, 2], memberListIndex: 12 },
+    { history: current, acknowledged: 20 },
+    'refuses'
+  ],
+  [
+    'a member that joined after the disk of the judge was copied',
+    { history: ledBy(1), members: [1] },
+    { history: current, memberListIndex: 15 },
+    'stops'
   ],
   ['a member with entries that the judge has lost', { history: ledBy(1) }, { history: current }, 'stops'],
   [
