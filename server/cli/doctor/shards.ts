@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { recordAt } from '../../shards/copies/directory.ts'
 import { healthOfRecord, problemOf } from '../../topology/shards/health.ts'
-import { mergeRanges, shardOf } from '../../topology/shards/map.ts'
+import { shardOf } from '../../topology/shards/map.ts'
 import type { ShardsStatus } from '../../topology/shards/status.ts'
 import { withTarget } from '../connection/address.ts'
 import { ownServer } from '../connection/own-server.ts'
@@ -21,9 +21,8 @@ export async function shardFindings(directory: string, file: string | undefined)
   // The directory of a running member cannot be opened. Another check reports the other causes.
   const record = await recordAt(directory).catch(() => undefined)
   if (record !== undefined) {
-    const map = { ...record.map, ranges: mergeRanges(record.map.ranges, record.owned) }
-    const name = shardOf(map, record.shardId)?.name
-    const problem = problemOf(name ?? 'This removed shard', healthOfRecord(record, map))
+    const name = shardOf(record.map, record.shardId)?.name
+    const problem = problemOf(name ?? 'This removed shard', healthOfRecord(record))
     if (problem !== undefined) return [bad('shards', problem)]
     if (name === undefined) return [warning('shards', removedNote)]
   }

@@ -74,7 +74,7 @@ export class HealthReports {
     // The map of a follower can be ahead of its record, so its leader judges the slots.
     const isJudge = leads(view) || own === undefined || recorded.reason !== undefined
     const unreachable = others.map(({ id }) => id).filter((id) => !this.#isReachable(id))
-    return { ...(isJudge ? recorded : (this.#told.get(own.id) ?? recorded)), unreachable }
+    return { ...(isJudge ? recorded : (this.#told.get(own.id) ?? healthOfRecord(state.record))), unreachable }
   }
 
   /** A removed shard gets no answers, so what it was told is out of date. So is the list of a shard that is unreachable. */

@@ -1,5 +1,5 @@
 // Whether each slot has exactly one owner, which all shards reach. Every status and health check takes its verdict from here.
-import { type ShardMap, shardOf, slotsIn, slotsOfShard } from './map.ts'
+import { mergeRanges, type ShardMap, shardOf, slotsIn, slotsOfShard } from './map.ts'
 import type { ShardRecord } from './record.ts'
 import { allSlots, type Slots, slotsText, unionOf, without } from './slot-set.ts'
 import { outdatedAdvice, suspensionAdvice } from './suspension.ts'
@@ -36,7 +36,9 @@ const shownRangesMax = 4
 export const briefSlotsText = (slots: Slots): string =>
   `${slotsText(slots.slice(0, shownRangesMax))}${slots.length > shownRangesMax ? ' ...' : ''}`
 
-export function healthOfRecord(record: ShardRecord, map: ShardMap): ShardHealth {
+const mapIn = ({ map, owned }: ShardRecord): ShardMap => ({ ...map, ranges: mergeRanges(map.ranges, owned) })
+
+export function healthOfRecord(record: ShardRecord, map: ShardMap = mapIn(record)): ShardHealth {
   const { shardId, owned, move, suspension } = record
   const given = map.removedIds.includes(shardId) ? [] : slotsOfShard(map, shardId)
   if (suspension) return { missing: given, contested: [], reason: suspensionAdvice(suspension.cause, record) }

@@ -1,6 +1,9 @@
 // The verdicts on the owners of the slots, and the progress of a cancelled operation.
 import { expect, test } from 'vitest'
 import { statusOfOperation } from '../../../server/shards/controller/progress.ts'
+import type { LinksContext } from '../../../server/shards/links/context.ts'
+import { HealthReports } from '../../../server/shards/links/health-reports.ts'
+import type { LiveMap } from '../../../server/shards/links/live-map.ts'
 import { clusterHealthOf, healthOfRecord } from '../../../server/topology/shards/health.ts'
 import type { ShardMap } from '../../../server/topology/shards/map.ts'
 import type { Move } from '../../../server/topology/shards/moves.ts'
@@ -31,6 +34,18 @@ test.each([
   const health = clusterHealthOf(map, new Map([[shardId, healthOfRecord(record, map)]]))
   expect(health).toMatchObject({ unowned, contested })
   expect(health.problems).toEqual(step === 'fenced' ? [] : [expect.stringMatching(/0-99.*varve shards rejoin/)])
+})
+
+test('a follower that only lags behind a move is not outdated, although no leader has told it so', () => {
+  const problemWith = (recordedMap: ShardMap) => {
+    const record: ShardRecord = { formatVersion: 1, shardId: 'b', owned: [], ended: [], map: recordedMap }
+    const view = { ownId: '1', members: [{ id: '1', role: 'follower' }] }
+    const context = { state: { record }, view } as unknown as LinksContext
+    const live = { map, ownId: 'b', own: map.shards[1], others: [] } as unknown as LiveMap
+    return new HealthReports(context, live, () => true).known?.ownProblem
+  }
+  expect(problemWith({ ...map, ranges: [all] })).toBeUndefined()
+  expect(problemWith(map)).toContain('0-99')
 })
 
 test('an owner that is unknown, or unreachable from one shard, is a problem', () => {
