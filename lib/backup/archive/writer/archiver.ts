@@ -28,7 +28,7 @@ export interface ArchiverContext {
   readonly emit: Emit
 }
 
-/** What tells the archive of a member its cluster from a copy of that. */
+/** What the archiver of a member needs to tell its cluster from a copy. */
 export interface ArchivingCluster {
   addresses(): readonly string[]
   /** Resolves when the member has applied all entries that were committed before the call. */
