@@ -114,7 +114,7 @@ export {
   type StoredGroup
 } from '../collections/structures/streams/group.ts'
 export type { Consumer, Pending } from '../collections/structures/streams/group-records.ts'
-export { fewIdsMax } from '../collections/structures/streams/id-map.ts'
+export { announceChange, fewIdsMax } from '../collections/structures/streams/id-map.ts'
 export {
   compareIds,
   highestId,

@@ -381,6 +381,16 @@ export class BTree {
     return removed
   }
 
+  /** `insertRun` for short items that all belong at one place. */
+  insertAll(place: BTreePosition, items: readonly Uint8Array[], from: number): number {
+    const run = items.slice(from, from + (this.#height === 0 ? 1 : runMax.size))
+    if (run.length === 1) this.insert(place, run[0] as Uint8Array)
+    else if (place.rank === this.size) this.extend(run, 'back')
+    else this.#merge(place, run, new Array(run.length).fill(place.at))
+    this.#owner.store.spend(run.length)
+    return run.length
+  }
+
   /** Replaces the leaf of a place. REQUIRES: its items keep their lengths and their order, and no long one changes. */
   overwrite(place: BTreePosition, leaf: Buffer): void {
     this.#edge = undefined

@@ -1,6 +1,6 @@
 // Stream ids in arguments, and ids and entries in replies.
 import {
-  announce,
+  announceChange,
   each,
   highestId,
   idBytesOf,
@@ -28,10 +28,10 @@ export const isSign = (bytes: Buffer, sign: string): boolean => bytes.length ===
 
 export const idOf = (bytes: Buffer): StreamId => parseIdBytes(bytes) ?? refuse(invalidId)
 
-/** The ids from an index on, up to the first argument that is none. */
+/** The ids from an index on, up to the first argument that is none. They are for a change. */
 export function* leadingIds({ collections }: Keyspace, args: Arguments, from: number): Steps<StreamId[]> {
   const ids: StreamId[] = []
-  announce(collections, args.length)
+  announceChange(collections, args.length)
   yield* each(collections, { length: args.length - from }, (_, i) => {
     const id = ids.length === i ? parseIdBytes(argument(args, from + i)) : undefined
     if (id !== undefined) ids.push(id)

@@ -23,6 +23,8 @@ export class PendingEntries {
   readonly #entries: Buffer
   #read = 0
   #taken = 0
+  /** The entry after the last one that was taken, which often is the next to be taken. */
+  #next = 0
 
   /** Reads their number. */
   constructor(input: RdbInput) {
@@ -47,17 +49,19 @@ export class PendingEntries {
   /** Each entry can be taken once. */
   take(id: StreamId): { readonly id: StreamId; readonly deliveredAt: number; readonly deliveries: bigint } {
     const entries = this.#entries
-    let low = 0
-    for (let high = this.count; low < high; ) {
+    const isNext = this.#next < this.count && compareIds(entries, id, this.#next * entryBytes) === 0
+    let low = isNext ? this.#next : 0
+    for (let high = isNext ? low : this.count; low < high; ) {
       const middle = (low + high) >>> 1
       if (compareIds(entries, id, middle * entryBytes) < 0) low = middle + 1
       else high = middle
     }
     const at = low * entryBytes
-    if (low === this.count || compareIds(entries, id, at) !== 0) malformed(unmatched)
+    if (!isNext && (low === this.count || compareIds(entries, id, at) !== 0)) malformed(unmatched)
     const deliveredAt = entries.readDoubleLE(at + timeAt)
     if (Number.isNaN(deliveredAt)) malformed(unmatched)
     entries.writeDoubleLE(Number.NaN, at + timeAt)
+    this.#next = low + 1
     this.#taken++
     return { id: viewOf(entries, at, at + timeAt), deliveredAt, deliveries: entries.readBigUInt64LE(at + deliveriesAt) }
   }

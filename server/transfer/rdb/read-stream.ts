@@ -18,8 +18,11 @@ import {
   addToGroup,
   bytesOfElement,
   faultAfter,
+  fetched,
+  compareIds,
   findGroup,
   lowestId,
+  type Reader,
   type StoredGroup,
   type StoredStream,
   type StreamElement,
@@ -60,31 +63,61 @@ function bytesOf(element: StreamElement): number {
   return element.kind === 'group' ? element.group.length : 4 * streamIdBytes
 }
 
-/**
- * Returns a step that adds the next element of the reader, and returns about its size. It keeps the last group and
- * consumer, because their names may be long. @throws RdbFault
- */
-export function streamFillerOf(stream: StoredStream): (element: StreamElement) => number {
-  let [group, consumer]: [StoredGroup | undefined, { name: Buffer; number: number } | undefined] = [
-    undefined,
-    undefined
-  ]
-  const faultOf = (element: StreamElement): string | undefined => {
-    if (element.kind !== 'consumer' && element.kind !== 'pending') {
-      group = consumer = undefined
-      return addElement(stream, element)
-    }
-    group ??= findGroup(stream, element.group) as StoredGroup
-    if (element.kind === 'consumer') return addToGroup(group, element)
-    if (consumer?.name !== element.consumer)
-      consumer = { name: element.consumer, number: group.consumer(element.consumer)?.number as number }
-    group.setPending({ ...element, consumer: consumer.number })
-    return undefined
+const runMax = 256
+
+/** Whether two elements can be added together: entries, or rising pending entries of one consumer. */
+function isRun(one: StreamElement, next: StreamElement | undefined): boolean {
+  if (one.kind !== 'pending') return one.kind === 'entry' && next?.kind === 'entry'
+  return next?.kind === 'pending' && next.consumer === one.consumer && compareIds(one.id, next.id) < 0
+}
+
+/** Adds the elements of a `StreamReader`. It keeps the last group and consumer, because their names may be long. */
+export class StreamFiller {
+  readonly #stream: StoredStream
+  #group: StoredGroup | undefined
+  #consumer: { readonly name: Buffer; readonly number: number } | undefined
+
+  constructor(stream: StoredStream) {
+    this.#stream = stream
   }
-  return (element) => {
-    const [fault, bytes] = [faultOf(element), bytesOf(element)]
-    stream.store.spend(5 + (bytes >>> 8))
-    return fault === undefined ? bytes : malformed(fault)
+
+  /** @see Collection.build @throws RdbFault */
+  fill(reader: Reader<StreamElement>): Steps<void> {
+    return this.#stream.build(() => this.#addNext(reader), bytesOf)
+  }
+
+  /** Returns the elements that it has added. */
+  *#addNext(reader: Reader<StreamElement>): ReturnType<Reader<StreamElement>> {
+    const { store } = this.#stream
+    const all = yield* reader()
+    for (let start = 0, end = 1; all !== undefined && start < all.length; start = end++) {
+      while (end - start < runMax && isRun(all[end - 1] as StreamElement, all[end])) end++
+      const run = all.slice(start, end)
+      yield* this.#add(run)
+      store.spend(run.reduce((sum, element) => sum + 2 + (bytesOf(element) >>> 8), 3))
+      if (store.isSliceOver) yield
+    }
+    return all
+  }
+
+  *#add(run: readonly StreamElement[]): Steps<unknown> {
+    const [stream, first] = [this.#stream, run[0] as StreamElement]
+    const step = <Result>(work: () => Result): Steps<Result> => fetched(stream.store, work)
+    const check = (fault: string | undefined): unknown => fault !== undefined && malformed(fault)
+    if (first.kind === 'entry') return yield* step(() => stream.insertNew(run as (typeof first)[]))
+    if (first.kind !== 'consumer' && first.kind !== 'pending') {
+      this.#group = this.#consumer = undefined
+      return check(yield* step(() => addElement(stream, first)))
+    }
+    const group = this.#group ?? ((yield* step(() => findGroup(stream, first.group))) as StoredGroup)
+    this.#group = group
+    if (first.kind === 'consumer') return check(yield* step(() => addToGroup(group, first)))
+    if (this.#consumer?.name !== first.consumer)
+      this.#consumer = {
+        name: first.consumer,
+        number: (yield* step(() => group.consumer(first.consumer)))?.number as number
+      }
+    return yield* group.setAllPending(this.#consumer.number, run as (typeof first)[])
   }
 }
 

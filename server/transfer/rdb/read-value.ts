@@ -21,7 +21,7 @@ import {
 import { bytesOfItem, Intset, type Item, type Items, Listpack, Ziplist, Zipmap } from './compact.ts'
 import { malformed, unsupported } from './fault.ts'
 import type { RdbInput } from './input.ts'
-import { StreamReader, streamFillerOf, streamTypes } from './read-stream.ts'
+import { StreamFiller, StreamReader, streamTypes } from './read-stream.ts'
 
 /** It has to be read to its end before the input is used again. It does not notice a member that occurs twice. */
 export interface RdbCollection {
@@ -229,7 +229,7 @@ export function* fillFrom(target: Collection<unknown>, source: RdbCollection): S
     return source.isRead ? undefined : yield* source.read()
   }
   if (source.type === 'stream')
-    return yield* target.build(paced as Reader<StreamElement>, streamFillerOf(target as StoredStream))
+    return yield* new StreamFiller(target as StoredStream).fill(paced as Reader<StreamElement>)
   let count = 0
   const counted = (element: AnyElement): AnyElement => {
     count++

@@ -10,7 +10,8 @@ import {
   type StoredGroup,
   type StoredStream,
   type StreamEntry,
-  type StreamId
+  type StreamId,
+  uint32At
 } from '../../../lib/internal/collections.ts'
 import { Listpack } from './listpack.ts'
 import type { RdbOutput } from './output.ts'
@@ -61,6 +62,12 @@ function* eachNode(stream: StoredStream, visit: (entries: readonly StreamEntry[]
   if (entries.length > 0) visit(entries)
 }
 
+/** The difference between the halves of two ids. Mostly it needs no BigInt, which is slow. */
+function differenceOf(id: StreamId, base: StreamId, at: number): number | bigint {
+  if (uint32At(id, at) === uint32At(base, at)) return uint32At(id, at + 4) - uint32At(base, at + 4)
+  return BigInt.asIntN(64, id.readBigUInt64BE(at) - base.readBigUInt64BE(at))
+}
+
 function writeNode(output: RdbOutput, entries: readonly StreamEntry[]): void {
   const listpack = new Listpack(output)
   const { id: baseId, fields: names } = entries[0] as StreamEntry
@@ -71,7 +78,7 @@ function writeNode(output: RdbOutput, entries: readonly StreamEntry[]): void {
     const hasBaseFields =
       names.length === fields.length && fields.every((field, i) => i % 2 === 1 || field.equals(names[i] as Buffer))
     listpack.integer(hasBaseFields ? entryFlags.hasBaseFields : 0)
-    for (const at of [0, 8]) listpack.integer(BigInt.asIntN(64, id.readBigUInt64BE(at) - baseId.readBigUInt64BE(at)))
+    for (const at of [0, 8]) listpack.integer(differenceOf(id, baseId, at))
     if (!hasBaseFields) listpack.integer(fields.length / 2)
     for (const [i, field] of fields.entries()) {
       if (hasBaseFields && i % 2 === 0) output.count(field.length)

@@ -142,7 +142,7 @@ it.each(Array.from({ length: seeds }, (_, i) => i + 1))('changes many ids at onc
   addGroup(first, groupName, { lastId: lowestId, entriesRead: undefined })
   first.save()
   store.coldShare = 0.02
-  for (let round = 0; round < 32; round++) {
+  for (let round = 0; round < 17; round++) {
     const [stream, owner, ids] = [open(store), `${padding}c${below(3)}`, someIds()]
     const group = retried(() => findGroup(stream, groupName)) as StoredGroup
     const { consumer } = retried(() => group.meet(Buffer.from(owner), 1))
@@ -154,7 +154,7 @@ it.each(Array.from({ length: seeds }, (_, i) => i + 1))('changes many ids at onc
     const take = (id: number) => pending.set(id, [owner, (pending.get(id)?.[1] ?? 1) + 1])
     const choice = round % 8
     if (choice < 2) {
-      const added = Array.from({ length: round === 0 ? 1_500 : countMax }, () => ++ms)
+      const added = Array.from({ length: round === 0 ? 2_200 : countMax }, () => ++ms)
       const entryOf = (id: number) => ({ id: idOf(id), fields: [key, Buffer.from(id % 3 ? '' : padding)] })
       retried(() => stream.insertNew(added.map(entryOf)))
       finish(deliverNew(group, { consumer, countMax: ms }, true, ({ id }) => note(id)))

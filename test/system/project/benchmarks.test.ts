@@ -34,6 +34,7 @@ const withOwnTest = [
   'outage',
   'cluster',
   'queues',
+  'queue_bulk',
   'commands',
   'failover',
   'shard_move'
@@ -105,6 +106,7 @@ test.runIf(skipUnless('redis-server', hasRedis, 'needs redis-server and redis-to
 
 test.runIf(skipUnless('redis-server', hasRedis, 'needs redis-server and redis-tools'))('queues', async () => {
   expect(await trial('queues', ...(isWhole ? [] : ['--only=connection']))).toMatchObject({ bench: 'queues' })
+  expect(await trial('queue_bulk', ...(isWhole ? [] : ['--only=clean']))).toMatchObject({ bench: 'queue_bulk' })
 })
 
 test.runIf(skipUnless('redis-server', hasRedis, 'needs redis-server and redis-tools'))('commands', async () => {

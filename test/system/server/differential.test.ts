@@ -20,7 +20,7 @@ import { bulkRequests } from './bulk-requests.ts'
 import { eventsOf, type Pair, Rounds } from './collection-rounds.ts'
 import { areAlike, GeoRound } from './geo-rounds.ts'
 import { HyperLogLogRound } from './hyperloglog-rounds.ts'
-import { likeRedis7, likeRedis8, StreamRound } from './stream-rounds.ts'
+import { bulkCommands, likeRedis7, likeRedis8, StreamRound } from './stream-rounds.ts'
 
 const seed = seedOf('differential')
 const commandsMin = campaign('differential', { short: 20_000, long: 5_000_000, instrumented: 10_000 })
@@ -212,6 +212,19 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       }
       await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', '')])
       for (const { redis, varve } of [pair, listeners]) for (const peer of [redis, varve]) peer[Symbol.dispose]()
+    })
+
+    test('answer commands on thousands of ids of streams alike', async () => {
+      const [pair, commands] = [await connectBoth(), [['FLUSHALL'], ...bulkCommands()]]
+      const replies = await askBoth(
+        pair,
+        commands.map((words) => requestOf(...words))
+      )
+      for (const [at, words] of commands.entries()) {
+        const [theirs, ours] = replies.map((all) => likeRedis7(words, all[at] as string))
+        if (ours !== theirs) expect(ours, shown(words.join(' '))).toBe(theirs)
+      }
+      for (const peer of [pair.redis, pair.varve]) peer[Symbol.dispose]()
     })
 
     test.runIf(redis8.isThere())('answer random commands for streams like Redis 8.8, with its lag', async () => {

@@ -208,6 +208,24 @@ export class StreamRound {
   }
 }
 
+/** Commands on thousands of ids, which run in slices and change whole pages. */
+export function bulkCommands(): Words[] {
+  const ids = (count: number, idAt: (i: number) => number) => Array.from({ length: count }, (_, i) => idAt(i)).join(' ')
+  return [
+    ...Array.from({ length: 6_000 }, (_, i) => `XADD x0 ${i + 1} f ${i}`),
+    'XGROUP CREATE x0 g 0',
+    'XREADGROUP GROUP g a STREAMS x0 >',
+    `XDEL x0 ${ids(300, (i) => 19 * i)} ${ids(300, (i) => 700 + i)}`,
+    'XREADGROUP GROUP g a COUNT 2500 STREAMS x0 0',
+    'XAUTOCLAIM x0 g b 0 100 COUNT 5500 JUSTID',
+    `XCLAIM x0 g c 0 ${ids(700, (i) => 10 * ((i * 37) % 601))}`,
+    'COPY x0 x1',
+    'XGROUP DELCONSUMER x0 g b',
+    `XACK x1 g ${ids(5_000, (i) => 5_500 - i)}`,
+    ...['x0', 'x1'].flatMap((key) => [`XTRIM ${key} MAXLEN 9`, `XINFO STREAM ${key} FULL COUNT 0`])
+  ].map((line) => line.split(' '))
+}
+
 /** Whether a changed command neither depends on the clock nor on the nodes of Redis. */
 function isRepeatable(words: Words): boolean {
   const [name] = words

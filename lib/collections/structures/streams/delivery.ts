@@ -1,12 +1,15 @@
 // How a consumer group hands out entries: new ones, those that a consumer has already, and those that it takes from others.
 import type { Steps } from '../../../base/source.ts'
-import { announce, drain, each, fetched, visitEach } from '../store.ts'
+import { drain, each, fetched, visitEach } from '../store.ts'
 import type { StreamEntry } from './entries.ts'
 import type { PendingRange, StoredGroup } from './group.ts'
 import type { Consumer, Delivered, GroupPosition, Pending } from './group-records.ts'
-import { sortedByIds } from './id-map.ts'
+import { announceChange, sortedByIds } from './id-map.ts'
 import { compareIds, lowestId, neighbourOf, type StreamId } from './ids.ts'
 import { positionAfter } from './lag.ts'
+
+/** Deliveries are stored in parts of this size, so that their objects are freed while they are young. */
+const partSize = 2_048
 
 /** Whether the stream has entries that the group has not delivered yet. */
 export const hasNew = ({ stream, lastId }: StoredGroup): boolean => stream.rankOf(lastId, true) < stream.size
@@ -30,15 +33,17 @@ export function* deliverNew(
   if (ranks.start === ranks.end) return
   let position: GroupPosition = group
   let rank = ranks.start
-  const delivered: Delivered[] = []
-  announce(store, 5 * (ranks.end - ranks.start))
-  yield* drain(stream.reader(ranks), (entry) => {
-    if (needsAcknowledgement) delivered.push({ id: entry.id, deliveredAt: consumer.seenAt, deliveries: 1n })
-    position = positionAfter(stream, position, entry.id, rank++)
-    store.spend(2)
-    visit(entry)
-  })
-  yield* group.setAllPending(consumer.number, delivered)
+  announceChange(store, 5 * (ranks.end - ranks.start))
+  for (let { start } = ranks; start < ranks.end; start += partSize) {
+    const delivered: Delivered[] = []
+    yield* drain(stream.reader({ start, end: Math.min(ranks.end, start + partSize) }), (entry) => {
+      if (needsAcknowledgement) delivered.push({ id: entry.id, deliveredAt: consumer.seenAt, deliveries: 1n })
+      position = positionAfter(stream, position, entry.id, rank++)
+      store.spend(2)
+      visit(entry)
+    })
+    yield* group.setAllPending(consumer.number, delivered)
+  }
   yield* fetched(store, () => group.moveTo(position))
 }
 
@@ -52,16 +57,19 @@ export function* deliverAgain(
   const { stream } = group
   const first = neighbourOf(after, 1)
   if (first === undefined) return
-  const { reader } = yield* fetched(stream.store, () => group.pending({ first, consumer, countMax }))
+  const { count, from } = yield* fetched(stream.store, () => group.pending({ first, consumer, countMax }))
   const entries = stream.finder()
-  const delivered: Delivered[] = []
-  yield* visitEach(stream.store, reader, ({ id, deliveries }) => {
-    const entry = entries.get(id)
-    if (entry !== undefined) delivered.push({ id, deliveredAt: consumer.seenAt, deliveries: deliveries + 1n })
-    stream.store.spend(2)
-    visit(id, entry)
-  })
-  yield* group.setAllPending(consumer.number, delivered)
+  announceChange(stream.store, 5 * count)
+  for (let done = 0; done < count; done += partSize) {
+    const delivered: Delivered[] = []
+    yield* visitEach(stream.store, from(done, partSize), ({ id, deliveries }) => {
+      const entry = entries.get(id)
+      if (entry !== undefined) delivered.push({ id, deliveredAt: consumer.seenAt, deliveries: deliveries + 1n })
+      stream.store.spend(2)
+      visit(id, entry)
+    })
+    yield* group.setAllPending(consumer.number, delivered)
+  }
 }
 
 export interface IdleRange extends PendingRange {
@@ -91,7 +99,7 @@ export function* visitPending(
 }
 
 export interface Claim {
-  /** Is called as one step, and only if an entry is claimed. */
+  /** Is called as one step, only if an entry is claimed, and perhaps several times. */
   consumer(): Consumer
   readonly nowMs: number
   /** Only entries that were delivered at least so long ago are claimed. */
@@ -115,6 +123,7 @@ const claimedOf = (id: StreamId, old: Delivered | undefined, options: Claim): De
 
 /** An entry that was deleted from the stream stops being pending. */
 function* storeClaims(group: StoredGroup, options: Claim, claimed: Delivered[], deleted: StreamId[]): Steps<void> {
+  announceChange(group.stream.store, claimed.length + deleted.length)
   if (deleted.length > 0) yield* group.acknowledgeAll(deleted)
   if (claimed.length === 0) return
   const { number } = yield* fetched(group.stream.store, () => options.consumer())
@@ -165,24 +174,30 @@ export function* claimIdle(
 ): Steps<StreamId> {
   const { store } = group.stream
   const entries = group.stream.finder()
-  const [claimed, deleted]: [Delivered[], StreamId[]] = [[], []]
-  let [attempts, next] = [attemptsPerClaim * countMax, lowestId]
-  const { reader } = yield* fetched(store, () => group.pending({ first: from, countMax: attempts + 1 }))
-  yield* visitEach(store, reader, (pending) => {
-    const { id } = pending
-    if (attempts === 0 || claimed.length + deleted.length === countMax) {
-      next = id
-      return false
-    }
-    const isClaimed = isIdle(pending, options)
-    const entry = isClaimed && !options.isIdOnly ? entries.get(id) : entries.has(id) ? { id, fields: [] } : undefined
-    if (entry === undefined) deleted.push(id)
-    else if (isClaimed) claimed.push(claimedOf(id, pending, options))
-    if (entry === undefined || isClaimed) visit(id, entry ?? 'deleted')
-    store.spend(2)
-    attempts--
-    return true
-  })
-  yield* storeClaims(group, options, claimed, deleted)
-  return next
+  let [left, attempts] = [countMax, attemptsPerClaim * countMax]
+  for (let first = from; ; ) {
+    const [claimed, deleted]: [Delivered[], StreamId[]] = [[], []]
+    let next: StreamId | undefined
+    const { reader } = yield* fetched(store, () => group.pending({ first, countMax: attempts + 1 }))
+    yield* visitEach(store, reader, (pending) => {
+      const { id } = pending
+      if (attempts === 0 || claimed.length + deleted.length === Math.min(left, partSize)) {
+        next = id
+        return false
+      }
+      const isClaimed = isIdle(pending, options)
+      const entry = isClaimed && !options.isIdOnly ? entries.get(id) : entries.has(id) ? { id, fields: [] } : undefined
+      if (entry === undefined) deleted.push(id)
+      else if (isClaimed) claimed.push(claimedOf(id, pending, options))
+      if (entry === undefined || isClaimed) visit(id, entry ?? 'deleted')
+      store.spend(2)
+      attempts--
+      return true
+    })
+    yield* storeClaims(group, options, claimed, deleted)
+    left -= claimed.length + deleted.length
+    // Only in a damaged tree can the ids fall.
+    if (next === undefined || left === 0 || attempts === 0 || compareIds(next, first) <= 0) return next ?? lowestId
+    first = next
+  }
 }

@@ -1,8 +1,9 @@
 // The entries of a stream, as items of its tree: id (ids.ts) · an item (items.ts) for each field and each value.
 
+import { SlabBuffer } from '../../../base/slab-buffer.ts'
 import type { Probe } from '../b-tree.ts'
-import { bytesAt, copy, endOf, sizeOfItem, writeItem } from '../items.ts'
-import { allocatePage, viewOf } from '../memory.ts'
+import { copy, endOf, sizeOfItem, startOf, writeItem } from '../items.ts'
+import { allocatePage } from '../memory.ts'
 import { compareIds, type StreamId, streamIdBytes } from './ids.ts'
 
 export interface StreamEntry {
@@ -23,10 +24,15 @@ export function itemOfEntry(id: StreamId, fields: readonly Uint8Array[]): Buffer
 /** Undefined if the item is malformed. */
 export function entryOfItem(item: Buffer): StreamEntry | undefined {
   const fields: Buffer[] = []
+  const { buffer, byteOffset } = item
   let at = streamIdBytes
-  for (let end = endOf(item, at); at < end && end <= item.length; at = end, end = endOf(item, at))
-    fields.push(bytesAt(item, at))
-  return at === item.length && fields.length % 2 === 0 ? { id: viewOf(item, 0, streamIdBytes), fields } : undefined
+  for (let end = endOf(item, at); at < end && end <= item.length; at = end, end = endOf(item, at)) {
+    const start = startOf(item, at)
+    fields.push(new SlabBuffer(buffer, byteOffset + start, end - start))
+  }
+  return at === item.length && fields.length % 2 === 0
+    ? { id: new SlabBuffer(buffer, byteOffset, streamIdBytes), fields }
+    : undefined
 }
 
 /** The position before or after an id. */

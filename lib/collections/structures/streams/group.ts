@@ -6,7 +6,7 @@ import type { Steps } from '../../../base/source.ts'
 import { damaged } from '../head.ts'
 import { uint48At } from '../items.ts'
 import type { Ranks } from '../sequence.ts'
-import { announce, drain, each, fetched, type Reader, readerOf, repeat } from '../store.ts'
+import { drain, each, fetched, type Reader, readerOf, repeat } from '../store.ts'
 import {
   type Consumer,
   consumerKey,
@@ -29,13 +29,13 @@ import {
   valueBytes,
   writePending
 } from './group-records.ts'
-import { fewIdsMax, IdMap, sortedByIds } from './id-map.ts'
+import { announceChange, fewIdsMax, IdMap, sortedByIds } from './id-map.ts'
 import { compareIds, highestId, lowestId, type StreamId } from './ids.ts'
 import type { Records, StoredRecord } from './records.ts'
 import type { StoredStream } from './stream.ts'
 
 /** The deletion of a consumer holds so many of its ids in memory. */
-const idsAtOnce = 16_384
+const idsAtOnce = 4_096
 const keptNamesMax = 1_024
 
 const groupKey = (name: Uint8Array): Buffer => recordKey(0, recordKinds.group, name)
@@ -186,7 +186,7 @@ export class StoredGroup implements GroupRecord {
   *deleteConsumer(consumer: Consumer): Steps<number> {
     const { stream, number } = this
     const [{ count }, all] = yield* fetched(stream.store, () => [this.pending({ consumer }), this.pending()] as const)
-    announce(stream.store, count)
+    announceChange(stream.store, count)
     if (count === all.count)
       yield* this.#removeRange(recordKey(number, recordKinds.pending), recordKey(number, recordKinds.pending + 1))
     else
@@ -353,7 +353,7 @@ export class StoredGroup implements GroupRecord {
     const { tree } = this.#records
     const { start, end } = yield* fetched(stream.store, () => this.#records.ranksOf(from, to))
     let left = end - start
-    announce(stream.store, left)
+    announceChange(stream.store, left)
     yield* repeat(stream.store, () => {
       if (left > 0) left -= stream.changeRecords(() => tree.removeRange(start, left))
       return left > 0

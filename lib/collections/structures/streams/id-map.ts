@@ -1,5 +1,6 @@
 // IdMap: the items of a tree whose keys are one prefix and an id. These are the entries of a stream, the pending entries of a
 // group, or those of a consumer. It works on many sorted ids at a time, so that it searches and copies each leaf only once.
+import { SlabBuffer } from '../../../base/slab-buffer.ts'
 import type { Steps } from '../../../base/source.ts'
 import { type BTree, type BTreePosition, endRankOf, type Probe } from '../b-tree.ts'
 import { damaged } from '../head.ts'
@@ -7,7 +8,7 @@ import { copy, copyOf, endOf, startOf, uint32At } from '../items.ts'
 import { allocateKey } from '../memory.ts'
 import type { PageOwner } from '../pages.ts'
 import { sorted } from '../sorting.ts'
-import { type CollectionStore, each, repeat } from '../store.ts'
+import { announce, type CollectionStore, each, fetched, repeat } from '../store.ts'
 import { IdPosition } from './entries.ts'
 import { compareIds, type StreamId, streamIdBytes } from './ids.ts'
 import { KeyPosition } from './records.ts'
@@ -28,6 +29,12 @@ export interface IdLayout {
 
 /** Gets the index of an id, and the position of its value. */
 type Visit = (index: number, bytes: Buffer, valueAt: number) => void
+
+/** Has to precede a change of this many ids, so that the host does not have to repeat it. */
+export function announceChange(store: CollectionStore, count: number): void {
+  if (count > fewIdsMax) store.expectWrites?.()
+  announce(store, count)
+}
 
 /** Items with the same id keep their order. */
 export function* sortedByIds<Item>(
@@ -50,7 +57,7 @@ export function* sortedByIds<Item>(
 export class IdMap {
   readonly #owner: PageOwner
   readonly #layout: IdLayout
-  /** The first item that is not before `#lastId`, or the end of the tree. */
+  /** The first item that is after `#lastId`, or the end of the tree. */
   #place: BTreePosition | undefined
   #lastId: StreamId | undefined
 
@@ -60,16 +67,23 @@ export class IdMap {
     this.#layout = layout
   }
 
-  /** The place is valid until the next call. An id shortly after the last one needs no search. */
+  /** An id shortly after the last one needs no search. */
   find(id: StreamId): BTreePosition | undefined {
     const place = this.#place
-    if (place === undefined || compareIds(id, this.#lastId as StreamId) < 0) return this.#search(id)
-    this.#lastId = id
-    for (const { leaf } = place; place.at < leaf.length; place.at = endOf(leaf, place.at), place.rank++) {
-      const order = this.#compare(leaf, place.at, id)
-      if (order >= 0) return order === 0 ? place : undefined
+    if (place === undefined) return this.#search(id)
+    const { path, leaf, first } = place
+    let { rank, at } = place
+    let order = -1
+    for (; at < leaf.length; at = endOf(leaf, at), rank++) {
+      order = this.#compare(leaf, at, id)
+      if (order >= 0) break
     }
-    return place.rank === this.#layout.tree.size ? undefined : this.#search(id)
+    if (order < 0 && rank !== this.#layout.tree.size) return this.#search(id)
+    if (order !== 0 && at === place.at && compareIds(id, this.#lastId as StreamId) <= 0) return this.#search(id)
+    this.#lastId = id
+    place.at = order === 0 ? endOf(leaf, at) : at
+    place.rank = order === 0 ? rank + 1 : rank
+    return order === 0 ? { path, leaf, first, rank, at } : undefined
   }
 
   /** The position of the value of the record at `at`. A damaged tree can have a record of another shape there. */
@@ -90,13 +104,12 @@ export class IdMap {
     const { tree, prefix, valueBytes } = this.#layout
     const elements: Element[] = []
     let { leaf, at } = tree.seek(rank)
+    const { buffer, byteOffset } = leaf
     do {
       const valueAt = this.valueAt(leaf, at)
       if (compareIds(leaf, prefix, valueAt + valueBytes, prefix.length) !== 0) throw this.#damaged()
       at = endOf(leaf, at)
-      const id = allocateKey(streamIdBytes)
-      copy(leaf, at - streamIdBytes, at, id, 0)
-      elements.push(of(id, leaf, valueAt))
+      elements.push(of(new SlabBuffer(buffer, byteOffset + at - streamIdBytes, streamIdBytes), leaf, valueAt))
     } while (at < leaf.length && elements.length < countMax)
     this.#owner.store.spend(1 + (elements.length >>> 1))
     return elements
@@ -116,12 +129,13 @@ export class IdMap {
     return ranks.length
   }
 
-  /** Adds or replaces records, whose values `write` fills in. `visitOld` sees those that exist. REQUIRES: the ids rise. */
+  /** Adds or replaces records, whose values `write` fills in. `visitOld` sees those that exist. REQUIRES: some rising ids. */
   *set(ids: readonly StreamId[], write: Visit, visitOld?: Visit): Steps<void> {
     const { tree, prefix, valueBytes, step } = this.#layout
     const [ranks, indexes, added]: [number[], number[], Buffer[]] = [[], [], []]
+    const isOneGap = yield* fetched(this.#owner.store, () => this.#isOneGap(ids))
     yield* each(this.#owner.store, ids, (id, i) => {
-      const place = this.find(id)
+      const place = isOneGap ? undefined : this.find(id)
       if (place === undefined) {
         const item = allocateKey(1 + valueBytes + prefix.length + streamIdBytes)
         item[0] = valueBytes
@@ -140,9 +154,20 @@ export class IdMap {
     const probeOf = (item: Buffer): Probe => new KeyPosition(item, true, 1 + valueBytes)
     let done = 0
     yield* repeat(this.#owner.store, () => {
-      done += step(() => tree.insertRun(added, done, probeOf))
+      done += step(() =>
+        isOneGap
+          ? tree.insertAll(tree.search(probeOf(added[done] as Buffer)), added, done)
+          : tree.insertRun(added, done, probeOf)
+      )
       return done < added.length
     })
+  }
+
+  /** Whether the tree has no item from the first of these ids to the last. */
+  #isOneGap(ids: readonly StreamId[]): boolean {
+    if (this.find(ids[0] as StreamId) !== undefined) return false
+    const rank = this.#place?.rank
+    return this.find(ids.at(-1) as StreamId) === undefined && this.#place?.rank === rank
   }
 
   #search(id: StreamId): BTreePosition | undefined {
@@ -150,7 +175,7 @@ export class IdMap {
     const after = tree.search(prefix.length === 0 ? new IdPosition(id, true) : new KeyPosition(this.#keyOf(id), true))
     const before = tree.before(after)
     const found = before !== undefined && this.#compare(before.leaf, before.at, id) === 0 ? before : undefined
-    this.#place = found ?? (after.at < after.leaf.length || after.rank >= tree.size ? after : tree.seek(after.rank))
+    this.#place = found || after.at < after.leaf.length || after.rank >= tree.size ? after : tree.seek(after.rank)
     this.#lastId = id
     this.#owner.store.spend(3)
     return found

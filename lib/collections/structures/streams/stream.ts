@@ -32,6 +32,9 @@ const rootsAt = recordBytesAt + 4
 /** The mean size of the two records of a pending entry. */
 const recordBytes = 40
 
+/** One step of a copy takes about so many bytes of records. */
+const copiedBytes = 8_192
+
 const blank = Buffer.alloc(rootsAt)
 
 /** What a stream remembers of its past. */
@@ -193,10 +196,19 @@ export class StoredStream extends Sequence<StreamEntry> implements StreamHistory
     const [from, to] = [source.records.tree, this.records.tree]
     this.setHistory(source)
     this.#lastNumber = source.#lastNumber
-    const reader = readerOf(source.store, () => (to.size < from.size ? from.read(to.size, from.size) : undefined))
-    yield* this.build(reader, (item) => {
-      this.changeRecords(() => to.insert(to.seek(to.size), item))
-      return item.length
+    const reader = readerOf(source.store, () => {
+      const items: Buffer[] = []
+      let bytes = 0
+      while (to.size + items.length < from.size && bytes < copiedBytes)
+        for (const item of from.read(to.size + items.length, from.size)) {
+          items.push(item)
+          bytes += item.length + 1
+        }
+      return items.length === 0 ? undefined : [{ items, bytes }]
+    })
+    yield* this.build(reader, ({ items, bytes }) => {
+      this.changeRecords(() => to.extend(items, 'back'))
+      return bytes
     })
   }
 

@@ -1,8 +1,9 @@
 // Trimming removes the oldest entries of a stream. Approximate trimming waits until it can remove many at once, so that most
 // additions write no page at the front.
 import type { Steps } from '../../../base/source.ts'
-import { announce, fetched } from '../store.ts'
+import { fetched } from '../store.ts'
 import type { StreamEntry } from './entries.ts'
+import { announceChange } from './id-map.ts'
 import { compareIds, type StreamId } from './ids.ts'
 import type { StoredStream } from './stream.ts'
 
@@ -40,7 +41,7 @@ export function excessOf(stream: StoredStream, { keep, isApproximate, limit }: T
 
 /** Very many entries are removed in several batches, each of which leaves a valid stream. The caller saves the last one. */
 export function* removeOldest(stream: StoredStream, count: number): Steps<void> {
-  announce(stream.store, count)
+  announceChange(stream.store, count)
   let left = count
   for (; left > batchEntriesMax; left -= batchEntriesMax) {
     yield* stream.removeRanks({ start: 0, end: batchEntriesMax })
