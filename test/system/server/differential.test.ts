@@ -232,7 +232,7 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       using redis = await RawClient.connect({ port: newer.port })
       using varve = await RawClient.connect({ port: server.address.port })
       const random = randomOf(seed)
-      for (let i = 0; 600 * i < streamCommandsMin; i++) {
+      for (let i = 0; 1_000 * i < streamCommandsMin; i++) {
         const round = new StreamRound(random, [4, 8, 40][i % 3] as number, 0)
         const commands = Array.from({ length: 400 }, () => [round.next(), ['XINFO', 'GROUPS', 'x0']]).flat()
         commands.unshift(['FLUSHALL'], ['SET', 'string', 's'])
