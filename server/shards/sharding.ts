@@ -7,7 +7,7 @@ import type { Log } from '../logging/log.ts'
 import { systemClock as clock } from '../net/clock.ts'
 import { FenceAge, figuresOf } from '../topology/shards/figures.ts'
 import { moveMarkerKey } from '../topology/shards/moves.ts'
-import { formerShardKey } from '../topology/shards/record.ts'
+import { formerShardKey, shardRecordKey } from '../topology/shards/record.ts'
 import type { ServedShards } from '../topology/shards/view.ts'
 import { Control } from './controller/control.ts'
 import { LossCheck } from './controller/loss-check.ts'
@@ -49,7 +49,11 @@ async function checkForLoss({ node, config, onLoss }: ShardingOptions): Promise<
     if (isOldDisk) await noteLoss(path, message)
     onLoss(message)
   }
-  const check = new LossCheck({ store, config, clock, hadKeys, wasShard, onLoss: end })
+  const hasRecord = async (): Promise<boolean> => {
+    await store.refresh()
+    return (await store.database.systemBytes.get(Buffer.from(shardRecordKey))) !== undefined
+  }
+  const check = new LossCheck({ store, config, clock, hadKeys, wasShard, hasRecord, onLoss: end })
   shardChannel.onDialled = ({ memberId }) => check.called(memberId)
   const stop = store.shard.onChange(() => {
     stop()

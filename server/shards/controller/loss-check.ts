@@ -22,12 +22,14 @@ import { clusterOfShardKey, controllerKey, ifGone, mapIn } from './layout.ts'
 export interface LossContext extends Pick<ControlContext, 'store' | 'config' | 'clock'> {
   readonly hadKeys: boolean
   readonly wasShard: boolean
+  /** A linearizable read, because a follower may only be behind. It rejects without a leader. */
+  readonly hasRecord: () => Promise<boolean>
   /** The member has to stop. `isOldDisk` says that its directory is from before its group became the shard. */
   readonly onLoss: (message: string, isOldDisk: boolean) => unknown
 }
 
 /** The other shards call once a second. It also outlasts the failover from a member of etcd that hangs. */
-const startMsMax = 2_500
+export const startMsMax = 2_500
 const retryMs = 1_000
 const electionMs = 200
 const untilCalled = Number.POSITIVE_INFINITY
@@ -77,7 +79,7 @@ export class LossCheck {
   }
 
   async #round(): Promise<number> {
-    const { store, hadKeys, wasShard, onLoss } = this.#context
+    const { store, hadKeys, wasShard, hasRecord, onLoss } = this.#context
     let loss: string | undefined
     let isKnown = this.#wasNamed
     try {
@@ -93,7 +95,7 @@ export class LossCheck {
       }
     }
     if (loss === undefined && isKnown && !wasShard) {
-      if (!(await this.#leadsWithoutRecord())) return electionMs
+      if (await hasRecord().catch(() => true)) return electionMs
       await onLoss(oldDiskMessage, true)
     } else if (loss !== undefined) {
       // A follower may not have applied the record yet. The barrier fails if the other members have stopped first.
@@ -102,20 +104,6 @@ export class LossCheck {
     }
     this.#pass()
     return untilCalled
-  }
-
-  /** A follower may only be behind, so the members stop one after the other as they are elected. */
-  async #leadsWithoutRecord(): Promise<boolean> {
-    let lacksRecord = false
-    try {
-      await this.#context.store.shard?.change((record) => {
-        lacksRecord = record === undefined
-        return record
-      })
-      return lacksRecord
-    } catch {
-      return false
-    }
   }
 
   #isListedIn(entries: readonly EtcdEntry[]): boolean {
