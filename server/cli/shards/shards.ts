@@ -244,7 +244,7 @@ const claimSubcommand = (): Command =>
   changing('claim')
     .description('declare that this group is the shard, after a move to new machines or a start from old disks')
     .option('--accept-loss', 'delete the old keys of the slots that the shard has given away since')
-    .addHelpText('after', examples('varve shards claim --host 10.0.2.10', 'varve shards claim --accept-loss'))
+    .addHelpText('after', examples('varve shards claim --host 10.0.1.10', 'varve shards claim --accept-loss'))
     .action(async (flags: ChangeFlags & { readonly acceptLoss?: boolean }) => {
       const claimed = await askGroup(flags, 'CLAIM', { acceptsLoss: flags.acceptLoss })
       concludeJoin(flags, 'This group', claimed, '. Never start its other disks again. See "varve shards status".')
@@ -254,7 +254,7 @@ const forkSubcommand = (): Command =>
   changing('fork')
     .description('make this running copy of a shard part of a new cluster, such as a test system')
     .argument('<name>', 'a new name for that cluster; use the same for the copy of each shard')
-    .addHelpText('after', examples('varve shards fork test-1 --host 10.0.9.10'))
+    .addHelpText('after', examples('varve shards fork test-1 --host 10.0.1.10'))
     .action(async (name: string, flags: ChangeFlags) => {
       const forked = await askGroup(flags, 'FORK', { name })
       concludeJoin(flags, 'This group', forked, ` of ${name}. Fork the copies of the other shards with the same name.`)

@@ -18,7 +18,7 @@ import type { Inquiry } from './inquiry.ts'
 import type { LiveMap } from './live-map.ts'
 
 /** How long a member keeps its clients out while it waits for a leader to record what it has found. */
-const electionMsMax = 5_000
+export const electionMsMax = 5_000
 const retryMs = 50
 const unconfirmed = 'This member has not confirmed yet that its group is the shard, and not a copy of it.'
 

@@ -14,7 +14,7 @@ import type { LinksContext } from './context.ts'
 import type { LiveMap } from './live-map.ts'
 
 /** Machines that are down delay the start of a member by this time. */
-const answerMsMax = 1_500
+export const inquiryMsMax = 1_500
 /** All shards have nearly the same map. */
 const shardsMax = 8
 
@@ -55,6 +55,6 @@ export class Inquiry {
       if (map !== undefined) this.#live.learn(parseMap(map))
       return fieldsOf(head)
     })
-    return withinMs(this.#context.clock, answerMsMax, answer, 'The member has not answered.')
+    return withinMs(this.#context.clock, inquiryMsMax, answer, 'The member has not answered.')
   }
 }

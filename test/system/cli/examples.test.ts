@@ -19,12 +19,13 @@ import { run as varve } from '../../server/cli/support/in-process.ts'
 import { type LocalServer, startServer } from '../../server/cli/support/local-server.ts'
 import { type MockRedis, mockRedis } from '../../server/cli/support/mock-redis.ts'
 import { startCluster } from '../../server/cluster/support/steered-cluster.ts'
-import { ServedShards } from '../../server/shards/support/served-shards.ts'
+import { ServedShards, until } from '../../server/shards/support/served-shards.ts'
 import { campaign } from '../../support/campaign.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { blocksOf, pages } from '../../support/pages.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { type Ended, program, type RunningServer, root, startServerProcess, tracked } from '../../support/varve.ts'
+import { onDisks, onNewPorts, start as startGroup } from '../shards/support/disks.ts'
 import { needsEtcd } from '../shards/support/shards.ts'
 import { etcdOfTest } from '../shards/support/with-etcd.ts'
 
@@ -255,13 +256,14 @@ describe('the examples of --help', () => {
     const site = await ServedShards.unsharded({ a: 1, b: 1, c: 1 }, () => config)
     const [a, b, c] = [site.member('a'), site.member('b'), site.member('c')]
     const left = new Set(ofHelp.filter((line) => line.startsWith('varve shards ')))
+    let { port } = a
     const run = async (...starts: string[]): Promise<void> => {
       for (const start of starts) {
         for (const example of [...left].filter((line) => line.startsWith(`varve shards ${start}`))) {
           const line = localized(example)
             .replace(/:9010\b/, `:${b.port}`)
             .replace(/:9020\b/, `:${c.port}`)
-          const flags = start === 'detach' ? '' : ` --port ${a.port}${start === 'check' ? ' --duration 1s' : ''}`
+          const flags = start === 'detach' ? '' : ` --port ${port}${start === 'check' ? ' --duration 1s' : ''}`
           const { code, stderr } = await runHere(line + flags, '')
           expect(code, `${example}: ${stderr}`).toBe(0)
           left.delete(example)
@@ -271,7 +273,11 @@ describe('the examples of --help', () => {
     await run('check', 'init --', 'init', 'add', 'rebalance', 'status', 'cancel', 'remove')
     await c.stop()
     await runExample(`varve checkpoint ${c.config.storage?.data_dir} ./restored`)
-    await run('rejoin', 'detach')
+    await run('rejoin', 'detach', 'claim')
+    const copy = await startGroup(onDisks(await onNewPorts([c]), [String(c.config.storage?.data_dir)]))
+    await until(() => copy.store.shard?.record?.suspension)
+    port = copy.port
+    await run('fork')
     expect([...left]).toEqual([])
   })
 
