@@ -255,6 +255,8 @@ test('groups that share backup.dir remove only their own backups, before and aft
     expect([await next(), await next()]).toEqual([dir, dir])
     await database.system.put('shard', record)
     expect(await next()).toBe(join(dir, folderOfShard(record)))
+    await database.system.put('shard', { ...record, suspension: { cause: 'copy', sinceMs: 7 } })
+    expect(await next()).toBe(join(dir, 'suspended-7'))
     await database.system.put('shard', { ...record, map: { ...before, shards: [], removedIds: [a, b] } })
     expect(await next()).toContain('empty-')
     await made.close()

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import native from '#native'
 import { deleteReplies } from '../../../../server/services/sessions/member-session.ts'
 import { systemDatabase } from '../../../../server/store/store.ts'
+import { mergeRanges } from '../../../../server/topology/shards/map.ts'
 import type { ShardOperation } from '../../../../server/topology/shards/operation.ts'
 import { campaign, seedOf } from '../../../support/campaign.ts'
 import { randomOf } from '../../../support/random.mjs'
@@ -36,6 +37,15 @@ describe('the steps', () => {
     await shards.begin({ id: 'move1' })
     await expect(shards.begin()).rejects.toThrow('does not own the slots 0-8191')
     await expect(shards.begin({ slots: [[9_000, 16_384]] })).rejects.toThrow('ranges of slots')
+  })
+
+  test('do not begin if the target knows of a later owner than the source does', async () => {
+    const { shards } = await filled({ count: 3 })
+    const record = shards.record('b')
+    const ranges = mergeRanges(record.map.ranges, [{ first: 7, last: 7, shardId: 'c', epoch: 2 }])
+    await shards.store('b').shard.change(() => ({ ...record, map: { ...record.map, ranges } }))
+    expect(await shards.end(await shards.begin())).toMatchObject(abortedFor(/knows of a later owner/))
+    expect(await shards.stored('b')).toEqual(nothing)
   })
 
   test('are continued by new leaders of both shards', async () => {
