@@ -11,7 +11,18 @@ import { isLong } from '../../support/campaign.ts'
 import { atEnd, atEndOfFile } from '../../support/cleanup.ts'
 import { scratchInMemory } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
-import { afterHistory, ages, ask, configure, onDisks, onNewPorts, slotOfX, start, startWithoutTimeouts, stop } from './support/disks.ts'
+import {
+  afterHistory,
+  ages,
+  ask,
+  configure,
+  onDisks,
+  onNewPorts,
+  slotOfX,
+  start,
+  startWithoutTimeouts,
+  stop
+} from './support/disks.ts'
 import { needsEtcd } from './support/shards.ts'
 import { changeAt, shardsAt } from './support/with-etcd.ts'
 
@@ -89,7 +100,12 @@ describe.runIf(skipUnless(...needsEtcd))('with etcd', () => {
       } else {
         // This saves the time until the controller misses the shard, and registers it in the new etcd.
         if (etcd === 'new') vi.spyOn(a.shards, 'isReachable').mockReturnValue(false)
-        const ends = copy.map((member) => member.start().then(() => member.ended).catch(String))
+        const ends = copy.map((member) =>
+          member
+            .start()
+            .then(() => member.ended)
+            .catch(String)
+        )
         for (const end of ends.slice(moved)) expect(await end).toContain('varve shards rejoin')
       }
       if (original === 'returning') await stop(addresses === 'new' ? [] : copy).then(() => start(b))
