@@ -23,10 +23,10 @@ import { entryPayloads } from './log/payloads.ts'
 import { ClusterMember } from './member.ts'
 import { readAcknowledgements, readTermHistory } from './membership/acknowledgement-file.ts'
 import { type Arrival, arrivalAt } from './membership/arrival.ts'
-import { Claims } from './membership/claims.ts'
 import { Contacts } from './membership/contacts.ts'
 import { decodeDiscoveryRequest, encodeDiscovery, isDiscoveryRequest } from './membership/discovery.ts'
 import { asExclusion, Excluded } from './membership/exclusion.ts'
+import { Introductions } from './membership/introductions.ts'
 import { Join, type JoinOptions, mustSeed } from './membership/join.ts'
 import { memberListOf } from './membership/member-list.ts'
 import { Reachability } from './membership/reachability.ts'
@@ -124,7 +124,7 @@ class NodeParts {
   #transport: Transport | undefined
   #reachability: Reachability | undefined
   #contacts: Contacts | undefined
-  #claims: Claims | undefined
+  #introductions: Introductions | undefined
   #store: ClusterMember | undefined
   #view: MemberView | undefined
   #member: Member | undefined
@@ -162,8 +162,8 @@ class NodeParts {
       },
       onLost: (peer) => this.#store?.lost(peer),
       onUnreachable: (peer) => this.#store?.unreachable(peer),
-      claimFor: (recipient) => this.#claims?.claimFor(recipient),
-      objectionTo: (peer, claim) => this.#claims?.objectionTo(peer, claim),
+      introductionFor: (recipient) => this.#introductions?.introductionFor(recipient),
+      objectionTo: (peer, introduction) => this.#introductions?.objectionTo(peer, introduction),
       onAddresses: (peer) => this.#contacts?.found(peer),
       onStatement: (statement, peer) => this.#answer(statement, peer)
     })
@@ -248,7 +248,7 @@ class NodeParts {
     view.snapshotCounts = services.snapshotCounts
     view.membership = store.participation?.changes
     store.cluster = view
-    this.#claims = this.#claimsOf(store, contacts, transport, clusterId)
+    this.#introductions = this.#introductionsOf(store, contacts, transport, clusterId)
     contacts.start()
     this.#timer = setInterval(() => setImmediate(() => store.tick()), tickMs)
     if (plan?.firstCampaigner === this.#id) store.campaignFirst()
@@ -303,7 +303,7 @@ class NodeParts {
       saved: isFounder ? undefined : await readAcknowledgements(this.#options.directory, clusterId),
       savedHistory: await readTermHistory(this.#options.directory, clusterId),
       incarnation: randomInt(memberIdMax),
-      objectionTo: (peer, claim) => this.#claims?.objectionTo(peer, claim),
+      objectionTo: (peer, introduction) => this.#introductions?.objectionTo(peer, introduction),
       hasHadLeader: () => this.#store?.leadership.lastLeader !== none,
       hasLeader: () => this.#store?.leadership.leader !== none,
       onChange: () => this.#view?.changed(),
@@ -315,9 +315,14 @@ class NodeParts {
     return contacts
   }
 
-  #claimsOf(store: ClusterMember, contacts: Contacts, transport: Transport, clusterId: string): Claims | undefined {
+  #introductionsOf(
+    store: ClusterMember,
+    contacts: Contacts,
+    transport: Transport,
+    clusterId: string
+  ): Introductions | undefined {
     if (store.participation === undefined) return undefined
-    return new Claims({
+    return new Introductions({
       identity: this.#identity(clusterId),
       incarnation: contacts.incarnation,
       acknowledgements: store.participation.acknowledgements,

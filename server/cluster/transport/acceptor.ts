@@ -142,8 +142,9 @@ export class Acceptor {
     const identity = this.#wiring.identity()
     const verdict = this.#events.refusalOf(hello) ?? checkHello(hello, identity, versions, this.#wiring.directory())
     if ('sentence' in verdict) return this.#refuse(connection, hello, from, verdict)
-    const claim = route === undefined && clusterId === identity.clusterId ? this.#wiring.claimFor(id) : undefined
-    connection.begin(welcomeFrame({ ...verdict, identity, claim }))
+    const introduction =
+      route === undefined && clusterId === identity.clusterId ? this.#wiring.introductionFor(id) : undefined
+    connection.begin(welcomeFrame({ ...verdict, identity, introduction }))
     return { connection, channel, route, clusterId, version: versionIn(verdict), peer: { id, name, addresses } }
   }
 

@@ -52,11 +52,11 @@ export function dial(wiring: Wiring, options: DialOptions): () => void {
       isInTlsHandshake = false
       const fault = security.handshakeFault(socket, 'listening')
       const { id: recipient = 0, route } = target
-      const claim = isForMembers(channel) ? wiring.claimFor(recipient) : undefined
+      const introduction = isForMembers(channel) ? wiring.introductionFor(recipient) : undefined
       if (fault !== undefined) connection?.bye('own', fault)
       else
         connection?.begin(
-          helloFrame({ ...wiring.versions, identity: wiring.identity(), channel, recipient, route, claim })
+          helloFrame({ ...wiring.versions, identity: wiring.identity(), channel, recipient, route, introduction })
         )
     })
     socket.once('connect', () => {

@@ -16,7 +16,7 @@ export type OnStatement = (statement: Buffer, peer: MemberInfo) => Uint8Array
 export interface Answer {
   readonly statement: Buffer
   readonly peer: Identity
-  readonly claim?: string | undefined
+  readonly introduction?: string | undefined
 }
 
 const statementBytesMax = 2 ** 20
@@ -46,7 +46,7 @@ export function exchange(
       channel: 'bootstrap',
       target: { name },
       onEnd: (_, fault) => end(fault),
-      onReady: (connection, { identity, features, claim }) => {
+      onReady: (connection, { identity, features, introduction }) => {
         hangUp = () => connection.end('own', ending.reason)
         if (versionIn({ features }) < versionMin) {
           resolve({ statement: Buffer.alloc(0), peer: identity })
@@ -58,7 +58,7 @@ export function exchange(
         )
         connection.become(statementBytesMax, (kind, payload) => {
           if (kind !== frameKinds.statement) throw badBytes(`a statement was answered with a frame of kind ${kind}`)
-          resolve({ statement: payload, peer: identity, claim })
+          resolve({ statement: payload, peer: identity, introduction })
           connection.closeAfterFlush()
         })
         connection.write(encodeFrame(frameKinds.statement, (writer) => writer.raw(statement)).parts)

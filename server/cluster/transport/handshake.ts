@@ -3,14 +3,14 @@
 //
 //   both sides begin with the eight bytes "varvpeer"
 //   hello    := protocolMin varint · protocolMax varint · features varint · clusterId text · member ·
-//               channel uint8 · recipient varint · [route | claim text]
+//               channel uint8 · recipient varint · [route | introduction text]
 //   route    := mapId text · fromId text · generation varint · toId text · [memberId text], only in the channel `shard`
-//   welcome  := protocol varint · features varint · clusterId text · member · [claim text]
+//   welcome  := protocol varint · features varint · clusterId text · member · [introduction text]
 //   refusal  := code text · sentence text
 //
 // `clusterId` is empty before a cluster exists. `recipient` is the id of the node that is dialled, 0 for any node. A
 // node is refused if the membership knows its name with another id: it has lost its disk, and with it its votes and
-// acknowledgements, so it must join as a new member. member/membership/claims.ts defines the claim.
+// acknowledgements, so it must join as a new member. member/membership/introductions.ts defines the introduction.
 import type { NodeId } from '../raft/types.ts'
 import type { ByteReader } from './bytes.ts'
 import { type Channel, channels, isForMembers } from './channels.ts'
@@ -51,7 +51,7 @@ export interface Hello extends Versions {
   readonly identity: Identity
   readonly channel: Channel
   readonly recipient: NodeId
-  readonly claim?: string | undefined
+  readonly introduction?: string | undefined
   readonly route?: ShardRoute | undefined
 }
 
@@ -62,7 +62,7 @@ export interface Agreement {
 
 export interface Welcome extends Agreement {
   readonly identity: Identity
-  readonly claim?: string | undefined
+  readonly introduction?: string | undefined
 }
 
 const refusalCodes = [
@@ -91,7 +91,7 @@ export interface HandshakeRefusal {
 }
 
 const sentenceBytesMax = 2048
-const claimBytesMax = 4096
+const introductionBytesMax = 4096
 
 /** Decides whether a hello is accepted. */
 export function checkHello(
@@ -173,7 +173,7 @@ export function helloFrame({
   channel,
   recipient,
   route,
-  claim
+  introduction
 }: Hello): Frame {
   return encodeFrame(frameKinds.hello, (writer) => {
     writer.varint(protocolMin)
@@ -183,7 +183,7 @@ export function helloFrame({
     writeMember(identity, writer)
     writer.uint8(channels.indexOf(channel))
     writer.varint(recipient)
-    if (claim !== undefined) writer.text(claim)
+    if (introduction !== undefined) writer.text(introduction)
     if (route === undefined) return
     writer.text(route.mapId)
     writer.text(route.fromId)
@@ -200,19 +200,19 @@ export function readHello(reader: ByteReader): Hello {
   const channel = channels[reader.uint8()]
   if (channel === undefined) throw badBytes('the hello names an unknown lane')
   const hello = { ...versions, identity, channel, recipient: reader.varint() }
-  if (channel !== 'shard') return { ...hello, claim: readClaim(reader) }
+  if (channel !== 'shard') return { ...hello, introduction: readIntroduction(reader) }
   const id = (): string => reader.text(clusterIdBytesMax)
   const route = { mapId: id(), fromId: id(), generation: reader.varint(), toId: id() }
   return { ...hello, route: reader.left > 0 ? { ...route, memberId: id() } : route }
 }
 
-export function welcomeFrame({ protocol, features, identity, claim }: Welcome): Frame {
+export function welcomeFrame({ protocol, features, identity, introduction }: Welcome): Frame {
   return encodeFrame(frameKinds.welcome, (writer) => {
     writer.varint(protocol)
     writer.varint(features)
     writer.text(identity.clusterId)
     writeMember(identity, writer)
-    if (claim !== undefined) writer.text(claim)
+    if (introduction !== undefined) writer.text(introduction)
   })
 }
 
@@ -221,7 +221,7 @@ export function readWelcome(reader: ByteReader): Welcome {
     protocol: reader.varint(),
     features: reader.varint(),
     identity: readIdentity(reader),
-    claim: readClaim(reader)
+    introduction: readIntroduction(reader)
   }
 }
 
@@ -240,9 +240,9 @@ export function readRefusal(reader: ByteReader): HandshakeRefusal {
 }
 
 /** Undefined if no text follows, as before version 0.4.0. */
-function readClaim(reader: ByteReader): string | undefined {
+function readIntroduction(reader: ByteReader): string | undefined {
   try {
-    return reader.text(claimBytesMax)
+    return reader.text(introductionBytesMax)
   } catch {
     return undefined
   }

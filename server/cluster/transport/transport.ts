@@ -53,10 +53,10 @@ export interface TransportEvents {
   readonly onLost?: ((peer: NodeId) => void) | undefined
   /** A member has connected, and has stated its addresses. */
   readonly onAddresses?: ((peer: MemberInfo) => void) | undefined
-  /** The claim of this node in a handshake. */
-  readonly claimFor?: ((recipient: NodeId) => string | undefined) | undefined
-  /** Why an authenticated node with this claim must not use the channels of members, if so. */
-  readonly objectionTo?: ((peer: Identity, claim: string | undefined) => string | undefined) | undefined
+  /** The introduction of this node in a handshake. */
+  readonly introductionFor?: ((recipient: NodeId) => string | undefined) | undefined
+  /** Why an authenticated node with this introduction must not use the channels of members, if so. */
+  readonly objectionTo?: ((peer: Identity, introduction: string | undefined) => string | undefined) | undefined
   /** Without it snapshots are refused. */
   readonly onSnapshot?: OnSnapshot | undefined
   /** Answers the statements of nodes that want to form a cluster. Without it they are refused. */
@@ -133,9 +133,9 @@ export class Transport {
       onNotice: options.onNotice ?? (() => {}),
       identity: () => this.#identity,
       directory: () => this.#directory,
-      claimFor: (recipient) => options.claimFor?.(recipient),
+      introductionFor: (recipient) => options.introductionFor?.(recipient),
       objectionTo: (handshake) =>
-        this.#handshakes.versionFault(handshake) ?? options.objectionTo?.(handshake.identity, handshake.claim)
+        this.#handshakes.versionFault(handshake) ?? options.objectionTo?.(handshake.identity, handshake.introduction)
     }
     this.#inbound = new Inbound(this.#wiring, options.onMessage, (peer, message) =>
       options.onPeerMessage?.(peer, message)
@@ -310,13 +310,13 @@ export class Transport {
     const { onSnapshot, onStatement } = this.#events
     const handler = channel === 'snapshot' ? onSnapshot : channel === 'bootstrap' ? onStatement : true
     const isReached = this.#links.get(identity.id)?.control.isReady === true
-    if (handler !== undefined) return this.#handshakes.refusalOf(hello, isReached) ?? this.#refusalOfClaim(hello)
+    if (handler !== undefined) return this.#handshakes.refusalOf(hello, isReached) ?? this.#refusalOfIntroduction(hello)
     return { code: 'lane', sentence: `Node "${this.#identity.name}" accepts no connections on the ${channel} lane.` }
   }
 
-  #refusalOfClaim({ channel, recipient, identity, claim }: Hello): HandshakeRefusal | undefined {
+  #refusalOfIntroduction({ channel, recipient, identity, introduction }: Hello): HandshakeRefusal | undefined {
     if (!isForMembers(channel) || recipient !== this.#identity.id) return undefined
-    const sentence = this.#events.objectionTo?.(identity, claim)
+    const sentence = this.#events.objectionTo?.(identity, introduction)
     return sentence === undefined ? undefined : { code: 'identity', sentence }
   }
 

@@ -39,8 +39,8 @@ export interface Wiring {
   identity(): Identity
   directory(): Directory
   /** Why a node with this hello or welcome must not take part in the cluster, if so. */
-  objectionTo(handshake: Pick<Welcome, 'features' | 'identity' | 'claim'>): string | undefined
-  claimFor(recipient: NodeId): string | undefined
+  objectionTo(handshake: Pick<Welcome, 'features' | 'identity' | 'introduction'>): string | undefined
+  introductionFor(recipient: NodeId): string | undefined
 }
 
 /**

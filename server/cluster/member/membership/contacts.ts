@@ -17,9 +17,9 @@ import type { ExpectedPeer, Identity, MemberInfo } from '../../transport/identit
 import type { Transport } from '../../transport/transport.ts'
 import type { NodeMetadata } from '../node-metadata.ts'
 import { AcknowledgementFile } from './acknowledgement-file.ts'
-import { parseClaim } from './claims.ts'
 import { type Answered, type DiscoveryResponse, discover } from './discovery.ts'
 import { Excluded } from './exclusion.ts'
+import { parseIntroduction } from './introductions.ts'
 import { type ListedMember, type MemberList, withAddresses } from './member-list.ts'
 import type { Acknowledgement, Peers, Report } from './peers.ts'
 import { advertiseAdvice } from './reachability.ts'
@@ -37,8 +37,8 @@ export interface ContactsContext extends Pick<Peers, 'saved' | 'savedHistory' | 
   readonly hasLeader: () => boolean
   /** Whether this process has known a leader. */
   readonly hasHadLeader: () => boolean
-  /** @see Claims.objectionTo */
-  readonly objectionTo: (peer: Identity, claim: string | undefined) => string | undefined
+  /** @see Introductions.objectionTo */
+  readonly objectionTo: (peer: Identity, introduction: string | undefined) => string | undefined
   readonly onChange: () => void
   readonly onWarning?: (sentence: string) => void
   /** The cluster has removed or replaced this member, or this node is a copy. */
@@ -206,14 +206,14 @@ export class Contacts implements Peers {
     const answer = await discover(transport, address, {})
     this.#asked.delete(address)
     if (this.#isClosed || !('peer' in answer) || answer.peer.clusterId !== identity.clusterId) return
-    const { peer, claim, roster: memberList, reached } = answer
+    const { peer, introduction, roster: memberList, reached } = answer
     if (peer.id === identity.id) return this.#stopIfCopy(address, answer)
     // The peer's connection may be stale, so only an answer from that address proves that the member runs there.
     if (!hasHadLeader() && reached?.includes(identity.id) && !this.isConnected(peer.id)) {
       for (const own of memberList?.members.find(({ id }) => id === identity.id)?.addresses.peer ?? [])
         void this.#ask(own)
     }
-    const objection = objectionTo(peer, claim)
+    const objection = objectionTo(peer, introduction)
     if (objection === undefined) this.#learn(answer)
     else if (this.#objections.get(address) !== objection) {
       this.#objections.set(address, objection)
@@ -222,9 +222,9 @@ export class Contacts implements Peers {
   }
 
   /** A node with the id of this one has answered. */
-  #stopIfCopy(address: string, { claim }: Answered): void {
+  #stopIfCopy(address: string, { introduction }: Answered): void {
     const { identity, hasHadLeader, onExcluded } = this.#context
-    if (parseClaim(claim)?.incarnation === this.incarnation || hasHadLeader()) return
+    if (parseIntroduction(introduction)?.incarnation === this.incarnation || hasHadLeader()) return
     if (!this.#hasMoved && !identity.addresses.peer.includes(address)) return
     const sentence = `Member "${identity.name}" is running at ${address}, so this data directory is a copy.`
     onExcluded(new Excluded('MUST_REJOIN', sentence))

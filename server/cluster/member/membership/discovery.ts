@@ -27,7 +27,7 @@ export interface DiscoveryResponse {
 
 export interface Answered extends DiscoveryResponse {
   readonly peer: Identity
-  readonly claim?: string | undefined
+  readonly introduction?: string | undefined
 }
 
 export const isDiscoveryRequest = (statement: Buffer): boolean => statement[0] === 0
@@ -64,8 +64,8 @@ export async function discover(
   const address = parseAddress(at)
   if (address === undefined) return new TransportFault('UNREACHABLE', `${at} is not an address.`)
   try {
-    const { peer, claim, statement } = await transport.exchange(address, undefined, encodeDiscovery(request), 2)
-    return { ...decodeDiscoveryResponse(statement), peer, claim }
+    const { peer, introduction, statement } = await transport.exchange(address, undefined, encodeDiscovery(request), 2)
+    return { ...decodeDiscoveryResponse(statement), peer, introduction }
   } catch (error) {
     if (error instanceof TransportFault) return error
     throw error

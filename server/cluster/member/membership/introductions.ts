@@ -1,9 +1,9 @@
-// Claims: keeps copied directories out of a cluster. In each handshake, a member states what it has and what it reaches.
-// The other side compares that with its own state before it takes a message, an address or a member list from the node.
+// An introduction is the part of a handshake in which a member states what it has and what it reaches. The other side
+// compares it with its own state before it takes a message, an address or a member list, which keeps copies out.
 //
 // 1. An objection changes nothing, and the node dials again. So one that rests on a stale connection only delays it.
-// 2. The claim of a node at a new address, or of a removed member, never stops this member.
-// 3. Nodes before version 0.4.0 make no claim, and meet no objection here.
+// 2. The introduction of a node at a new address, or of a removed member, never stops this member.
+// 3. Nodes before version 0.4.0 send no introduction, and meet no objection here.
 import { createHash } from 'node:crypto'
 import type { LogIndex, NodeId, Term } from '../../raft/types.ts'
 import type { Welcome } from '../../transport/handshake.ts'
@@ -13,7 +13,7 @@ import type { Acknowledgement } from './peers.ts'
 import { divergenceOf, hasLostEntries, isTermHistory, type TermHistory } from './term-history.ts'
 
 /** Addresses are hashed, so that those of 64 members fit into a handshake. */
-interface Claim {
+interface Introduction {
   readonly incarnation: number
   readonly term: Term
   readonly lastIndex: LogIndex
@@ -26,7 +26,7 @@ interface Claim {
   readonly acknowledged?: Acknowledgement | undefined
 }
 
-export interface ClaimsContext {
+export interface IntroductionsContext {
   readonly identity: Identity
   readonly incarnation: number
   readonly acknowledgements: Acknowledgements
@@ -43,29 +43,29 @@ export interface ClaimsContext {
 const addressOf = ({ addresses }: MemberInfo): string =>
   createHash('sha256').update(String(addresses.peer)).digest('base64url').slice(0, 8)
 
-export function parseClaim(text = ''): Claim | undefined {
+export function parseIntroduction(text = ''): Introduction | undefined {
   try {
-    const claim = JSON.parse(text) as Claim
-    const { incarnation, term, lastIndex, memberListIndex, history, reached, acknowledged } = claim
+    const introduction = JSON.parse(text) as Introduction
+    const { incarnation, term, lastIndex, memberListIndex, history, reached, acknowledged } = introduction
     const isValid =
       [incarnation, term, lastIndex, memberListIndex].every(Number.isSafeInteger) &&
       isTermHistory(history) &&
       reached.every(Array.isArray) &&
       (acknowledged === undefined || isAcknowledgement(acknowledged))
-    return isValid ? claim : undefined
+    return isValid ? introduction : undefined
   } catch {
     return undefined
   }
 }
 
-export class Claims {
-  readonly #context: ClaimsContext
+export class Introductions {
+  readonly #context: IntroductionsContext
 
-  constructor(context: ClaimsContext) {
+  constructor(context: IntroductionsContext) {
     this.#context = context
   }
 
-  claimFor(recipient: NodeId): string {
+  introductionFor(recipient: NodeId): string {
     const { incarnation, acknowledgements, status, members, memberListIndex, welcomeOf } = this.#context
     const { term, lastIndex } = status()
     const known = members().find(({ id }) => id === recipient)
@@ -74,26 +74,26 @@ export class Claims {
       .map((one) => [one.id, addressOf(one)] as const)
     const ofRecipient = { address: known && addressOf(known), acknowledged: acknowledgements.of(recipient) }
     const ofLog = { term, lastIndex, memberListIndex: memberListIndex(), history: acknowledgements.history }
-    const claim: Claim = { incarnation, ...ofLog, reached, ...ofRecipient }
-    return JSON.stringify(claim)
+    const introduction: Introduction = { incarnation, ...ofLog, reached, ...ofRecipient }
+    return JSON.stringify(introduction)
   }
 
-  /** Returns why the node must not take part, if so. Stops this member if the claim shows that it is an old copy. */
+  /** Returns why the node must not take part, if so. Stops this member if it turns out to be an old copy. */
   objectionTo(peer: Identity, text: string | undefined): string | undefined {
     const { identity, acknowledgements, members, status, leader, isArriving, welcomeOf } = this.#context
-    const claim = parseClaim(text)
-    if (claim === undefined || peer.clusterId !== identity.clusterId) return undefined
+    const introduction = parseIntroduction(text)
+    if (introduction === undefined || peer.clusterId !== identity.clusterId) return undefined
     const node = `Node "${peer.name}" at ${peer.addresses.peer}`
-    if ((parseClaim(welcomeOf(peer.id)?.claim) ?? claim).incarnation !== claim.incarnation)
+    if ((parseIntroduction(welcomeOf(peer.id)?.introduction) ?? introduction).incarnation !== introduction.incarnation)
       return `${node} is connected already as another process. If both keep running, stop the one on the copied disk.`
     const known = members().find(({ id }) => id === peer.id)
-    const knowsOwnAddress = claim.address === addressOf(identity)
+    const knowsOwnAddress = introduction.address === addressOf(identity)
     // An unknown node has joined since if its member list is newer. Otherwise it was removed or replaced.
-    const hasNewerList = claim.memberListIndex > this.#context.memberListIndex()
+    const hasNewerList = introduction.memberListIndex > this.#context.memberListIndex()
     const isInPlace = known === undefined ? knowsOwnAddress && hasNewerList : addressOf(known) === addressOf(peer)
-    const index = divergenceOf(acknowledgements.history, claim.history)
+    const index = divergenceOf(acknowledgements.history, introduction.history)
     if (index !== undefined) {
-      if (isInPlace && this.#isOutdated(peer.id, claim, index)) acknowledgements.stopDiverged(peer.id, index)
+      if (isInPlace && this.#isOutdated(peer.id, introduction, index)) acknowledgements.stopDiverged(peer.id, index)
       return (
         `${node} and node "${identity.name}" have committed different entries from ${index} on: one of them has run ` +
         'with old or copied disks. Stop that one, save its data with "varve checkpoint", and empty its directory.'
@@ -102,18 +102,18 @@ export class Claims {
     // A learner never campaigns, so it remembers a leader that has fallen silent.
     const hasLeader = leader() === identity.id || welcomeOf(leader()) !== undefined
     // While this member has a leader, its own cluster has no majority for a later one.
-    const hasLaterLeader = hasLeader && claim.history.some(({ term }) => term > status().term)
-    if (this.#reachesCopy(claim) || (hasLaterLeader && !(isInPlace && knowsOwnAddress))) {
+    const hasLaterLeader = hasLeader && introduction.history.some(({ term }) => term > status().term)
+    if (this.#reachesCopy(introduction) || (hasLaterLeader && !(isInPlace && knowsOwnAddress))) {
       return `${node} and node "${identity.name}" follow different copies of the cluster. Give a copy only its own nodes as peers.`
     }
-    if (isInPlace && claim.acknowledged !== undefined && (knowsOwnAddress || isArriving()))
-      acknowledgements.check(claim.acknowledged)
+    if (isInPlace && introduction.acknowledged !== undefined && (knowsOwnAddress || isArriving()))
+      acknowledgements.check(introduction.acknowledged)
     const { term = 0, index: lastIndex = 0 } = acknowledgements.of(peer.id) ?? {}
-    if (isInPlace || (claim.term >= term && claim.lastIndex >= lastIndex)) return undefined
+    if (isInPlace || (introduction.term >= term && introduction.lastIndex >= lastIndex)) return undefined
     return `${node} has an old copy of the member's directory. Stop it, or use "varve cluster replace ${peer.name}".`
   }
 
-  #reachesCopy({ reached }: Claim): boolean {
+  #reachesCopy({ reached }: Introduction): boolean {
     const { identity, welcomeOf } = this.#context
     return reached.some(([id, address]) => {
       const own = id === identity.id ? identity : welcomeOf(id)?.identity
@@ -122,7 +122,7 @@ export class Claims {
   }
 
   /** Of two members that have diverged at `index`, the old copy is the one that has taken part in both histories. */
-  #isOutdated(peer: NodeId, { history, acknowledged, address }: Claim, index: LogIndex): boolean {
+  #isOutdated(peer: NodeId, { history, acknowledged, address }: Introduction, index: LogIndex): boolean {
     const { acknowledgements, identity } = this.#context
     if (hasLostEntries(acknowledgements.history, history)) return true
     if (hasLostEntries(history, acknowledgements.history) || address !== addressOf(identity)) return false

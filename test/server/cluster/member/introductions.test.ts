@@ -1,7 +1,7 @@
-// Tests what a member concludes from the claim of another node. Member 1 judges a node that calls itself member 3.
+// Tests what a member concludes from an introduction. Member 1 judges a node that calls itself member 3.
 import { expect, test } from 'vitest'
 import type { Acknowledgements } from '../../../../server/cluster/member/membership/acknowledgements.ts'
-import { Claims } from '../../../../server/cluster/member/membership/claims.ts'
+import { Introductions } from '../../../../server/cluster/member/membership/introductions.ts'
 import { type TermHistory, withRange } from '../../../../server/cluster/member/membership/term-history.ts'
 
 interface Side {
@@ -38,7 +38,7 @@ function sideOf(id: number, side: Side) {
       state.isStopped = true
     }
   }
-  const claims = new Claims({
+  const introductions = new Introductions({
     identity: identityOf(id),
     incarnation: id,
     acknowledgements: acknowledgements as Acknowledgements,
@@ -49,7 +49,7 @@ function sideOf(id: number, side: Side) {
     leader: () => side.leader ?? id,
     isArriving: () => false
   })
-  return { claims, state, identity: identityOf(id) }
+  return { introductions, state, identity: identityOf(id) }
 }
 
 const old = [{ term: 1, first: 1, last: 10, leader: 1 }]
@@ -132,12 +132,12 @@ test.each<[string, Side, Side, 'accepts' | 'refuses' | 'stops']>([
   ['a member that knows the judge to be old', { history: old }, { history: current, acknowledged: 20 }, 'stops']
 ])('%s', (_, own, other, outcome) => {
   const [judge, node] = [sideOf(1, own), sideOf(3, other)]
-  const objection = judge.claims.objectionTo(node.identity, node.claims.claimFor(1))
+  const objection = judge.introductions.objectionTo(node.identity, node.introductions.introductionFor(1))
   expect(judge.state.isStopped ? 'stops' : objection === undefined ? 'accepts' : 'refuses').toBe(outcome)
 })
 
-test('a missing or malformed claim counts as that of an earlier version', () => {
-  const { claims, identity } = sideOf(1, { history: old })
+test('a missing or malformed introduction counts as that of an earlier version', () => {
+  const { introductions, identity } = sideOf(1, { history: old })
   for (const text of [undefined, '{', 'null', '{"incarnation":1,"term":1,"lastIndex":1,"history":[null],"reached":3}'])
-    expect(claims.objectionTo(identity, text)).toBeUndefined()
+    expect(introductions.objectionTo(identity, text)).toBeUndefined()
 })
