@@ -116,6 +116,7 @@ async function run(flags: Flags): Promise<void> {
     if (flags.shrink) await showShrunk(subject, options, outcome, flags)
   }
   if (flags.seeds > 1 && !flags.json) say(`seeds ${flags.seeds}  broken ${failed}  ${countsText([...sums])}`)
+  if (flags.seeds === 0) say('--seeds is 0, so nothing was simulated.')
   if (failed > 0) process.exitCode = exitCodes.failed
 }
 

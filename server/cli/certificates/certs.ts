@@ -82,5 +82,7 @@ function printList(dir: string, certificates: readonly Described[], json: boolea
   else for (const certificate of certificates) print(lineOf(certificate))
 }
 
-const lineOf = ({ file, name, hosts, expires }: Described): string =>
-  `${file}: ${hosts.length > 0 ? `for ${hosts.join(', ')}` : name}, valid until ${expires.slice(0, 10)}`
+function lineOf({ file, name, hosts, expires }: Described): string {
+  const state = Date.parse(expires) > Date.now() ? 'valid until' : 'expired on'
+  return `${file}: ${hosts.length > 0 ? `for ${hosts.join(', ')}` : name}, ${state} ${expires.slice(0, 10)}`
+}

@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { replaceFileSync } from '../../files/replace-file.ts'
 import { certificatesIn, explicitCurveFault } from '../../net/pem.ts'
 import { exit, exitCodes, messageOf } from '../terminal/exit.ts'
+import { say } from '../terminal/output.ts'
 import { type Authority, hostsOf, issue, newAuthority, newKey } from './issue.ts'
 
 export interface CertificateRequest {
@@ -80,7 +81,11 @@ export function listCertificates(directory: string): Described[] {
   const names = existsSync(directory) ? readdirSync(directory).filter((name) => name.endsWith('.pem')) : []
   return names.sort().flatMap((name) => {
     const file = join(directory, name)
-    return certificatesIn(readFileSync(file)).map((certificate) => describe(file, certificate))
+    const pem = readFileSync(file, 'latin1')
+    const certificates = certificatesIn(pem)
+    if (certificates.length < pem.split('-----BEGIN CERTIFICATE-----').length - 1)
+      say(`${file} has a damaged certificate, which is not listed. Restore the file from a copy.`)
+    return certificates.map((certificate) => describe(file, certificate))
   })
 }
 

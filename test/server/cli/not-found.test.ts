@@ -1,7 +1,7 @@
 // No command reports success about something that it has not found.
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { open } from '../../../lib/index.ts'
 import { scratch } from '../../support/directory.ts'
 import { run } from './support/in-process.ts'
@@ -55,4 +55,19 @@ test('config check names the files that it has not read', async () => {
   const file = join(scratch(), 'server.yaml')
   writeFileSync(file, 'tls:\n  cert: cert.pem\n  key: key.pem\n')
   expect(await run(['config', 'check', file])).toMatchObject({ code: 0, stderr: containing('tls.cert, tls.key') })
+})
+
+test('certs names a damaged certificate, and does not call an expired one valid', async () => {
+  const path = scratch()
+  await run(['certs', path, 'localhost', '--days', '1'])
+  writeFileSync(join(path, 'cut.pem'), '-----BEGIN CERTIFICATE-----\nMIIB')
+  const later = Date.now() + 3 * 86_400_000
+  using _now = vi.spyOn(Date, 'now').mockReturnValue(later)
+  const { stdout, stderr } = await run(['certs', path])
+  expect(stdout).toMatch(/ca.pem: .* valid until .*\n.*cert.pem: for localhost, expired on /)
+  expect(stderr).toMatch(/^.*cut.pem has a damaged certificate.*\n$/)
+})
+
+test('simulate says if it has run no seed', async () => {
+  expect((await run(['simulate', '--seeds', '0'])).stderr).toContain('nothing was simulated')
 })
