@@ -108,15 +108,16 @@ describe.runIf(redis7.isThere())('Redis 7.0', () => {
     using directory = temporaryDirectory()
     const file = (name: string) => join(directory.path, name)
     await varve(['certs', file('other'), '127.0.0.1'])
-    await varve(['certs', directory.path, '127.0.0.1'])
+    await varve(['certs', directory.path, 'other.example'])
     const [port] = await steadyPorts(1)
-    // The certificate of the CA itself is self-signed, and names no host.
-    const own = ['--tls-cert-file', file('ca.pem'), '--tls-key-file', file('ca-key.pem')]
+    const own = ['--tls-cert-file', file('cert.pem'), '--tls-key-file', file('key.pem')]
     await using _ = await redis7.start({ options: ['--tls-port', String(port), '--tls-auth-clients', 'no', ...own] })
     const read = (...flags: string[]) => varve(['import', `rediss://127.0.0.1:${port}`, '--dry-run', ...flags])
     expect(await read()).toMatchObject({ code: 3, stderr: expect.stringContaining('--source-insecure') })
     expect(await read('--source-insecure')).toMatchObject({ code: 0, stderr: expect.stringContaining('not verified') })
     expect((await read('--source-insecure', '--source-ca', file('other/ca.pem'))).code).toBe(3)
+    expect((await read('--source-ca', file('ca.pem'))).code).toBe(3)
+    expect((await read('--source-insecure', '--source-ca', file('ca.pem'))).code).toBe(0)
   })
 
   test('a replica gives its data, and says so if it has lost its master', async () => {
