@@ -17,6 +17,8 @@ const [chunkField, startField, lengthField, hashField, nextField, fields] = [0, 
 const firstCapacity = 64
 const chunkBytes = { min: 512, max: 256 * 2 ** 10 } as const
 const inLoopBytesMax = 64
+/** To hash all of a longer member would hold the event loop. Few of them fit into memory, so their collisions are cheap. */
+const hashedBytesMax = 64 * 2 ** 10
 
 interface Chunk {
   readonly bytes: Buffer
@@ -67,7 +69,7 @@ export class ScoreArray {
     rows[row + lengthField] = length
     copy(member, 0, length, bytes, bytes.length - this.#room)
     if (this.#buckets !== undefined) {
-      rows[row + hashField] = hashOf(this.#seed, member)
+      rows[row + hashField] = this.#hashOf(member)
       this.#link(this.#buckets, this.size)
     }
     this.scores[this.size++] = score
@@ -80,7 +82,7 @@ export class ScoreArray {
   indexOf(member: Uint8Array): number {
     const rows = this.#rows
     const buckets = this.#buckets as Int32Array
-    const hash = hashOf(this.#seed, member)
+    const hash = this.#hashOf(member)
     let index = buckets[hash & (buckets.length - 1)] as number
     while (
       index >= 0 &&
@@ -114,6 +116,12 @@ export class ScoreArray {
   reader(indexes?: Int32Array): Reader<Scored> {
     const elementAt = (i: number): Scored => this.at(indexes?.[i] ?? i)
     return readerOver(this.#store, indexes?.length ?? this.size, elementAt, ({ member }) => member.length)
+  }
+
+  #hashOf(member: Uint8Array): number {
+    const hashed = member.length > hashedBytesMax ? member.subarray(0, hashedBytesMax) : member
+    if (hashed.length > inLoopBytesMax) this.#store.spend(hashed.length >>> 8)
+    return hashOf(this.#seed, hashed)
   }
 
   #compare(index: number, other: number): number {
