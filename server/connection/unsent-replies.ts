@@ -27,7 +27,10 @@ function isUnsent(reply: Reply, stage: Stage): boolean {
  * drop.
  */
 export function dropUnwanted(replies: readonly Reply[], caller: Caller): Reply[] {
-  const kept = replies.filter(({ kind }, i) => i >= caller.repliesToDrop || kind === 'push' || kind === 'many')
+  const kept = replies.filter((reply, i) => i >= caller.repliesToDrop || isMessage(reply))
   caller.repliesToDrop = Math.max(0, caller.repliesToDrop - replies.length)
   return kept
 }
+
+const isMessage = (reply: Reply): boolean =>
+  reply.kind === 'many' ? reply.replies.some(isMessage) : reply.kind === 'push'
