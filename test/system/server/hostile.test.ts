@@ -81,7 +81,9 @@ test.runIf(skipUnless('hostile clients', isLinux, 'reads the memory of the serve
 ] as const)('%s', async (kind, sizes, connections) => {
   const count = campaign(`attack ${kind}`, sizes)
   const args = ['--port', '0', '--data-dir', scratch()]
-  await using serving = await startServerProcess(args, { VARVE_LIMITS_CONNECTIONS: String(connections) })
+  // The default of limits.output depends on the machine, and can be as large as `memoryGrowthMax`.
+  const limits = { VARVE_LIMITS_CONNECTIONS: String(connections), VARVE_LIMITS_OUTPUT: '32MiB' }
+  await using serving = await startServerProcess(args, limits)
   const client = await peerAt({ port: serving.port }, { allowHalfOpen: true })
   await client.exchange(respOf('SET', 'short', 'v').toString(), '+OK\r\n')
   await client.sent(respOf('SET', 'long', Buffer.alloc(longValueBytes, 'v')))
