@@ -213,7 +213,8 @@ export class Forwarder implements Forwarding {
     const pending = this.#pending.get(id)
     if (pending === undefined || pending.to !== from || run !== this.#context.server().runId) return
     if (replies === 'running') {
-      if (leaderOf(this.#context.view)?.id === from) pending.untilMs = this.#context.nowMs() + answerTimeoutMs
+      if (leaderOf(this.#context.view)?.id === from)
+        pending.untilMs = Math.max(pending.untilMs, this.#context.nowMs() + answerTimeoutMs)
     } else if (replies === 'refused') this.#pending.resolve(id, repeated(refused, pending.count))
     else this.#pending.resolve(id, replies.length === pending.count ? replies : repeated(unknownOutcome, pending.count))
   }
