@@ -33,6 +33,8 @@ import { earlyRefusal } from './slots.ts'
 
 /** The approximate size of a request without its arguments. */
 const requestBytes = 200
+/** A transaction may have so many arguments, whatever memory other connections use. */
+const argumentsMin = 2 ** 20
 
 export const aborted = errorReply('Transaction discarded because of previous errors.', 'EXECABORT')
 const abortedBy = (reason: string): Reply => errorReply(`Transaction discarded because of: ${reason}`, 'EXECABORT')
@@ -52,7 +54,7 @@ export function enqueue(request: AdmittedRequest, transaction: Transaction, call
   if (transaction.isBroken) return queued
   transaction.argumentCount += args.length
   transaction.bytes += args.reduce((sum, { length }) => sum + length, requestBytes)
-  if (transaction.bytes > heldBytesMin && !caller.mayKeep()) {
+  if ((transaction.bytes > heldBytesMin || transaction.argumentCount > argumentsMin) && !caller.mayKeep()) {
     transaction.isBroken = true
     transaction.requests.length = transaction.bytes = transaction.argumentCount = 0
     return errorReply(`the transaction is too large; divide it, or raise ${requestSetting}`, 'TOO_LARGE')

@@ -13,12 +13,14 @@ import type { Wait as QueuedWait, SpaceNumbers, Waiter, WaitOutcome, Work } from
 import type { Workspace } from '../../lib/internal/workspace.ts'
 import { noAccess } from '../auth/access.ts'
 import { isRefusal, refusalOf } from '../auth/permission.ts'
+import { refuse } from '../commands/base/arguments.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import type { AdmittedRequest, Blocking } from '../commands/base/command.ts'
 import type { Wait } from '../commands/base/keyspace.ts'
 import { fenced } from '../commands/base/slots.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
 import { errorReply, isNil, type Reply, unanswered } from '../protocol/reply.ts'
+import { requestSetting } from '../protocol/request.ts'
 import { ownCopies } from '../protocol/request.ts'
 import type { ClientWait, Ending } from '../services/waits.ts'
 import { systemDatabase, writtenNothing } from '../store/store.ts'
@@ -29,6 +31,11 @@ import type { Output } from './sliced-execution.ts'
 
 export const unblocked = errorReply('client unblocked via CLIENT UNBLOCK', 'UNBLOCKED')
 
+/** A command may wait for so many keys, whatever memory other connections use. */
+const keysMin = 10_000
+/** The approximate memory of a key's wait queue. */
+const queueBytes = 600
+
 export const mayWait = ({ command, args, reply }: AdmittedRequest): boolean =>
   command.blocking !== undefined && reply === undefined && command.blocking.timeoutOf(args) !== undefined
 
@@ -36,6 +43,8 @@ export const mayWait = ({ command, args, reply }: AdmittedRequest): boolean =>
 export function runWaiting(request: AdmittedRequest, caller: Caller, output?: Output): Reply[] | Promise<Reply[]> {
   let waiting: WaitingRequest | undefined
   const onWait = (wait: Wait, isInOrder: boolean): void => {
+    if (waiting === undefined && wait.keys.length > keysMin && !caller.mayKeep(queueBytes * wait.keys.length))
+      refuse(`the command waits for too many keys; raise ${requestSetting}`)
     waiting ??= new WaitingRequest(request, caller, wait, isInOrder)
   }
   const next = (replies: Reply[]) => waiting?.complete(replies[0] as Reply, output) ?? replies

@@ -4,7 +4,7 @@
 import { type Arguments, allKeys, argument, oneKey } from '../../protocol/description.ts'
 import { globMatches } from '../../protocol/glob.ts'
 import { arrayReply, errorReply, integerReply, type Reply, valueReply } from '../../protocol/reply.ts'
-import { requestSetting } from '../../protocol/request.ts'
+import { heldBytesMin, requestSetting } from '../../protocol/request.ts'
 import {
   type ChannelKind,
   reportedCount,
@@ -50,7 +50,7 @@ function subscribeAll(caller: Caller, word: string, kind: SubscriptionKind, name
     if (name.length > keyBytesMax) replies.push(errorReply(`the name is longer than ${keyBytesMax} bytes`))
     // The rights may have changed while the request waited behind others.
     else if (!canSubscribe(caller.access, kind, name)) replies.push(revoked)
-    else if (subscriptionsOf(caller) >= subscriptionsMin && !caller.mayKeep()) replies.push(tooMany)
+    else if (hasMany(caller) && !caller.mayKeep()) replies.push(tooMany)
     else replies.push(subscriptionReply(word, name, broker.subscribe(caller, kind, name)))
   }
   return many(replies)
@@ -58,8 +58,9 @@ function subscribeAll(caller: Caller, word: string, kind: SubscriptionKind, name
 
 const revoked = errorReply('this user has no permissions to access one of the channels used as arguments', 'NOPERM')
 
-/** A connection may have so many subscriptions, whatever memory the others use. */
-const subscriptionsMin = 10_000
+/** Below these sizes, a connection may subscribe whatever memory the others use. */
+const hasMany = (caller: Caller): boolean =>
+  subscriptionsOf(caller) >= 10_000 || caller.server.broker.bytesOf(caller) > heldBytesMin
 const tooMany = errorReply(`too many subscriptions; raise ${requestSetting}`)
 
 function unsubscription(name: string, kind: SubscriptionKind, summary: string): Command {
