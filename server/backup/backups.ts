@@ -13,6 +13,7 @@ import {
 } from '../../lib/index.ts'
 import { messageOf } from '../../lib/internal/base.ts'
 import { BaseRequests } from './base-requests.ts'
+import { noteOwnBackups } from './own-backups.ts'
 
 /** The database of a server. */
 export interface BackupSource {
@@ -76,7 +77,7 @@ const retryMs = 5 * 60_000
 /** A bucket that does not answer delays the start of the server at most this long. */
 const listingMs = 5_000
 
-/** The backups of this database from another location stay until none has come from there for this long. */
+/** The backups of another copy of this database stay until it has made none for this long. */
 const otherWriterMs = 7 * 86_400_000
 
 const otherWriter = (place: string, others: readonly BackupInfo[]): string =>
@@ -208,15 +209,19 @@ export class Backups {
       return pruneBackups(place, { ...bucket, keep })
     const listed = (await backups(place, bucket)).filter(({ error }) => error === undefined)
     const own = listed.find(({ id }) => id === newest.id)
-    const others = listed.filter(
+    const made = await noteOwnBackups(source.database.path, listed, own?.location)
+    const elsewhere = listed.filter(
       ({ database, location }) => database === own?.database && (location ?? own.location) !== own.location
     )
+    const others = elsewhere.filter((one) => !made.has(one))
     const isWhole = place !== dir || isShared !== true
     const candidates = listed.filter(({ database }) => isWhole || database === own?.database)
     if (others.some((one) => one === candidates.at(-2))) onWarning?.(otherWriter(place, others))
     const sinceMs = Date.now() - Math.max(otherWriterMs, 2 * everyMs)
     const active = new Set(others.flatMap(({ location, createdMs }) => (createdMs > sinceMs ? [location] : [])))
     if (isWhole && active.size === 0) return pruneBackups(place, { ...bucket, keep })
+    // The backups from before a disk snapshot belong to both sides.
+    if (active.size > 0) for (const one of elsewhere) if (made.has(one)) active.add(one.location)
     const remove = candidates.flatMap(({ id, location }) => (active.has(location) ? [] : id)).slice(0, -keep)
     return pruneBackups(place, { ...bucket, remove })
   }

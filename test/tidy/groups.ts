@@ -95,7 +95,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/net': internal('base'),
   'server/peers': internal('base'),
   'server/topology': [...internal('base'), ...server('peers')],
-  'server/backup': ['lib', ...internal('base')],
+  'server/backup': ['lib', ...internal('base'), ...server('files')],
   'server/store': ['lib', ...internal('base workspace collections store'), ...server('protocol net topology')],
   'server/shards/copies': ['lib', ...internal('base tools'), ...server('topology store')],
   'server/auth': [...internal('base'), ...server('protocol net store')],

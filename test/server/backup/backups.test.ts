@@ -1,5 +1,14 @@
 // Tests the backups of a running server: on request, on a schedule, and through its data directory.
-import { cpSync, existsSync, mkdirSync, readdirSync, utimesSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  utimesSync,
+  writeFileSync
+} from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { backups, open, restore } from '../../../lib/index.ts'
@@ -65,6 +74,43 @@ test('a clone and its original keep the backups of each other and warn, until on
   vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 8 * 86_400_000 })
   await original.start().ended
   expect(await ids()).toEqual([5, 6])
+})
+
+// A new path changes the location of a database as a new host name does.
+describe('at a new location', () => {
+  async function backUpAt(name: string, keep = 2): Promise<{ ids: number[]; warnings: number }> {
+    await using database = await open(at(name))
+    const onWarning = vi.fn()
+    const opened = await openBackups({ source: { ...source, database }, keep, onWarning })
+    expect((await opened.start().ended).error).toBeUndefined()
+    return { ids: (await backups(at('own'))).map(({ id }) => id), warnings: onWarning.mock.calls.length }
+  }
+
+  beforeEach(async () => {
+    await backUpAt('a')
+    renameSync(at('a'), at('b'))
+  })
+
+  test('the same volume prunes its earlier backups without a warning', async () => {
+    expect(await backUpAt('b')).toEqual({ ids: [1, 2], warnings: 0 })
+    renameSync(at('b'), at('c'))
+    expect(await backUpAt('c')).toEqual({ ids: [2, 3], warnings: 0 })
+    expect(await backUpAt('c', 1)).toEqual({ ids: [4], warnings: 0 })
+  })
+
+  test('a copy of the files keeps the backups from before it was made', async () => {
+    cpSync(at('b'), at('clone'), { recursive: true })
+    expect(await backUpAt('clone', 1)).toEqual({ ids: [1, 2], warnings: 1 })
+  })
+
+  test('a disk snapshot keeps all backups of an original that has made another', async () => {
+    const noted = readFileSync(at('b/own-backups'))
+    await backUpAt('b')
+    renameSync(at('b'), at('clone'))
+    writeFileSync(at('clone/own-backups'), noted)
+    expect(await backUpAt('clone', 1)).toEqual({ ids: [1, 2, 3], warnings: 1 })
+    expect((await backUpAt('clone', 1)).ids).toEqual([1, 2, 4])
+  })
 })
 
 describe('on request', () => {

@@ -79,3 +79,19 @@ test('a moved directory continues its timeline, and an old clone at its former p
   await world.write(moved, 'd')
   expect(moved.stats().archive).toMatchObject({ state: 'ok', series: 1, failures: 0 })
 })
+
+test('a volume that gets a new location at each start reports nothing, whether it writes or not', async () => {
+  const world = await archiveWorld()
+  let path = scratch()
+  for (const key of ['a', 'b', undefined, 'c']) {
+    const db = await world.open(path)
+    if (key !== undefined) await world.write(db, key)
+    await db.flushArchive()
+    expect(db.stats().archive).toMatchObject({ state: 'ok', series: 1, failures: 0 })
+    await db.backupToArchive()
+    await db.close()
+    path = join(scratch(), 'moved')
+    renameSync(db.path, path)
+  }
+  expect([world.errors, await world.keysAt()]).toEqual([[], [...'abc']])
+})
