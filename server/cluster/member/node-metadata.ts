@@ -20,7 +20,9 @@ interface MetadataState {
   /** The node may have voted or acknowledged entries under this id. */
   readonly hasRun?: boolean | undefined
   /** The newest known member list, with the last known addresses. */
-  readonly known?: { readonly clusterId: string; readonly roster: MemberList } | undefined
+  readonly known?:
+    | { readonly clusterId: string; readonly roster: MemberList; readonly removed?: readonly number[] }
+    | undefined
   /** The members whose addresses in `known` are from before this node moved. */
   readonly unconfirmed?: readonly NodeId[] | undefined
   /** Why this id must not be used again. */
@@ -137,5 +139,6 @@ function stateOf(text: string, path: string): MetadataState {
   }
   if (!Number.isSafeInteger(memberId) || (memberId as number) < 1)
     throw new Error(`${path} is damaged: it has no memberId.`)
-  return { ...others, memberId: memberId as number, lastLeader, known: isMemberList(known?.roster) ? known : undefined }
+  const isValid = isMemberList(known?.roster) && Array.isArray(known.removed ?? [])
+  return { ...others, memberId: memberId as number, lastLeader, known: isValid ? known : undefined }
 }

@@ -330,6 +330,7 @@ class NodeParts {
       members: () => contacts.members(),
       welcomeOf: (id) => transport.welcomeOf(id),
       memberListIndex: () => contacts.memberList.index,
+      wasRemoved: (id) => contacts.wasRemoved(id),
       leader: () => store.leadership.leader,
       isArriving: () => contacts.isArriving
     })

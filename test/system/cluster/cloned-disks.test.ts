@@ -102,3 +102,22 @@ test('the disk of a founder from before its cluster grew does not go on as a clu
   await site.voters(1, 2, 3)
   expect(await site.get(1, 'paid')).toBe('paid')
 })
+
+test('a member that was removed after a restore stops no other, although its member list has the higher index', async () => {
+  const site = await copied()
+  await site.startAll(1, 2, 3)
+  for (let count = 0; count < 30; count++) await site.put('lost', String(count))
+  await site.invite(4)
+  await write(site, 'paid')
+  await site.stop(1, 2, 3)
+  for (const n of [1, 2]) site.copy(n + 6, n)
+  await site.startAll(1, 2)
+  await site.remove(3)
+  await site.stop(1, 2)
+  // A member without a leader asks all of its peers.
+  await site.startAll(1, 3)
+  await site.says(/^1: Node "3".*was removed from the cluster/)
+  await site.start(2)
+  await site.put('later', '1')
+  expect([await retirementOf(site, 1), await retirementOf(site, 2)]).toEqual([undefined, undefined])
+})

@@ -50,6 +50,9 @@ const discoveryEveryMs = 500
 const undialledRoundsMax = 8
 const reportQueueBytesMax = 64 << 20
 
+/** A node remembers the ids of this many removed members. */
+const removedMax = 64
+
 export class Contacts implements Peers {
   readonly saved: Peers['saved']
   readonly savedHistory: TermHistory
@@ -64,6 +67,7 @@ export class Contacts implements Peers {
   readonly #objections = new Map<string, string>()
   #undialledRounds = 0
   #memberList: MemberList
+  #removed: readonly NodeId[]
   #cancel = (): void => {}
   #hasMoved = false
   #isClosed = false
@@ -77,6 +81,7 @@ export class Contacts implements Peers {
     this.incarnation = context.incarnation
     this.#file = new AcknowledgementFile(directory, identity.clusterId, clock)
     this.#memberList = known?.clusterId === identity.clusterId ? known.roster : applied
+    this.#removed = known?.clusterId === identity.clusterId ? (known.removed ?? []) : []
   }
 
   /** Records that this id is in use. It must be called before the member sends a message. */
@@ -124,6 +129,10 @@ export class Contacts implements Peers {
     return this.#memberList.members
   }
 
+  wasRemoved(id: NodeId): boolean {
+    return this.#removed.includes(id)
+  }
+
   isConnected(id: NodeId): boolean {
     return this.#context.transport.isConnected(id)
   }
@@ -168,11 +177,12 @@ export class Contacts implements Peers {
 
   #set(memberList: MemberList): void {
     const { metadata, identity, onChange } = this.#context
+    const gone = this.members().flatMap(({ id }) => (memberList.members.some((one) => one.id === id) ? [] : id))
+    this.#removed = [...this.#removed, ...gone].slice(-removedMax)
     this.#memberList = memberList
+    const known = { clusterId: identity.clusterId, roster: memberList, removed: this.#removed }
     // If this fails, the next process learns the same from the log and from its peers.
-    metadata
-      .save({ known: { clusterId: identity.clusterId, roster: memberList }, unconfirmed: [...this.#unconfirmed] })
-      .catch(() => undefined)
+    metadata.save({ known, unconfirmed: [...this.#unconfirmed] }).catch(() => undefined)
     this.#connect()
     onChange()
   }

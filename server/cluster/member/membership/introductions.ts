@@ -33,6 +33,7 @@ export interface IntroductionsContext {
   readonly status: () => { readonly term: Term; readonly lastIndex: LogIndex }
   readonly members: () => readonly MemberInfo[]
   readonly memberListIndex: () => LogIndex
+  readonly wasRemoved: (id: NodeId) => boolean
   /** The handshake of the open connection to a member. */
   readonly welcomeOf: (id: NodeId) => Welcome | undefined
   readonly leader: () => NodeId
@@ -90,6 +91,9 @@ export class Introductions {
     const knowsOwnAddress = introduction.address === addressOf(identity)
     // An unknown node has joined since if its member list is newer. Otherwise it was removed or replaced.
     const hasNewerList = introduction.memberListIndex > this.#context.memberListIndex()
+    // An id never returns, so such a list is from before a restore of the cluster.
+    if (hasNewerList && this.#context.wasRemoved(peer.id))
+      return `${node} was removed from the cluster. Stop it, save its data with "varve checkpoint", and empty its directory.`
     const isInPlace = known === undefined ? knowsOwnAddress && hasNewerList : addressOf(known) === addressOf(peer)
     const index = divergenceOf(acknowledgements.history, introduction.history)
     if (index !== undefined) {

@@ -15,6 +15,7 @@ interface Side {
   readonly leader?: number
   readonly members?: readonly number[]
   readonly memberListIndex?: number
+  readonly removed?: number
 }
 
 function sideOf(id: number, side: Side) {
@@ -45,6 +46,7 @@ function sideOf(id: number, side: Side) {
     status: () => ({ term, lastIndex }),
     members: () => (side.members ?? [1, 2, 3]).map(identityOf),
     memberListIndex: () => side.memberListIndex ?? 0,
+    wasRemoved: (id) => id === side.removed,
     welcomeOf: (id) => (id === reaches ? { protocol: 1, features: 0, identity: identityOf(id) } : undefined),
     leader: () => side.leader ?? id,
     isArriving: () => false
@@ -114,6 +116,18 @@ test.each<[string, Side, Side, 'accepts' | 'refuses' | 'stops']>([
     'a member that was removed after a restore',
     { history: ledBy(1), members: [1, 2], memberListIndex: 12 },
     { history: current, acknowledged: 20 },
+    'refuses'
+  ],
+  [
+    'such a member whose member list has the higher index',
+    { history: ledBy(1), members: [1, 2], memberListIndex: 12, removed: 3 },
+    { history: current, acknowledged: 20, memberListIndex: 15 },
+    'refuses'
+  ],
+  [
+    'the same when the history has dropped the terms that differ',
+    { history: [{ term: 20, first: 90, last: 99 }], members: [1, 2], memberListIndex: 12, removed: 3 },
+    { history: current, acknowledged: 20, memberListIndex: 15 },
     'refuses'
   ],
   [
