@@ -99,7 +99,10 @@ export class Operator {
     })
   }
 
-  /** `isStopped`: the original stops for the copy, so both sides may elect their next leader in the same term. */
+  /**
+   * `isStopped`: the original stops for the copy, so both sides may elect their next leader in the same term. The target
+   * then stays down. Otherwise it would get ahead of its clone, which would be recognized as an old copy.
+   */
   clone(target: ProductionNode, isStopped: boolean): FaultEffect {
     const cluster = this.#cluster
     return this.#begin(async () => {
@@ -114,6 +117,7 @@ export class Operator {
           node.start()
         }
       })
+      if (isStopped) cluster.retire(target)
       const clone = copy.node(target.id) as ProductionNode
       const rangeAfter = ({ peers }: ProductionNode, term: number, index: number) =>
         peers.savedHistory.find((one) => one.term > term && one.last > index && one.leader !== undefined)
@@ -125,12 +129,15 @@ export class Operator {
       const knowsOtherEntry = ({ peers }: ProductionNode): boolean =>
         peers.savedHistory.some((one) => one.first <= last && one.last >= last && (one.term !== term || one.leader))
       if (cluster.nodes.every(knowsOtherEntry)) await this.#intrude(clone, target)
+      else if (isStopped) await this.#replace(target)
     })
   }
 
-  async #intrude(clone: ProductionNode, target: ProductionNode): Promise<void> {
+  async #intrude(clone: ProductionNode, original: ProductionNode): Promise<void> {
     const cluster = this.#cluster
+    const target = cluster.node(original.id) ?? cluster.addNode(original.id)
     await this.#whileStopped([target], async () => {
+      if (target !== original) await target.bootstrap()
       await copyDisk(clone, target)
       target.sent.isOldCopy = true
     })
