@@ -22,7 +22,7 @@ export interface Holder {
   /** A request such as BLPOP waits for another client. */
   readonly isWaiting: boolean
   /** The ticks since the client sent or took a byte, or the server worked for it. */
-  readonly quietTicks: number
+  quietTicks: number
   /** Makes the connection ask `mayReceive` and `mayRunAhead` again. */
   regulate(): void
   /** Closes the connection because of the limit with this name. */
@@ -37,6 +37,8 @@ const lateBytesMax = 32 * 2 ** 20
 const stuckTicks = 3
 /** How long a client may pause within its request while other requests wait for the memory. */
 const unfinishedTicksMax = 10
+/** How long it may keep them waiting in all. */
+const delayTicksMax = 60
 
 const isStuck = (holder: Holder | undefined): boolean => holder === undefined || holder.quietTicks >= stuckTicks
 
@@ -51,6 +53,9 @@ export class Memory {
   /** The connections that may exceed the totals, by one request and by one lookup. */
   #overInput: Holder | undefined
   #overOutput: Holder | undefined
+  /** The connections that wait to become `#overInput`, in order, and the ticks for which the present one has delayed any. */
+  readonly #nextOverInput = new Set<Holder>()
+  #delayTicks = 0
   #inputBytes = 0
   #outputBytes = 0
   #lookups = 0
@@ -100,12 +105,20 @@ export class Memory {
     const mayReceive = hasRoom || (isWithinRequest && this.#overInput === holder)
     if (mayReceive) this.#paused.delete(holder)
     else this.#paused.add(holder)
+    if (!mayReceive && isWithinRequest) this.#nextOverInput.add(holder)
+    else this.#nextOverInput.delete(holder)
     return mayReceive
   }
 
   requestArrived(holder: Holder): void {
+    if (this.#overInput === undefined) return
+    this.#nextOverInput.delete(holder)
     if (this.#overInput !== holder) return
-    this.#overInput = undefined
+    const [next] = this.#nextOverInput
+    this.#overInput = next
+    this.#delayTicks = 0
+    // It was quiet because it was not read.
+    if (next !== undefined) next.quietTicks = 0
     this.#planResume()
   }
 
@@ -194,11 +207,12 @@ export class Memory {
 
   #relieveInput(): void {
     const over = this.#overInput
+    if (this.#nextOverInput.size > 0) this.#delayTicks++
     const [largest] = largestFirst(this.#holders(), totalOf)
     const cannotRun = (holder: Holder) => isStuck(holder) && (holder.isWaiting || (holder.isBlocked && !this.hasRoom))
     if (largest !== undefined && isStuck(largest) && isStuck(over) && [...this.#paused].some(cannotRun))
       this.#evict(largest, this.hasRoom ? 'limits.input' : 'limits.input and limits.output')
-    else if (over !== undefined && over.quietTicks >= unfinishedTicksMax) this.#evict(over, 'limits.input')
+    else if (over !== undefined && (over.quietTicks >= unfinishedTicksMax || this.#delayTicks >= delayTicksMax)) this.#evict(over, 'limits.input')
   }
 
   #relieveOutput(): void {

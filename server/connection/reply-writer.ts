@@ -20,6 +20,9 @@ export interface WriterContext {
   readonly memory: Memory
 }
 
+/** The default of `stalledMs` for SYNC, whose snapshot keeps disk space. It equals Redis' repl-timeout. */
+const syncStalledMs = 60_000
+
 export class ReplyWriter implements OutboxOwner {
   readonly #socket: Connection
   readonly #connection: Writing
@@ -193,7 +196,7 @@ export class ReplyWriter implements OutboxOwner {
   async #whenDrained(): Promise<undefined> {
     const socket = this.#socket
     // The socket's own timer, because only the socket sees how much of a long write the system has taken.
-    socket.setTimeout(this.#limits.stalledMs)
+    socket.setTimeout(this.#limits.stalledMs || (this.#connection.caller.isSyncing ? syncStalledMs : 0))
     // A corked socket is full until the end of the turn, even if the client reads.
     const check = setImmediate(() => this.#connection.regulate())
     await new Promise<void>((resolve) => {

@@ -43,7 +43,7 @@ export const mayWait = ({ command, args, reply }: AdmittedRequest): boolean =>
 export function runWaiting(request: AdmittedRequest, caller: Caller, output?: Output): Reply[] | Promise<Reply[]> {
   let waiting: WaitingRequest | undefined
   const onWait = (wait: Wait, isInOrder: boolean): void => {
-    if (waiting === undefined && wait.keys.length > keysMin && !caller.mayKeep(queueBytes * wait.keys.length))
+    if (waiting === undefined && wait.keys.length > keysMin && !caller.hasRoomFor(queueBytes * wait.keys.length))
       refuse(`the command waits for too many keys; raise ${requestSetting}`)
     waiting ??= new WaitingRequest(request, caller, wait, isInOrder)
   }
@@ -80,7 +80,7 @@ class WaitingRequest implements QueuedWait<Reply>, ClientWait {
     this.numbers = { heads: caller.database, subEntries: systemDatabase }
     this.hasTimeout = Number.isFinite(timeoutMs)
     this.#waiter = waits.waiters.add(this, isInOrder)
-    this.#unregister = waits.add(caller, this, timeoutMs)
+    this.#unregister = waits.add(caller, this, timeoutMs, queueBytes * wait.keys.length)
     this.#expect(wait)
     if (caller.link.isDraining) this.end('release')
   }

@@ -46,6 +46,8 @@ const ownSpaces = databaseIndexes.map(String)
 
 export class Waits implements WriteObserver {
   readonly waiters: Waiters
+  /** The approximate memory of the registered waits, also of forwarded ones. */
+  memoryBytes = 0
   /** Set on a follower, which cannot run decisions. `plan` calls it instead, and it has to call `serveReads`. */
   serveInstead: (() => void) | undefined
   readonly #store: Store
@@ -81,12 +83,14 @@ export class Waits implements WriteObserver {
   }
 
   /** Registers a wait until the returned function is called, and ends it after `timeoutMs`, which may be infinite. */
-  add(client: Client, wait: ClientWait, timeoutMs: number): () => void {
+  add(client: Client, wait: ClientWait, timeoutMs: number, bytes = 0): () => void {
+    this.memoryBytes += bytes
     const cancel = wait.hasTimeout ? this.after(timeoutMs, () => wait.end('timeout')) : undefined
     this.#clients.set(client, wait)
     if (this.#isClosed) wait.end('release')
     return () => {
       cancel?.()
+      this.memoryBytes -= bytes
       if (this.#clients.get(client) === wait) this.#clients.delete(client)
     }
   }

@@ -44,13 +44,15 @@ export class WatchedKeys {
   readonly #keys = new Map<string, Watched>()
   #watches: Watches | undefined
   #bytes = 0
+  /** The memory of the keys that `add` is reading. */
+  #addedBytes = 0
 
   get size(): number {
     return this.#keys.size
   }
 
   get memoryBytes(): number {
-    return this.#bytes + objectBytes * this.size
+    return this.#bytes + objectBytes * this.size + this.#addedBytes
   }
 
   async add(keys: readonly Buffer[], watcher: Watcher, watches: Watches, ownership?: Ownership): Promise<void> {
@@ -67,12 +69,18 @@ export class WatchedKeys {
       added.set(text, Buffer.from(key))
     }
     const read = () => readWatching([...added.values()], database, reads, watches)
-    let watched = await read()
+    let watched: Watched[]
+    this.#addedBytes = bytes - this.#bytes + objectBytes * added.size
+    try {
+    watched = await read()
     // While a member catches up for the read, it applies writes that are older than WATCH. They are no change.
     if (watched.some(isTouched)) {
       endAll(watched, watches)
       watched = await read()
     }
+    } finally {
+ this.#addedBytes = 0
+}
     for (const [i, [text, key]] of [...added].entries())
       this.#keys.set(text, { ...(watched[i] as Watched), epoch: ownership?.epochOf(key) })
     this.#watches = watches

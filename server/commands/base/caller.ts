@@ -97,6 +97,8 @@ export class Caller implements Subscriber, ObservedClient {
   readsLocally = false
   /** Set by CLIENT CAPA REDIRECT: the client understands REDIRECT errors. */
   knowsRedirect = false
+  /** SYNC is sending its file. */
+  isSyncing = false
   /** The commands since MULTI; undefined outside of a transaction. */
   transaction: Transaction | undefined
   /** Set by CLIENT TRACKING ON. */
@@ -156,19 +158,25 @@ export class Caller implements Subscriber, ObservedClient {
     return Math.max(heldBytesMin, this.server.limits.requestBytesMax)
   }
 
-  /** The approximate memory of its transaction, watched keys and subscriptions. */
+  /** The approximate memory of its transaction, watched keys, subscriptions and tracked prefixes. */
   get #keptBytes(): number {
     const { bytes = 0, argumentCount = 0 } = this.transaction ?? {}
-    return bytes + 200 * argumentCount + this.watched.memoryBytes + this.server.broker.bytesOf(this)
+    const prefixBytes = this.tracking?.options.prefixBytes ?? 0
+    return bytes + 200 * argumentCount + this.watched.memoryBytes + this.server.broker.bytesOf(this) + prefixBytes
   }
 
-  /** Whether it may add to those. All connections share one limit, and are added up once for each MiB. */
+  /** Whether it may add to those. All connections and their blocking commands share one limit. */
+  hasRoomFor(addedBytes: number): boolean {
+    let total = this.#keptBytes + addedBytes + this.server.waits.memoryBytes
+    for (const other of this.server.clients.values()) if (other !== this) total += other.#keptBytes
+    return total <= this.server.limits.requestBytesMax
+  }
+
+  /** `hasRoomFor` for memory that grows in many small steps. It adds up the connections once for each MiB. */
   mayKeep(addedBytes = 0): boolean {
     const own = this.#keptBytes + addedBytes
     if (Math.abs(own - this.#checkedBytes) < 2 ** 20) return true
-    let total = own
-    for (const other of this.server.clients.values()) if (other !== this) total += other.#keptBytes
-    if (total > this.server.limits.requestBytesMax) return false
+    if (!this.hasRoomFor(addedBytes)) return false
     this.#checkedBytes = own
     return true
   }

@@ -3,6 +3,7 @@
 import { hasRole } from '../../auth/command-rules.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { arrayReply, errorReply, integerReply, ok, type Reply, textValue, valueReply } from '../../protocol/reply.ts'
+import { requestSetting } from '../../protocol/request.ts'
 import type { TrackingOptions } from '../../services/tracking/tracker.ts'
 import { Tracker } from '../../services/tracking/tracker.ts'
 import { keyBytesMax } from '../../store/store.ts'
@@ -15,6 +16,10 @@ import { wholeNumberOf } from '../base/number.ts'
 const tooManyPrefixes = 'the connection tracks too many prefixes; raise limits.tracking_prefixes'
 /** Up to this number, all pairs are compared, so that an error names the same overlap as in Redis. */
 const pairedMax = 100
+const overheadBytes = 64
+/** A connection may have so much in prefixes, whatever memory the others use. */
+const prefixBytesMin = 100 * (1_024 + overheadBytes)
+const memoryOf = (prefixes: readonly string[]): number => prefixes.reduce((sum, { length }) => sum + length + overheadBytes, 0)
 const switchesMode = (modes: string): string =>
   `You can't switch ${modes} before disabling tracking for this client, and then re-enabling it with a different mode.`
 
@@ -99,12 +104,11 @@ function turnOn(parsed: Parsed, caller: Caller): Reply {
     return errorReply('CLIENT TRACKING needs RESP3 (send HELLO 3) or REDIRECT')
   const mode = (['bcast', 'optin', 'optout'] as const).find((each) => words.has(each.toUpperCase())) ?? 'default'
   const added = mode === 'bcast' && parsed.prefixes.length === 0 ? [''] : parsed.prefixes
-  const options: TrackingOptions = {
-    mode,
-    redirect,
-    isNoLoop: words.has('NOLOOP'),
-    prefixes: [...new Set([...existing, ...added])].sort()
-  }
+  const prefixes = [...new Set([...existing, ...added])].sort()
+  const prefixBytes = memoryOf(prefixes)
+  if (prefixBytes > prefixBytesMin && !caller.hasRoomFor(memoryOf(added)))
+    return errorReply(`too many prefixes are tracked; raise ${requestSetting}`)
+  const options: TrackingOptions = { mode, redirect, isNoLoop: words.has('NOLOOP'), prefixes, prefixBytes }
   if (caller.tracking !== undefined) Object.assign(caller.tracking, { options, isCachingSet: false })
   else if (!caller.link.isGone) caller.tracking = new Tracker(caller, options)
   return ok

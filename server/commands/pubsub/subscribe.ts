@@ -23,6 +23,16 @@ import { channelRefusal, dismissSubscriber } from './slots.ts'
 
 const many = (replies: readonly Reply[]): Reply => ({ kind: 'many', replies })
 
+/** The approximate memory of the reply for one name, which even a repeated name takes. */
+const replyBytes = 512
+/** A request may have so many names, whatever memory the connections use. */
+const namesMin = 2 ** 20
+
+function namesRefusal(caller: Caller, { length }: Arguments): Reply | undefined {
+  if (length <= namesMin || caller.hasRoomFor(replyBytes * length)) return undefined
+  return errorReply(`the request has too many names; divide it, or raise ${requestSetting}`, 'TOO_LARGE')
+}
+
 /** It sends one reply for each name, which does not fit into the reply of EXEC, so it is refused in a transaction. */
 function subscription(name: string, kind: SubscriptionKind, summary: string): Command {
   return {
@@ -37,6 +47,7 @@ function subscription(name: string, kind: SubscriptionKind, summary: string): Co
     // The slot may have moved since the request was admitted.
     serve: (caller, names) =>
       outsideTransactions(caller) ??
+      namesRefusal(caller, names) ??
       channelRefusal(name, names, caller) ??
       dismissSubscriber(names, caller) ??
       subscribeAll(caller, name.toLowerCase(), kind, names)
@@ -46,11 +57,13 @@ function subscription(name: string, kind: SubscriptionKind, summary: string): Co
 function subscribeAll(caller: Caller, word: string, kind: SubscriptionKind, names: Arguments): Reply {
   const { broker } = caller.server
   const replies: Reply[] = []
+  let isFull = false
   for (const name of names) {
+    isFull ||= hasMany(caller) && !caller.mayKeep(replyBytes * replies.length)
     if (name.length > keyBytesMax) replies.push(errorReply(`the name is longer than ${keyBytesMax} bytes`))
     // The rights may have changed while the request waited behind others.
     else if (!canSubscribe(caller.access, kind, name)) replies.push(revoked)
-    else if (hasMany(caller) && !caller.mayKeep()) replies.push(tooMany)
+    else if (isFull) replies.push(tooMany)
     else replies.push(subscriptionReply(word, name, broker.subscribe(caller, kind, name)))
   }
   return many(replies)
@@ -72,7 +85,7 @@ function unsubscription(name: string, kind: SubscriptionKind, summary: string): 
     group: 'pubsub',
     summary,
     usage: kind !== 'patterns' ? '[channel ...]' : '[pattern ...]',
-    serve: (caller, names) => outsideTransactions(caller) ?? unsubscribeAll(caller, name.toLowerCase(), kind, names)
+    serve: (caller, names) => outsideTransactions(caller) ?? namesRefusal(caller, names) ?? unsubscribeAll(caller, name.toLowerCase(), kind, names)
   }
 }
 
@@ -146,9 +159,10 @@ const subscriberCounts = (word: string, kind: ChannelKind): Command => ({
   group: 'pubsub',
   usage: '[<channel> ...]',
   summary: `The number of subscribers of each ${nouns[kind]}, without those of patterns.`,
-  ...alsoInScripts(({ server: { broker }, access }, names) => {
-    const countOf = (name: Buffer) => (canSubscribe(access, kind, name) ? broker.subscriberCount(name, kind) : 0)
-    return arrayReply(names.flatMap((name) => [valueReply(name), integerReply(countOf(name))]))
+  ...alsoInScripts((caller, names) => {
+    const { server, access } = caller
+    const countOf = (name: Buffer) => (canSubscribe(access, kind, name) ? server.broker.subscriberCount(name, kind) : 0)
+    return namesRefusal(caller, names) ?? arrayReply(names.flatMap((name) => [valueReply(name), integerReply(countOf(name))]))
   })
 })
 

@@ -67,8 +67,10 @@ const sync: Command = {
         ...(ownership && lacksSlots(ownership) && { [slotsField]: slotsText(slotsIn(ownership.record.owned)) })
       }
       const databases = options.isFunctionsOnly ? [] : databaseIndexes
+      caller.isSyncing = true
       return await sendFile({ pinned, fields, databases }, options, caller, output)
     } finally {
+      caller.isSyncing = false
       await pinned.close()
     }
   }

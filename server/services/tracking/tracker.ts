@@ -19,6 +19,8 @@ export interface TrackingOptions {
   readonly redirect: number
   readonly isNoLoop: boolean
   readonly prefixes: readonly string[]
+  /** The approximate memory of the prefixes. */
+  readonly prefixBytes: number
 }
 
 interface Caller extends Subscriber, Pick<ObservedClient, 'transaction'> {

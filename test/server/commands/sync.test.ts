@@ -3,12 +3,14 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
+import { MemorySocket } from '../../../server/net/memory-socket.ts'
 import { scratch } from '../../support/directory.ts'
 import { run } from '../cli/support/in-process.ts'
 import { ServedShards } from '../shards/support/served-shards.ts'
 import { connectTo } from '../support/ask.ts'
 import { respOf, socketTo } from '../support/raw-client.ts'
 import { databaseStore, served } from '../support/served.ts'
+import { turns } from '../support/turns.ts'
 import { useCheapHashes, usersWith } from '../support/users.ts'
 
 useCheapHashes()
@@ -34,12 +36,13 @@ async function download(socket: Awaited<ReturnType<typeof beginSync>>) {
 
 async function filled() {
   const store = await databaseStore()
-  const { address } = await served({ store })
+  const server = await served({ store })
+  const { address } = server
   const ask = await connectTo(address)
   await ask('MSET', ...Array.from({ length: 1_200 }, (_, i) => i))
   await ask('SELECT 3')
   await ask('SETRANGE long 12000000 x')
-  return { store, ask, port: address.port }
+  return { store, server, ask, port: address.port }
 }
 
 test.each(['eof', 'psync2'])('the file shows one moment, with the capability %s', async (capability) => {
@@ -57,6 +60,21 @@ test('the snapshot is closed if the client leaves', async () => {
   using close = vi.spyOn(snapshot, 'close')
   ;(await beginSync(port, 'capa', 'eof')).destroy()
   await expect.poll(() => close.mock.calls.length).toBe(1)
+})
+
+test('the snapshot is closed if the client takes nothing for a minute', async () => {
+  const { store, server } = await filled()
+  const snapshot = await store.reads.pin()
+  const ends = MemorySocket.pair()
+  using _pin = vi.spyOn(store.reads, 'pin').mockResolvedValueOnce(snapshot)
+  using close = vi.spyOn(snapshot, 'close')
+  using timer = vi.spyOn(ends.server, 'setTimeout')
+  server.accept(ends.server)
+  ends.client.write(Buffer.concat([respOf('REPLCONF', 'rdb-only', '1', 'capa', 'eof'), respOf('SYNC')]))
+  while (timer.mock.calls.length === 0) await turns(1)
+  expect(timer).toHaveBeenCalledWith(60_000)
+  ends.server.emit('timeout')
+  while (close.mock.calls.length === 0) await turns(1)
 })
 
 test('a follower of a shard gives the keys of its slots, and an import says so', async () => {

@@ -1,9 +1,13 @@
 // Tests that what a connection keeps between its requests counts toward limits.request, whatever its shape.
 import { expect, test } from 'vitest'
+import type { Caller } from '../../../server/commands/base/caller.ts'
+import { accept } from '../../../server/execute/accept.ts'
+import { dispatchAll } from '../../../server/execute/dispatch.ts'
 import { clientOf, databaseStore, served } from '../support/served.ts'
+import { turns } from '../support/turns.ts'
 
-async function start() {
-  const server = await served({ store: await databaseStore(), limits: { requestBytesMax: 2 ** 22 } })
+async function start(requestBytesMax = 2 ** 22) {
+  const server = await served({ store: await databaseStore(), limits: { requestBytesMax } })
   return { server, client: await clientOf(server) }
 }
 
@@ -27,4 +31,59 @@ test('the keys of a blocking command count', async () => {
   const { client } = await start()
   const keys = Array.from({ length: 10_001 }, (_, i) => i)
   expect(await client.reply('BLPOP', ...keys, '0.001')).toContain('raise limits.request')
+})
+
+test('a request is refused as a whole if the replies to its names do not fit', async () => {
+  const { server, client } = await start()
+  await client.reply('PING')
+  const [caller] = [...server.view.clients.values()] as [Caller]
+  const names = Array(2 ** 20 + 1).fill(Buffer.from('a'))
+  for (const words of ['SUBSCRIBE', 'PSUBSCRIBE', 'SUNSUBSCRIBE', 'PUBSUB NUMSUB']) {
+    const [name = '', ...rest] = words.split(' ')
+    const args = rest.map((word) => Buffer.from(word)).concat(names)
+    const [reply] = await dispatchAll([accept({ kind: 'request', name, args }, caller, 'resp')], caller)
+    expect(reply?.kind).toBe('error')
+    expect(JSON.stringify(reply)).toContain('raise limits.request')
+  }
+  expect(server.view.broker.bytesOf(caller)).toBe(0)
+})
+
+test('the blocking commands of all connections count together', async () => {
+  const { server, client } = await start(2 ** 23)
+  const other = await clientOf(server)
+  const keys = Array.from({ length: 10_001 }, (_, i) => i)
+  const pop = () => other.reply('BLPOP', ...keys, '0.001')
+  expect(await pop()).toBe('*-1\r\n')
+  const waiting = client.reply('BLPOP', ...keys, 0)
+  while (server.view.waits.count === 0) await turns(1)
+  expect(await pop()).toContain('raise limits.request')
+  await other.reply('RPUSH', 0, 'a')
+  await waiting
+  expect(await pop()).toBe('*-1\r\n')
+})
+
+test('the prefixes of all connections count together, and each may have 100', async () => {
+  const { server, client } = await start(2 ** 20)
+  const other = await clientOf(server)
+  const track = (count: number) => {
+    const prefixes = Array.from({ length: count }, (_, i) => ['PREFIX', String(i).padEnd(1_024)])
+    return ['CLIENT', 'TRACKING', 'ON', 'BCAST', ...prefixes.flat()] as const
+  }
+  for (const each of [client, other]) await each.reply('HELLO', 3)
+  expect(await client.reply(...track(950))).toBe('+OK\r\n')
+  expect(await other.reply(...track(101))).toContain('raise limits.request')
+  expect(await other.reply(...track(100))).toBe('+OK\r\n')
+  for (const each of [client, other]) await each.reply('CLIENT', 'TRACKING', 'OFF')
+  expect(await other.reply(...track(950))).toBe('+OK\r\n')
+})
+
+test('watched keys count while they are read', async () => {
+  const { server, client } = await start()
+  await client.reply('PING')
+  const [caller] = [...server.view.clients.values()] as [Caller]
+  const added = caller.watched.add([Buffer.from('a')], caller, server.view.store.watches)
+  const early = caller.watched.memoryBytes
+  await added
+  expect(early).toBeGreaterThan(0)
+  expect(caller.watched.memoryBytes).toBe(early)
 })

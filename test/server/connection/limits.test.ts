@@ -97,6 +97,24 @@ describe('memory', () => {
     expect(memory.inputBytes).toBe(500_000)
   })
 
+  test('a slow request keeps others waiting for a minute at most, and they follow in order', () => {
+    const { memory, clients } = start(3)
+    const [slow, second, third] = clients
+    const goneAfter = (ticks: number) => {
+      for (let i = 0; i < ticks; i++) memory.tick()
+      return clients.map(({ isGone }) => isGone)
+    }
+    for (const client of clients) memory.input(client, 500_000)
+    memory.mayReceive(slow, true)
+    expect(goneAfter(100)).toEqual([false, false, false])
+    for (const client of [second, third]) memory.mayReceive(Object.assign(client, { quietTicks: 60 }), true)
+    expect(goneAfter(59)).toEqual([false, false, false])
+    expect(goneAfter(2)).toEqual([true, false, false])
+    expect([third, second].map((client) => memory.mayReceive(client, true))).toEqual([false, true])
+    memory.requestArrived(second)
+    expect([second, third].map((client) => memory.mayReceive(client, true))).toEqual([false, true])
+  })
+
   test('above the limit one client at a time reads long values, and the largest is closed if that stops too', async () => {
     const { memory, clients } = start(3)
     const [late, second, third] = clients
