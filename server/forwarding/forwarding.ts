@@ -34,7 +34,6 @@ import {
   type ForwardRequest,
   type ForwardResponse,
   hasLongArray,
-  messageBytesMax,
   parseForwardRequest,
   parseForwardResponse,
   plain,
@@ -200,7 +199,7 @@ export class Forwarder implements Forwarding {
     if (leader.id === view.ownId) return this.#execute(payload)
     const id = ++this.#lastId
     const message = encodeForwardRequest({ ...payload, id, run: server().runId })
-    if (message.length > messageBytesMax) return repeated(tooLarge, count)
+    if (message.length > queuedBytesMax) return repeated(tooLarge, count)
     if (view.peerMessages?.send(leader.id, message, queuedBytesMax) !== true) return repeated(refused, count)
     return this.#pending.add(id, {
       to: leader.id,
@@ -251,7 +250,7 @@ export class Forwarder implements Forwarding {
     const encode = (some: readonly Reply[]) =>
       encodePeerMessage('forwarded', { id, run, replies: some.map(plain) } satisfies ForwardResponse)
     const message = encode(replies)
-    const isTooLong = message.length > messageBytesMax
+    const isTooLong = message.length > queuedBytesMax
     // If the answer cannot be sent, the other member runs into its timeout and reports an unknown outcome.
     this.#context.view.peerMessages?.send(
       from,

@@ -10,14 +10,12 @@ import { errorReply, type Reply } from '../protocol/reply.ts'
 import { encodeResp } from '../protocol/resp-encoder.ts'
 import { databaseIndexes } from '../store/store.ts'
 
-/** The limit for bytes queued to a member. One longer message may follow them. */
+/** The limit for bytes queued to a member, and for the length of one message. */
 export const queuedBytesMax = 64 * 2 ** 20
-/** What fits into a frame of the transport. */
-export const messageBytesMax = 2 ** 30
 
 export const refused = errorReply('no leader has taken the write; try again', 'NO_LEADER')
 export const tooLarge = errorReply(
-  `a follower forwards at most ${messageBytesMax} bytes at once; send the request to the leader`,
+  `a follower forwards at most ${queuedBytesMax} bytes at once; send the request to the leader`,
   'TOO_LARGE'
 )
 

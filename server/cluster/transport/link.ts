@@ -7,7 +7,7 @@
 //
 // The messages of one turn of the event loop are sent in one write. The size of the queue is limited and includes the
 // bytes that the operating system has not accepted yet. A message above this limit is accepted only if the queue is
-// empty; a peer message of that size, which is not repeated, if the queue is not full.
+// empty.
 
 import { backoffMs } from '../../../lib/internal/base.ts'
 import type { PeerMessage as RaftMessage } from '../raft/types.ts'
@@ -97,14 +97,12 @@ export class Link {
   /** Queues a peer message, or drops it if other bytes are waiting and the total would exceed `queueBytesMax`. */
   sendPeerMessage(message: Uint8Array, queueBytesMax: number): boolean {
     const bytesMax = Math.min(queueBytesMax, this.#queueBytesMax)
-    return this.#enqueue(
-      bytesMax,
-      () => this.#fitting(encodeFrame(frameKinds.peerMessage, (writer) => writer.raw(message))),
-      message.length > this.#queueBytesMax
+    return this.#enqueue(bytesMax, () =>
+      this.#fitting(encodeFrame(frameKinds.peerMessage, (writer) => writer.raw(message)))
     )
   }
 
-  #enqueue(queueBytesMax: number, encode: () => Frame | undefined, mayExceed = false): boolean {
+  #enqueue(queueBytesMax: number, encode: () => Frame | undefined): boolean {
     const connection = this.#connection
     if (connection === undefined) {
       this.#dropped++
@@ -113,7 +111,7 @@ export class Link {
     const held = this.#queuedBytes + connection.waitingBytes
     // Checked before encoding too, so that a dropped message costs nothing.
     const frame = held >= queueBytesMax ? undefined : encode()
-    if (frame === undefined || (held > 0 && !mayExceed && held + frame.bytes > queueBytesMax)) {
+    if (frame === undefined || (held > 0 && held + frame.bytes > queueBytesMax)) {
       this.#overflowed++
       return false
     }

@@ -62,14 +62,16 @@ describe('a write on a follower', () => {
     await expectReply(client, 'SET b 1 XX EX', '-ERR syntax error\r\n')
   })
 
-  test('may be longer than the send queue', async () => {
+  test('is refused at once if it is longer than the send queue allows', async () => {
     const { clock, follower, connect } = await start()
     const client = await connect(follower)
     const value = Buffer.alloc(2 ** 20, 'v')
     const pairs = Array.from({ length: 65 }, (_, i) => [`key${i}`, value]).flat()
     client.send(Buffer.concat([respOf('MSET', ...pairs), respOf('QUIT')]))
     const startMs = clock.dateMs()
-    expect(await client.rest()).toBe('+OK\r\n+OK\r\n')
+    expect(await client.rest()).toBe(
+      '-TOO_LARGE a follower forwards at most 67108864 bytes at once; send the request to the leader\r\n+OK\r\n'
+    )
     expect(clock.dateMs()).toBe(startMs)
   })
 
