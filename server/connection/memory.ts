@@ -212,7 +212,8 @@ export class Memory {
     const cannotRun = (holder: Holder) => isStuck(holder) && (holder.isWaiting || (holder.isBlocked && !this.hasRoom))
     if (largest !== undefined && isStuck(largest) && isStuck(over) && [...this.#paused].some(cannotRun))
       this.#evict(largest, this.hasRoom ? 'limits.input' : 'limits.input and limits.output')
-    else if (over !== undefined && (over.quietTicks >= unfinishedTicksMax || this.#delayTicks >= delayTicksMax)) this.#evict(over, 'limits.input')
+    else if (over !== undefined && (over.quietTicks >= unfinishedTicksMax || this.#delayTicks >= delayTicksMax))
+      this.#evict(over, 'limits.input')
   }
 
   #relieveOutput(): void {

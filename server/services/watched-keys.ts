@@ -72,15 +72,15 @@ export class WatchedKeys {
     let watched: Watched[]
     this.#addedBytes = bytes - this.#bytes + objectBytes * added.size
     try {
-    watched = await read()
-    // While a member catches up for the read, it applies writes that are older than WATCH. They are no change.
-    if (watched.some(isTouched)) {
-      endAll(watched, watches)
       watched = await read()
-    }
+      // While a member catches up for the read, it applies writes that are older than WATCH. They are no change.
+      if (watched.some(isTouched)) {
+        endAll(watched, watches)
+        watched = await read()
+      }
     } finally {
- this.#addedBytes = 0
-}
+      this.#addedBytes = 0
+    }
     for (const [i, [text, key]] of [...added].entries())
       this.#keys.set(text, { ...(watched[i] as Watched), epoch: ownership?.epochOf(key) })
     this.#watches = watches

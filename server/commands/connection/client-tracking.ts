@@ -19,7 +19,8 @@ const pairedMax = 100
 const overheadBytes = 64
 /** A connection may have so much in prefixes, whatever memory the others use. */
 const prefixBytesMin = 100 * (1_024 + overheadBytes)
-const memoryOf = (prefixes: readonly string[]): number => prefixes.reduce((sum, { length }) => sum + length + overheadBytes, 0)
+const memoryOf = (prefixes: readonly string[]): number =>
+  prefixes.reduce((sum, { length }) => sum + length + overheadBytes, 0)
 const switchesMode = (modes: string): string =>
   `You can't switch ${modes} before disabling tracking for this client, and then re-enabling it with a different mode.`
 

@@ -85,7 +85,10 @@ function unsubscription(name: string, kind: SubscriptionKind, summary: string): 
     group: 'pubsub',
     summary,
     usage: kind !== 'patterns' ? '[channel ...]' : '[pattern ...]',
-    serve: (caller, names) => outsideTransactions(caller) ?? namesRefusal(caller, names) ?? unsubscribeAll(caller, name.toLowerCase(), kind, names)
+    serve: (caller, names) =>
+      outsideTransactions(caller) ??
+      namesRefusal(caller, names) ??
+      unsubscribeAll(caller, name.toLowerCase(), kind, names)
   }
 }
 
@@ -162,7 +165,10 @@ const subscriberCounts = (word: string, kind: ChannelKind): Command => ({
   ...alsoInScripts((caller, names) => {
     const { server, access } = caller
     const countOf = (name: Buffer) => (canSubscribe(access, kind, name) ? server.broker.subscriberCount(name, kind) : 0)
-    return namesRefusal(caller, names) ?? arrayReply(names.flatMap((name) => [valueReply(name), integerReply(countOf(name))]))
+    return (
+      namesRefusal(caller, names) ??
+      arrayReply(names.flatMap((name) => [valueReply(name), integerReply(countOf(name))]))
+    )
   })
 })
 

@@ -49,17 +49,16 @@ test('a request is refused as a whole if the replies to its names do not fit', a
 })
 
 test('the blocking commands of all connections count together', async () => {
-  const { server, client } = await start(2 ** 23)
+  const { server, client } = await start(1_000)
   const other = await clientOf(server)
-  const keys = Array.from({ length: 10_001 }, (_, i) => i)
-  const pop = () => other.reply('BLPOP', ...keys, '0.001')
-  expect(await pop()).toBe('*-1\r\n')
-  const waiting = client.reply('BLPOP', ...keys, 0)
+  await other.reply('PING')
+  const haveRoom = () => [...server.view.clients.values()].map((caller) => caller.hasRoomFor(0))
+  const waiting = client.reply('BLPOP', 'a', 'b', 0)
   while (server.view.waits.count === 0) await turns(1)
-  expect(await pop()).toContain('raise limits.request')
-  await other.reply('RPUSH', 0, 'a')
+  expect(haveRoom()).toEqual([false, false])
+  await other.reply('RPUSH', 'a', 1)
   await waiting
-  expect(await pop()).toBe('*-1\r\n')
+  expect(haveRoom()).toEqual([true, true])
 })
 
 test('the prefixes of all connections count together, and each may have 100', async () => {
