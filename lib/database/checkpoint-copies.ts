@@ -1,5 +1,5 @@
-// Copies a checkpoint without opening it for writing. That could start compactions, whose new tables an incremental
-// backup would have to copy although it has their entries already.
+// Copies a temporary checkpoint without opening it for writing. That could start compactions, whose new tables an
+// incremental backup would have to copy although it has their entries already.
 
 import { backup } from '../backup/copies/backup.ts'
 import { checkpoint } from '../backup/copies/checkpoint.ts'
@@ -21,7 +21,12 @@ export async function withCopiesOf<Result>(path: string, use: (copies: Copies) =
       components.now().sequence === components.tree.version.flushed.sequence,
       'a checkpoint has all its entries in tables'
     )
-    const source: CopySource = { ...copySourceOf(components), flush: async () => {}, collectFiles: () => {} }
+    const source: CopySource = {
+      ...copySourceOf(components),
+      isTemporary: true,
+      flush: async () => {},
+      collectFiles: () => {}
+    }
     return await use({
       backup: (dest, options) => backup(source, dest, options),
       checkpoint: (target, options) => checkpoint(source, target, options)

@@ -116,7 +116,7 @@ class BackupRun {
       this.#cancellation.check()
       const { flushed, options, lineage, allowsCollections } = versionOfCopy(version)
       const described = { createdMs: clock(), database, flushed, options, lineage, allowsCollections, tables }
-      const location = locationOf(this.#source)
+      const location = this.#source.isTemporary ? undefined : locationOf(this.#source)
       for (; !(await this.#repository.add({ id, location, timeline: base.timeline, ...described })); id++) {
         if (base.id !== undefined)
           throw new VarveError('VARVE_EXISTS', `${this.#repository.place} has a backup ${id} already.`)

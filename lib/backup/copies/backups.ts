@@ -26,7 +26,7 @@ export interface BackupInfo {
   readonly createdMs: number
   /** The id of the database, from its file IDENTITY. */
   readonly database: string
-  /** A hash of the database's host name and path, which tells it from a clone of its disk. Missing before version 0.4.0. */
+  /** A hash of the database's host name and path, which tells it from a clone of its disk. Not every backup has it. */
   readonly location?: string
   /** The backup contains all writes up to this sequence. */
   readonly sequence: number

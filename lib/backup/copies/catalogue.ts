@@ -29,8 +29,8 @@ export interface Catalogue extends Pick<Version, 'options' | 'lineage' | 'allows
   readonly createdMs: number
   /** The id of the database, from its file IDENTITY. */
   readonly database: string
-  /** Where the database ran (`locationOf`). Version 0.3.0 does not write it. */
-  readonly location?: string
+  /** Where the database ran (`locationOf`). Version 0.3.0 and temporary copies do not write it. */
+  readonly location?: string | undefined
   /** Only in a base of an archive: the number and lineage of its timeline. Version 0.3.0 does not write it. */
   readonly timeline?: { readonly series: number; readonly line: string } | undefined
   readonly flushed: FlushedState

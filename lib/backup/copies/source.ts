@@ -10,6 +10,8 @@ import type { Cancellation } from './cancellation.ts'
 
 export interface CopySource {
   readonly directory: string
+  /** The directory is a temporary copy, so it does not tell where the database runs. */
+  readonly isTemporary?: boolean
   /** The disk that is bound to the database's directory. */
   readonly disk: Disk
   /** The disk for all other paths. */

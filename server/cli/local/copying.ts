@@ -3,7 +3,7 @@
 import type { CopyOptions, Database, OpenOptions } from '../../../lib/index.ts'
 import { type Copies, withCopiesOf } from '../../../lib/internal/tools.ts'
 import { RequestError, takesRequests, withRequestedCheckpoint } from '../../backup/checkpoint-requests.ts'
-import { recordAt, recordIn } from '../../shards/copies/directory.ts'
+import { recordAt } from '../../shards/copies/directory.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'
 import { codeOf, exit, exitCodes, interruptedExitCode } from '../terminal/exit.ts'
 import { say } from '../terminal/output.ts'
@@ -67,18 +67,18 @@ export function copyingFromServed<Result>(
       throw error
     })
     if (db !== undefined) return await work(db, options)
-    if (isMember) return await withStoppedMember(dir, async (copy) => work(copy, options, await recordIn(copy)))
-    return await withRunningServer(dir, options.signal, (copies, record) => work(copies, options, record))
+    const workAt = async (path: string): Promise<Result> => {
+      const record = await recordAt(path)
+      return withCopiesOf(path, (copies) => work(copies, options, record))
+    }
+    return await (isMember ? withStoppedMember(dir, workAt) : withRunningServer(dir, options.signal, workAt))
   })
 }
 
 // These two are functions of their own, because tsc does not rewrite the `.ts` of an import() in a block that
 // has a `using` declaration.
 
-async function withStoppedMember<Result>(
-  dir: string,
-  work: (copy: Database<Buffer, Buffer>) => Promise<Result>
-): Promise<Result> {
+async function withStoppedMember<Result>(dir: string, work: (path: string) => Promise<Result>): Promise<Result> {
   const { withWorkingCopy } = await import('../../cluster/member/recovery/working-copy.ts')
   return await withWorkingCopy(dir, work)
 }
@@ -86,13 +86,10 @@ async function withStoppedMember<Result>(
 async function withRunningServer<Result>(
   dir: string,
   signal: AbortSignal,
-  work: (copies: Copies, record: ShardRecord | undefined) => Promise<Result>
+  work: (path: string) => Promise<Result>
 ): Promise<Result> {
   try {
-    return await withRequestedCheckpoint(dir, signal, async (path) => {
-      const record = await recordAt(path)
-      return withCopiesOf(path, (copies) => work(copies, record))
-    })
+    return await withRequestedCheckpoint(dir, signal, work)
   } catch (error) {
     throw error instanceof RequestError ? exit(exitCodes.failed, error.message) : error
   }

@@ -12,9 +12,11 @@ import {
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { backups, open, restore } from '../../../lib/index.ts'
+import { becomeMember, openMember } from '../../../lib/member/member.ts'
 import { type BackupSource, Backups, type BackupsOptions } from '../../../server/backup/backups.ts'
 import { answerRequests } from '../../../server/backup/checkpoint-requests.ts'
 import { Wire } from '../../../server/cli/connection/wire.ts'
+import { newMember } from '../../lib/support/members.ts'
 import { run } from '../cli/support/in-process.ts'
 import { type LocalServer, startServer } from '../cli/support/local-server.ts'
 
@@ -249,6 +251,20 @@ describe('through the data directory', () => {
     expect(new Set((await backups(at('own'))).map(({ database }) => database)).size).toBe(1)
     expect(await restoredValues(at('own'))).toEqual([7, 7])
   })
+
+  test.each(['running server', 'stopped member'])(
+    'the backup of a %s is not taken for that of a clone',
+    async (kind) => {
+      const path = at(kind === 'running server' ? 'served' : 'member')
+      await (kind === 'running server' ? answer() : becomeMember(path, newMember))
+      expect(await varve('backup', path, at('own'))).toMatchObject({ code: 0 })
+      const member = kind === 'stopped member' ? await openMember(path, {}) : undefined
+      closers.push(async () => member?.close())
+      const [{ database }, onWarning] = [member ?? source, vi.fn()]
+      await (await openBackups({ source: { ...source, database }, keep: 1, onWarning })).start().ended
+      expect([await backups(at('own')), onWarning.mock.calls]).toMatchObject([[{ id: 2 }], []])
+    }
+  )
 
   test('varve checkpoint leaves only its copy behind', async () => {
     await answer()

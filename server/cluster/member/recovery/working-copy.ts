@@ -1,16 +1,16 @@
-// Opens the data of a stopped member for a checkpoint or a backup. These copy only tables, and a member must not flush
+// Prepares the data of a stopped member for a checkpoint or a backup. These copy only tables, and a member must not flush
 // entries that its cluster may still replace. The log is therefore flushed in a temporary copy of the directory.
 import { copyFile, link, mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type Database, open } from '../../../../lib/index.ts'
+import { open } from '../../../../lib/index.ts'
 import { isDatabaseFile, isTableFile, Survivor } from '../../../../lib/internal/member.ts'
 
 const prefix = 'varve-copy-'
 
 export async function withWorkingCopy<Result>(
   directory: string,
-  work: (database: Database<Buffer, Buffer>) => Promise<Result>
+  work: (path: string) => Promise<Result>
 ): Promise<Result> {
   // Its lock keeps the server from starting meanwhile.
   await using _original = await open(directory, { readOnly: true, lock: true })
@@ -21,12 +21,16 @@ export async function withWorkingCopy<Result>(
       const [from, to] = [join(directory, name), join(copy, name)]
       await (isTableFile(name) ? link(from, to).catch(() => copyFile(from, to)) : copyFile(from, to))
     }
-    await using survivor = await Survivor.open(copy)
-    await survivor.flushLog()
-    return await work(survivor.member.database)
+    await flushLogAt(copy)
+    return await work(copy)
   } finally {
     await rm(copy, { recursive: true, force: true })
   }
+}
+
+async function flushLogAt(path: string): Promise<void> {
+  await using survivor = await Survivor.open(path)
+  await survivor.flushLog()
 }
 
 /** Removes the copies that killed commands have left. REQUIRES: the caller has the directory open for writing. */
