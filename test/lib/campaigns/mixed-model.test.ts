@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { campaign, report, seedOf } from '../../support/campaign.ts'
 import { roundSteps, runMixed, stepNames } from '../support/mixed/run.ts'
 
+const extraRunsMax = 10
 const outcomes = [
   'a flush',
   'a compaction',
@@ -30,10 +31,12 @@ test('a database, its indexes and the mirrors of its feeds equal the model throu
   const steps = rounds * roundSteps
   const first = seedOf('mixed model')
   const counts = new Map<string, number>()
-  for (let seed = first; seed < first + runs; seed++) {
+  const missing = (): string[] => [...stepNames, ...outcomes].filter((name) => !counts.has(name))
+  // Steps on real files can change the course of a seed, so further runs follow while an outcome is missing.
+  for (let seed = first; seed < first + runs + (missing().length > 0 ? extraRunsMax : 0); seed++) {
     const { violation } = await runMixed({ seed, steps, counts })
     if (violation !== undefined) expect.fail(`Violated: ${violation.promised}. ${violation.sentence}`)
   }
   report('mixed model', { runs, steps, counts: Object.fromEntries(counts) })
-  expect([...stepNames, ...outcomes].filter((name) => !counts.has(name))).toEqual([])
+  expect(missing()).toEqual([])
 })

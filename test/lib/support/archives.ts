@@ -1,6 +1,8 @@
 // Databases with an archive on a mock of S3, and the state that a restore from it has.
 import { createHash } from 'node:crypto'
 import { rmSync } from 'node:fs'
+import { vi } from 'vitest'
+import { timers } from '../../../lib/base/timers.ts'
 import {
   type ArchiveOptions,
   type Database,
@@ -9,7 +11,7 @@ import {
   type RestoreOptions,
   restore
 } from '../../../lib/index.ts'
-import { startMockS3 } from '../../support/buckets/mock-s3.ts'
+import { errorReply, startMockS3 } from '../../support/buckets/mock-s3.ts'
 import { atEnd } from '../../support/cleanup.ts'
 import { scratch } from '../../support/directory.ts'
 
@@ -68,5 +70,16 @@ export async function archiveWorld(more: Partial<ArchiveOptions> = {}, newDirect
 }
 
 export type ArchiveWorld = Awaited<ReturnType<typeof archiveWorld>>
+
+/** Restores the archive into a new database. The bucket refuses each log object after the fence. */
+export async function openDeniedAfterFence(world: ArchiveWorld): Promise<Database> {
+  let uploads = 0
+  world.s3.fault = ({ method, key }) =>
+    method === 'PUT' && key.includes('/log/') && uploads++ > 0 ? errorReply(403, 'AccessDenied') : undefined
+  // A slow restore would set a second fence.
+  const nowMs = timers.monotonicMs()
+  using _ = vi.spyOn(timers, 'monotonicMs').mockReturnValue(nowMs)
+  return await world.open(undefined, { restoreIfMissing: true })
+}
 
 export const digestOf = (state: unknown): string => createHash('sha256').update(JSON.stringify(state)).digest('hex')

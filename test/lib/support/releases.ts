@@ -34,7 +34,7 @@ export async function whenRestored<Result>(name: string, call: () => Promise<Res
     try {
       return await call()
     } catch (error) {
-      if (!isSuspension(error, name) || attempts === 2000) throw error
+      if (!isSuspension(error, name) || attempts === 30_000) throw error
       await pause(2)
     }
   }

@@ -11,14 +11,13 @@ import {
   verify,
   verifyBackup
 } from '../../../../lib/index.ts'
-import { errorReply, type Fault } from '../../../support/buckets/mock-s3.ts'
+import type { Fault } from '../../../support/buckets/mock-s3.ts'
 import { withoutHttp } from '../../../support/buckets/without-http.ts'
 import { scratchInMemory as scratch } from '../../../support/directory.ts'
-import { type ArchiveWorld, archiveWorld } from '../../support/archives.ts'
+import { type ArchiveWorld, archiveWorld, openDeniedAfterFence } from '../../support/archives.ts'
 import { read } from '../../support/feeds.ts'
 
 const restoreIfMissing = true
-const denied = errorReply(403, 'AccessDenied')
 const gone = 'VARVE_HISTORY_GONE'
 
 async function quickWorld(options?: Partial<ArchiveOptions>): Promise<ArchiveWorld> {
@@ -30,6 +29,8 @@ async function quickWorld(options?: Partial<ArchiveOptions>): Promise<ArchiveWor
 /** Writes in a session of its own, so that a due base is complete. */
 async function written(world: ArchiveWorld, path: string, keys: string): Promise<string> {
   await using db = await world.open(path)
+  // Otherwise the first round of the writer could begin a base either before or after the upload of the keys.
+  await db.flushArchive()
   await world.write(db, ...keys)
   return path
 }
@@ -83,14 +84,12 @@ describe('the former writer', () => {
   test('keeps the archive if it has uploaded before the restored database could', async () => {
     const world = await quickWorld({ restoreIfMissing })
     const old = await written(world, scratch(), 'a')
-    beforeRequest(world, 'PUT', 'log', () => {
-      world.s3.fault = ({ method }) => (method === 'PUT' ? denied : undefined)
-    })
-    const path = await written(world, scratch(), '')
+    const restored = await openDeniedAfterFence(world)
+    await restored.close()
     world.s3.fault = undefined
     world.time.nowMs += 10_000
     await written(world, old, 'b')
-    await expect(written(world, path, 'x')).rejects.toMatchObject({ code: 'VARVE_ARCHIVE_CONFLICT' })
+    await expect(written(world, restored.path, 'x')).rejects.toMatchObject({ code: 'VARVE_ARCHIVE_CONFLICT' })
   })
 })
 

@@ -7,7 +7,7 @@ import native from '#native'
 import { archiveSpans, open, pruneBackups, repair } from '../../../../lib/index.ts'
 import { becomeMember, type LogEntry, type Member, openMember } from '../../../../lib/member/member.ts'
 import { Survivor } from '../../../../lib/member/survivor.ts'
-import { type ArchiveWorld, archiveWorld } from '../../../lib/support/archives.ts'
+import { type ArchiveWorld, archiveWorld, openDeniedAfterFence } from '../../../lib/support/archives.ts'
 import { closedDatabase, failureOf, openMemory } from '../../../lib/support/databases.ts'
 import { at, newMember, noop, put } from '../../../lib/support/members.ts'
 import { errorReply } from '../../../support/buckets/mock-s3.ts'
@@ -23,11 +23,6 @@ async function filled(world: ArchiveWorld, ...keys: string[]): Promise<string> {
   await using db = await world.open()
   await world.write(db, ...keys)
   return db.path
-}
-
-function denyAfterFence({ s3 }: ArchiveWorld): void {
-  let uploads = 0
-  s3.fault = ({ method, key }) => (method === 'PUT' && key.includes('/log/') && uploads++ > 0 ? denied : undefined)
 }
 
 test('invalid options are refused before anything is created', async () => {
@@ -110,8 +105,7 @@ describe('restoreIfMissing', () => {
   test('does not let the slower of two new containers discard the writes of the other', async () => {
     const world = await archiveWorld({ restoreIfMissing })
     await filled(world, 'a')
-    denyAfterFence(world)
-    const slow = await world.open()
+    const slow = await openDeniedAfterFence(world)
     await slow.close()
     world.s3.fault = undefined
     await filled(world, 'b')
@@ -187,8 +181,7 @@ describe('restoreIfMissing', () => {
   test('keeps the times of writes from before a restart, if the bucket failed after the restore', async () => {
     const world = await archiveWorld({ restoreIfMissing })
     await filled(world, 'a')
-    denyAfterFence(world)
-    const db = await world.open()
+    const db = await openDeniedAfterFence(world)
     world.time.nowMs += 1000
     await db.put('b', '')
     await db.close()
