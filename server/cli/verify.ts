@@ -36,7 +36,7 @@ export const verifyCommand = (): Command =>
         'varve verify ./data --json',
         'varve verify /mnt/backups',
         'varve verify s3://bucket/orders',
-        'varve verify s3://bucket/orders --restore --max-age 10m'
+        'varve verify s3://bucket/orders --restore --max-age 2h'
       )
     )
     .action(async (dir: string, flags: BucketFlags & DrillFlags & { restore?: boolean }) => {
