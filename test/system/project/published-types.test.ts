@@ -169,7 +169,7 @@ const client = await Client.connect()`
   expect(members.get('snapshot')).toEqual(['close', 'sequence', 'timeMs'])
   expect(members.get('iterator')).toEqual(['all', 'close', 'next', 'nextv', 'seek'])
   const ofTransactions =
-    'count del deleteRange get getMany has hash index iterator keys list page put query set sortedSet space stream type values'.split(
+    'count del deleteRange get getMany has hash increment index iterator keys list page persist put query set sortedSet space stream touch type values'.split(
       ' '
     )
   expect(members.get('tx')).toEqual(ofTransactions)
