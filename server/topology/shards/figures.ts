@@ -4,7 +4,7 @@ import { type ShardMap, shardOf, slotsIn } from './map.ts'
 import type { Move, MoveControl, MoveProgress } from './moves.ts'
 import { isActive, plannedIdOf } from './operation.ts'
 import type { ShardRecord } from './record.ts'
-import { sizeOf } from './slot-set.ts'
+import { sizeOf, unionOf } from './slot-set.ts'
 import type { ControlFigures, ShardControl } from './status.ts'
 
 export interface MoveFigures {
@@ -22,7 +22,7 @@ export interface ShardFigures extends ControlFigures {
   readonly shards: number
   readonly slots: number
   readonly unownedSlots: number
-  /** The slots that two shards claim. */
+  /** The slots that two shards claim, and those that this one has given up because its disks are outdated. */
   readonly contestedSlots: number
   readonly problems: readonly string[]
   /** The names of the shards that the leader of this one does not reach. */
@@ -55,7 +55,7 @@ export function figuresOf(
   const name = shardNameOf(record)
   const health = shards.health()
   if (map === undefined || health === undefined || record === undefined || name === undefined) return undefined
-  const { owned, move } = record
+  const { owned, move, outdated = [] } = record
   const names = new Map(map.shards.map((shard) => [shard.id, shard.name]))
   return {
     ...shards.control.figures,
@@ -63,7 +63,7 @@ export function figuresOf(
     shards: names.size,
     slots: sizeOf(slotsIn(owned)),
     unownedSlots: sizeOf(health.unowned),
-    contestedSlots: sizeOf(health.contested),
+    contestedSlots: sizeOf(unionOf(health.contested, outdated)),
     problems: health.problems,
     unreachable: map.shards.flatMap((shard) => (shards.isReachable(shard.id) ? [] : shard.name)).sort(),
     move: move && {

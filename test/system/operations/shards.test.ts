@@ -157,23 +157,27 @@ describe.runIf(skipUnless(...needsEtcd))('shards', () => {
       await prometheus.resolves(['VarveMoveStuck'])
     })
 
-    test('while a shard runs on a disk from before a move', async () => {
-      const { site, b, httpPorts } = await startShards()
+    test.each([
+      ['target', 'b', 'VarveSlotsUnowned'],
+      ['source', 'a', 'VarveSlotsContested']
+    ])('while the %s of a move runs on a disk from before it', async (_role, name, alert) => {
+      const { site, httpPorts } = await startShards()
+      const member = site.member(name)
       const prometheus = await Prometheus.start(httpPorts)
-      const [data, old, current] = [String(b.config.storage?.data_dir), scratch(), scratch()]
+      const [data, old, current] = [String(member.config.storage?.data_dir), scratch(), scratch()]
       const swap = async (saved: string, used: string): Promise<void> => {
-        await b.stop()
+        await member.stop()
         cpSync(data, saved, { recursive: true })
         rmSync(data, { recursive: true })
         cpSync(used, data, { recursive: true })
-        await b.start()
+        await member.start()
       }
       await swap(old, old)
       await site.move('a', 'b', [[0, 99]])
-      await prometheus.raises(['VarveSlotsUnowned'], () => swap(current, old))
+      await prometheus.raises([alert], () => swap(current, old))
       await swap(scratch(), current)
       await expect.poll(() => prometheus.query('varve_shard_unowned_slots == 0'), patiently).toHaveLength(2)
-      await prometheus.resolves(['VarveSlotsUnowned'])
+      await prometheus.resolves([alert])
     })
 
     test('without etcd, without the leader of one shard, and without a controller', async () => {
