@@ -48,7 +48,8 @@ async function started() {
       }
     }
     const learn = (map: ShardMap): void => void Object.assign(shards, { map: mergeMaps(shards.map, map) })
-    const shards = { ownId, calls, learn, map: groups.record(ownId).map, moves: groups.moves(ownId) }
+    const health = () => undefined
+    const shards = { ownId, calls, learn, health, map: groups.record(ownId).map, moves: groups.moves(ownId) }
     return {
       store: groups.store(ownId),
       shards,
