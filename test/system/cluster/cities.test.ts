@@ -10,7 +10,7 @@ import { run as varve } from '../../server/cli/support/in-process.ts'
 import { campaign, report } from '../../support/campaign.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
-import { contentsOf } from './support/contents.ts'
+import { commonContents } from './support/contents.ts'
 import { ClusterProcesses, type Node, withoutElections } from './support/nodes.ts'
 
 // The snapshot of the short form has several chunks, too.
@@ -84,16 +84,10 @@ describe.runIf(
 test('all three members have identical contents with every city', async () => {
   const index = await cluster.applied()
   for (const node of cluster.nodes) expect(await cluster.end(node, 'SIGTERM'), node.said).toBe(0)
-  const digests = new Set<string>()
-  for (const node of cluster.nodes) {
-    const { digest, values } = await contentsOf(node.directory, index)
-    digests.add(digest)
-    const latin1 = (text: string) => Buffer.from(text).toString('latin1')
-    const missing = [...cities].filter(([key, value]) => values.get(latin1(key)) !== latin1(value))
-    expect(missing, `node ${node.id}`).toEqual([])
-    const others = [...values.keys()].filter((key) => !cities.has(Buffer.from(key, 'latin1').toString()))
-    expect(others.filter((key) => !/^test[13]$/.test(key))).toEqual([])
-  }
-  expect(digests.size).toBe(1)
+  const { values } = await commonContents(cluster.nodes, index)
+  const latin1 = (text: string) => Buffer.from(text).toString('latin1')
+  expect([...cities].filter(([key, value]) => values.get(latin1(key)) !== latin1(value))).toEqual([])
+  const others = [...values.keys()].filter((key) => !cities.has(Buffer.from(key, 'latin1').toString()))
+  expect(others.filter((key) => !/^test[13]$/.test(key))).toEqual([])
   report('cities into a cluster', { cities: cities.size, receivedSeconds: Number(receivedSeconds.toFixed(1)) })
 })

@@ -7,7 +7,7 @@ import { clients, Worker } from '../../server/support/programs.ts'
 import { campaign, isLong, report } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
-import { contentsOf } from './support/contents.ts'
+import { commonContents } from './support/contents.ts'
 import { type ClusterOptions, ClusterProcesses } from './support/nodes.ts'
 
 const kills = campaign('clients of a cluster', { short: 1, long: 50, instrumented: 1 })
@@ -57,10 +57,8 @@ async function run(name: string, options: ClusterOptions): Promise<void> {
   const seconds = Math.round((performance.now() - startMs) / 1000)
   const index = await cluster.applied()
   for (const node of cluster.nodes) expect(await cluster.end(node, 'SIGTERM'), node.said).toBe(0)
-  for (const { directory } of cluster.nodes) {
-    const { values } = await contentsOf(directory, index)
-    for (const { key, done } of workers) expect(Number(values.get(key)), key).toBeGreaterThanOrEqual(done)
-  }
+  const { values } = await commonContents(cluster.nodes, index)
+  for (const { key, done } of workers) expect(Number(values.get(key)), key).toBeGreaterThanOrEqual(done)
   const figures = { kills, calls: workers.reduce((sum, { done }) => sum + 2 * done, 0), errors: 0, seconds }
   console.log(`clients of a cluster ${name}: ${JSON.stringify(figures)}`)
   report(`clients of a cluster ${name}`, figures)

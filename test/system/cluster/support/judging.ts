@@ -1,7 +1,7 @@
 // The checks of a campaign: all members have the same contents, and no acknowledged write is missing.
 import { expect } from 'vitest'
 import { RawClient, requestOf } from '../../../server/support/raw-client.ts'
-import { contentsOf } from './contents.ts'
+import { commonContents } from './contents.ts'
 import { lostOf } from './history.ts'
 import type { Load } from './load.ts'
 import { numberOf } from './load.ts'
@@ -37,12 +37,10 @@ export async function judge(
 ): Promise<{ readonly digest: string; readonly keys: number }> {
   const index = await cluster.applied()
   for (const node of cluster.nodes) expect(await cluster.end(node, 'SIGTERM'), node.said).toBe(0)
-  const contents = await Promise.all(cluster.nodes.map(({ directory }) => contentsOf(directory, index)))
-  const [{ digest, values }, ...others] = contents as [(typeof contents)[0], ...typeof contents]
+  const { digest, values } = await commonContents(cluster.nodes, index)
   const { acknowledged } = load.history
   expect(acknowledged.length).toBeGreaterThan(0)
   expect(lostOf(acknowledged, (key) => values.has(key))).toEqual([])
-  expect(others.map((other) => other.digest)).toEqual([digest, digest])
   return { digest, keys: values.size }
 }
 

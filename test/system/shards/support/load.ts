@@ -6,7 +6,7 @@ import { Client } from '../../../../server/client/index.ts'
 import { rangeOf, shardOf } from '../../../../server/topology/shards/map.ts'
 import { slotCount, slotOf } from '../../../../server/topology/slots.ts'
 import { isLong } from '../../../support/campaign.ts'
-import { contentsOf } from '../../cluster/support/contents.ts'
+import { commonContents } from '../../cluster/support/contents.ts'
 import { History } from '../../cluster/support/history.ts'
 import type { ShardProcesses } from './shards.ts'
 
@@ -103,9 +103,7 @@ export async function storedKeys(shards: ShardProcesses): Promise<Set<string>> {
   for (const [name, group] of shards.groups) {
     const index = await group.applied()
     await Promise.all(group.nodes.map((node) => group.kill(node)))
-    const [first, ...others] = await Promise.all(group.nodes.map(({ directory }) => contentsOf(directory, index)))
-    for (const { values } of others) expect(values).toEqual(first?.values)
-    const keys = [...(first?.values.keys() ?? [])]
+    const keys = [...(await commonContents(group.nodes, index)).values.keys()]
     expect(keys.filter((key) => ownerOf(key) !== name)).toEqual([])
     for (const key of keys) stored.add(key)
   }
