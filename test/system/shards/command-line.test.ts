@@ -60,6 +60,7 @@ test('users and functions reach all shards, also after a partial failure', async
   await site.member('b').stop()
   expect(await run('user add ann', 'hers\n', 3)).toMatch(/^a: done\nb: .*Nothing listens/)
   await site.member('b').start()
+  await site.caughtUp('a')
   expect(await run('user list')).toMatch(/^ann .*\(only in a\)\nroot [^(]*$/)
   expect(await run('user del ann')).toBe('a: done\nb: nothing to do\nann is removed\n')
   using directory = temporaryDirectory()
