@@ -3,6 +3,7 @@
 import { availableParallelism } from 'node:os'
 import { performance } from 'node:perf_hooks'
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
+import { SlabBuffer } from '../../lib/internal/base.ts'
 import { copyOf } from './stack.ts'
 
 /** The buffers pass through the memory if they fit. A head that is not a number takes the port. */
@@ -64,12 +65,12 @@ export class Mailbox<Sent, Received> {
     if (this.#pauseLeft-- <= 0) {
       const untilMs = performance.now() + spinMs
       let spins = 0
-      while (!this.#hasMessage && (++spins % 64 !== 0 || performance.now() < untilMs));
-      this.#pause = this.#hasMessage ? this.#pause >> 1 : Math.min(pauseMax, 2 * this.#pause + 1)
-      this.#pauseLeft = this.#hasMessage ? 0 : this.#pause
+      while (!this.#hasMessage() && (++spins % 64 !== 0 || performance.now() < untilMs));
+      this.#pause = this.#hasMessage() ? this.#pause >> 1 : Math.min(pauseMax, 2 * this.#pause + 1)
+      this.#pauseLeft = this.#hasMessage() ? 0 : this.#pause
     }
     // The notification for an earlier message can arrive late.
-    while (!this.#hasMessage)
+    while (!this.#hasMessage())
       if (Atomics.wait(this.#words, activeSide, this.#other, timeoutMs) === 'timed-out') return false
     return true
   }
@@ -85,10 +86,15 @@ export class Mailbox<Sent, Received> {
     const { head, own } =
       word === onPort ? (receiveMessageOnPort(this.#port)?.message ?? {}) : { head: word, own: undefined }
     const words = own === undefined ? this.#words : new Int32Array(own)
+    const count = words[countWord] as number
+    const start = 4 * (firstLength + count)
+    let size = 0
+    for (let i = 0; i < count; i++) size += words[firstLength + i] as number
+    const { buffer, byteOffset } = own === undefined ? copyOf(this.#bytes, start, size) : Buffer.from(own, start, size)
     const buffers: Buffer[] = []
-    for (let i = 0, count = words[countWord] as number, at = 4 * (firstLength + count); i < count; i++) {
+    for (let i = 0, at = byteOffset; i < count; i++) {
       const length = words[firstLength + i] as number
-      buffers.push(own === undefined ? copyOf(this.#bytes, at, length) : Buffer.from(own, at, length))
+      buffers.push(new SlabBuffer(buffer, at, length))
       at += length
     }
     return { head, buffers }
@@ -99,7 +105,7 @@ export class Mailbox<Sent, Received> {
     Atomics.notify(this.#words, activeSide)
   }
 
-  get #hasMessage(): boolean {
+  #hasMessage(): boolean {
     return Atomics.load(this.#words, activeSide) !== this.#other
   }
 }

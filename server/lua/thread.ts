@@ -25,9 +25,12 @@ export type Task = { readonly user: string } & (
   | { readonly run: Pick<Invocation, 'script' | 'version'>; readonly keyCount: number }
 )
 
-/** 0 is a batch of calls (calls.ts). The answer is the number of right guesses, with the next reply as a part in RESP. */
+/** The script waits for the answer to an `awaited` batch of calls (calls.ts), and goes on after a `full` one. */
+export const batchKinds = { awaited: 0, full: 1 } as const
+
+/** A number announces a batch. The answer is the number of right guesses, with the next reply as a part in RESP. */
 export type Report =
-  | 0
+  | (typeof batchKinds)[keyof typeof batchKinds]
   | { readonly type: 'check'; readonly version: Version }
   | Extract<HostRequest, { type: 'log' }>
   /** Without `result`, the part is the reply in RESP. */
@@ -94,9 +97,9 @@ export class LuaThread {
       for (mailbox.send(task, words); ; isComputing = true) {
         while (!this.isStopped && !mailbox.wait(blockMsMax)) yield mailbox.arrival()
         if (this.isStopped) throw this.#stopReason
-        isComputing = false
         const { head, buffers } = mailbox.receive()
-        if (head === 0) yield* this.#answer(buffers)
+        isComputing = head === batchKinds.full
+        if (typeof head === 'number') yield* this.#answer(buffers)
         else if (head.type === 'failed') throw new Error(head.message)
         else if (head.type === 'done')
           return (head.result ?? { kind: 'encoded', bytes: buffers[0], count: 1 }) as Result
@@ -115,11 +118,17 @@ export class LuaThread {
       const [version, words] = [head[0] as Version, batch.slice(at, at + head.readUInt16LE(1))]
       at += words.length
       const reply = encodeResp([(yield { type: 'call', words, version }) as Reply], version)
-      if (reply.length + 3 === head.length && reply.every((byte, i) => byte === head[3 + i])) rightCount++
+      if (isGuessIn(head, reply)) rightCount++
       else replies.push(reply)
     }
     this.#mailbox.send(rightCount, replies)
   }
+}
+
+function isGuessIn(head: Buffer, reply: Buffer): boolean {
+  if (reply.length + 3 !== head.length) return false
+  for (let i = 0; i < reply.length; i++) if (reply[i] !== head[3 + i]) return false
+  return true
 }
 
 /** Takes all steps of a task that needs no commands. */

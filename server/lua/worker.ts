@@ -1,9 +1,9 @@
-// The program of the worker thread that runs long scripts (thread.ts). The thread blocks while the main thread executes
-// a command for the script.
+// The program of the worker thread that runs long scripts (thread.ts). The thread blocks while the script needs the
+// reply to a command, which the main thread executes.
 import { workerData } from 'node:worker_threads'
 import type { Reply } from '../protocol/reply.ts'
 import { encodeResp } from '../protocol/resp-encoder.ts'
-import { Calls, WrongGuess } from './calls.ts'
+import { Calls, type MainThread, WrongGuess } from './calls.ts'
 import { Exhausted, type Invocation } from './host.ts'
 import { Interpreter } from './interpreter.ts'
 import { Mailbox, type Message } from './mailbox.ts'
@@ -22,16 +22,18 @@ function receive(): Message<Task | number> {
   return mailbox.receive()
 }
 
-function exchange(report: Report, buffers: readonly Buffer[]): Message<number> {
-  mailbox.send(report, buffers)
-  const message = receive()
-  if (typeof message.head === 'number') return message as Message<number>
-  next = message
-  throw new Error('The script was abandoned.')
+const main: MainThread = {
+  send: (report, buffers) => mailbox.send(report, buffers),
+  receive: () => {
+    const message = receive()
+    if (typeof message.head === 'number') return message as Message<number>
+    next = message
+    throw new Error('The script was abandoned.')
+  }
 }
 
 function run(interpreter: Interpreter, invocation: Invocation): Reply {
-  const calls = new Calls(exchange)
+  const calls = new Calls(main)
   const seed = Math.floor(Math.random() * 2 ** 48)
   for (;;) {
     try {

@@ -105,7 +105,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...server('protocol peers topology store auth')
   ],
   'server/config': [...internal('base tools'), ...server('net')],
-  'server/lua': server('protocol store'),
+  'server/lua': [...internal('base'), ...server('protocol store')],
   'server/logging': server('services config lua'),
   'server/cluster/raft': [],
   'server/cluster/transport': [...internal('base'), ...server('net peers cluster/raft')],
