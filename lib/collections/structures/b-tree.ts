@@ -144,7 +144,7 @@ export class BTree {
   /** The place of the item with this rank, or the end of the last leaf. */
   seek(rank: number): BTreePosition {
     const place = this.#top()
-    for (let level = this.#height; level > 0; ) {
+    for (let level = this.#height(); level > 0; ) {
       const page = place.leaf
       let at = place.path === undefined ? rootStart : 0
       for (let next = childEnd(page, at); next < page.length; next = childEnd(page, at)) {
@@ -163,7 +163,7 @@ export class BTree {
   /** The place after the last item before the probe. With `isAtItem`, the place of that item, which has to exist. */
   search(probe: Probe, isAtItem = false): BTreePosition {
     const place = this.#top()
-    for (let level = this.#height; level > 0; ) {
+    for (let level = this.#height(); level > 0; ) {
       const page = place.leaf
       const count = findStarts(page, place.path === undefined ? rootStart : 0, firstItemAt)
       const index = this.#firstAfter(page, 1, count, firstItemAt, probe) - 1
@@ -314,7 +314,7 @@ export class BTree {
       const added = allocatePage(bytes)
       items.reduce((at, item) => writeItem(added, at, item), 0)
       this.content = joined(this.content, added)
-    } else if (this.#height > 0 && bytes < leafBytesMax) {
+    } else if (this.#height() > 0 && bytes < leafBytesMax) {
       // Leaves of their own would be too small.
       const place = this.seek(edge === 'front' ? 0 : this.size)
       this.#merge(place, items, new Array(items.length).fill(place.at))
@@ -383,7 +383,7 @@ export class BTree {
 
   /** `insertRun` for short items that all belong at one place. */
   insertAll(place: BTreePosition, items: readonly Uint8Array[], from: number): number {
-    const run = items.slice(from, from + (this.#height === 0 ? 1 : runMax.size))
+    const run = items.slice(from, from + (this.#height() === 0 ? 1 : runMax.size))
     if (run.length === 1) this.insert(place, run[0] as Uint8Array)
     else if (place.rank === this.size) this.extend(run, 'back')
     else this.#merge(place, run, new Array(run.length).fill(place.at))
@@ -409,7 +409,7 @@ export class BTree {
   }
 
   /** Above 0 if the content has children. */
-  get #height(): number {
+  #height(): number {
     return this.isPacked || this.size === 0 ? 0 : 1
   }
 

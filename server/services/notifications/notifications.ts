@@ -127,20 +127,20 @@ export class Notifications implements Observer {
     return this.#stopExpiries !== undefined
   }
 
-  get #isOn(): boolean {
+  #isOn(): boolean {
     return this.#flags !== '' || this.#members.size > 0
   }
 
   ignores(_: ObservedClient, { flags }: CommandDescription): boolean {
-    return !this.#isOn || ![...(flags.includes('write') ? '$gn' : 'm')].some((flag) => this.#wants(flag))
+    return !this.#isOn() || ![...(flags.includes('write') ? '$gn' : 'm')].some((flag) => this.#wants(flag))
   }
 
   putting(key: Key, db: ObservedKeyspace): void {
-    if (this.#isOn && this.#wants('n') && db.get(key, false) === undefined) this.notified('new', key, db)
+    if (this.#isOn() && this.#wants('n') && db.get(key, false) === undefined) this.notified('new', key, db)
   }
 
   notified(name: string, key: Key, db: Pick<ObservedKeyspace, 'database' | 'afterWrite'>): void {
-    if (!this.#isOn || !this.#wants(classOf(name))) return
+    if (!this.#isOn() || !this.#wants(classOf(name))) return
     const event = { name, database: db.database, key }
     db.afterWrite(() => {
       this.#publish(event)

@@ -128,7 +128,7 @@ export class StoredSource implements Source {
     const recent = this.#recent?.[bucket]
     if (recent?.id === id && (recent.key === key || compareKeys(recent.key, key) === 0)) return recent.entry
     const isShortOnly = this.#options.mode === 'short'
-    const entry = this.#reader.get(id, key, this.#sequence, this.#timeMs, this.#tier, wantsValue, isShortOnly)
+    const entry = this.#reader().get(id, key, this.#sequence, this.#timeMs, this.#tier, wantsValue, isShortOnly)
     if (typeof entry !== 'symbol') {
       const found = entry && entryOf(entry)
       if (found === undefined ? this.#options.snapshot === undefined : wantsValue && found.isTyped === true) {
@@ -138,7 +138,7 @@ export class StoredSource implements Source {
       return found
     }
     throw new CacheMiss(async () => {
-      const fetched = await this.#reader.getFromDisk(id, key, this.#sequence, this.#timeMs, wantsValue)
+      const fetched = await this.#reader().getFromDisk(id, key, this.#sequence, this.#timeMs, wantsValue)
       if (this.#options.snapshot === undefined) return
       this.#fetched ??= new Map()
       this.#fetched.set(entryNameOf(id, key, wantsValue), { entry: fetched, isTaken: false })
@@ -147,7 +147,7 @@ export class StoredSource implements Source {
 
   getMany(space: number, keys: readonly Uint8Array[]): Values | undefined {
     const id = this.#idOf(space)
-    return id === undefined ? undefined : this.#reader.getMany(id, keys, this.#sequence, this.#timeMs)
+    return id === undefined ? undefined : this.#reader().getMany(id, keys, this.#sequence, this.#timeMs)
   }
 
   page(space: number, range: PageRange, limits: PageLimits): Page {
@@ -191,8 +191,8 @@ export class StoredSource implements Source {
   async prefetch(space: number, keys: readonly Uint8Array[]): Promise<void> {
     await this.#unapplied?.catch(() => undefined)
     const load = (id: number, key: Uint8Array): unknown =>
-      this.#reader.get(id, key, this.#sequence, this.#timeMs, tiers.noWait, false) === diskNeeded &&
-      this.#reader.getFromDisk(id, key, this.#sequence, this.#timeMs, false)
+      this.#reader().get(id, key, this.#sequence, this.#timeMs, tiers.noWait, false) === diskNeeded &&
+      this.#reader().getFromDisk(id, key, this.#sequence, this.#timeMs, false)
     await Promise.allSettled(
       keys.map(async (key) => {
         this.#context.checkOpen()
@@ -217,7 +217,7 @@ export class StoredSource implements Source {
     else this.#context.checkOpen()
   }
 
-  get #reader(): EntryReader {
+  #reader(): EntryReader {
     const engine = this.#options.snapshot?.engine
     return engine === undefined ? this.#context.entries : new EntryReader(engine)
   }
