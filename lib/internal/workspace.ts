@@ -1,5 +1,5 @@
 // Workspaces, in which requests collect their writes before these are stored.
 
 export { compareKeys } from '../engine/write/workspace/key-index.ts'
-export { Workspace } from '../engine/write/workspace/workspace.ts'
+export { type Savepoint, Workspace } from '../engine/write/workspace/workspace.ts'
 export { addWrite, isHead, type Write, WriteSet, writeBytes } from '../engine/write/workspace/write-set.ts'

@@ -13,9 +13,9 @@
 // yields after each slice. A short attempt gives up after four slices. A sliced execution (sliced-execution.ts) lets
 // the event loop continue after each.
 
-import { CacheMiss, cacheBuckets, type Page, type PageLimits, type PageRange } from '../../lib/internal/base.ts'
-import { type CollectionStore, isPaged } from '../../lib/internal/collections.ts'
-import type { Workspace } from '../../lib/internal/workspace.ts'
+import { CacheMiss, type Page, type PageLimits, type PageRange } from '../../lib/internal/base.ts'
+import { type Collection, type CollectionStore, isPaged } from '../../lib/internal/collections.ts'
+import type { Savepoint, Workspace } from '../../lib/internal/workspace.ts'
 import { canAccessKey, canAccessRange, grantedPart, NotGranted, needs } from '../auth/access.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
@@ -48,6 +48,7 @@ import type { Ownership } from '../topology/shards/ownership.ts'
 import { slotOf } from '../topology/slots.ts'
 import { CommandCollections } from './collections.ts'
 import { countKeys } from './counting.ts'
+import { OpenCollections } from './open-collections.ts'
 import { letsScriptGoOn, removesOrMoves, reserveFlagsOf } from './reserve.ts'
 import { abortMove } from './slots.ts'
 
@@ -69,6 +70,7 @@ export const needsStreaming = new Error('The reply has to be sent in chunks.')
 
 const sliceUnits = 1_000
 const shortSlicesMax = 4
+export const shortUnitsMax: number = shortSlicesMax * sliceUnits
 /** A longer array is sent in chunks where that is possible. */
 const streamedBytesMin = 2 ** 20
 /** The memory of an item of an array that is kept in memory, without its bytes. */
@@ -141,7 +143,7 @@ export function* retrying<Result = Reply>(
       return reply
     } catch (error) {
       if (!(error instanceof CacheMiss)) throw error
-      workspace.rollback(savepoint)
+      execution.rollback(savepoint)
       Object.assign(execution, { hits, misses, bytes })
       yield error
     }
@@ -153,6 +155,7 @@ export class Execution implements Executed {
   readonly mode: Mode
   /** The hash slots of this shard; undefined without shards. It is read once, because no request changes it. */
   readonly ownership: Ownership | undefined
+  readonly open: OpenCollections = new OpenCollections(this)
   workspace: Workspace
   /** Stores the workspace and replaces it. Only a `locked` attempt has it. */
   flush: (() => Promise<void>) | undefined
@@ -171,6 +174,10 @@ export class Execution implements Executed {
   bytes = 0
   /** Its first write lets it use the reserve of a full disk (reserve.ts). */
   #mayUseReserve = false
+  /** It has changed a collection and postponed the save. */
+  #hasPostponed = false
+  /** Undefined until it is needed. */
+  #mayPostpone: boolean | undefined
   #slices = 0
   #slicesMax: number
   #drawn = 0
@@ -233,7 +240,30 @@ export class Execution implements Executed {
   }
 
   get hasWritten(): boolean {
-    return this.workspace.writes.length > this.firstWrite
+    return this.#hasPostponed || this.workspace.writes.length - this.open.lateWrites > this.firstWrite
+  }
+
+  /**
+   * @see Keyspace.postpone. A sliced execution rolls single commands back, and on a full disk each command has to learn
+   * whether its own writes are refused.
+   */
+  postpone(database: number, collection: Collection<unknown>): boolean {
+    this.#mayPostpone ??= this.mode === 'short' && this.workspace.hasRoom
+    if (!this.#mayPostpone || !this.open.postpone(database, collection)) return false
+    this.#hasPostponed = true
+    return true
+  }
+
+  /** In a short attempt, the savepoint must be one at which no save was postponed, unless the request then fails. */
+  rollback(savepoint: Savepoint): void {
+    this.workspace.rollback(savepoint)
+    this.open.clear()
+  }
+
+  /** Lets a short attempt repeat the requests that it has rolled back, although they have used up its slices. */
+  repeat(hasOwnSaves: boolean): void {
+    if (hasOwnSaves) this.#mayPostpone = false
+    this.#slicesMax = this.totalUnits / sliceUnits + shortSlicesMax
   }
 
   /** Has to precede each command of a script or transaction. */
@@ -243,7 +273,8 @@ export class Execution implements Executed {
   }
 
   beginRequest(): void {
-    this.hits = this.misses = this.bytes = 0
+    this.hits = this.misses = this.bytes = this.open.lateWrites = 0
+    this.#hasPostponed = false
     this.firstWrite = this.workspace.writes.length
     this.usedSlots = this.runner.caller.server.activity.crossSlots.begin()
   }
@@ -311,13 +342,9 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   version: 2 | 3
   /** The command has called `waitFor`, so its reply does not count. */
   isWaiting = false
-  /** The next request has the same command and key, so this one may leave the saving of its collection to it. */
-  isContinued = false
   /** Set for the calls of a script that may not write. */
   isReadOnly = false
-  postponed: Keyspace['postponed']
   #collections: CollectionStore | undefined
-  #opened: Keyspace['opened'] | undefined
   #forScripts: DatabaseView | undefined
 
   constructor(execution: Execution, database: number, within: DatabaseView['within']) {
@@ -331,11 +358,6 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   get collections(): CollectionStore {
     this.#collections ??= new CommandCollections(this)
     return this.#collections
-  }
-
-  get opened(): Keyspace['opened'] {
-    this.#opened ??= new Array(cacheBuckets)
-    return this.#opened
   }
 
   get workspace(): Workspace {
@@ -415,9 +437,32 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   getAny(key: Key, wantsValue = true): Entry | undefined {
     if (!canAccessKey(this.caller.access, key, needs.any)) throw new NotGranted()
     this.#checkServed(key)
+    this.execution.open.beforeRead(this.database, key)
     const entry = this.workspace.get(this.database, key, wantsValue)
     this.execution.units += 1 + (entry === undefined || !wantsValue ? 0 : entry.value.length >>> 10)
     return entry
+  }
+
+  reopen(key: Key, isRead: boolean): Collection<unknown> | undefined {
+    const { execution } = this
+    const collection = execution.open.get(this.database, key)
+    if (collection === undefined) return undefined
+    if (isRead) execution.hits++
+    execution.units++
+    return collection
+  }
+
+  keepOpen(collection: Collection<unknown>): void {
+    if (collection.exists) this.execution.open.add(this.database, collection)
+  }
+
+  postpone(collection: Collection<unknown>): boolean {
+    const { key } = collection
+    const { access, server } = this.caller
+    const { waiters } = server.waits
+    // A client that waits for the key is served after this request, which has to show its write for that.
+    if (waiters.count > 0 && waiters.mayHave(key, 0, key.length)) return false
+    return canAccessKey(access, key, needs.write) && this.execution.postpone(this.database, collection)
   }
 
   page(range: PageRange, limits: PageLimits): Page {
@@ -425,6 +470,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     if (granted === undefined) return { entries: [], rest: undefined }
     const { workspace, ownership } = this.execution
     checkAllSlots(ownership)
+    this.execution.open.saveAll()
     const { entries, rest } = ownedPart(workspace).page(this.database, granted.part, limits)
     // Each page but the last counts as full: entries that were skipped, such as those a script has deleted, cost time
     // too.
@@ -445,6 +491,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   putSilently(key: Key, value: Uint8Array, expiresAt: number | undefined, flags: number): void {
     this.countWrite(canAccessKey(this.caller.access, key, needs.write), key.length + value.length)
     this.#checkServed(key)
+    this.execution.open.close(this.database, key)
     for (const observer of this.caller.server.observers.putting) observer.putting(key, this)
     this.workspace.put(this.database, key, value, expiresAt, flags)
   }
@@ -479,6 +526,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   delSilently(key: Key): void {
     this.countWrite(canAccessKey(this.caller.access, key, needs.write), key.length)
     this.#checkServed(key)
+    this.execution.open.close(this.database, key)
     this.workspace.del(this.database, key)
   }
 
@@ -487,6 +535,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
       canAccessRange(this.caller.access, range, needs.write),
       (range.gte?.length ?? 0) + (range.lt?.length ?? 0)
     )
+    this.execution.open.closeAll()
     abortMove(this.workspace, 'A client deleted a range of keys or a database.')
     if (this.ownership) putMarker(this.workspace, { type: 'slotsOwned', slots: slotsIn(this.ownership.record.owned) })
     this.workspace.deleteRange(this.database, range)
@@ -494,6 +543,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
 
   swap(database: number): void {
     this.countWrite(canAccessRange(this.caller.access, {}, needs.write), 0)
+    this.execution.open.closeAll()
     abortMove(this.workspace, 'A client swapped two databases.')
     this.workspace.swap(this.database, database)
   }
@@ -506,7 +556,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     return database === this.database ? this : new DatabaseView(this.execution, database, this.within)
   }
 
-  /** The view for the next script. Scripts that follow each other share it, and so its opened collections. */
+  /** The view for the next script. Scripts that follow each other share it. */
   forScript(): DatabaseView {
     this.#forScripts ??= new DatabaseView(this.execution, this.database, 'script')
     this.#forScripts.select(this.database)
@@ -514,6 +564,8 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   }
 
   select(database: number): void {
+    // A collection is saved to the database that its view has then.
+    if (database !== this.database) this.execution.open.closeAll()
     this.database = database
   }
 
@@ -538,9 +590,9 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
       const end = (): Reply => ({ kind: 'many', replies: execution.chunks.splice(0) })
       return { add: (item) => void execution.chunks.push(item), end }
     }
-    const mayStream = this.#mayStream
+    const mayStream = this.#mayStream()
     const isAlone = this.within !== 'transaction' && !this.isInScript
-    let room = isAlone ? this.caller.heldBytesMax : this.#heldBytesMax
+    let room = isAlone ? this.caller.heldBytesMax : this.#heldBytesMax()
     const items = this.heldItems()
     const add = (item: Reply): void => {
       if (mayStream && items.weightAt(count) > streamedBytesMin) throw needsStreaming
@@ -570,7 +622,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     const { received } = this.caller.server.scripts.lua.limits
     if (this.isInScript && length > received.bytesMax) throw new CommandRefusal(received.refusal)
     if (length > streamedBytesMin && execution.mode === 'short') throw tooLong
-    if (length > streamedBytesMin && this.#mayStream) throw needsStreaming
+    if (length > streamedBytesMin && this.#mayStream()) throw needsStreaming
     const value = Buffer.alloc(length)
     let at = 0
     const next = (bytes: number): Buffer => {
@@ -580,7 +632,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     return { next, add: () => {}, end: () => valueReply(value) }
   }
 
-  get #heldBytesMax(): number {
+  #heldBytesMax(): number {
     return this.isInScript ? this.caller.server.scripts.lua.limits.effects.bytesMax : transactionBytesMax(this.caller)
   }
 
@@ -589,31 +641,31 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     return new StoreError('TOO_LARGE', `the ${what} is too large; ask for less at once, or raise ${setting}`)
   }
 
-  get #mayStream(): boolean {
+  #mayStream(): boolean {
     const { mode, runner } = this.execution
     return this.within === undefined && mode === 'snapshot' && runner.isReplySent && runner.first.kind === 'read'
   }
 
   *flush(): Steps<void> {
-    if (this.within !== undefined && this.heldBytes > this.#heldBytesMax) throw this.#tooLarge('result')
+    if (this.within !== undefined && this.heldBytes > this.#heldBytesMax()) throw this.#tooLarge('result')
     if (this.within === undefined && this.workspace.writes.length > 0)
       yield this.execution.flush?.() ?? Promise.resolve()
   }
 
   waitFor(wait: Wait, reply: Reply): Reply {
     const { runner, mode } = this.execution
-    if (!this.#mayWait) return reply
+    if (!this.#mayWait()) return reply
     runner.waiting?.onWait(wait, mode === 'short' && runner.first.kind === 'write')
     this.isWaiting = true
     return reply
   }
 
-  get #mayWait(): boolean {
+  #mayWait(): boolean {
     return (this.within === undefined || this.within === 'session') && this.execution.runner.waiting !== undefined
   }
 
   mustWait(key: Key, queue: string): boolean {
-    if (!this.#mayWait || this.readyKey !== undefined) return false
+    if (!this.#mayWait() || this.readyKey !== undefined) return false
     const { server, link } = this.caller
     return link.isDraining || server.waits.waiters.isBusy(server.waits.spaceOf(this.database), key, queue)
   }

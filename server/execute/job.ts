@@ -15,15 +15,15 @@
 // While a job waits outside of the queue, the writes of other clients overtake it. Those of its own client cannot,
 // because a client has one job at a time.
 //
-// Consecutive writes with the same command and key change their collection in memory and save it to the workspace once,
-// so they share a savepoint. If one of them throws, they run again, each with its own save.
+// The requests of a short attempt change their collections in memory, and these are saved to the workspace once
+// (open-collections.ts). So the requests since the last save share a savepoint. If one of them throws, the others run
+// again without it.
 
 import { setImmediate } from 'node:timers/promises'
 import { CacheMiss, type Source } from '../../lib/internal/base.ts'
 import { fetchesMax } from '../../lib/internal/store.ts'
 import { compareKeys, Workspace } from '../../lib/internal/workspace.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import { savePostponed } from '../commands/base/collections.ts'
 import { type AdmittedRequest, isHeavy } from '../commands/base/command.ts'
 import { isSteps, type Steps, type Wait } from '../commands/base/keyspace.ts'
 import { fenced, pastFence, refusalOfKeys, SlotError } from '../commands/base/slots.ts'
@@ -33,6 +33,7 @@ import { stepOf } from '../services/sessions/request-id.ts'
 import { type Decision, type DecisionView, type Key, StoreError } from '../store/store.ts'
 import { errorReplyTo } from './errors.ts'
 import { DatabaseView, Execution, execute, tooLong, wantsWrite } from './execution.ts'
+import { needsOwnSaves } from './open-collections.ts'
 import { runScript } from './scripts.ts'
 import { checkConnected, executeInSlices, type Output, type SlicedJob } from './sliced-execution.ts'
 
@@ -173,45 +174,50 @@ export class Job implements Decision<Reply[]>, SlicedJob {
     // A program that shares the database may have a unique index, which can refuse a whole decision when it is stored.
     // So that no other request fails with it, the job then runs only one.
     const isAlone = first.kind === 'write' && caller.server.store.library?.hasIndexes === true
+    // Tracking looks at the writes of each request, and a session records each reply as final.
+    const sharesSaves = session === undefined && caller.tracking === undefined
     const replies: Reply[] = []
-    let sharesSaves = first.kind === 'write' && session === undefined && !isAlone
     let savepoint = execution.workspace.savepoint()
-    // The number of requests whose writes lie before the savepoint.
-    let saved = 0
-    while (replies.length < requests.length) {
+    // The numbers of requests whose writes lie before the savepoint, that the observers have seen, and that may run.
+    let [saved, observed, end] = [0, 0, requests.length]
+    while (replies.length < end) {
       const request = requests[replies.length] as AdmittedRequest
       this.#begun = replies.length + 1
       execution.beginRequest()
-      db.isContinued = sharesSaves && this.#mayShareSave(request, requests[replies.length + 1])
+      let [endsBatch, isLast, mustServe] = [false, false, false]
       try {
         let reply = request.requestId && session?.check(request.requestId)
+        const isRepeated = reply !== undefined
         if (reply === undefined) {
           const outcome = request.reply ?? slotRefusalOf(db, request) ?? execute(db, request)
           reply = isSteps(outcome) ? yield* outcome : outcome
           execution.workspace.addedFlags = 0
           if (db.readyKey === undefined) execution.usedSlots?.end(request.command, db)
-          if (db.isWaiting) return [reply]
-          if (!db.isContinued || execution.isSpent) savePostponed(db)
+        }
+        // A swap of databases ends its batch, so that WATCH sees each swap.
+        endsBatch = isAlone || execution.workspace.order !== undefined
+        isLast = endsBatch || this.#begun === end || (execution.isSpent && this.#begun >= observed)
+        mustServe = this.#wakesWaiters(execution, endsBatch)
+        if (isLast || mustServe || !sharesSaves) execution.open.saveAll()
+        if (db.isWaiting) return [reply]
+        if (!isRepeated && this.#begun > observed) {
           for (const observer of caller.server.observers.executed) observer.executed(execution, caller)
           if (request.requestId !== undefined) reply = session?.executed(request.requestId, reply) as Reply
+          observed = this.#begun
         }
         replies.push(reply)
       } catch (error) {
-        if (replies.length === 0) throw error
-        execution.workspace.rollback(savepoint)
-        this.#begun = replies.length
-        if (saved === replies.length) break
-        // The rollback has also undone requests that shared their save with this one. They run again.
-        replies.length = saved
-        db.postponed = undefined
-        sharesSaves = false
+        const hasOwnSaves = error === needsOwnSaves
+        if (replies.length === 0 && !hasOwnSaves) throw error
+        execution.rollback(savepoint)
+        execution.repeat(hasOwnSaves)
+        if (!hasOwnSaves) end = replies.length
+        this.#begun = replies.length = saved
         continue
       }
-      if (db.postponed !== undefined) continue
-      // A swap of databases ends its batch, so that WATCH sees each swap.
-      const isLast = isAlone || execution.workspace.order !== undefined
-      if (first.kind === 'write' && caller.server.waits.waiters.count > 0) this.#serveWaiters(execution, isLast)
-      if (isLast || execution.isSpent || this.#leavesWaiters) break
+      if (execution.open.hasPostponed) continue
+      if (mustServe) this.#serveWaiters(execution, endsBatch)
+      if (isLast || this.#leavesWaiters) break
       savepoint = execution.workspace.savepoint()
       saved = replies.length
     }
@@ -227,20 +233,20 @@ export class Job implements Decision<Reply[]>, SlicedJob {
     return all
   }
 
-  /** Two requests share no save if a client may be blocked on their key, because it has to be served between them. */
-  #mayShareSave(request: AdmittedRequest, next: AdmittedRequest | undefined): boolean {
-    if (!continues(request, next)) return false
-    const { waiters } = this.caller.server.waits
-    const key = argument(request.args, 0)
-    return waiters.count === 0 || !waiters.mayHave(key, 0, key.length)
+  /** Whether clients may be blocked on the keys that the request has just written. */
+  #wakesWaiters({ workspace, firstWrite, mode }: Execution, endsBatch: boolean): boolean {
+    const { waits } = this.caller.server
+    // A woken request is left out, because the loop that serves it also serves those that it wakes.
+    if (this.first.kind !== 'write' || waits.waiters.count === 0 || this.waiting?.readyKey !== undefined) return false
+    return endsBatch || mode !== 'short' || waits.wakeAfter(workspace, firstWrite)
   }
 
-  /** Lets the clients that are blocked on the keys just written run on the same workspace, before the next request. */
-  #serveWaiters(execution: Execution, isLast: boolean): void {
-    // This job is itself a woken request. The loop that serves it also serves those that it wakes.
-    if (this.waiting?.readyKey !== undefined) return
-    const { workspace, firstWrite, mode } = execution
-    const units = isLast || mode !== 'short' ? undefined : this.caller.server.waits.serveAfter(workspace, firstWrite)
+  /** Lets those clients run on the same workspace, before the next request. */
+  #serveWaiters(execution: Execution, endsBatch: boolean): void {
+    const { workspace, mode } = execution
+    // They may change any key.
+    execution.open.clear()
+    const units = endsBatch || mode !== 'short' ? undefined : this.caller.server.waits.serveOn(workspace)
     execution.units += units ?? 0
     this.#leavesWaiters = units === undefined
   }

@@ -9,6 +9,7 @@ import { isRefusal, refusalOf } from '../auth/permission.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import { isSteps, type ReplyOrSteps, type Steps } from '../commands/base/keyspace.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
+import type { Script } from '../lua/cache.ts'
 import { Exhausted, type HostRequest, type Invocation } from '../lua/host.ts'
 import type { SizeLimit } from '../lua/limits.ts'
 import { acceptsCount, keysOf, spellingOf } from '../protocol/description.ts'
@@ -16,7 +17,7 @@ import { errorReply, integerReply, ok, type Reply, sizeOf } from '../protocol/re
 import { ScriptCounts } from '../services/statistics/script-counts.ts'
 import { StoreError } from '../store/store.ts'
 import { admit, commandOf, type ScriptOrigin } from './admit.ts'
-import { type DatabaseView, execute, retrying, tooLong } from './execution.ts'
+import { type DatabaseView, execute, needsLock, retrying, shortUnitsMax, tooLong } from './execution.ts'
 import { type Popped, withNextKeys } from './read-ahead.ts'
 import { noCluster, ScriptSlots } from './slots.ts'
 
@@ -33,6 +34,13 @@ const shortAttemptsMax = 8
 /** Makes `retrying` undo an attempt, and lets the event loop serve other clients. */
 const needsWorker = new CacheMiss(async () => {}, true)
 
+/**
+ * The number of times in a row that a script has done too much work for a short attempt, and has written. From
+ * `longStreakMin` on it begins under the write lock, which spares it two attempts. A run with less work ends the streak.
+ */
+const longStreaks = new WeakMap<Script, number>()
+const longStreakMin = 2
+
 export function runScript(outer: DatabaseView, invocation: Invocation, isReadOnly: boolean): ReplyOrSteps {
   const bytes = bytesOf(invocation.keys) + bytesOf(invocation.args)
   const { received } = outer.caller.server.scripts.lua.limits
@@ -41,7 +49,11 @@ export function runScript(outer: DatabaseView, invocation: Invocation, isReadOnl
     if (outer.ownership !== undefined) return noCluster
     outer.execution.usedSlots?.note('noCluster', invocation.keys)
   }
-  if (outer.execution.mode === 'short') {
+  const { mode } = outer.execution
+  if (mode !== 'locked' && outer.within === undefined && !isReadOnly) {
+    if ((longStreaks.get(invocation.script) ?? 0) >= longStreakMin) throw mode === 'short' ? tooLong : needsLock
+  }
+  if (mode === 'short') {
     if (bytes > shortBytesMax) throw tooLong
     return runShort(new Calls(outer, invocation, isReadOnly), invocation)
   }
@@ -80,6 +92,7 @@ function runShort(calls: Calls, invocation: Invocation): Reply {
       if (execution.isSliceOver) execution.endSlice()
       return reply
     })
+    longStreaks.delete(invocation.script)
     return calls.ended(result)
   } catch (error) {
     const key = calls.last?.args[0]
@@ -95,6 +108,9 @@ function* runLong(calls: Calls, invocation: Invocation): Steps<Reply> {
   const { execution, caller } = calls.db
   const start = execution.workspace.writes.length
   const { effects, received } = caller.server.scripts.lua.limits
+  const unitsBefore = execution.totalUnits
+  const streak = longStreaks.get(invocation.script) ?? 0
+  if (execution.mode === 'locked') longStreaks.delete(invocation.script)
   const script = caller.server.scripts.lua.runLong(caller.user, invocation)
   try {
     for (let step = script.next(), sliceEndMs = performance.now() + sliceMs; ; ) {
@@ -104,6 +120,8 @@ function* runLong(calls: Calls, invocation: Invocation): Steps<Reply> {
         // The replies of a transaction's scripts wait in memory together.
         execution.bytes += sizeOf([step.value])
         checkSize(execution.bytes, effects)
+        if (execution.hasWritten && execution.totalUnits - unitsBefore > 2 * shortUnitsMax)
+          longStreaks.set(invocation.script, streak + 1)
         return calls.ended(step.value)
       }
       if (request instanceof Promise) yield request

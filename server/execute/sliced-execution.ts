@@ -176,6 +176,7 @@ class SlicedExecution {
           flushed?.close()
           flushed = store.library === undefined ? await store.reads.pin() : store.reads.snapshot()
           execution.workspace = workspaceOn(flushed)
+          execution.open.clear()
           execution.firstWrite = 0
         }
         const replies = await this.#drive(execution).catch((error: unknown) => {

@@ -151,7 +151,7 @@ function* runAll(db: DatabaseView, requests: readonly AdmittedRequest[], watched
       ? undefined
       : db.caller.server.activity.quota.refusalOf(request.command, request.args)
     if (overQuota?.kind === 'error' && !removesOrMoves(request.command, request.args)) {
-      db.workspace.rollback(start)
+      db.execution.rollback(start)
       return abortedBy(`OOM ${overQuota.message}`)
     }
     const reply = request.command.run === undefined ? missing : yield* retrying(db, () => execute(db, request))

@@ -4,7 +4,7 @@
 // 1. It knows which clients wait in a blocking command such as BLPOP, for timeouts, CLIENT UNBLOCK, INFO and the
 //    shutdown.
 // 2. It observes the writes of the store, and has the waiters of the written keys served before a later request can
-//    take their elements. A short request does that itself, in its own batch (`serveAfter`). In all other cases the
+//    take their elements. A short request does that itself, in its own batch (`serveOn`). In all other cases the
 //    store's queue gets a decision from `urgent`, which it runs before any other. A decision is a function that reads
 //    and writes atomically.
 import { afterAnyTime, type Clock, type Spans } from '../../lib/internal/base.ts'
@@ -155,15 +155,16 @@ export class Waits implements WriteObserver {
     }
   }
 
-  /**
-   * Serves the waiters of the keys that a request has just written. `start` is the index of its first write in the
-   * workspace. Returns the work done, or undefined if waiters are left or have begun to run separately.
-   */
-  serveAfter(workspace: Workspace, start: number): number | undefined {
+  /** Notes the writes of a request, which begin at `start` in the workspace. Returns whether there are waiters to serve. */
+  wakeAfter({ writes }: Workspace, start: number): boolean {
+    for (let at = start; at < writes.length; at++) this.#note(writes[at] as Write)
+    return this.waiters.isReady
+  }
+
+  /** Serves the woken waiters. Returns the work done, or undefined if some are left or have begun to run separately. */
+  serveOn(workspace: Workspace): number | undefined {
     const { waiters } = this
     const { separateStarts } = waiters
-    for (let at = start; at < workspace.writes.length; at++) this.#note(workspace.writes[at] as Write)
-    if (!waiters.isReady) return 0
     const units = waiters.serve(this.#batchOf(workspace), servingUnitsMax)
     return waiters.isReady || waiters.separateStarts !== separateStarts ? undefined : units
   }

@@ -59,11 +59,10 @@ export abstract class Collection<Element> {
   /** Undefined while the collection is packed. */
   declare id: Uint8Array | undefined
   declare isChanged: boolean
+  /** @see postpone */
+  declare isPostponed: boolean
   /** As it was opened. */
   declare readonly opened: BTreeState
-  /** The head from which it was opened, or which `save` has written. */
-  #saved: Buffer | undefined
-  #isPostponed = false
   #isStored: boolean
   #hasOwner: boolean
   #hasGrown = false
@@ -83,9 +82,8 @@ export abstract class Collection<Element> {
     this.expiresAt = entry?.expiresAt
     this.isCompact = head === undefined || ((head[1] as number) & headFlags.compact) !== 0
     this.id = head && idOf(head)
-    this.isChanged = false
+    this.isChanged = this.isPostponed = false
     this.opened = head === undefined ? empty : stateOf(head)
-    this.#saved = head
     this.#isStored = head !== undefined
     this.#hasOwner = this.id !== undefined
   }
@@ -178,17 +176,17 @@ export abstract class Collection<Element> {
 
   /** Writes the changes, if there are any. After more than a few steps, use `saveInSlices`. */
   save(): void {
-    if (!this.isChanged && !this.#isPostponed) return
+    this.#resume()
+    if (!this.isChanged) return
     const { store, key, id, exists } = this
     this.pages?.write(this.flags)
     if (exists && id !== undefined && !this.#hasOwner) putOwner(store, id, key, this.flags)
     if (!exists && id !== undefined && this.#hasOwner) store.delSubEntry(ownerKey(id))
-    this.#saved = exists ? this.#head() : undefined
-    if (this.#saved !== undefined) store.putHead(key, this.#saved, this.expiresAt, this.flags | putFlags.typed)
+    if (exists) store.putHead(key, this.#head(), this.expiresAt, this.flags | putFlags.typed)
     else if (this.#isStored) store.delHead(key)
     this.#isStored = exists
     this.#hasOwner = exists && id !== undefined
-    this.isChanged = this.#isPostponed = this.#hasGrown = false
+    this.isChanged = this.#hasGrown = false
   }
 
   /**
@@ -198,18 +196,8 @@ export abstract class Collection<Element> {
   postpone(): boolean {
     if (!this.#isStored || !this.exists) return false
     this.isChanged = false
-    this.#isPostponed = true
+    this.isPostponed = true
     return true
-  }
-
-  /** Whether the entry holds just what this object does, so that a later command can go on with it. */
-  isSavedAs(key: Uint8Array, entry: Entry): boolean {
-    if (this.#isPostponed) return false
-    if (entry.value !== this.#saved || this.isChanged || entry.expiresAt !== this.expiresAt) return false
-    if (key === this.key) return true
-    let length = key.length === this.key.length ? key.length : -1
-    while (length > 0 && key[length - 1] === this.key[length - 1]) length--
-    return length === 0
   }
 
   *saveInSlices(): Steps<void> {
@@ -340,6 +328,12 @@ export abstract class Collection<Element> {
   protected becomeLarge(): void {
     this.id = this.store.randomBytes(idBytes)
     if (this.hasMembers) this.#members = new Members(this.store, this.id, this.#expected)
+  }
+
+  /** Makes postponed changes ordinary ones. */
+  #resume(): void {
+    this.isChanged ||= this.isPostponed
+    this.isPostponed = false
   }
 
   #writePages(): Steps<void> {

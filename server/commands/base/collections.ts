@@ -1,5 +1,4 @@
 // What the commands of all types of collections share: opening a collection, changing it and notifying.
-import { cacheBucketOf } from '../../../lib/internal/base.ts'
 import {
   type AnyCollection,
   type Collection,
@@ -33,23 +32,23 @@ export interface Opener<Kind> {
 
 function createOpener<Type extends CollectionType>(type: Type): Opener<Of<Type>> {
   const Kind = classes[type]
-  const open = (db: Keyspace, key: Key, entry: Entry | undefined): Of<Type> => {
-    if (entry === undefined) return new Kind(db.collections, key, undefined) as Of<Type>
-    if (typeOf(entry) !== type) refuse(wrongType)
-    const { opened } = db
-    const bucket = cacheBucketOf(key)
-    if (opened[bucket]?.isSavedAs(key, entry) !== true) opened[bucket] = new Kind(db.collections, key, entry)
-    return opened[bucket] as Of<Type>
+  const open = (db: Keyspace, key: Key, isRead: boolean): Of<Type> => {
+    const known = db.reopen(key, isRead)
+    if (known !== undefined) return known.type === type ? (known as Of<Type>) : refuse(wrongType)
+    const entry = isRead ? db.readAny(key) : db.getAny(key)
+    if (entry !== undefined && typeOf(entry) !== type) refuse(wrongType)
+    const collection = new Kind(db.collections, key, entry) as Of<Type>
+    if (entry !== undefined) db.keepOpen(collection)
+    return collection
   }
   return {
-    read: (db, key) => open(db, key, db.readAny(key)),
+    read: (db, key) => open(db, key, true),
     lookUp: (db, args) => {
-      const key = argument(args, 0)
       const following = () => db.following().map((next) => argument(next, 1))
-      return open(db, key, db.readAny(key)).readAhead(argument(args, 1), following) as Of<Type>
+      return open(db, argument(args, 0), true).readAhead(argument(args, 1), following) as Of<Type>
     },
-    get: (db, key) => (db.postponed as Of<Type> | undefined) ?? open(db, key, db.getAny(key)),
-    create: (db, key) => open(db, key, undefined)
+    get: (db, key) => open(db, key, false),
+    create: (db, key) => new Kind(db.collections, key, undefined) as Of<Type>
   }
 }
 
@@ -78,21 +77,20 @@ export function putMovedEntry(db: Keyspace, key: Key, entry: Entry): void {
 /** Saves the changes of a few steps, if there are any, and notifies of the event. */
 export function save(db: Keyspace, collection: Collection<unknown>, event?: string): void {
   if (!collection.isChanged) return
-  db.postponed = db.isContinued && collection.postpone() ? collection : undefined
-  if (db.postponed === undefined) collection.save()
+  if (!db.postpone(collection)) {
+    collection.save()
+    db.keepOpen(collection)
+  }
   notify(db, collection, event)
 }
 
 export function* saveInSlices(db: Keyspace, collection: Collection<unknown>, event?: string): Steps<void> {
   if (!collection.isChanged) return
-  db.postponed = undefined
-  yield* collection.saveInSlices()
+  if (!db.postpone(collection)) {
+    yield* collection.saveInSlices()
+    db.keepOpen(collection)
+  }
   notify(db, collection, event)
-}
-
-export function savePostponed(db: Keyspace): void {
-  db.postponed?.save()
-  db.postponed = undefined
 }
 
 function notify(db: Keyspace, { key, exists }: Collection<unknown>, event: string | undefined): void {

@@ -26,7 +26,7 @@ export type { Steps }
 
 export type ReplyOrSteps = Reply | Steps<Reply>
 
-export const isSteps = (outcome: ReplyOrSteps): outcome is Steps<Reply> => !('kind' in outcome)
+export const isSteps = (outcome: ReplyOrSteps): outcome is Steps<Reply> => (outcome as Reply).kind === undefined
 
 /** A command that throws this gets its reply. It must not have written anything. */
 export class CommandRefusal {
@@ -41,7 +41,7 @@ export const wrongType = errorReply('Operation against a key holding the wrong k
 
 export interface Keyspace {
   readonly caller: Caller
-  /** Access through it bypasses grants and observers. */
+  /** Access through it bypasses grants, observers and postponed saves. */
   readonly workspace: Workspace
   readonly database: number
   /** In the state that the command reads; undefined unless the store is a shard. */
@@ -55,14 +55,8 @@ export interface Keyspace {
   readonly version: 2 | 3
   /** The store of collections in this database. It checks grants, but sends no notifications. */
   readonly collections: CollectionStore
-  /** Collections of earlier commands, by `slotOf` their keys. Scripts and pipelines use the same few again and again. */
-  readonly opened: (Collection<unknown> | undefined)[]
   /** Set while a command that has waited runs again: the key that was written. */
   readonly readyKey: Buffer | undefined
-  /** The next request has the same command and key, so one save can do for both. */
-  readonly isContinued: boolean
-  /** The collection of that key, if the requests before have left their changes unsaved. */
-  postponed: Collection<unknown> | undefined
   /** The arguments of the next few requests that have the same command and key, if that only reads. */
   following(): readonly Arguments[]
   /** The entry of a key that the client asks for. It counts as a hit or a miss. With a value, it has to be a string. */
@@ -72,6 +66,12 @@ export interface Keyspace {
   /** `read` and `get` for any type. The value of a collection or a paged string is its head. */
   readAny(key: Key, wantsValue?: boolean): Entry | undefined
   getAny(key: Key, wantsValue?: boolean): Entry | undefined
+  /** The collection of a key, if an earlier command has left it open. With `isRead` it counts as a hit. */
+  reopen(key: Key, isRead: boolean): Collection<unknown> | undefined
+  /** Leaves a collection that was just opened or saved to later commands. */
+  keepOpen(collection: Collection<unknown>): void
+  /** Takes over the saving of a changed collection, if that can wait for later commands. Returns whether it has. */
+  postpone(collection: Collection<unknown>): boolean
   /** A paged string as a plain one, and any other entry as it is. `read` and `get` return strings in this way. */
   whole(key: Key, entry: Entry): Entry
   /** Whether the command may use keys that are made from a pattern, although they need not have the slot of its key. */

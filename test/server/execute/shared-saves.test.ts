@@ -1,9 +1,14 @@
-// Consecutive requests with the same command and key share work. Nothing but their speed may show it.
+// The requests of a pipeline and the calls of scripts share their open collections and their saves. Nothing but their speed may show it.
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { CacheMiss } from '../../../lib/base/source.ts'
 import { Collection } from '../../../lib/collections/structures/collection.ts'
 import { CommandCollections } from '../../../server/execute/collections.ts'
+import { Execution, tooLong } from '../../../server/execute/execution.ts'
+import { needsOwnSaves, OpenCollections } from '../../../server/execute/open-collections.ts'
+import { Lua } from '../../../server/lua/lua.ts'
 import { StoreError } from '../../../server/store/store.ts'
+import { campaign, seedOf } from '../../support/campaign.ts'
+import { drawsOf, randomOf } from '../../support/random.mjs'
 import { type Ask, connectTo } from '../support/ask.ts'
 import { requestOf } from '../support/raw-client.ts'
 import { databaseStore, served } from '../support/served.ts'
@@ -66,6 +71,138 @@ test.each([0, 7])(
     expect({ replies: await pipelined(ask, lines), events: await events() }).toEqual(expected)
   }
 )
+
+/** Requests on a few keys of changing types. Each reads or replaces what the others have left unsaved. */
+function mixedLines(seed: number, count: number): string[] {
+  const { below, oneOf } = drawsOf(randomOf(seed))
+  const key = (type: string) => (below(12) === 0 ? 'hlszx'[below(5)] : type) + String(below(2))
+  const any = () => key('hlszx'[below(5)] as string)
+  const some = (item: () => string) => times(1 + below(below(4) === 0 ? 30 : 3), item).join(' ')
+  const member = () => long(below(60))
+  let id = 0
+  const frequent = [
+    () => `HSET ${key('h')} ${some(() => `${member()} ${id++}`)}`,
+    () => `HINCRBY ${key('h')} ${member()} 1`,
+    () => `HDEL ${key('h')} ${member()}`,
+    () => `HGET ${key('h')} ${member()}`,
+    () => `LPUSH ${key('l')} ${some(member)}`,
+    () => `RPOPLPUSH ${key('l')} ${key('l')}`,
+    () => `LREM ${key('l')} -1 ${member()}`,
+    () => `LRANGE ${key('l')} 0 -1`,
+    () => `SADD ${key('s')} ${some(member)}`,
+    () => `SMOVE ${key('s')} ${key('s')} ${member()}`,
+    () => `ZADD ${key('z')} ${some(() => `${below(9)} ${member()}`)}`,
+    () => `ZPOPMIN ${key('z')} ${1 + below(3)}`,
+    () => `ZRANK ${key('z')} ${member()}`,
+    () => `XADD ${key('x')} MAXLEN 30 ${++id} f ${member()}`,
+    () => `XRANGE ${key('x')} - + COUNT 2`
+  ]
+  const rare = [
+    () => `DEL ${any()}`,
+    () => `SET ${any()} text`,
+    () => `RENAME ${any()} ${any()}`,
+    () => `COPY ${any()} ${any()} REPLACE`,
+    () => `EXPIREAT ${any()} ${below(4) === 0 ? 1 : 2 ** 32}`,
+    () => `EXPIRETIME ${any()}`,
+    () => `ZUNIONSTORE ${key('z')} 2 z0 z1`,
+    () => `LTRIM ${key('l')} 1 ${below(40)}`,
+    () => `MOVE ${any()} 1`,
+    () => 'DBSIZE'
+  ]
+  return times(count, () => oneOf(below(6) === 0 ? rare : frequent)())
+}
+
+/** It runs the commands that `;` separates. */
+const callAll = `
+  local replies, words = {}, {}
+  for _, word in ipairs(ARGV) do
+    if word ~= ';' then table.insert(words, word) else
+      local reply = redis.pcall(unpack(words))
+      table.insert(replies, cjson.encode({ reply }))
+      words = {}
+    end
+  end
+  return replies`
+
+const seedCount = campaign('shared saves', { short: 2, long: 200 })
+
+test.each(times(seedCount, String))('scripts in a pipeline equal single calls, seed + %s', async (offset) => {
+  const seed = seedOf('shared saves') + Number(offset)
+  const all = mixedLines(seed, 360).map((line, i) => (i % 90 === 87 ? 'SELECT 1' : line))
+  const scripts = times(all.length / 6, (i) => `${all.slice(6 * i, 6 * i + 6).join(' ; ')} ;`)
+  const run = async () => {
+    const store = await databaseStore()
+    const ask = await connectTo((await served({ store })).address)
+    const replies = await ask.peer.ask(scripts.map((script) => requestOf('EVAL', callAll, 0, ...script.split(' '))))
+    const state: string[] = []
+    for (const key of [...'hlszx'].flatMap((type) => [`${type}0`, `${type}1`])) {
+      const reads = [`SORT ${key} ALPHA`, `XRANGE ${key} - +`, `HMGET ${key} ${times(60, long).join(' ')}`]
+      state.push(...(await pipelined(ask, ['SELECT 0', ...reads, 'SELECT 1', ...reads])))
+    }
+    return { replies, state }
+  }
+  const reopens = vi.spyOn(OpenCollections.prototype, 'add').mockReturnValue()
+  onTestFinished(() => void vi.restoreAllMocks())
+  const expected = await run()
+  reopens.mockRestore()
+  expect(await run()).toEqual(expected)
+
+  // Scripts are interrupted at any call, and postponed saves fail.
+  const { below } = drawsOf(randomOf(seed))
+  const { beginCommand } = Execution.prototype
+  vi.spyOn(Execution.prototype, 'beginCommand').mockImplementation(function (this: Execution, ...args) {
+    const fault = this.mode === 'short' ? below(120) : -1
+    if (fault === 0) throw tooLong
+    if (fault > 0 && fault < 6) throw new CacheMiss(async () => {})
+    if (fault === 6 && this.open.hasPostponed) throw needsOwnSaves
+    beginCommand.apply(this, args)
+  })
+  expect(await run()).toEqual(expected)
+})
+
+test('scripts in a pipeline save each collection once, and count each hit once although they run again', async () => {
+  const ask = await (await start())()
+  await pipelined(ask, ['RPUSH l a', 'HSET h f 0', 'SADD cold a'])
+  const script = "redis.call('RPUSH', 'l', 'b') redis.call('HINCRBY', 'h', 'f', 1) return redis.call('LLEN', 'l')"
+  await ask('EVAL', script, 0)
+  const saves = vi.spyOn(Collection.prototype, 'save')
+  const { get } = CommandCollections.prototype
+  onTestFinished(() => void vi.restoreAllMocks())
+  vi.spyOn(CommandCollections.prototype, 'get')
+    .mockImplementation(get)
+    .mockImplementationOnce(() => {
+      throw new CacheMiss(async () => {})
+    })
+  const evals = times(3, () => script).map((text) => requestOf('EVAL', text, 0))
+  expect(await ask.peer.ask([...evals, requestOf('DEL', 'cold')])).toEqual([':3\r\n', ':4\r\n', ':5\r\n', ':1\r\n'])
+  expect(saves).toHaveBeenCalledTimes(2)
+  expect(await ask('INFO stats')).toContain('keyspace_hits:4 ')
+})
+
+test('a waiter that moves an element sees and keeps the unsaved changes of its target', async () => {
+  const connect = await start()
+  const [ask, mover] = [await connect(), await connect()]
+  await ask('RPUSH to a')
+  const moved = mover('BLMOVE from to LEFT RIGHT 0')
+  await expect.poll(() => ask('INFO clients'), { interval: 1 }).toContain('blocked_clients:1')
+  expect(await pipelined(ask, ['RPUSH to b', 'RPUSH from c', 'RPUSH to d'])).toEqual([':2', ':1', ':4'])
+  expect(await moved).toBe('$1 c')
+  expect(await ask('LRANGE to 0 -1')).toBe('*4 $1 a $1 b $1 c $1 d')
+})
+
+test('a script that was long twice begins under the write lock, until it is short again', async () => {
+  const ask = await (await start())()
+  const shortRuns = vi.spyOn(Lua.prototype, 'run')
+  onTestFinished(() => shortRuns.mockRestore())
+  const triedShort: boolean[] = []
+  for (const count of [3_000, 3_000, 3_000, 1, 1]) {
+    shortRuns.mockClear()
+    await ask('EVAL', "for i = 1, ARGV[1] do redis.call('INCR', 'n') end", 0, count)
+    triedShort.push(shortRuns.mock.calls.length > 0)
+  }
+  expect(triedShort).toEqual([true, true, false, false, true])
+  expect(await ask('GET n')).toBe('$4 9002')
+})
 
 test('lookups that are done together return values of any length, from memory and from tables', async () => {
   const store = await databaseStore()

@@ -100,6 +100,16 @@ export class Workspace implements Source {
     return this.#growsAt !== never
   }
 
+  /** Whether the disk has room for further puts. */
+  get hasRoom(): boolean {
+    try {
+      this.#checkRoom?.(this.bytes + writeBytes)
+      return true
+    } catch {
+      return false
+    }
+  }
+
   /** Whether it has a put with the flag `fromReserve`. */
   get usesReserve(): boolean {
     return this.#usesReserveAt !== never

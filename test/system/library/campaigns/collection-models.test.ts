@@ -43,8 +43,7 @@ function run<Kind extends AnyCollection>(
   let collection: Kind | undefined
   for (let round = 0; round < rounds; round++) {
     const entry = store.get(key)
-    if (round % 2 === 0 || entry === undefined || collection?.isSavedAs(key, entry) !== true)
-      collection = new Type(store, key, entry)
+    if (round % 2 === 0 || collection?.exists !== true) collection = new Type(store, key, entry)
     const draws = { below, name, isAdding: () => store.random() < (round < rounds / 2 ? 0.85 : 0.3) }
     for (let steps = round % 3 === 0 ? 1 : below(20); steps > 0; steps--) step(collection, draws)
     finish(collection.saveInSlices())
