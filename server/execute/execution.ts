@@ -156,8 +156,8 @@ export class Execution implements Executed {
   workspace: Workspace
   /** Stores the workspace and replaces it. Only a `locked` attempt has it. */
   flush: (() => Promise<void>) | undefined
-  /** The items of a streamed array that are not sent yet. */
-  chunks: Reply[] = []
+  /** The parts of the reply that are not sent yet. Only a `streaming` attempt has it. */
+  readonly chunks: HeldItems | undefined
   /** The work since the last slice. */
   units = 0
   // The following concern the present request of the client.
@@ -186,6 +186,7 @@ export class Execution implements Executed {
     this.runner = runner
     this.workspace = workspace
     this.mode = mode
+    this.chunks = mode === 'streaming' ? new HeldItems(runner.caller.link.version) : undefined
     this.ownership = runner.caller.server.store.shard && ownershipIn(workspace)
     this.#slicesMax = mode === 'short' ? shortSlicesMax : Number.POSITIVE_INFINITY
   }
@@ -404,12 +405,23 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
 
   readAny(key: Key, wantsValue = true): Entry | undefined {
     const entry = this.getAny(key, wantsValue)
-    if (entry !== undefined) this.execution.hits++
+    this.#countLookup(key, entry !== undefined)
+    return entry
+  }
+
+  countRead(key: Key, value: Buffer | undefined): void {
+    if (!canAccessKey(this.caller.access, key, needs.any)) throw new NotGranted()
+    this.#checkServed(key)
+    this.execution.units += 1 + ((value?.length ?? 0) >>> 10)
+    this.#countLookup(key, value !== undefined)
+  }
+
+  #countLookup(key: Key, isHit: boolean): void {
+    if (isHit) this.execution.hits++
     else {
       this.execution.misses++
       this.notify('keymiss', key)
     }
-    return entry
   }
 
   getAny(key: Key, wantsValue = true): Entry | undefined {
@@ -531,12 +543,11 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   }
 
   array(count = 0, asked: Shape = 'array'): ArrayReply {
-    const { execution } = this
+    const { chunks } = this.execution
     const shape = this.version === 2 ? 'array' : asked
-    if (execution.mode === 'streaming') {
-      execution.chunks.push(headOf(count, shape))
-      const end = (): Reply => ({ kind: 'many', replies: execution.chunks.splice(0) })
-      return { add: (item) => void execution.chunks.push(item), end }
+    if (chunks !== undefined) {
+      chunks.add(headOf(count, shape))
+      return { add: (item) => chunks.add(item), end: () => ({ kind: 'many', replies: chunks.take() }) }
     }
     const mayStream = this.#mayStream
     const isAlone = this.within !== 'transaction' && !this.isInScript
@@ -558,12 +569,13 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
 
   value(length: number): ValueReply {
     const { execution } = this
-    const add = (bytes: Buffer): void => void execution.chunks.push({ kind: 'encoded', bytes, count: 0 })
-    if (execution.mode === 'streaming') {
+    const { chunks } = execution
+    if (chunks !== undefined) {
+      const add = (bytes: Buffer): void => chunks.add({ kind: 'encoded', bytes, count: 0 })
       add(Buffer.from(`$${length}\r\n`))
       const end = (): Reply => {
         add(Buffer.from('\r\n'))
-        return { kind: 'many', replies: execution.chunks.splice(0) }
+        return { kind: 'many', replies: chunks.take() }
       }
       return { next: (bytes) => Buffer.alloc(bytes), add, end }
     }

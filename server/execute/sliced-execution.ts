@@ -222,7 +222,8 @@ class SlicedExecution {
     else {
       execution.endSlice()
       checkCommitSize(execution.workspace)
-      if (execution.chunks.length > 0) await output?.send(execution.chunks.splice(0))
+      const { chunks } = execution
+      if (chunks !== undefined && chunks.count > 0) await output?.send(chunks.take())
       await setImmediate()
     }
     this.#supervision?.signal.throwIfAborted()

@@ -1,6 +1,6 @@
 // Encodes long replies in chunks. Each chunk is encoded when the client has taken the one before, so a long reply
 // neither blocks the event loop nor takes memory for all its encoded bytes.
-import { type Reply, sizeOf } from './reply.ts'
+import { type Reply, sizeOfReply } from './reply.ts'
 
 /** Encodes the parts in chunks of about `bytesMax` bytes. */
 export function* encodeInChunks(
@@ -18,7 +18,7 @@ export function* encodeInChunks(
   let bytes = 0
   for (const part of parts) {
     some.push(part)
-    bytes += sizeOf([part])
+    bytes += sizeOfReply(part)
     if (bytes < bytesMax) continue
     yield encoded(some)
     some = []

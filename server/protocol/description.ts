@@ -163,6 +163,7 @@ export const keysOf = (
 
 export function argumentsAt(places: KeyPositions | undefined, args: Arguments): readonly Buffer[] {
   if (places === undefined) return []
+  if (places === allKeys) return args
   const last = places.last < 0 ? args.length + 1 + places.last : places.last
   const found: Buffer[] = []
   for (let i = places.first; i <= last; i += places.step) {

@@ -90,16 +90,29 @@ export type ErrorCode =
 /** The approximate encoded size of the replies in bytes. */
 export function sizeOf(replies: readonly Reply[]): number {
   let bytes = 0
-  for (const reply of replies) {
-    if (reply.kind === 'encoded') bytes += reply.bytes.length
-    else if (reply.kind === 'value') bytes += reply.value.length + 16
-    else if (reply.kind === 'array' || reply.kind === 'push') bytes += sizeOf(reply.items) + 16
-    else if (reply.kind === 'entries') for (const [key, value] of reply.entries) bytes += key.length + value.length + 32
-    else if (reply.kind === 'bulk-strings') bytes += reply.values.bytes + 16
-    else if (reply.kind === 'many') bytes += sizeOf(reply.replies)
-    else bytes += 32
-  }
+  for (let i = 0; i < replies.length; i++) bytes += sizeOfReply(replies[i] as Reply)
   return bytes
+}
+
+/** @see sizeOf */
+export function sizeOfReply(reply: Reply): number {
+  switch (reply.kind) {
+    case 'value':
+      return reply.value.length + 16
+    case 'array':
+    case 'push':
+      return sizeOf(reply.items) + 16
+    case 'encoded':
+      return reply.bytes.length
+    case 'entries':
+      return reply.entries.reduce((sum, [key, value]) => sum + key.length + value.length + 32, 0)
+    case 'bulk-strings':
+      return reply.values.bytes + 16
+    case 'many':
+      return sizeOf(reply.replies)
+    default:
+      return 32
+  }
 }
 
 export const ok: Reply = { kind: 'ok' }

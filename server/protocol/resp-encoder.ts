@@ -1,11 +1,13 @@
 // Encodes replies as RESP2 or RESP3. Types that RESP2 lacks are represented by others: maps as flat arrays, texts as
 // bulk strings, booleans as integers.
+import { writeDigits } from '../../lib/internal/base.ts'
 import type { BulkStrings } from './bulk-strings.ts'
 import { carriageReturn, lineFeed } from './line-ends.ts'
 import { numberText } from './number-text.ts'
 import { type ErrorCode, type Reply, textValue } from './reply.ts'
 
-const zero = 0x30
+/** Up to this length a loop copies faster than a call into the runtime. */
+const copiedInLoopMax = 16
 
 /** Replies are encoded into this scratch buffer and copied when their length is known. */
 const scratchBytes = 64 * 2 ** 10
@@ -33,6 +35,12 @@ function write(reply: Reply, version: 2 | 3): void {
     case 'value':
       writeBulk(reply.value)
       return
+    case 'array':
+      writeItems(0x2a, reply.items, version)
+      return
+    case 'integer':
+      writeInteger(reply.value)
+      return
     case 'ok':
       writeText('+OK\r\n')
       return
@@ -45,9 +53,6 @@ function write(reply: Reply, version: 2 | 3): void {
     case 'missing-array':
       writeText(version === 3 ? '_\r\n' : '*-1\r\n')
       return
-    case 'integer':
-      writeInteger(reply.value)
-      return
     case 'simple':
       writeText(`+${oneLine(reply.text)}\r\n`)
       return
@@ -59,9 +64,6 @@ function write(reply: Reply, version: 2 | 3): void {
       return
     case 'double':
       writeDouble(reply.text ?? numberText(reply.value, 17), version)
-      return
-    case 'array':
-      writeItems(0x2a, reply.items, version)
       return
     case 'bulk-strings':
       writeBulkStrings(reply.values)
@@ -108,13 +110,14 @@ function writeDouble(text: string, version: 2 | 3): void {
 }
 
 function writeInteger(value: number | bigint): void {
-  if (typeof value === 'number' && Number.isSafeInteger(value)) writeNumber(0x3a, value)
+  const number = Number(value)
+  if (Number.isSafeInteger(number)) writeNumber(0x3a, number)
   else writeText(`:${value}\r\n`)
 }
 
 function writeItems(head: number, items: readonly Reply[], version: 2 | 3): void {
   writeNumber(head, items.length)
-  for (const item of items) write(item, version)
+  for (let i = 0; i < items.length; i++) write(items[i] as Reply, version)
 }
 
 function writeBulkStrings(values: BulkStrings): void {
@@ -154,33 +157,32 @@ function writeBulk(value: Uint8Array): void {
   const { length } = value
   writeNumber(0x24, length)
   reserve(length + 2)
-  scratch.set(value, at)
-  at += length
-  writeEnd()
+  const target = scratch
+  const start = at
+  if (length > copiedInLoopMax) target.set(value, start)
+  else for (let i = 0; i < length; i++) target[start + i] = value[i] as number
+  at = endLine(target, start + length)
 }
 
-/** Writes the type byte, the number and CRLF. */
+/** Writes the type byte, the number and CRLF. REQUIRES: the number is a safe integer. */
 function writeNumber(head: number, value: number): void {
   reserve(32)
-  scratch[at++] = head
-  if (value < 0) scratch[at++] = 0x2d
-  let rest = Math.abs(value)
-  let digits = 1
-  for (let limit = 10; rest >= limit && digits < 16; limit *= 10) digits++
-  const end = at + digits
-  for (let i = end - 1; i >= at; i--) {
-    const next = Math.floor(rest / 10)
-    scratch[i] = zero + (rest - next * 10)
-    rest = next
-  }
-  at = end
-  writeEnd()
+  const target = scratch
+  let start = at
+  target[start++] = head
+  if (value < 0) target[start++] = 0x2d
+  at = endLine(target, writeDigits(target, start, Math.abs(value)))
+}
+
+function endLine(target: Buffer, start: number): number {
+  target[start] = carriageReturn
+  target[start + 1] = lineFeed
+  return start + 2
 }
 
 function writeEnd(): void {
   reserve(2)
-  scratch[at++] = carriageReturn
-  scratch[at++] = lineFeed
+  at = endLine(scratch, at)
 }
 
 function writeBytes(bytes: Uint8Array): void {
@@ -192,7 +194,10 @@ function writeBytes(bytes: Uint8Array): void {
 /** For short latin1 texts. */
 function writeText(text: string): void {
   reserve(text.length)
-  for (let i = 0; i < text.length; i++) scratch[at++] = text.charCodeAt(i)
+  const target = scratch
+  const start = at
+  for (let i = 0; i < text.length; i++) target[start + i] = text.charCodeAt(i)
+  at = start + text.length
 }
 
 function writeUtf8(text: string): void {

@@ -1,9 +1,10 @@
-import { argument, keysOf, oneKey } from '../protocol/description.ts'
+import { type Arguments, argument, keysOf, oneKey } from '../protocol/description.ts'
 import type { AnsweredBurst, ObservedRequest, Observer } from './observers.ts'
 
 const cellBits = 16
 /** Redis reports longer values as `raw` in any case. */
 export const embeddedBytesMax = 44
+const longArgumentsMin = 1_000
 const editedMax = 1_000
 const editedKeyBytesMax = 1_024
 
@@ -17,6 +18,8 @@ export class KeyUsage implements Observer {
   #isAsked = false
   /** The short values that APPEND and SETRANGE made last, by key. */
   readonly #edited = new Map<string, string>()
+  /** When they were executed last. */
+  readonly #longRequests = new WeakMap<Arguments, number>()
 
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs
@@ -30,7 +33,15 @@ export class KeyUsage implements Observer {
   executing({ command, args }: ObservedRequest): void {
     if (command.keys === undefined || command.flags.includes('no_touch')) return
     if (command.keys === oneKey) this.#access(argument(args, 0))
-    else for (const key of keysOf(command, args)) this.#access(key)
+    else if (!this.#isRepeated(args)) for (const key of keysOf(command, args)) this.#access(key)
+  }
+
+  /** A long request takes up to three attempts, each of which would visit all its keys. */
+  #isRepeated(args: Arguments): boolean {
+    if (args.length < longArgumentsMin) return false
+    const isRepeated = this.#longRequests.get(args) === this.#now
+    this.#longRequests.set(args, this.#now)
+    return isRepeated
   }
 
   #access(key: Uint8Array): void {

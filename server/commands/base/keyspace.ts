@@ -72,6 +72,8 @@ export interface Keyspace {
   /** `read` and `get` for any type. The value of a collection or a paged string is its head. */
   readAny(key: Key, wantsValue?: boolean): Entry | undefined
   getAny(key: Key, wantsValue?: boolean): Entry | undefined
+  /** Does all that `readAny` does besides reading, for a value that was read from the workspace. */
+  countRead(key: Key, value: Buffer | undefined): void
   /** A paged string as a plain one, and any other entry as it is. `read` and `get` return strings in this way. */
   whole(key: Key, entry: Entry): Entry
   /** Whether the command may use keys that are made from a pattern, although they need not have the slot of its key. */
@@ -157,10 +159,14 @@ export interface ValueReply {
 const prefetchedKeys = 32
 
 /** Visits the keys in order. A visit may be repeated, so it has to read before it has any effect. */
-export function* eachKey(db: Keyspace, keys: readonly Buffer[], visit: (key: Buffer) => void): Steps<void> {
+export function* eachKey(
+  db: Keyspace,
+  keys: readonly Buffer[],
+  visit: (key: Buffer, index: number) => void
+): Steps<void> {
   for (let i = 0; i < keys.length; ) {
     try {
-      visit(keys[i] as Buffer)
+      visit(keys[i] as Buffer, i)
       db.forget()
       i++
     } catch (error) {

@@ -23,6 +23,12 @@ export const tooLong: Reply = errorReply('string exceeds maximum allowed size (p
 
 export const isCollection = (entry: Entry | undefined): boolean => entry?.isTyped === true && !isPaged(entry)
 
+/** Reads the value of a key. A collection counts as missing. */
+export function stringAt(db: Keyspace, key: Buffer): Buffer | undefined {
+  const entry = db.readAny(key)
+  return entry === undefined || isCollection(entry) ? undefined : db.whole(key, entry).value
+}
+
 export function lengthOf(entry: Entry | undefined): number {
   if (entry?.isTyped !== true) return entry?.value.length ?? 0
   return isPaged(entry) ? sizeOf(entry.value) : refuse(wrongType)

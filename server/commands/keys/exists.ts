@@ -5,6 +5,7 @@ import { integerReply } from '../../protocol/reply.ts'
 import { typeNameOf } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { eachKey } from '../base/keyspace.ts'
+import { readTogether } from '../base/read-together.ts'
 
 function countCommand(name: string, summary: string, flags: readonly Flag[]): Command {
   return {
@@ -18,8 +19,10 @@ function countCommand(name: string, summary: string, flags: readonly Flag[]): Co
     usage: 'key [key ...]',
     *run(db, keys) {
       let count = 0
-      yield* eachKey(db, keys, (key) => {
-        if (db.read(key, false) !== undefined) count++
+      const valueAt = readTogether(db, keys.length, (i) => keys[i])
+      yield* eachKey(db, keys, (key, i) => {
+        const value = valueAt(i)
+        if ((value === null ? db.read(key, false) : value) !== undefined) count++
       })
       return integerReply(count)
     }

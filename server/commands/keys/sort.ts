@@ -8,7 +8,6 @@ import {
   collectionOf,
   copy,
   drain,
-  each,
   mapped,
   type Reader,
   readerOf,
@@ -33,7 +32,9 @@ import type { Command } from '../base/command.ts'
 import { replyWith, singles } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
 import { type Keyspace, type Steps, wrongType } from '../base/keyspace.ts'
+import { readTogether } from '../base/read-together.ts'
 import { itemOverheadBytes, sortedBytesMax } from '../base/sorting.ts'
+import { stringAt } from '../base/strings.ts'
 import { digitsOf, isOutOfRange, numberTextOf, strtod } from '../base/strtod.ts'
 
 const star = 0x2a
@@ -43,14 +44,14 @@ const tooLarge = errorReply(
 )
 
 interface Options {
-  by?: Buffer | undefined
+  by?: Pattern | undefined
   /** BY has a pattern without a star. */
   keepsOrder: boolean
   isAlpha: boolean
   isDescending: boolean
   offset: number
   count: number
-  readonly gets: Buffer[]
+  readonly gets: Pattern[]
   destination?: Buffer
 }
 
@@ -71,8 +72,8 @@ function optionsOf(db: Keyspace, args: Arguments, mayStore: boolean): Options {
         refuse(
           `${word} option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.`
         )
-      if (word === 'BY') options.by = next
-      else options.gets.push(next)
+      if (word === 'BY') options.by = new Pattern(next)
+      else options.gets.push(new Pattern(next))
       i++
     } else refuse(syntaxError)
   }
@@ -88,27 +89,52 @@ function leavesSlot(pattern: Buffer, key: Buffer): boolean {
   )
 }
 
-/** The string at the key that has the element in place of the first star, or with `->field` a value of that hash. */
-function lookUp(db: Keyspace, pattern: Buffer, element: Buffer): Buffer | undefined {
-  if (pattern.length === 1 && pattern[0] === 0x23) return element
-  const at = pattern.indexOf(star)
-  if (at < 0) return undefined
-  const arrow = at === pattern.length - 1 ? -1 : pattern.indexOf('->', at)
-  const end = arrow < 0 || arrow + 2 === pattern.length ? pattern.length : arrow
-  if (end - 1 + element.length > keyBytesMax) return undefined
-  const key = allocateKey(end - 1 + element.length)
-  key.set(element, copy(pattern, 0, at, key, 0))
-  copy(pattern, at + 1, end, key, at + element.length)
-  const entry = db.readAny(key)
-  const collection = collectionOf(db.collections, key, entry)
-  if (end < pattern.length)
-    return collection instanceof StoredHash ? collection.get(pattern.subarray(end + 2)) : undefined
-  return collection === undefined ? entry && db.whole(key, entry).value : undefined
+/** Stands for the string at the key that has the element in place of the first star, or with `->field` for a value of that hash. */
+class Pattern {
+  readonly #bytes: Buffer
+  readonly #starAt: number
+  readonly #keyEnd: number
+
+  constructor(bytes: Buffer) {
+    const at = bytes.indexOf(star)
+    const arrow = at < 0 || at === bytes.length - 1 ? -1 : bytes.indexOf('->', at)
+    this.#bytes = bytes
+    this.#starAt = at
+    this.#keyEnd = arrow < 0 || arrow + 2 === bytes.length ? bytes.length : arrow
+  }
+
+  /** Undefined unless it stands for a string. */
+  stringKeyOf(element: Buffer): Buffer | undefined {
+    return this.#keyEnd === this.#bytes.length ? this.#keyOf(element) : undefined
+  }
+
+  lookUp(db: Keyspace, element: Buffer): Buffer | undefined {
+    const bytes = this.#bytes
+    if (bytes.length === 1 && bytes[0] === 0x23) return element
+    const key = this.#keyOf(element)
+    if (key === undefined) return undefined
+    if (this.#keyEnd === bytes.length) return stringAt(db, key)
+    const collection = collectionOf(db.collections, key, db.readAny(key))
+    return collection instanceof StoredHash ? collection.get(bytes.subarray(this.#keyEnd + 2)) : undefined
+  }
+
+  #keyOf(element: Buffer): Buffer | undefined {
+    const at = this.#starAt
+    const length = this.#keyEnd - 1 + element.length
+    if (at < 0 || length > keyBytesMax) return undefined
+    const key = allocateKey(length)
+    const elementEnd = copy(element, 0, element.length, key, copy(this.#bytes, 0, at, key, 0))
+    copy(this.#bytes, at + 1, this.#keyEnd, key, elementEnd)
+    return key
+  }
 }
 
 const memberOf = (element: Buffer | Scored): Buffer => (element instanceof Uint8Array ? element : element.member)
 
-function scoreOf(bytes: Buffer): number {
+const lengthOf = ({ length }: Buffer): number => length
+
+function scoreOf(db: Keyspace, bytes: Buffer): number {
+  db.collections.spend(1)
   const text = numberTextOf(bytes)
   const score = strtod(text)
   return score === undefined || isOutOfRange(text, score)
@@ -129,9 +155,10 @@ function* sorted(db: Keyspace, reader: Reader<Buffer | Scored>, options: Options
   if (keepsOrder) return (rank) => elements.memberAt(rank)
   const compared = isAlpha && by !== undefined ? new ScoreArray(db.collections) : elements
   if (!isAlpha || by !== undefined) {
-    yield* each(db.collections, { length: elements.size }, (_, i) => {
-      const value = by === undefined ? elements.memberAt(i) : lookUp(db, by, elements.memberAt(i))
-      if (!isAlpha) elements.scores[i] = value === undefined ? 0 : (digitsOf(value) ?? scoreOf(value))
+    const members = readerOver(db.collections, elements.size, (i) => elements.memberAt(i), lengthOf)
+    let index = 0
+    yield* drain(by === undefined ? members : valuesOf(db, members, [by]), (value) => {
+      if (!isAlpha) elements.scores[index++] = value === undefined ? 0 : (digitsOf(value) ?? scoreOf(db, value))
       // A missing value comes before an empty one.
       else if (value === undefined) compared.push(noBytes, -1)
       else compared.push(counted(value), 0)
@@ -159,30 +186,47 @@ function* selected(
   const byBytes = { ...options, by: undefined, keepsOrder: false, isAlpha: true }
   announce(db.collections, size)
   const at = yield* sorted(db, source.reader(), needsOrder ? byBytes : options)
-  const reader = readerOver(
-    db.collections,
-    end - start,
-    (i) => at(start + i),
-    ({ length }) => length
-  )
-  return [reader, end - start]
+  return [readerOver(db.collections, end - start, (i) => at(start + i), lengthOf), end - start]
 }
 
-/** For each element, the values of the patterns. They come one at a time, because each may be long. */
-function valuesOf(db: Keyspace, reader: Reader<Buffer | Scored>, gets: readonly Buffer[]): Reader<Buffer | undefined> {
-  let elements: readonly (Buffer | Scored)[] | undefined = []
-  let index = 0
-  const next = readerOf(db.collections, () => {
-    const element = memberOf(elements?.[Math.floor(index / gets.length)] as Buffer | Scored)
-    const value = lookUp(db, gets[index % gets.length] as Buffer, element)
-    db.collections.spend(1)
-    index++
-    return [value]
-  })
+/** For each element, the values of the patterns. */
+function valuesOf(
+  db: Keyspace,
+  reader: Reader<Buffer | Scored>,
+  patterns: readonly Pattern[]
+): Reader<Buffer | undefined> {
+  let values: Reader<Buffer | undefined> | undefined
   return function* () {
-    while (elements !== undefined && index === elements.length * gets.length) [elements, index] = [yield* reader(), 0]
-    return elements && (yield* next())
+    const some = values && (yield* values())
+    if (some !== undefined) return some
+    const elements = yield* reader()
+    values = elements && lookUpAll(db, elements.map(memberOf), patterns)
+    return values && []
   }
+}
+
+/** A read ends with its slice, in which the bytes of the values count. That bounds its memory. */
+function lookUpAll(
+  db: Keyspace,
+  elements: readonly Buffer[],
+  patterns: readonly Pattern[]
+): Reader<Buffer | undefined> {
+  const count = elements.length * patterns.length
+  const patternAt = (i: number): Pattern => patterns[i % patterns.length] as Pattern
+  const elementAt = (i: number): Buffer => elements[Math.floor(i / patterns.length)] as Buffer
+  const valueAt = readTogether(db, count, (i) => patternAt(i).stringKeyOf(elementAt(i)))
+  let index = 0
+  // A CacheMiss repeats the read, which then goes on with the values that it has.
+  const values: (Buffer | undefined)[] = []
+  return readerOf(db.collections, () => {
+    for (; index < count && !db.isSliceOver; index++) {
+      const known = valueAt(index)
+      const value = known === null ? patternAt(index).lookUp(db, elementAt(index)) : known
+      values.push(value)
+      db.collections.spend(1)
+    }
+    return index === count && values.length === 0 ? undefined : values.splice(0)
+  })
 }
 
 function* run(db: Keyspace, args: Arguments, mayStore: boolean): Steps<Reply> {

@@ -1,9 +1,11 @@
 // GET key and MGET key … return values, with nil for missing keys, as in Redis.
+import { announce } from '../../../lib/internal/collections.ts'
 import { allKeys, argument, oneKey } from '../../protocol/description.ts'
 import { valueOrMissing } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'
 import { eachKey } from '../base/keyspace.ts'
-import { bitmapOf, bytesReply, isCollection, lengthOf } from '../base/strings.ts'
+import { readTogether } from '../base/read-together.ts'
+import { bitmapOf, bytesReply, lengthOf, stringAt } from '../base/strings.ts'
 
 export const get: Command = {
   name: 'GET',
@@ -31,9 +33,11 @@ export const mget: Command = {
   usage: 'key [key ...]',
   *run(db, keys) {
     const values = db.array(keys.length)
-    yield* eachKey(db, keys, (key) => {
-      const entry = db.readAny(key)
-      values.add(valueOrMissing(entry === undefined || isCollection(entry) ? undefined : db.whole(key, entry).value))
+    const valueAt = readTogether(db, keys.length, (i) => keys[i])
+    announce(db.collections, keys.length)
+    yield* eachKey(db, keys, (key, i) => {
+      const value = valueAt(i)
+      values.add(valueOrMissing(value === null ? stringAt(db, key) : value))
     })
     return values.end()
   }

@@ -7,7 +7,6 @@ import { putFlags } from '../../../lib/base/source.ts'
 import { timers } from '../../../lib/base/timers.ts'
 import { memberBytesMax, sizeAt, sizeMax } from '../../../lib/collections/structures/head.ts'
 import { Execution } from '../../../server/execute/execution.ts'
-import { sizeOf } from '../../../server/protocol/reply.ts'
 import { ReplyParser } from '../../../server/protocol/resp-replies.ts'
 import {
   add,
@@ -102,8 +101,8 @@ test.each(types)('a long %s reaches a slow reader in pieces, as it was when the 
   const pieces = { bytes: 0, bytesMax: 0 }
   const { endSlice } = Execution.prototype
   const spy = vi.spyOn(Execution.prototype, 'endSlice').mockImplementation(function (this: Execution) {
-    pieces.bytes += sizeOf(this.chunks)
-    pieces.bytesMax = Math.max(pieces.bytesMax, sizeOf(this.chunks))
+    pieces.bytes += this.chunks?.bytes ?? 0
+    pieces.bytesMax = Math.max(pieces.bytesMax, this.chunks?.bytes ?? 0)
     endSlice.call(this)
   })
   onTestFinished(() => spy.mockRestore())

@@ -1,4 +1,5 @@
 // The ids of stream entries: milliseconds u64 · sequence u64, big-endian, so that their bytes compare like the ids.
+import { digitCountOf, writeDigits } from '../../../base/digits.ts'
 import { copy, uint32At, writeUint32 } from '../items.ts'
 import { allocateKey } from '../memory.ts'
 
@@ -38,31 +39,16 @@ export function streamIdOf(milliseconds: Half, sequence: Half): StreamId {
 
 export const textOfId = (id: StreamId): string => `${halfAt(id, 0)}-${halfAt(id, sequenceAt)}`
 
-function digitsIn(number: number): number {
-  let digits = 1
-  for (let limit = 10; number >= limit; limit *= 10) digits++
-  return digits
-}
-
-function writeDigits(bytes: Buffer, start: number, end: number, number: number): void {
-  // V8 divides integers of 31 bits several times faster.
-  const high = Math.floor(number / 1e9)
-  for (let at = end - 1, rest = (number - high * 1e9) | 0; at >= start; at--) {
-    bytes[at] = 0x30 + (rest % 10)
-    rest = at === end - 9 ? high | 0 : (rest / 10) | 0
-  }
-}
-
 /** The bytes of `textOfId`. */
 export function idBytesOf(id: StreamId): Buffer {
   const milliseconds = halfAt(id, 0)
   const sequence = halfAt(id, sequenceAt)
   if (typeof milliseconds === 'bigint' || typeof sequence === 'bigint') return Buffer.from(textOfId(id))
-  const dashAt = digitsIn(milliseconds)
-  const bytes = allocateKey(dashAt + 1 + digitsIn(sequence))
-  writeDigits(bytes, 0, dashAt, milliseconds)
+  const dashAt = digitCountOf(milliseconds)
+  const bytes = allocateKey(dashAt + 1 + digitCountOf(sequence))
+  writeDigits(bytes, 0, milliseconds, dashAt)
   bytes[dashAt] = 0x2d
-  writeDigits(bytes, dashAt + 1, bytes.length, sequence)
+  writeDigits(bytes, dashAt + 1, sequence)
   return bytes
 }
 
