@@ -79,7 +79,7 @@ export type { Scored } from '../collections/structures/scores.ts'
 export { limitedRanks, type Ranks, type Sequence } from '../collections/structures/sequence.ts'
 export { StoredSet } from '../collections/structures/set.ts'
 export { type AddOptions, type Bound, type MemberBound, StoredSortedSet } from '../collections/structures/sorted-set.ts'
-export { sorted } from '../collections/structures/sorting.ts'
+export { sortedIndexes } from '../collections/structures/sorting.ts'
 export {
   announce,
   type CollectionStore,

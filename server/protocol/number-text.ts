@@ -15,12 +15,8 @@ export function numberText(value: number, precision: number): string {
     size >= 1e-3 &&
     size < 1e12 &&
     (!Number.isInteger(size * 2 ** 22) || Number.isInteger(size * 16))
-  ) {
-    const text = value.toPrecision(17)
-    let end = text.length
-    while (text[end - 1] === '0') end--
-    return text.slice(0, end)
-  }
+  )
+    return withoutZeros(value.toPrecision(17))
   const sign = (size > 0 ? value < 0 : hasSignBit(value)) ? '-' : ''
   if (!Number.isFinite(value)) return sign + (Number.isNaN(value) ? 'nan' : 'inf')
   // JavaScript rounds a tie up, and C to the even digit.
@@ -31,8 +27,15 @@ export function numberText(value: number, precision: number): string {
   const isFixed = exponent >= -4 && exponent < precision
   const digits = '0'.repeat(isFixed ? Math.max(0, -exponent) : 0) + mantissa.replace('.', '')
   const point = isFixed ? Math.max(0, exponent) + 1 : 1
-  const text = `${sign}${digits.slice(0, point)}.${digits.slice(point)}`.replace(/\.?0*$/, '')
+  const text = withoutZeros(`${sign}${digits.slice(0, point)}.${digits.slice(point)}`)
   return isFixed ? text : `${text}e${exponent < 0 ? '-' : '+'}${String(Math.abs(exponent)).padStart(2, '0')}`
+}
+
+/** Removes the zeros at the end of a number that has a point, and the point if nothing follows it. */
+export function withoutZeros(text: string): string {
+  let end = text.length
+  while (text[end - 1] === '0') end--
+  return text.slice(0, text[end - 1] === '.' ? end - 1 : end)
 }
 
 /** `printf('%.*f', places, value)`. REQUIRES: `places` is at least 1, and the value is not NaN. */

@@ -5,11 +5,14 @@
 // first, and the members that are found in it rule out most others.
 import {
   type CollectionStore,
+  drain,
   fetched,
   type Reader,
+  readerOver,
+  ScoreArray,
   type Scored,
   type StoredSortedSet,
-  sorted
+  sortedIndexes
 } from '../../../lib/internal/collections.ts'
 import { errorReply } from '../../protocol/reply.ts'
 import { requestSetting } from '../../protocol/request.ts'
@@ -137,48 +140,83 @@ const tooLarge = errorReply(
   'TOO_LARGE'
 )
 
-const sizeOf = ({ member }: Match): number => member.length + itemOverheadBytes
+/** Matches in memory. They are no objects, which the garbage collector would have to move, and keep no pages. */
+class HeldMatches {
+  readonly #store: CollectionStore
+  readonly #members: ScoreArray
+  readonly #distances: number[] = []
+  readonly #orders: number[] = []
+
+  constructor(store: CollectionStore) {
+    this.#store = store
+    this.#members = new ScoreArray(store)
+  }
+
+  get size(): number {
+    return this.#members.size
+  }
+
+  /** @see sortedBytesMax */
+  get bytes(): number {
+    return this.#members.bytes + this.size * itemOverheadBytes
+  }
+
+  push({ member, score, distance, order }: Match): void {
+    this.#members.push(member, score)
+    this.#distances.push(distance)
+    this.#orders.push(order)
+    this.#store.spend(1)
+  }
+
+  /** The first `countMax` matches in the direction. */
+  *best(direction: Direction, countMax: number): Steps<Matches> {
+    const [store, members, distances, orders] = [this.#store, this.#members, this.#distances, this.#orders]
+    const keyOf = (index: number): number => direction * (distances[index] as number)
+    let ties = 0
+    const indexes = yield* sortedIndexes(store, this.size, keyOf, (one, other) => {
+      store.spend(Number(++ties % 8 === 0))
+      return (orders[one] as number) - (orders[other] as number)
+    })
+    const matchAt = (rank: number): Match => {
+      const index = indexes[rank] as number
+      const { member, score } = members.at(index)
+      return { member, score, distance: distances[index] as number, order: orders[index] as number }
+    }
+    const count = Math.min(countMax, this.size)
+    return { count, reader: readerOver(store, count, matchAt, ({ member }) => member.length) }
+  }
+}
+
+export interface Matches {
+  readonly count: number
+  readonly reader: Reader<Match>
+}
 
 /** The first `count` matches in the direction. It holds up to twice as many. Equal distances keep their order. */
 export function* bestOf(
-  set: StoredSortedSet,
+  { store }: StoredSortedSet,
   finder: Finder,
   direction: Direction,
   count: number,
   bytesMax: number
-): Steps<Match[]> {
+): Steps<Matches> {
   const compare = (a: Match, b: Match): number => direction * (a.distance - b.distance) || a.order - b.order
-  const keyOf = ({ distance }: Match): number => direction * distance
-  let kept: Match[] = []
+  let held = new HeldMatches(store)
   let last: Match | undefined
-  let bytes = 0
   for (let matches = yield* finder.read(); matches !== undefined; matches = yield* finder.read()) {
     for (const match of matches) {
       if (last !== undefined && compare(match, last) > 0) continue
-      bytes += sizeOf(match)
-      set.store.spend(1 + (match.member.length >>> 12))
-      if (bytes > bytesMax) refuse(tooLarge)
-      // A copy does not keep the page from which the bytes were read.
-      kept.push({ member: Buffer.from(match.member), score: match.score, distance: match.distance, order: match.order })
-      if (kept.length < (last === undefined ? count : 2 * count)) continue
-      kept = yield* sorted(set.store, kept, keyOf, compare)
-      bytes -= yield* trim(set.store, kept, count)
-      last = kept.at(-1)
+      held.push(match)
+      if (held.bytes > bytesMax) refuse(tooLarge)
+      if (held.size < (last === undefined ? count : 2 * count)) continue
+      const { reader } = yield* held.best(direction, count)
+      held = new HeldMatches(store)
+      yield* drain(reader, (kept) => {
+        held.push(kept)
+        last = kept
+      })
       finder.cutoff = last?.distance
     }
   }
-  kept = yield* sorted(set.store, kept, keyOf, compare)
-  kept.length = Math.min(kept.length, count)
-  return kept
-}
-
-/** Removes the matches after the first `count`, and returns their size. */
-function* trim(store: CollectionStore, matches: Match[], count: number): Steps<number> {
-  let bytes = 0
-  while (matches.length > count) {
-    bytes += sizeOf(matches.pop() as Match)
-    store.spend(Number(matches.length % 8 === 0))
-    if (store.isSliceOver) yield
-  }
-  return bytes
+  return yield* held.best(direction, count)
 }

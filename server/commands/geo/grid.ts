@@ -1,5 +1,6 @@
 // The grid in which Redis turns a position into the score of a sorted set. Longitude and latitude are each divided into
 // 2^26 steps, and the score interleaves the bits of their numbers. So each cell of a coarser grid is one range of scores.
+import { allocateKey } from '../../../lib/internal/collections.ts'
 
 export interface Point {
   readonly longitude: number
@@ -86,15 +87,18 @@ export function pointOf(score: number): Point {
   }
 }
 
-const digits = '0123456789bcdefghjkmnpqrstuvwxyz'
+const digits = Buffer.from('0123456789bcdefghjkmnpqrstuvwxyz')
 
 /** The standard geohash, whose latitudes reach the poles. Its eleventh digit is always 0, because a score has only 52 bits. */
-export function geohashOf({ longitude, latitude }: Point): string {
-  const [column, row] = [stepOf(longitude, longitudeMax, 25), stepOf(latitude, 90, 25)]
-  let text = ''
-  for (let shift = 20; shift >= 0; shift -= 5) {
+export function geohashOf({ longitude, latitude }: Point): Buffer {
+  const column = stepOf(longitude, longitudeMax, 25)
+  const row = stepOf(latitude, 90, 25)
+  const text = allocateKey(11)
+  for (let shift = 20, at = 0; shift >= 0; shift -= 5) {
     const pair = interleaved((column >> shift) & 31, (row >> shift) & 31)
-    text += digits.charAt(pair >> 5) + digits.charAt(pair & 31)
+    text[at++] = digits[pair >> 5] as number
+    text[at++] = digits[pair & 31] as number
   }
-  return `${text}0`
+  text[10] = digits[0] as number
+  return text
 }

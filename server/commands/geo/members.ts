@@ -1,7 +1,7 @@
 // GEOADD, GEOPOS, GEOHASH and GEODIST: members of a sorted set whose scores are positions, as in Redis.
 import { type AddOptions, each, type Scored } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
-import { missing, missingArray, type Reply, textValue } from '../../protocol/reply.ts'
+import { missing, missingArray, type Reply, valueReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
 import { changed, sortedSets } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
@@ -110,5 +110,5 @@ export const geoMembers: readonly Command[] = [
   geoadd,
   geodist,
   positionsCommand('GEOPOS', 'longitudes and latitudes', pointReply, missingArray),
-  positionsCommand('GEOHASH', 'geohashes', (point) => textValue(geohashOf(point)), missing)
+  positionsCommand('GEOHASH', 'geohashes', (point) => valueReply(geohashOf(point)), missing)
 ]

@@ -1,13 +1,6 @@
 // GEOSEARCH, GEOSEARCHSTORE and the older GEORADIUS commands: the members of a sorted set in a circle or a box, as in Redis.
 // Only a sorted result is held in memory. Any other is sent or stored while it is found.
-import {
-  drain,
-  each,
-  type Reader,
-  readerOf,
-  type Scored,
-  type StoredSortedSet
-} from '../../../lib/internal/collections.ts'
+import { drain, each, type Reader, type Scored, type StoredSortedSet } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { arrayReply, emptyArray, integerReply, type Reply, valueReply } from '../../protocol/reply.ts'
 import { sortedSets, store } from '../base/collections.ts'
@@ -17,7 +10,7 @@ import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { smallNumberOf } from '../base/number.ts'
 import { sortedBytesMax } from '../base/sorting.ts'
 import { Area } from './area.ts'
-import { bestOf, type Direction, Finder, type Match } from './finder.ts'
+import { bestOf, type Direction, Finder, type Match, type Matches } from './finder.ts'
 import { pointOf } from './grid.ts'
 import { optionsAt, Query, type Syntax, sourceAt } from './query.ts'
 import { distanceOf, nearest } from './sphere.ts'
@@ -37,24 +30,12 @@ function unsorted({ set, area, query }: Search): Reader<Match> {
   return () => finder.read()
 }
 
-function inOrder({ db, set, area, query }: Search, direction: Direction): Steps<Match[]> {
+function inOrder({ db, set, area, query }: Search, direction: Direction): Steps<Matches> {
   const { count, takesAny } = query
   const all = Number.POSITIVE_INFINITY
   if (takesAny || count >= set.size)
     return bestOf(set, new Finder(set, area, count), direction, all, sortedBytesMax(db))
   return bestOf(set, new Finder(set, area, all, direction), direction, count, sortedBytesMax(db))
-}
-
-const matchesAtOnce = 32
-
-function readerOver(db: Keyspace, matches: readonly Match[]): Reader<Match> {
-  let end = 0
-  return readerOf(db.collections, () => {
-    if (end >= matches.length) return undefined
-    end += matchesAtOnce
-    db.collections.spend(matchesAtOnce >>> 1)
-    return matches.slice(end - matchesAtOnce, end)
-  })
 }
 
 const formOf = ({ db, query, unit }: Search): Form<Match> =>
@@ -72,20 +53,20 @@ function* reply(search: Search): Steps<Reply> {
   const { db, query } = search
   if (query.direction === undefined)
     return yield* replyWithAll(db, formOf(search), (visit) => drain(unsorted(search), visit))
-  const matches = yield* inOrder(search, query.direction)
-  return yield* replyWith(db, formOf(search), matches.length, readerOver(db, matches))
+  const { count, reader } = yield* inOrder(search, query.direction)
+  return yield* replyWith(db, formOf(search), count, reader)
 }
 
 function* fill(search: Search, result: StoredSortedSet): Steps<void> {
   const { db, set, query, area, unit } = search
   const direction = query.takesAny || query.count >= set.size ? undefined : query.direction
-  const matches = direction === undefined ? unsorted(search) : readerOver(db, yield* inOrder(search, direction))
+  const matches = direction === undefined ? unsorted(search) : (yield* inOrder(search, direction)).reader
   function* withDistances(): Steps<Scored[] | undefined> {
     const some = yield* matches()
     const elements: Scored[] = []
     yield* each(db.collections, some ?? [], ({ member, score }) => {
       elements.push({ member, score: distanceOf(area.center, pointOf(score), nearest) / unit })
-      db.collections.spend(15)
+      db.collections.spend(1)
     })
     return some && elements
   }

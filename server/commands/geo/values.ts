@@ -1,6 +1,8 @@
 // Positions, units and distances in arguments and replies, with the digits and error texts of Redis.
+import { digitCountOf, writeDigits } from '../../../lib/internal/base.ts'
+import { allocateKey } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
-import { bytesOfText, fixedText } from '../../protocol/number-text.ts'
+import { fixedText, withoutZeros } from '../../protocol/number-text.ts'
 import { arrayReply, type Reply, valueReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
 import { scoreOf } from '../sorted-sets/scores.ts'
@@ -37,11 +39,7 @@ export function boxAt(args: Arguments, at: number): Extent {
   return { isBox: true, halfWidth: width / 2, halfHeight: height / 2, unit: unitAt(args, at + 2) }
 }
 
-const degreesReply = (value: number): Reply => ({
-  kind: 'double',
-  value,
-  text: fixedText(value, 17).replace(/\.?0+$/, '')
-})
+const degreesReply = (value: number): Reply => ({ kind: 'double', value, text: withoutZeros(fixedText(value, 17)) })
 
 export const pointReply = ({ longitude, latitude }: Point): Reply =>
   arrayReply([degreesReply(longitude), degreesReply(latitude)])
@@ -51,5 +49,10 @@ export function distanceReply(distance: number): Reply {
   const scaled = distance * 10_000
   const rounded = scaled % 2 === 0.5 ? scaled - 0.5 : Math.round(scaled)
   const whole = Math.floor(rounded / 10_000)
-  return valueReply(bytesOfText(`${whole}.${String(rounded - whole * 10_000).padStart(4, '0')}`))
+  const pointAt = digitCountOf(whole)
+  const text = allocateKey(pointAt + 5)
+  writeDigits(text, 0, whole, pointAt)
+  text[pointAt] = 0x2e
+  writeDigits(text, pointAt + 1, rounded - whole * 10_000, 4)
+  return valueReply(text)
 }

@@ -3,6 +3,8 @@
 import { expect, test, vi } from 'vitest'
 import { Area } from '../../../server/commands/geo/area.ts'
 import { nearest } from '../../../server/commands/geo/sphere.ts'
+import { Random } from '../../../server/simulation/random.ts'
+import { seedOf } from '../../support/campaign.ts'
 import { callOf } from '../support/decoding-client.ts'
 import { databaseStore, served } from '../support/served.ts'
 
@@ -61,4 +63,27 @@ test('the functions for stored distances return the nearest double', () => {
   expect(nearest.cos(0.8919684273598684)).toBe(0.6278811988801124)
   expect(nearest.asin(0.41302668327207614)).toBe(0.4257749675051986)
   expect([nearest.sin(0), nearest.cos(0), nearest.asin(0), nearest.asin(1)]).toEqual([0, 1, 0, Math.PI / 2])
+})
+
+test('they agree with series in integers of 200 bits', () => {
+  const fixedOf = (number: number): bigint => BigInt(number * 2 ** 200)
+  const numberOf = (fixed: bigint): number => Number(fixed) / 2 ** 200
+  const series = (angle: number, firstPower: number): bigint => {
+    let sum = 0n
+    for (let term = fixedOf(angle ** firstPower), power = firstPower; term !== 0n; power += 2) {
+      sum += term
+      term = ((term * fixedOf(angle) ** 2n) >> 400n) / BigInt(-(power + 1) * (power + 2))
+    }
+    return sum
+  }
+  const random = new Random(seedOf('nearest doubles'))
+  for (let i = 0; i < 500; i++) {
+    const sine = random.next() / 2 ** 32 / 10 ** (i % 2 === 0 ? 0 : random.below(12))
+    const [angle, rough] = [Math.PI * sine * (i % 3 === 0 ? -1 : 1), Math.asin(sine)]
+    expect([nearest.sin(angle), nearest.cos(angle / 2), nearest.asin(sine)]).toEqual([
+      numberOf(series(angle, 1)),
+      numberOf(series(angle / 2, 0)),
+      rough + numberOf(fixedOf(sine) - series(rough, 1)) / Math.cos(rough)
+    ])
+  }
 })
