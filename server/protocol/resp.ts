@@ -176,7 +176,7 @@ export class RespCodec implements Codec {
         continue
       }
       memory ??= chunk.buffer
-      const end = this.#missing === 0 ? this.#readWhole(chunk, memory, at) : -1
+      const end = this.#missing === 0 ? this.#readWhole(chunk, memory, at) : this.#readArguments(chunk, memory, at)
       if (end !== -1) {
         at = end
         continue
@@ -203,24 +203,48 @@ export class RespCodec implements Codec {
    */
   #readWhole(chunk: Buffer, memory: ArrayBufferLike, from: number): number {
     const { argumentsMax, bulkBytesMax, requestBytesMax } = this.limits
-    const { length, byteOffset } = chunk
+    const { byteOffset } = chunk
     let at = endOfHeader(chunk, from)
     const count = headerNumber
     if (at === -1 || count === 0 || count > Math.min(argumentsMax, wholeArgumentsMax)) return -1
     const args = new Array<Buffer>(count - 1)
     let spelt = this.#lastSpelt
     for (let i = -1; i < count - 1; i++) {
-      if (at >= length || chunk[at] !== dollar) return -1
-      at = endOfHeader(chunk, at)
+      at = startOfArgument(chunk, at)
       const end = at + headerNumber
-      if (at === -1 || end + 2 > length || chunk[end] !== carriageReturn || chunk[end + 1] !== lineFeed) return -1
-      if (headerNumber > bulkBytesMax || end - from > requestBytesMax) return -1
+      if (at === -1 || headerNumber > bulkBytesMax || end - from > requestBytesMax) return -1
       if (i >= 0) args[i] = new SlabBuffer(memory, byteOffset + at, headerNumber)
       else if (!spells(chunk, spelt, at, end)) spelt = chunk.latin1Slice(at, Math.min(end, at + nameBytesMax))
       at = end + 2
     }
     this.#add(spelt, args)
     return at
+  }
+
+  /** `#readWhole` for the next arguments of the unfinished request. Returns where the last of them ends, or -1. */
+  #readArguments(chunk: Buffer, memory: ArrayBufferLike, from: number): number {
+    const { bulkBytesMax, requestBytesMax } = this.limits
+    const { byteOffset } = chunk
+    // In a long request, equal tiny arguments such as the words of BITFIELD share one view. That spares the garbage
+    // collector.
+    const tiny = this.#missing > wholeArgumentsMax ? new Map<number, Buffer>() : undefined
+    let at = from
+    for (; this.#missing > 0; this.#missing--) {
+      const start = startOfArgument(chunk, at)
+      const length = headerNumber
+      if (start === -1 || length > bulkBytesMax || this.#argsBytes + length > requestBytesMax) break
+      const code = tiny === undefined ? -1 : codeOfTiny(chunk, start, length)
+      let argument = code === -1 ? undefined : tiny?.get(code)
+      if (argument === undefined) {
+        argument = new SlabBuffer(memory, byteOffset + start, length)
+        if (code !== -1 && tiny !== undefined && tiny.size < sharedArgumentsMax) tiny.set(code, argument)
+      }
+      this.#args.push(argument)
+      this.#argsBytes += length
+      at = start + length + 2
+    }
+    if (this.#missing === 0) this.#finish()
+    return at === from ? -1 : at
   }
 
   /** Reads one line, or as much of it as has arrived. Returns where the next request begins. */
@@ -332,6 +356,7 @@ const unfinished = -1
 const malformed = -2
 
 const wholeArgumentsMax = 1_000
+const sharedArgumentsMax = 64
 /** The second result of `endOfHeader`. */
 let headerNumber = 0
 
@@ -348,6 +373,23 @@ function endOfHeader(chunk: Buffer, from: number): number {
   headerNumber = number
   if (at === from + 1 || (at > from + 2 && chunk[from + 1] === 0x30)) return -1
   return chunk[at] === carriageReturn && chunk[at + 1] === lineFeed ? at + 2 : -1
+}
+
+/** Where the bytes of an argument begin if it is short, complete and valid; otherwise -1. Its length is `headerNumber`. */
+function startOfArgument(chunk: Buffer, from: number): number {
+  const start = from < chunk.length && chunk[from] === dollar ? endOfHeader(chunk, from) : -1
+  const end = start + headerNumber
+  const isWhole =
+    start !== -1 && end + 2 <= chunk.length && chunk[end] === carriageReturn && chunk[end + 1] === lineFeed
+  return isWhole ? start : -1
+}
+
+/** A number that stands for up to three bytes; -1 for more. */
+function codeOfTiny(chunk: Buffer, start: number, length: number): number {
+  if (length > 3) return -1
+  let code = 1
+  for (let i = 0; i < length; i++) code = (code << 8) | (chunk[start + i] as number)
+  return code
 }
 
 /** The position of the CR that ends the line. */

@@ -114,8 +114,8 @@ export const apply: Command = {
     if ('kind' in parsed) return
     const [[range], [key], check] = [rangesOf(parsed), keysOf(parsed), parsed.checks.find(needsEpoch)]
     if (range !== undefined) yield key === undefined ? ['divided'] : ['slots', key, range.gte ?? Buffer.alloc(0)]
-    if (check !== undefined && args[args.indexOf(check.key as Buffer) - 1]?.toString() !== ifWithEpoch)
-      yield ['noEpoch', check.key]
+    const isMarked = (word: Buffer, at: number): boolean => word === check?.key && String(args[at - 1]) === ifWithEpoch
+    if (check !== undefined && !args.some(isMarked)) yield ['noEpoch', check.key]
   },
   group: 'varve',
   summary: 'Checks entries and writes, all at once or not at all.',

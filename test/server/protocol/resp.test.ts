@@ -145,6 +145,18 @@ describe('fragmentation', () => {
     expect(decode([...session].map((byte) => Buffer.of(byte)))).toEqual(whole)
   })
 
+  test('a request with thousands of arguments, many of them equal and tiny', () => {
+    const words = ['', '\0', '\0\0', '\0\0\0', '\0\0\0\0', 'GET', 'GEU', '\r\n']
+    const args = Array.from({ length: 5_000 }, (_, i) => words[i % 9] ?? String(i))
+    const bytes = respOf('MANY', ...args)
+    for (const size of [97, 4_099, bytes.length]) {
+      const codec = new RespCodec({ ...limits, argumentsMax: 10_000, requestBytesMax: 2 ** 20 })
+      const decoded: Decoded[] = []
+      for (let at = 0; at < bytes.length; at += size) decoded.push(...codec.push(bytes.subarray(at, at + size)))
+      expect(shown(decoded)).toEqual([JSON.stringify(['MANY', ...args])])
+    }
+  })
+
   test('a long argument in small chunks costs no more than its length', () => {
     const codec = new RespCodec({ ...limits, bulkBytesMax: 2 ** 24, requestBytesMax: 2 ** 25 })
     const bytes = respOf('SET', 'k', Buffer.alloc(4 * 2 ** 20, 'v'))
