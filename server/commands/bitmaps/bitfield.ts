@@ -1,5 +1,13 @@
 // BITFIELD and BITFIELD_RO: integers of any width at any position of a string, as in Redis.
-import { type Field, fetched, lengthFor, readField, wrapped, writeField } from '../../../lib/internal/collections.ts'
+import {
+  announce,
+  type Field,
+  fetched,
+  lengthFor,
+  readField,
+  wrapped,
+  writeField
+} from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, missing, type Reply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
@@ -26,7 +34,8 @@ const [signed, unsigned, numberSign] = Buffer.from('iu#')
 const operationUnits = 2
 
 function fieldOf(type: Buffer, offset: Buffer): Field {
-  const [isSigned, bits = 0] = [type[0] === signed, smallNumberOf(type, 1)]
+  const isSigned = type[0] === signed
+  const bits = smallNumberOf(type, 1) ?? 0
   if ((!isSigned && type[0] !== unsigned) || bits < 1 || bits > (isSigned ? 64 : 63))
     refuse('Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.')
   const position = offset[0] === numberSign ? positionOf(offset.subarray(1), bits) : positionOf(offset)
@@ -35,6 +44,7 @@ function fieldOf(type: Buffer, offset: Buffer): Field {
 
 function* operationsOf(db: Keyspace, args: Arguments, mayWrite: boolean): Steps<Operation[]> {
   const operations: Operation[] = []
+  announce(db.collections, args.length)
   let overflow: Overflow = 'WRAP'
   for (let i = 1; i < args.length; ) {
     const word = wordOf(argument(args, i))

@@ -11,6 +11,8 @@ import { type Run, registerCount, Sketch } from './sketch.ts'
 
 /** A long element is hashed in chunks of this size. */
 const chunkBytes = 2 ** 16
+/** More elements are not hashed a second time for the write that they probably cause. */
+const manyElements = 1_000
 
 /** Counts the work of the sketch towards the slice. */
 function spend(db: Keyspace, sketch: Sketch, moreUnits = 0): void {
@@ -39,6 +41,7 @@ const pfadd: Command = {
 
 function* add(db: Keyspace, args: readonly Buffer[]): Steps<Reply> {
   const key = argument(args, 0)
+  if (args.length > manyElements) db.collections.expectWrites?.()
   const entry = db.get(key)
   const [sketch, hash] = [new Sketch(entry?.value), new ElementHash()]
   for (let i = 1; i < args.length; i++) {

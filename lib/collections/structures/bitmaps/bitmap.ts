@@ -3,6 +3,7 @@
 import { noBytes } from '../../../base/empty.ts'
 import { type Entry, putFlags, type Steps } from '../../../base/source.ts'
 import { idBytes, idOf, isPaged, sizeOf } from '../head.ts'
+import { copy } from '../items.ts'
 import { allocatePage, viewOf } from '../memory.ts'
 import { pageKey } from '../pages.ts'
 import { announce, type CollectionStore, fetched, repeat } from '../store.ts'
@@ -199,7 +200,7 @@ export class Bitmap {
         page.bytes = own
         page.isChanged = true
       }
-      page.bytes.set(bytes.subarray(at - start, (number + 1) * bitmapPageBytes - start), at % bitmapPageBytes)
+      copy(bytes, at - start, Math.min(end, (number + 1) * bitmapPageBytes) - start, page.bytes, at % bitmapPageBytes)
     }
   }
 
