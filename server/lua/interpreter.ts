@@ -12,7 +12,9 @@ import { struct } from './libraries/struct.ts'
 import { prelude } from './prelude.ts'
 import { errorOf, pushList, ResultReader } from './replies.ts'
 import { Sandbox } from './sandbox.ts'
-import { globalsIndex, isTable, type LibraryFunction, places, registryIndex, Stack } from './stack.ts'
+import { isTable, type LibraryFunction } from './stack.ts'
+import { globalsIndex, places, registryIndex, WasmStack } from './wasm-stack.ts'
+import { Words } from './words.ts'
 
 export type Compiled = { readonly bytecode: string } | { readonly fault: string }
 
@@ -32,8 +34,8 @@ const changesShared = new Error('The code of the library changes what all script
 export class Interpreter {
   readonly #sandbox: Sandbox
   readonly #state: number
-  readonly #functions: LibraryFunction[] = []
-  readonly #redis = new RedisLibrary()
+  readonly #functions: LibraryFunction<WasmStack>[] = []
+  readonly #redis = new RedisLibrary(new Words())
   readonly #cjson = new Cjson()
   readonly #random = new Random()
   /** By digest: the place in Lua's registry, and the settings that the code of a library has made. */
@@ -45,7 +47,7 @@ export class Interpreter {
     this.#sandbox = new Sandbox(
       module,
       {
-        callLibrary: (state) => this.#callLibrary(new Stack(this.#sandbox, state)),
+        callLibrary: (state) => this.#callLibrary(new WasmStack(this.#sandbox, state)),
         checkWrite: () => {
           if (this.#isCommitting) throw changesShared
           return 0
@@ -55,7 +57,7 @@ export class Interpreter {
     )
     const { c } = this.#sandbox
     this.#state = c.luaL_newstate()
-    const stack = new Stack(this.#sandbox, this.#state)
+    const stack = new WasmStack(this.#sandbox, this.#state)
     c.luaL_openlibs(this.#state)
     stack.load(prelude, '=prelude')
     const stateful = { redis: this.#redis.functions, cjson: this.#cjson.functions, math: this.#random.functions }
@@ -104,11 +106,11 @@ export class Interpreter {
     }
   }
 
-  #begin(): Stack {
+  #begin(): WasmStack {
     this.#sandbox.rewind()
     this.#sandbox.refuel(fuelMax)
     this.#cjson.reset()
-    return new Stack(this.#sandbox, this.#state)
+    return new WasmStack(this.#sandbox, this.#state)
   }
 
   #explained(error: unknown): unknown {
@@ -117,7 +119,7 @@ export class Interpreter {
     return c.fuel.value < 0 || (isShort && error instanceof RangeError) ? new Exhausted() : error
   }
 
-  #run(stack: Stack, { script, keys, args, version }: Invocation): Reply {
+  #run(stack: WasmStack, { script, keys, args, version }: Invocation): Reply {
     const { c, state } = stack
     const { library, name } = script
     const { place, settings } = this.#loaded.get((library ?? script).sha) ?? this.#load(stack, library ?? script)
@@ -141,7 +143,7 @@ export class Interpreter {
     return new ResultReader(stack, version, this.#redis.version).at(stack.slot(-1))
   }
 
-  #load(stack: Stack, script: Script) {
+  #load(stack: WasmStack, script: Script) {
     const { c, state, sandbox } = stack
     if (c.lua_gc(state, gc.countKiB, 0) > loadedKiBMax) this.#unload(stack)
     const place = firstFreePlace + this.#loaded.size
@@ -175,7 +177,7 @@ export class Interpreter {
     return this.#loaded.get(script.sha) ?? load()
   }
 
-  #unload(stack: Stack): void {
+  #unload(stack: WasmStack): void {
     const { c, state, sandbox } = stack
     sandbox.refuel()
     sandbox.commit(() => {
@@ -193,9 +195,9 @@ export class Interpreter {
   }
 
   /** Pushes a function, or nested tables of them. All share one C function, and have their index as an upvalue. */
-  #pushFunctions(stack: Stack, value: object, pointer: number): void {
+  #pushFunctions(stack: WasmStack, value: object, pointer: number): void {
     if (typeof value === 'function') {
-      stack.push(this.#functions.push(value as LibraryFunction) - 1)
+      stack.push(this.#functions.push(value as LibraryFunction<WasmStack>) - 1)
       stack.c.lua_pushcclosure(stack.state, pointer, 1)
       return
     }
@@ -207,11 +209,12 @@ export class Interpreter {
     }
   }
 
-  #callLibrary(stack: Stack): number {
+  #callLibrary(stack: WasmStack): number {
     // The running closure lies below its arguments, and its first upvalue is at offset 24.
     const closure = stack.word(stack.word(stack.state + 12) - 16)
     stack.charge()
-    const results = (this.#functions[this.#sandbox.doubles[(closure + 24) >> 3] as number] as LibraryFunction)(stack)
+    const index = this.#sandbox.doubles[(closure + 24) >> 3] as number
+    const results = (this.#functions[index] as LibraryFunction<WasmStack>)(stack)
     if (typeof results === 'number') return results
     if (results.length > 16) stack.reserve(results.length)
     for (const result of results) stack.push(result)
@@ -219,26 +222,26 @@ export class Interpreter {
   }
 }
 
-const share: LibraryFunction = (stack) => {
+const share: LibraryFunction<WasmStack> = (stack) => {
   const { bytes } = stack.sandbox
   for (const marked of stack.eachArgument((index) => stack.word(stack.slot(index)) + 5))
     bytes[marked] = (bytes[marked] as number) | 0x80
   return 0
 }
 
-const force: LibraryFunction = ({ c, state }) => {
+const force: LibraryFunction<WasmStack> = ({ c, state }) => {
   c.lua_rawset(state, globalsIndex)
   return 0
 }
 
-function setList(stack: Stack, place: number, items: readonly Buffer[]): void {
+function setList(stack: WasmStack, place: number, items: readonly Buffer[]): void {
   stack.pushRegistered(place)
   pushList(stack, items.length, (i) => stack.pushBytes(items[i] as Buffer))
   force(stack)
 }
 
 /** Lua's table of strings doubles when it is full. The global state has its count and size at the offsets 4 and 8. */
-function makeRoom(stack: Stack): void {
+function makeRoom(stack: WasmStack): void {
   const global = stack.word(stack.state + 16)
   const free = stack.word(global + 8) - stack.word(global + 4)
   stack.pushRegistered(places.makeRoom)
@@ -248,8 +251,8 @@ function makeRoom(stack: Stack): void {
 }
 
 /** The top of the stack is the result of the prelude's error handler, or a message if the handler could not run. */
-function faultText(stack: Stack, name: string): string {
-  const fault = stack.value(-1)
+function faultText(stack: WasmStack, name: string): string {
+  const fault = stack.valueAt(stack.slot(-1))
   if (!isTable(fault)) return `ERR Error running script ${name}, ${String(fault)}`
   const [message, place] = [1, 2].map((index) => stack.valueAt(stack.item(fault, index)))
   const text = typeof message === 'string' ? message : 'ERR unknown error'

@@ -3,7 +3,7 @@
 import { availableParallelism } from 'node:os'
 import { performance } from 'node:perf_hooks'
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
-import { copyOf } from './stack.ts'
+import { copyOf } from './wasm-stack.ts'
 
 /** The buffers pass through the memory if they fit. A head that is not a number takes the port. */
 export interface Message<Head> {

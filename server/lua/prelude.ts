@@ -1,6 +1,6 @@
 // The Lua code that prepares the environment of scripts. Its arguments are a table of the libraries that are written in
 // JavaScript, and two functions: `share` has the writes to tables reported, and
-// `force` sets a global without a check. It returns the values of `places` (stack.ts).
+// `force` sets a global without a check. It returns the values of `places` (wasm-stack.ts).
 import { knownFlags } from './cache.ts'
 
 export const prelude = `

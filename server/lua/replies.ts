@@ -5,23 +5,23 @@ import { type ErrorCode, integerReply, missing, ok, type Reply, sizeOf, valueRep
 import { encodeResp } from '../protocol/resp-encoder.ts'
 import type { Version } from './host.ts'
 import { int64Of } from './numbers.ts'
-import { isTable, places, type Reference, type Stack, types, type Value } from './stack.ts'
+import { isTable, type Reference, type Slot, type Stack, types, type Value } from './stack.ts'
 
 const depthMax = 1_000
 
 /** Pushes the value that `redis.call` returns for the reply of a command. Returns whether it is an error. */
 export function pushReply(stack: Stack, reply: Reply, version: Version): boolean {
-  stack.sandbox.burn(10)
+  stack.burn(10)
   if (reply.kind === 'value') stack.pushBytes(reply.value)
   else if (reply.kind === 'integer') stack.push(Number(reply.value))
-  else if (reply.kind === 'ok') stack.pushTagged(places.ok, 'OK')
+  else if (reply.kind === 'ok') stack.pushTagged('ok', 'OK')
   else if (reply.kind === 'missing') stack.push(version === 2 ? false : undefined)
   else if (reply.kind === 'array' || (version === 2 && (reply.kind === 'set' || reply.kind === 'map'))) {
     const items = reply.kind === 'map' ? reply.pairs.flat() : reply.items
     pushList(stack, items.length, (i) => pushReply(stack, items[i] as Reply, version))
   } else {
     // The encoder knows what the rarer kinds mean in each version.
-    stack.sandbox.burn(sizeOf([reply]) / 8)
+    stack.burn(sizeOf([reply]) / 8)
     const bytes = encodeResp([reply], version)
     pushResp(stack, bytes, 0)
     return bytes[0] === 0x2d
@@ -40,7 +40,7 @@ export function pushList(stack: Stack, count: number, pushItem: (index: number) 
 
 /** Pushes the encoded reply that begins at `from`, and returns its end. */
 function pushResp(stack: Stack, bytes: Buffer, from: number): number {
-  stack.sandbox.burn(10)
+  stack.burn(10)
   const type = String.fromCharCode(bytes[from] as number)
   let at = from + 1
   let count = 0
@@ -64,8 +64,8 @@ function pushResp(stack: Stack, bytes: Buffer, from: number): number {
   at += 2
   const isNegative = bytes[from + 1] === 0x2d
   if (type === ':') stack.push(isNegative || count > 2 ** 50 ? Number(line()) : count)
-  else if (type === '+' || type === '-') stack.pushTagged(type === '+' ? places.ok : places.err, line())
-  else if (type === ',') stack.pushTagged(places.double, Number(line().replace('inf', 'Infinity')))
+  else if (type === '+' || type === '-') stack.pushTagged(type === '+' ? 'ok' : 'err', line())
+  else if (type === ',') stack.pushTagged('double', Number(line().replace('inf', 'Infinity')))
   else if (type === '#' || isNegative) stack.push(line() === 't')
   else if (type === '$') stack.pushBytes(bytes, at, count)
   else if (type === '*') pushList(stack, count, next)
@@ -108,7 +108,7 @@ export class ResultReader {
     this.#hasBooleans = scriptVersion === 3
   }
 
-  at(slot: number, depth = 0): Reply {
+  at(slot: Slot, depth = 0): Reply {
     const stack = this.#stack
     return stack.typeAt(slot) === types.string ? valueReply(stack.bytesAt(slot)) : this.#of(stack.valueAt(slot), depth)
   }
@@ -129,7 +129,7 @@ export class ResultReader {
   }
 
   /** Converts a table such as `{ok = 'OK'}`, given its fields. */
-  #tagged(fields: readonly [Value, number][], depth: number): Reply | undefined {
+  #tagged(fields: readonly [Value, Slot][], depth: number): Reply | undefined {
     if (fields.length === 0) return undefined
     const stack = this.#stack
     const field = (name: string, from = fields): Value => {
@@ -147,7 +147,7 @@ export class ResultReader {
     const [format, text] = ['format', 'string'].map((name) => isTable(verbatim) && field(name, stack.pairs(verbatim)))
     if (typeof format === 'string' && typeof text === 'string')
       return this.#isResp3 ? encoded(`=${text.length + 4}\r\n${format.slice(0, 3).padEnd(3)}:${text}`) : latin1(text)
-    const each = <T>(table: Reference, read: (key: Reply, slot: number) => T) =>
+    const each = <T>(table: Reference, read: (key: Reply, slot: Slot) => T) =>
       stack.pairs(table).map(([key, slot]) => read(this.#of(key, depth), slot))
     if (isTable(map)) return { kind: 'map', pairs: each(map, (key, slot) => [key, this.at(slot, depth)] as const) }
     return isTable(set) ? { kind: 'set', items: each(set, (key) => key) } : undefined

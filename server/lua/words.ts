@@ -1,25 +1,26 @@
 // Words: the arguments of `redis.call` as buffers. A script passes the same names of commands, keys and fields again and again,
 // and to compare their bytes is several times faster than to allocate a buffer. So recent words are shared, and must never change.
 import { bytesOfText, numberText } from '../protocol/number-text.ts'
-import { copyOf, type Stack, types } from './stack.ts'
+import type { WordReader } from './libraries/redis.ts'
+import { types } from './stack.ts'
+import { copyOf, type WasmStack } from './wasm-stack.ts'
 
 const keptMax = 1_024
 const keptBytesMax = 48
 
 /** As since Redis 7.2, a large integer gets no exponent, with which commands would refuse it. */
-function argumentText(value: number): string {
+export function argumentText(value: number): string {
   const size = Math.abs(value)
   return size >= 1e17 && size <= 2 ** 62 ? String(BigInt(value)) : numberText(value, 17)
 }
 
-export class Words {
+export class Words implements WordReader {
   /** By the hash that Lua has for the string. */
   readonly #kept: Buffer[] = new Array<Buffer>(keptMax).fill(Buffer.alloc(0))
   /** The same bytes in rows, in which they are compared four at a time. */
   readonly #rows = new Int32Array((keptMax * keptBytesMax) / 4)
 
-  /** Undefined if the slot holds neither a string nor a number. */
-  at(stack: Stack, slot: number): Buffer | undefined {
+  at(stack: WasmStack, slot: number): Buffer | undefined {
     const type = stack.typeAt(slot)
     if (type === types.number) return bytesOfText(argumentText(stack.valueAt(slot) as number))
     if (type !== types.string) return undefined

@@ -1,7 +1,15 @@
 // The library `cjson` (Lua CJSON 2.1). JavaScript's JSON cannot serve here: strings are bytes, and scripts depend on
 // the order of keys and on the format of numbers.
 import { numberText } from '../../protocol/number-text.ts'
-import { isTable, type Library, type LibraryFunction, type Reference, type Stack, type Value } from '../stack.ts'
+import {
+  isTable,
+  type Library,
+  type LibraryFunction,
+  type Reference,
+  type Slot,
+  type Stack,
+  type Value
+} from '../stack.ts'
 import { depthMax, JsonParser } from './json-parser.ts'
 
 const defaults = {
@@ -69,7 +77,7 @@ export class Cjson {
       stack.fail(`Cannot serialise, excessive nesting (${depth})`)
     const pairs = stack.pairs(value)
     const length = this.#arrayLength(stack, pairs)
-    const encode = (slot: number) => this.#encode(stack, stack.valueAt(slot), depth + 1)
+    const encode = (slot: Slot) => this.#encode(stack, stack.valueAt(slot), depth + 1)
     let text = ''
     for (let i = 1; i <= length; i++) text += (i > 1 ? ',' : '') + encode(stack.item(value, i))
     if (length > 0) return `[${text}]`
@@ -86,14 +94,14 @@ export class Cjson {
 
   #number(stack: Stack, value: number): string {
     const { encodesInvalidNumbers, precision } = this.settings
-    if (!Number.isSafeInteger(value)) stack.sandbox.burn(100)
+    if (!Number.isSafeInteger(value)) stack.burn(100)
     if (Number.isFinite(value)) return numberText(value, precision)
     if (encodesInvalidNumbers === false) stack.fail('Cannot serialise number: must not be NaN or Inf')
     return encodesInvalidNumbers === 'null' ? 'null' : numberText(value, precision).replace('-nan', 'nan')
   }
 
   /** Not positive if the table becomes an object. */
-  #arrayLength(stack: Stack, pairs: readonly [Value, number][]): number {
+  #arrayLength(stack: Stack, pairs: readonly [Value, Slot][]): number {
     const { convertsSparse, sparseRatio, sparseSafe } = this.settings
     let last = 0
     for (const [key] of pairs) {

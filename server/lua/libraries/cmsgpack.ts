@@ -1,6 +1,6 @@
 // The library `cmsgpack` (lua-cmsgpack): MessagePack without the types bin and ext.
 import { floatBytes, floatFrom, integerBytes, integerFrom } from '../numbers.ts'
-import { isTable, type Library, type Stack, type Value } from '../stack.ts'
+import { isTable, type Library, type Slot, type Stack, type Value } from '../stack.ts'
 
 /** Deeper tables are packed as nil, which also ends cycles. */
 const packDepthMax = 16
@@ -41,7 +41,7 @@ function pack(stack: Stack, value: Value, depth: number): string {
   const isArray = pairs.every(
     ([key]) => typeof key === 'number' && Number.isInteger(key) && key >= 1 && key <= pairs.length
   )
-  const packAt = (slot: number) => pack(stack, stack.valueAt(slot), depth + 1)
+  const packAt = (slot: Slot) => pack(stack, stack.valueAt(slot), depth + 1)
   let bytes = headOf(isArray ? 'array' : 'map', pairs.length)
   if (isArray) for (let i = 1; i <= pairs.length; i++) bytes += packAt(stack.item(value, i))
   else for (const [key, slot] of pairs) bytes += pack(stack, key, depth + 1) + packAt(slot)
@@ -73,7 +73,7 @@ function unpack(stack: Stack, limit: number, offset: number): number {
   for (; unpacker.at < bytes.length && (isAll || count < limit); count++) unpacker.next(0)
   if (isAll) return count
   stack.push(unpacker.at === bytes.length ? -1 : unpacker.at)
-  stack.c.lua_insert(stack.state, -1 - count)
+  stack.sink(count)
   return count + 1
 }
 
@@ -81,13 +81,10 @@ class Unpacker {
   at: number
   readonly #stack: Stack
   readonly #bytes: string
-  /** The address of the bytes, which are the first argument. */
-  readonly #start: number
 
   constructor(stack: Stack, bytes: string, at: number) {
     this.#stack = stack
     this.#bytes = bytes
-    this.#start = stack.word(stack.slot(1)) + 16
     this.at = at
   }
 
@@ -104,7 +101,7 @@ class Unpacker {
       const { type, size, number: fixed } = heads[byte] ?? stack.fail('Bad data format in input.')
       const number = size === 0 ? fixed : integerFrom(this.#take(size), type === 'signed' || size === 8)
       if (type === 'array' || type === 'map') this.#table(type, number, depth + 1)
-      else if (type === 'string') stack.pushPart(this.#start + this.#skip(number), number)
+      else if (type === 'string') stack.pushPart(this.#bytes, this.#skip(number), number)
       else stack.push(number)
     }
   }

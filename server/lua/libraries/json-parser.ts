@@ -116,7 +116,7 @@ export class JsonParser {
     if (/^-nan/i.test(text)) return { type: 'T_NUMBER', at, value: floatFrom('\xff\xf8\0\0\0\0\0\0') }
     this.#stack.push(text)
     const value = this.#stack.number(-1)
-    this.#stack.c.lua_settop(this.#stack.state, -2)
+    this.#stack.pop()
     return { type: 'T_NUMBER', at, value }
   }
 

@@ -4,11 +4,16 @@ import { ok } from '../../protocol/reply.ts'
 import { sha1Of } from '../cache.ts'
 import type { Host, Version } from '../host.ts'
 import { pushReply, withoutLineEnd } from '../replies.ts'
-import { type Library, places, type Stack, types } from '../stack.ts'
-import { Words } from '../words.ts'
+import { type Library, type Slot, type Stack, type Tag, types } from '../stack.ts'
+
+/** Makes the words of a call. */
+export interface WordReader {
+  /** Undefined if the slot holds neither a string nor a number. */
+  at(stack: Stack, slot: Slot): Buffer | undefined
+}
 
 function pushError(stack: Stack, message: string): 1 {
-  stack.pushTagged(places.err, `ERR ${message}`)
+  stack.pushTagged('err', `ERR ${message}`)
   return 1
 }
 
@@ -24,7 +29,7 @@ export class RedisLibrary {
   /** The version of RESP in which the script gets the replies of commands. */
   version: Version = 2
   #host = noHost
-  readonly #words = new Words()
+  readonly #words: WordReader
 
   readonly functions: Library = {
     call: (stack) => (this.#ask('call', stack) ? stack.raise() : 1),
@@ -42,17 +47,21 @@ export class RedisLibrary {
     },
     sha1hex: (stack) => {
       if (stack.count !== 1) raise(stack, 'wrong number of arguments')
-      stack.sandbox.burn(200)
+      stack.burn(200)
       return [sha1Of(Buffer.from(textAt(stack, 1) ?? '', 'latin1'))]
     },
-    status_reply: (stack) => pushFromText(stack, places.ok, (text) => text),
-    error_reply: (stack) => pushFromText(stack, places.err, errorText),
+    status_reply: (stack) => pushFromText(stack, 'ok', (text) => text),
+    error_reply: (stack) => pushFromText(stack, 'err', errorText),
     replicate_commands: () => [true],
     set_repl: (stack) =>
       stack.value(1) === replicateAll ? 0 : raise(stack, 'varve replicates all writes, use redis.REPL_ALL'),
     // Outside of its debugger, Redis ignores these two as well.
     breakpoint: () => [false],
     debug: () => 0
+  }
+
+  constructor(words: WordReader) {
+    this.#words = words
   }
 
   reset(host = noHost): void {
@@ -69,7 +78,7 @@ export class RedisLibrary {
       words.push(word)
     }
     // The arguments may fill the stack.
-    if (stack.count > 100) stack.c.lua_settop(stack.state, 0)
+    if (stack.count > 100) stack.dropArguments()
     if (stack.count === 0) pushError(stack, 'Please specify at least one argument for this redis lib call')
     else if (words.length < stack.count) pushError(stack, 'Lua redis lib command arguments must be strings or integers')
     else return pushReply(stack, this.#host({ type, words, version: this.version }), this.version)
@@ -91,10 +100,10 @@ function textAt(stack: Stack, index: number): string | undefined {
   return type === types.number || type === types.string ? stack.string(index) : undefined
 }
 
-function pushFromText(stack: Stack, place: number, convert: (text: string) => string): 1 {
+function pushFromText(stack: Stack, tag: Tag, convert: (text: string) => string): 1 {
   const text = stack.value(1)
   if (stack.count !== 1 || typeof text !== 'string') return pushError(stack, 'wrong number or type of arguments')
-  stack.pushTagged(place, convert(text))
+  stack.pushTagged(tag, convert(text))
   return 1
 }
 

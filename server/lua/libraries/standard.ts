@@ -1,7 +1,7 @@
 // Replacements for functions of Lua's standard library. The C type `long` has 32 bits in WebAssembly, so the original
 // `string.format('%d')` and `tonumber(text, base)` would garble larger integers, such as times in milliseconds.
 import { int64Of, uint64Of } from '../numbers.ts'
-import { type Library, type LibraryFunction, places, type Stack } from '../stack.ts'
+import type { Library, LibraryFunction, Stack } from '../stack.ts'
 
 const radixes: Readonly<Record<string, number>> = { d: 10, i: 10, u: 10, o: 8, x: 16, X: 16 }
 const prefixes: Readonly<Record<string, string>> = { o: '0', x: '0x', X: '0x' }
@@ -29,13 +29,7 @@ function formatArgument(stack: Stack, index: number, match: RegExpExecArray): st
 
 function original(stack: Stack, directive: string, value: number | string): string {
   if (directive === '%s' && !String(value).includes('\0')) return String(value)
-  stack.pushRegistered(places.format)
-  stack.push(directive)
-  stack.push(value)
-  stack.c.lua_call(stack.state, 2, 1)
-  const text = stack.value(-1) as string
-  stack.c.lua_settop(stack.state, -2)
-  return text
+  return stack.formatted(directive, value)
 }
 
 function formatInteger(number: number, [, flags = '', width, precision, type = '']: RegExpExecArray): string {
