@@ -9,7 +9,7 @@ import { isRefusal, refusalOf } from '../auth/permission.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import { isSteps, type ReplyOrSteps, type Steps } from '../commands/base/keyspace.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
-import { Exhausted, type HostRequest, type Invocation } from '../lua/host.ts'
+import { Exhausted, GivenUp, type HostRequest, type Invocation } from '../lua/host.ts'
 import type { SizeLimit } from '../lua/limits.ts'
 import { acceptsCount, keysOf, spellingOf } from '../protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply, sizeOf } from '../protocol/reply.ts'
@@ -32,6 +32,8 @@ const callUnits = { short: 1, long: 5 }
 const shortAttemptsMax = 8
 /** Makes `retrying` undo an attempt, and lets the event loop serve other clients. */
 const needsWorker = new CacheMiss(async () => {}, true)
+/** Makes the job, or `retrying`, undo an attempt and make another one. */
+const needsRepeat = new CacheMiss(async () => {})
 
 export function runScript(outer: DatabaseView, invocation: Invocation, isReadOnly: boolean): ReplyOrSteps {
   const bytes = bytesOf(invocation.keys) + bytesOf(invocation.args)
@@ -82,6 +84,7 @@ function runShort(calls: Calls, invocation: Invocation): Reply {
     })
     return calls.ended(result)
   } catch (error) {
+    if (error instanceof GivenUp) throw needsRepeat
     const key = calls.last?.args[0]
     if (error instanceof CacheMiss && popped !== undefined && key !== undefined)
       throw withNextKeys(error, calls.db, key, popped)

@@ -22,3 +22,6 @@ export interface Invocation {
 
 /** The script has used up its fuel or its memory. Lua's `pcall` cannot catch this. */
 export class Exhausted extends Error {}
+
+/** A compiled run cannot go on. The caller has to undo its requests and repeat the run, which then uses WebAssembly. */
+export class GivenUp extends Error {}
