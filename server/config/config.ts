@@ -122,6 +122,7 @@ export interface ServerConfig {
     readonly idleMs: number | undefined
     readonly keepAliveSeconds: number | undefined
     readonly scriptBytesMax: number | undefined
+    readonly scriptHotRuns: number | undefined
     readonly scriptMs: number | undefined
   }
 }
@@ -216,6 +217,7 @@ const limitsOf = (values: Values): ServerConfig['limits'] => ({
   idleMs: values['limits.idle_ms'],
   keepAliveSeconds: values['limits.tcp_keepalive'],
   scriptBytesMax: values['limits.script_memory'],
+  scriptHotRuns: values['limits.script_hot_runs'],
   scriptMs: values['limits.script_ms']
 })
 

@@ -256,6 +256,10 @@ const keys = {
   'limits.script_memory': optional(
     size,
     '[memory of a Lua script](server/scripts.md#limits), at least 128 MiB; default: 1/4 of the memory, at most 2 GiB'
+  ),
+  'limits.script_hot_runs': optional(
+    integer(0, 1_000_000),
+    'run from which a Lua script is [compiled](server/scripts.md#compiled-scripts), or 0 for never; default: 10'
   )
 } as const satisfies Readonly<Record<string, Key<unknown>>>
 

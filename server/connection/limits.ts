@@ -49,6 +49,8 @@ export interface Limits extends RequestLimits {
   readonly scriptMs: number
   /** The memory of a script, from which its other limits follow (lua/limits.ts). */
   readonly scriptBytesMax: number
+  /** From this run on, a script is compiled; 0 means never. */
+  readonly scriptHotRuns: number
   /** The totals of all connections: requests that have not run, and unsent replies (memory.ts). */
   readonly inputBytesTotalMax: number
   readonly outputBytesTotalMax: number
@@ -87,6 +89,7 @@ export const defaultLimits: Limits = {
   keepAliveSeconds: 300,
   scriptMs: 0,
   scriptBytesMax: scriptBytesForMemory(),
+  scriptHotRuns: 10,
   cursorsMax: 100_000,
   prefixesMax: 10_000,
   pushedBytesMax: 32 * 2 ** 20

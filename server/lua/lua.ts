@@ -3,6 +3,7 @@ import { setImmediate } from 'node:timers/promises'
 import { errorReply, ok, type Reply } from '../protocol/reply.ts'
 import type { Store } from '../store/store.ts'
 import { codeOf, type Script, ScriptCache } from './cache.ts'
+import { HotScripts } from './compiled/hot-scripts.ts'
 import { functionsIn, type Library, libraryNameOf, scriptOfLibrary } from './function-library.ts'
 import { Libraries } from './function-store.ts'
 import type { Host, Invocation } from './host.ts'
@@ -27,6 +28,7 @@ export class Lua {
   /** The work of all runs on this thread, in about microseconds. */
   work = 0
   readonly #interpreters = new Map<string, Interpreter>()
+  readonly #hot: HotScripts
   #starting: Promise<void> | undefined
   #thread: LuaThread | undefined
   #idle: NodeJS.Timeout | undefined
@@ -35,7 +37,9 @@ export class Lua {
   #loader: LuaThread | undefined
   #isClosed = false
 
-  constructor(store: Store, limits: ScriptLimits) {
+  /** @see HotScripts for `hotRuns` */
+  constructor(store: Store, limits: ScriptLimits, hotRuns: number) {
+    this.#hot = new HotScripts(hotRuns)
     this.limits = limits
     this.cache = new ScriptCache(limits)
     this.libraries = new Libraries(store, limits.libraries)
@@ -56,15 +60,14 @@ export class Lua {
 
   /**
    * Compiles and caches the script if necessary, and runs it on this thread. Throws `Exhausted` if it needs `runLong`,
-   * and what `host` throws. REQUIRES: `start` has ended.
+   * `GivenUp` if it has to be repeated, and what `host` throws. REQUIRES: `start` has ended.
    */
   run(user: string, invocation: Invocation, host: Host): Reply {
-    const interpreter = this.#interpreterOf(user)
-    try {
-      return this.#compile(user, invocation.script) ?? interpreter.run(invocation, host)
-    } finally {
-      this.work += interpreter.work
-    }
+    return (
+      this.#compile(user, invocation.script) ??
+      this.#runHot(invocation, host) ??
+      this.#interpret(user, invocation, host)
+    )
   }
 
   /** The same on the worker thread, for one script at a time. @see LuaThread.run */
@@ -111,6 +114,23 @@ export class Lua {
     this.#thread?.stop()
     this.#loader?.stop()
     return Promise.all([this.#thread?.exited, this.#loader?.exited])
+  }
+
+  #runHot(invocation: Invocation, host: Host): Reply | undefined {
+    try {
+      return this.#hot.run(invocation, host)
+    } finally {
+      this.work += this.#hot.work
+    }
+  }
+
+  #interpret(user: string, invocation: Invocation, host: Host): Reply {
+    const interpreter = this.#interpreterOf(user)
+    try {
+      return interpreter.run(invocation, host)
+    } finally {
+      this.work += interpreter.work
+    }
   }
 
   #compiled(user: string, script: Script): Promise<Reply | undefined> {

@@ -62,10 +62,10 @@ export class Scripts {
 
   constructor(
     store: Store,
-    limits: { readonly scriptMs: number; readonly scriptBytesMax: number },
+    limits: { readonly scriptMs: number; readonly scriptBytesMax: number; readonly scriptHotRuns: number },
     log: (message: ScriptMessage) => void = () => {}
   ) {
-    this.lua = new Lua(store, scriptLimitsOf(limits.scriptBytesMax))
+    this.lua = new Lua(store, scriptLimitsOf(limits.scriptBytesMax), limits.scriptHotRuns)
     this.timeoutMs = limits.scriptMs
     this.log = log
   }

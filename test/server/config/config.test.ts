@@ -354,6 +354,7 @@ test('the manual states the defaults of the limits that the server uses', () => 
     'limits.idle_ms': defaultLimits.idleMs,
     'limits.tcp_keepalive': defaultLimits.keepAliveSeconds,
     'limits.script_memory': scriptBytesForMemory(2 ** 40),
+    'limits.script_hot_runs': defaultLimits.scriptHotRuns,
     'limits.script_ms': defaultLimits.scriptMs
   })
 })

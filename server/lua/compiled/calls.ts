@@ -1,0 +1,120 @@
+// The functions of a compiled script, and their calls. Each call has registers of its own, and a closure keeps those of
+// the call that has made it. So an upvalue is a register of an outer frame, whose place the compiler knows.
+import type { LibraryFunction, Reference } from '../stack.ts'
+import { burn, fuel, giveUp } from './fuel.ts'
+import type { ValueStack } from './value-stack.ts'
+import type { Value } from './values.ts'
+
+/** Executes one instruction. Returns the position of the next one, or `returned`. */
+export type Step = (registers: Value[], frame: Frame) => number
+export const returned = -1
+/** As a number of results: all that the function returns. */
+export const all = -1
+
+/** Below Lua's limit of 200 nested calls through C. Tail calls count too. */
+const depthMax = 100
+
+export interface Code {
+  readonly steps: readonly Step[]
+  readonly parameterCount: number
+  readonly isVararg: boolean
+  /** Registers that are all nil. To copy them is the fastest way to get new ones. */
+  readonly blank: readonly Value[]
+}
+
+export class Closure implements Reference {
+  readonly code: Code
+  readonly outer: Frame | undefined
+
+  constructor(code: Code, outer: Frame | undefined) {
+    this.code = code
+    this.outer = outer
+  }
+
+  get type(): 'function' {
+    return 'function'
+  }
+}
+
+export class Builtin implements Reference {
+  readonly type = 'function'
+  readonly run: LibraryFunction<ValueStack>
+
+  constructor(run: LibraryFunction<ValueStack>) {
+    this.run = run
+  }
+}
+
+/** `pcall` is the only builtin that calls a function, so `call` runs it. Errors give the run up, so it always succeeds. */
+export const pcall = new Builtin(giveUp)
+
+const none: readonly Value[] = []
+
+export class Frame {
+  readonly registers: Value[]
+  readonly stack: ValueStack
+  readonly outer: Frame | undefined
+  readonly depth: number
+  /** The values of `...`. */
+  rest = none
+  /** The register of the first result, once the function has returned. */
+  first = 0
+  /** The register after the last result, or after the last of a variable number of values. */
+  top = 0
+
+  constructor(registers: Value[], stack: ValueStack, outer?: Frame, depth = 0) {
+    this.registers = registers
+    this.stack = stack
+    this.outer = outer
+    this.depth = depth
+  }
+
+  /** Copies values to the registers from `to` on, and adds nils up to the wanted number. */
+  receive(to: number, wanted: number, values: readonly Value[], start: number, end: number): void {
+    const { registers } = this
+    const count = wanted === all ? end - start : wanted
+    burn(count)
+    for (let i = 0; i < count; i++) registers[to + i] = start + i < end ? values[start + i] : undefined
+    this.top = to + count
+  }
+}
+
+/** Calls the function in the register `at` with the `count` registers after it. The results replace them. */
+export function call(frame: Frame, at: number, count: number, wanted: number): void {
+  const callee = frame.registers[at]
+  burn(5 + count)
+  if (callee instanceof Closure) {
+    const inner = run(callee, frame, at + 1, count)
+    frame.receive(at, wanted, inner.registers, inner.first, inner.top)
+  } else if (callee === pcall && count > 0) {
+    if (frame.registers[at + 1] === pcall) giveUp()
+    call(frame, at + 1, count - 1, wanted === all ? all : Math.max(0, wanted - 1))
+    frame.registers[at] = true
+  } else if (callee instanceof Builtin) {
+    const { stack } = frame
+    stack.begin(frame.registers, at, count)
+    const results = callee.run(stack)
+    if (typeof results !== 'number') for (const result of results) stack.push(result)
+    stack.reserve(0)
+    frame.receive(
+      at,
+      wanted,
+      stack.pushed,
+      stack.top - (typeof results === 'number' ? results : results.length),
+      stack.top
+    )
+  } else giveUp()
+}
+
+function run({ code, outer }: Closure, caller: Frame, start: number, count: number): Frame {
+  const { steps, parameterCount, blank } = code
+  if (caller.depth === depthMax) giveUp()
+  burn(5 + (blank.length >> 2))
+  const given = caller.registers
+  const registers = blank.slice()
+  for (let i = Math.min(count, parameterCount) - 1; i >= 0; i--) registers[i] = given[start + i]
+  const frame = new Frame(registers, caller.stack, outer, caller.depth + 1)
+  if (code.isVararg && count > parameterCount) frame.rest = given.slice(start + parameterCount, start + count)
+  for (let at = 0; at !== returned; at = (steps[at] as Step)(registers, frame)) if (--fuel.left < 0) giveUp()
+  return frame
+}

@@ -1,0 +1,306 @@
+// Compiles the bytecode of a script to closures, one for each instruction. No source text is generated. An instruction
+// outside of the subset gives a run up only if the run reaches it. `r` is the array of registers.
+import type { Scalar } from '../stack.ts'
+import { type Instruction, type Operation, type Prototype, prototypeOf } from './bytecode.ts'
+import { all, Closure, type Code, call, type Frame, returned, type Step } from './calls.ts'
+import type { Environment } from './environment.ts'
+import { burn, giveUp } from './fuel.ts'
+import { areEqual, concat, index, isLess, keyOf, lengthOf, modulo, power, tableOf } from './operators.ts'
+import { Table } from './table.ts'
+import { Bytes, isTrue, numberOf, textOf, type Value, withoutNaN } from './values.ts'
+
+/** The register of an outer function: 1 is the function that contains this one. */
+interface Upvalue {
+  readonly distance: number
+  readonly register: number
+}
+
+/** The function that is being compiled. */
+interface Unit {
+  readonly prototype: Prototype
+  readonly constants: readonly Value[]
+  readonly upvalues: readonly Upvalue[]
+  readonly environment: Environment
+  /** All functions of a script share their strings, so that the host gets one buffer for each. */
+  readonly strings: Map<string, Bytes>
+}
+
+type Translation = (instruction: Instruction, unit: Unit) => Step
+
+/** From this number on, an operand names a constant instead of a register. */
+const firstConstant = 256
+/** A constructor stores its items in groups of this size. */
+const itemsPerGroup = 50
+
+export const compile = (bytecode: string, environment: Environment): Code =>
+  codeOf(prototypeOf(bytecode), [], { environment, strings: new Map() })
+
+function codeOf(prototype: Prototype, upvalues: Upvalue[], script: Pick<Unit, 'environment' | 'strings'>): Code {
+  const { environment, strings } = script
+  const { code, parameterCount, isVararg, registerCount, needsArg } = prototype
+  const constants = prototype.constants.map((constant) => sharedValue(constant, strings))
+  const unit: Unit = { prototype, constants, upvalues, environment, strings }
+  const isSupported = !needsArg && !code.some(({ operation, c }) => operation === 'setList' && c === 0)
+  const steps = isSupported ? code.map((each) => translations[each.operation](each, unit)) : [giveUp]
+  return { steps, parameterCount, isVararg, blank: Array.from({ length: registerCount }, () => undefined) }
+}
+
+function sharedValue(constant: Scalar, strings: Map<string, Bytes>): Value {
+  // V8 stores an integer without a box only if it was computed as one.
+  if (typeof constant === 'number') return Object.is(constant | 0, constant) ? constant | 0 : constant
+  if (typeof constant !== 'string') return constant
+  if (!strings.has(constant)) strings.set(constant, new Bytes(Buffer.from(constant, 'latin1'), constant))
+  return strings.get(constant)
+}
+
+const constantOf = (operand: number, { constants }: Unit): Value =>
+  operand < firstConstant ? undefined : constants[operand - firstConstant]
+
+const read = (r: readonly Value[], operand: number, constant: Value): Value =>
+  operand < firstConstant ? r[operand] : constant
+
+/** A jump follows each test, and the test takes it itself. */
+const targetOfTest = ({ next }: Instruction, { prototype }: Unit): number =>
+  (prototype.code[next] as Instruction).target
+
+function outerRegisters(frame: Frame, distance: number): Value[] {
+  let outer = frame.outer as Frame
+  if (distance > 2) burn(distance)
+  for (let i = 1; i < distance; i++) outer = outer.outer as Frame
+  return outer.registers
+}
+
+/** The size of a new table is a floating-point number of 8 bits. */
+const sizeOf = (byte: number): number => (byte < 8 ? byte : ((byte & 7) + 8) * 2 ** ((byte >> 3) - 1))
+
+const unary =
+  (operator: (value: Value) => Value): Translation =>
+  ({ a, b, next }) =>
+  (r) => {
+    r[a] = operator(r[b])
+    return next
+  }
+
+const arithmetic =
+  (operator: (left: number, right: number) => number): Translation =>
+  ({ a, b, c, next }, unit) => {
+    const [left, right] = [constantOf(b, unit), constantOf(c, unit)]
+    return (r) => {
+      r[a] = withoutNaN(operator(numberOf(read(r, b, left)), numberOf(read(r, c, right))))
+      return next
+    }
+  }
+
+const comparison =
+  (holds: (left: Value, right: Value) => boolean): Translation =>
+  (instruction, unit) => {
+    const { a, b, c, next } = instruction
+    const [left, right, target] = [constantOf(b, unit), constantOf(c, unit), targetOfTest(instruction, unit)]
+    return (r) => (holds(read(r, b, left), read(r, c, right)) === (a !== 0) ? target : next + 1)
+  }
+
+/** The operands count one more than there are values, and 0 stands for a variable number. */
+const calling: Translation =
+  ({ a, b, c, next }) =>
+  (_, frame) => {
+    call(frame, a, b === 0 ? frame.top - a - 1 : b - 1, c === 0 ? all : c - 1)
+    return next
+  }
+
+const translations: Readonly<Record<Operation, Translation>> = {
+  move:
+    ({ a, b, next }) =>
+    (r) => {
+      r[a] = r[b]
+      return next
+    },
+  loadConstant: ({ a, bx, next }, { constants }) => {
+    const constant = constants[bx]
+    return (r) => {
+      r[a] = constant
+      return next
+    }
+  },
+  loadBoolean:
+    ({ a, b, c, next }) =>
+    (r) => {
+      r[a] = b !== 0
+      return c === 0 ? next : next + 1
+    },
+  loadNil:
+    ({ a, b, next }) =>
+    (r) => {
+      burn((b - a) >> 2)
+      for (let i = a; i <= b; i++) r[i] = undefined
+      return next
+    },
+  vararg:
+    ({ a, b, next }) =>
+    (_, frame) => {
+      frame.receive(a, b === 0 ? all : b - 1, frame.rest, 0, frame.rest.length)
+      return next
+    },
+
+  getGlobal: ({ a, bx, next }, { constants, environment }) => {
+    const global = environment.globals.get(textOf(constants[bx]))
+    if (global === undefined) return giveUp
+    return (r) => {
+      r[a] = global.value
+      return next
+    }
+  },
+  setGlobal: () => giveUp,
+  getUpvalue: ({ a, b, next }, { upvalues }) => {
+    const { distance, register } = upvalues[b] as Upvalue
+    return (r, frame) => {
+      r[a] = outerRegisters(frame, distance)[register]
+      return next
+    }
+  },
+  setUpvalue: ({ a, b, next }, { upvalues }) => {
+    const { distance, register } = upvalues[b] as Upvalue
+    return (r, frame) => {
+      outerRegisters(frame, distance)[register] = r[a]
+      return next
+    }
+  },
+  // Each upvalue is described by an instruction after this one, which would copy it.
+  closure: ({ a, bx, next }, unit) => {
+    const child = unit.prototype.children[bx] as Prototype
+    const end = next + child.upvalueCount
+    const upvalues = unit.prototype.code.slice(next, end).map(({ operation, b }) => {
+      const { distance, register } = operation === 'move' ? { distance: 0, register: b } : (unit.upvalues[b] as Upvalue)
+      return { distance: distance + 1, register }
+    })
+    const code = codeOf(child, upvalues, unit)
+    return (r, frame) => {
+      burn(1)
+      r[a] = new Closure(code, frame)
+      return end
+    }
+  },
+  // A block ends whose variables a closure uses. They would have to move out of their registers.
+  close: () => giveUp,
+
+  newTable: ({ a, b, c, next }) => {
+    const [arraySize, nodeCount] = [sizeOf(b), sizeOf(c)]
+    return (r) => {
+      r[a] = Table.ofSize(arraySize, nodeCount)
+      return next
+    }
+  },
+  setList:
+    ({ a, b, c, next }) =>
+    (r, frame) => {
+      const table = tableOf(r[a])
+      const count = b === 0 ? frame.top - a - 1 : b
+      const start = (c - 1) * itemsPerGroup
+      burn(count)
+      table.growArray(start + count)
+      for (let i = 0; i < count; i++) table.array[start + i] = r[a + 1 + i]
+      return next
+    },
+  getTable: ({ a, b, c, next }, unit) => {
+    const [key, { strings }] = [constantOf(c, unit), unit.environment]
+    return (r) => {
+      r[a] = index(r[b], read(r, c, key), strings)
+      return next
+    }
+  },
+  self: ({ a, b, c, next }, unit) => {
+    const [key, { strings }] = [constantOf(c, unit), unit.environment]
+    return (r) => {
+      const object = r[b]
+      r[a + 1] = object
+      r[a] = index(object, read(r, c, key), strings)
+      return next
+    }
+  },
+  setTable: ({ a, b, c, next }, unit) => {
+    const [key, value] = [constantOf(b, unit), constantOf(c, unit)]
+    return (r) => {
+      tableOf(r[a]).set(keyOf(read(r, b, key)), read(r, c, value))
+      return next
+    }
+  },
+
+  add: arithmetic((left, right) => left + right),
+  subtract: arithmetic((left, right) => left - right),
+  multiply: arithmetic((left, right) => left * right),
+  divide: arithmetic((left, right) => left / right),
+  modulo: arithmetic(modulo),
+  power: arithmetic(power),
+  negate: unary((value) => -numberOf(value)),
+  not: unary((value) => !isTrue(value)),
+  length: unary(lengthOf),
+  concat:
+    ({ a, b, c, next }) =>
+    (r) => {
+      r[a] = concat(r, b, c)
+      return next
+    },
+
+  equal: comparison(areEqual),
+  less: comparison(isLess),
+  lessOrEqual: comparison((left, right) => !isLess(right, left)),
+  test: (instruction, unit) => {
+    const { a, c, next } = instruction
+    const target = targetOfTest(instruction, unit)
+    return (r) => (isTrue(r[a]) === (c !== 0) ? target : next + 1)
+  },
+  testSet: (instruction, unit) => {
+    const { a, b, c, next } = instruction
+    const target = targetOfTest(instruction, unit)
+    return (r) => {
+      if (isTrue(r[b]) !== (c !== 0)) return next + 1
+      r[a] = r[b]
+      return target
+    }
+  },
+  jump:
+    ({ target }) =>
+    () =>
+      target,
+
+  // From `a` on, the registers of a numeric loop hold the counter, the limit, the step and the variable.
+  forPrepare:
+    ({ a, target }) =>
+    (r) => {
+      for (let i = a; i < a + 3; i++) r[i] = numberOf(r[i])
+      r[a] = (r[a] as number) - (r[a + 2] as number)
+      return target
+    },
+  forLoop:
+    ({ a, next, target }) =>
+    (r) => {
+      const limit = r[a + 1] as number
+      const step = r[a + 2] as number
+      const counter = (r[a] as number) + step
+      if (!(step > 0 ? counter <= limit : counter >= limit)) return next
+      r[a] = r[a + 3] = counter
+      return target
+    },
+  // Those of a generic loop hold the iterator, its two arguments and the variables.
+  iterate: (instruction, unit) => {
+    const { a, c, next } = instruction
+    const target = targetOfTest(instruction, unit)
+    return (r, frame) => {
+      for (let i = a; i < a + 3; i++) r[i + 3] = r[i]
+      call(frame, a + 3, 2, c)
+      if (r[a + 3] === undefined) return next + 1
+      r[a + 2] = r[a + 3]
+      return target
+    }
+  },
+
+  call: calling,
+  // An instruction follows that returns all results.
+  tailCall: (instruction, unit) => calling({ ...instruction, c: 0 }, unit),
+  return:
+    ({ a, b }) =>
+    (_, frame) => {
+      frame.first = a
+      if (b !== 0) frame.top = a + b - 1
+      return returned
+    }
+}

@@ -1,0 +1,87 @@
+// Environment: the globals of compiled scripts, and the state of their libraries during a run. It has the part of
+// ../prelude.ts that is in the subset.
+import type { Reply } from '../../protocol/reply.ts'
+import type { Host, Invocation } from '../host.ts'
+import { bit } from '../libraries/bit.ts'
+import { Cjson } from '../libraries/cjson.ts'
+import { cmsgpack } from '../libraries/cmsgpack.ts'
+import { RedisLibrary } from '../libraries/redis.ts'
+import { format, Random, tonumber } from '../libraries/standard.ts'
+import { struct } from '../libraries/struct.ts'
+import { ResultReader } from '../replies.ts'
+import type { Library, Scalar } from '../stack.ts'
+import { base, math, string, table } from './builtins.ts'
+import { Builtin, Closure, type Code, call, Frame, pcall } from './calls.ts'
+import { burnBytes } from './fuel.ts'
+import { Namespace } from './operators.ts'
+import { Table } from './table.ts'
+import { ValueStack } from './value-stack.ts'
+import { Bytes, type Value } from './values.ts'
+import { TextWords } from './words.ts'
+
+export interface Global {
+  value: Value
+}
+
+const builtinsOf = (library: Library<ValueStack>): [string, Value][] =>
+  Object.entries(library).map(([name, run]) => [name, new Builtin(run)])
+
+const namespaceOf = (library: Library<ValueStack>, constants: Record<string, Scalar> = {}): Namespace =>
+  new Namespace(new Map([...builtinsOf(library), ...Object.entries(constants)]))
+
+function listOf(words: readonly Buffer[]): Table {
+  const items: Value[] = []
+  for (const word of words) {
+    burnBytes(64 + word.length)
+    items.push(new Bytes(word))
+  }
+  return new Table(items)
+}
+
+export class Environment {
+  readonly globals = new Map<string, Global>()
+  readonly strings = namespaceOf({ ...string, format })
+  readonly #keys: Global = { value: undefined }
+  readonly #args: Global = { value: undefined }
+  readonly #stack = new ValueStack()
+  readonly #redis = new RedisLibrary(new TextWords())
+  readonly #cjson = new Cjson()
+  readonly #random = new Random()
+
+  constructor() {
+    const redisConstants = { LOG_DEBUG: 0, LOG_VERBOSE: 1, LOG_NOTICE: 2, LOG_WARNING: 3, REPL_ALL: 3 }
+    const others = {
+      pcall,
+      redis: namespaceOf(this.#redis.functions, redisConstants),
+      cjson: namespaceOf(this.#cjson.functions, { null: null }),
+      math: namespaceOf({ ...math, ...this.#random.functions }, { huge: Number.POSITIVE_INFINITY, pi: Math.PI }),
+      string: this.strings,
+      table: namespaceOf(table),
+      cmsgpack: namespaceOf(cmsgpack),
+      struct: namespaceOf(struct),
+      bit: namespaceOf(bit)
+    }
+    for (const [name, value] of [...builtinsOf({ ...base, tonumber }), ...Object.entries(others)])
+      this.globals.set(name, { value })
+    this.globals.set('KEYS', this.#keys).set('ARGV', this.#args)
+  }
+
+  /** Throws `outsideSubset`, and what `host` throws. REQUIRES: the code was compiled for this environment. */
+  run(code: Code, { keys, args, version }: Invocation, host: Host): Reply {
+    const stack = this.#stack
+    this.#redis.reset(host)
+    this.#cjson.reset()
+    this.#random.reset()
+    try {
+      this.#keys.value = listOf(keys)
+      this.#args.value = listOf(args)
+      const frame = new Frame([new Closure(code, undefined)], stack)
+      call(frame, 0, 0, 1)
+      return new ResultReader(stack, version, this.#redis.version).at(frame.registers[0])
+    } finally {
+      this.#redis.reset()
+      this.#keys.value = this.#args.value = undefined
+      stack.clear()
+    }
+  }
+}

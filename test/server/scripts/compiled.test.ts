@@ -1,0 +1,185 @@
+// Compiled scripts do what the same scripts do in WebAssembly, or are given up.
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { type Script, ScriptCache } from '../../../server/lua/cache.ts'
+import { HotScripts } from '../../../server/lua/compiled/hot-scripts.ts'
+import { GivenUp, type Host, type Invocation } from '../../../server/lua/host.ts'
+import { Interpreter } from '../../../server/lua/interpreter.ts'
+import { loadModule } from '../../../server/lua/sandbox.ts'
+import {
+  arrayReply,
+  doubleReply,
+  errorReply,
+  integerReply,
+  missing,
+  ok,
+  type Reply,
+  valueReply
+} from '../../../server/protocol/reply.ts'
+import { encodeResp } from '../../../server/protocol/resp-encoder.ts'
+import { campaign, seedOf } from '../../support/campaign.ts'
+import { generatedScripts } from './generated.ts'
+import { generatedPrograms, tablePrograms } from './programs.ts'
+
+const interpreter = new Interpreter(await loadModule('short'))
+const hot = new HotScripts(1)
+const [keys, args] = [
+  [Buffer.from('key:a'), Buffer.from('other')],
+  [Buffer.from('7'), Buffer.of(0, 255)]
+]
+
+function invocationOf(source: string, version: 2 | 3 = 2): Invocation {
+  const script = new ScriptCache().parse(Buffer.from(source, 'latin1')) as Script
+  const compiled = interpreter.compile(source)
+  if ('fault' in compiled) throw new Error(`${compiled.fault} in ${source}`)
+  return { script: Object.assign(script, compiled), keys, args, version }
+}
+
+function answer([name, ...words]: Buffer[]): Reply {
+  const [first = missing, second = missing] = words.map(valueReply)
+  const replies: Record<string, Reply> = {
+    echo: first,
+    integer: integerReply(words[0]?.length ?? 0),
+    double: doubleReply(Number(words[0]) || 0),
+    list: arrayReply(words.map(valueReply)),
+    mixed: arrayReply([first, missing, integerReply(-(2n ** 60n)), arrayReply([ok]), valueReply(Uint8Array.of(1))]),
+    map: { kind: 'map', pairs: [[first, second]] },
+    fail: errorReply('no such thing'),
+    missing
+  }
+  return replies[String(name)] ?? ok
+}
+
+/** The requests of a run, and its reply unless it is given up. */
+function observed(runner: Pick<HotScripts, 'run'>, invocation: Invocation): { requests: string[]; reply?: string } {
+  const requests: string[] = []
+  const host: Host = (request) => {
+    if (request.type === 'log') requests.push(`log ${request.level} ${request.message}`)
+    else
+      requests.push([request.type, request.version, ...request.words.map((word) => word.toString('latin1'))].join('|'))
+    return request.type === 'log' ? ok : answer(request.words)
+  }
+  try {
+    const reply = runner.run(invocation, host)
+    return reply === undefined
+      ? { requests }
+      : { requests, reply: encodeResp([reply], invocation.version).toString('latin1') }
+  } catch (error) {
+    if (error instanceof GivenUp) return { requests }
+    throw error
+  }
+}
+
+/** Compares both ways to run a script. Returns whether the compiled run has reached its end. */
+function compare(source: string, version: 2 | 3 = 2): boolean {
+  const invocation = invocationOf(source, version)
+  const compiled = observed(hot, invocation)
+  const isComplete = compiled.reply !== undefined
+  if (!isComplete && compiled.requests.length === 0) return false
+  const { requests, reply } = observed(interpreter, invocation)
+  expect(compiled, source).toEqual(
+    isComplete ? { requests, reply } : { requests: requests.slice(0, compiled.requests.length) }
+  )
+  return isComplete
+}
+
+const completeShare = (sources: Iterable<string>): number => {
+  const outcomes = Array.from(sources, (source, i) => compare(source, i % 2 === 0 ? 2 : 3))
+  return outcomes.filter(Boolean).length / outcomes.length
+}
+
+test('generated programs make the same requests and get the same replies', () => {
+  const count = campaign('compiled programs', { short: 300, long: 50_000 })
+  expect(completeShare(generatedPrograms(seedOf('compiled programs'), count))).toBeGreaterThan(0.7)
+})
+
+test('tables have the same order and length', () => {
+  const count = campaign('compiled tables', { short: 60, long: 10_000 })
+  expect(completeShare(tablePrograms(seedOf('compiled tables'), count))).toBeGreaterThan(0.95)
+})
+
+test('the libraries treat numbers and tables in the same way', () => {
+  const count = campaign('compiled libraries', { short: 30, long: 5_000 })
+  expect(completeShare(generatedScripts(seedOf('compiled libraries'), count))).toBeGreaterThan(0)
+})
+
+test('the examples that are compared with Redis have the same replies', () => {
+  const lines = readFileSync(new URL('examples.txt', import.meta.url), 'latin1').split('\n')
+  const sources = lines.filter((line) => /^[^-]/.test(line) && 'bytecode' in interpreter.compile(line))
+  expect(completeShare(sources)).toBeGreaterThan(0.2)
+})
+
+test.each([
+  "if redis.call('echo', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end",
+  "local n = redis.call('integer', KEYS[1]) if n > tonumber(ARGV[1]) then return {err = 'slow down'} end return n",
+  'local t = {} t.__proto__, t.constructor = {x = 1}, 2 return {t.x or 0, t.toString or 0, KEYS.length or 0, cjson.encode(t)}',
+  "if #KEYS > 5 then setmetatable({}, {}) x = 1 end return 'the rest is in the subset'"
+])('%s is in the subset', (source) => {
+  expect(compare(source)).toBe(true)
+})
+
+test.each([
+  'return redis.constructor',
+  "return ('').length",
+  'return pairs.name',
+  'redis.call = nil',
+  'for _ in pairs(redis) do end',
+  'return {[{}] = 1}',
+  'local fs = {} for i = 1, 2 do fs[i] = function() return i end end return fs[1]()',
+  'return (function(...) return arg.n end)(1)',
+  'return pcall(error)',
+  'return unpack({}, 1, 8001)'
+])('%s is given up', (source) => {
+  expect(compare(source)).toBe(false)
+})
+
+test.each([
+  'while true do end',
+  'local function f() return f() end f()',
+  "local s = 'x' while true do s = s .. s end",
+  'local t = {} while true do t = {t} end',
+  "return ('x'):rep(2^29)",
+  'table.insert({}, -2^29, 1)',
+  'local t = {} for i = 1, 50 do t = {t, t} end return t',
+  'local t = {} for i = 1, 50 do t = {t, t} end cjson.encode(t)',
+  "local s, t = ('x'):rep(2^20), {} for i = 1, 100 do t[i] = s end return t",
+  "local s = ('x'):rep(2^16) return s:find(s:sub(2^15) .. 'y', 1, true)"
+])('the fuel or the depth ends %s', (source) => {
+  expect(hot.run(invocationOf(source), () => ok)).toBeUndefined()
+})
+
+test('a run finds nothing of the one before', () => {
+  const source =
+    'local seen = {KEYS[3] or 0, cjson.encode(1 / 3)} KEYS[3] = 1 cjson.encode_number_precision(2) return seen'
+  const invocation = invocationOf(source)
+  expect([observed(hot, invocation), observed(hot, invocation)]).toEqual(
+    Array(2).fill(observed(interpreter, invocation))
+  )
+})
+
+test('the host gets the buffers of arguments and replies, and one buffer for equal words', () => {
+  const seen: Buffer[][] = []
+  const value = Buffer.from('value')
+  const source = "redis.call('get', KEYS[1], KEYS[1] .. 1, redis.call('get', KEYS[1], KEYS[1] .. 1))"
+  hot.run(invocationOf(source), (request) => {
+    if (request.type === 'call') seen.push(request.words)
+    return valueReply(value)
+  })
+  const expected = [seen[0]?.[0], keys[0], seen[0]?.[2], value]
+  expect(seen[1]?.map((word, i) => word === expected[i])).toEqual([true, true, true, true])
+})
+
+test.each([
+  [0, [false, false, false, false]],
+  [1, [true, true, true, true]],
+  [3, [false, false, true, true]]
+])('with the setting %i, the first runs are compiled or not: %j', (firstRun, expected) => {
+  const [scripts, invocation] = [new HotScripts(firstRun), invocationOf('return 1')]
+  expect(expected.map(() => scripts.run(invocation, () => ok) !== undefined)).toEqual(expected)
+})
+
+test('a script pauses after a run is given up, and stays in WebAssembly if that happens often', () => {
+  const invocation = invocationOf("redis.call('ping') error('no')")
+  const runs = Array.from({ length: 500 }, (_, run) => run)
+  expect(runs.filter(() => observed(hot, invocation).requests.length > 0)).toEqual([0, 17, 34, 51])
+})
