@@ -1,7 +1,7 @@
 // The functions of Lua's standard library that compiled scripts have. In WebAssembly they are written in C.
 import type { Library, LibraryFunction } from '../stack.ts'
 import { Builtin } from './calls.ts'
-import { burn, burnBytes, giveUp } from './fuel.ts'
+import { burnAny, burnBytes, giveUp } from './fuel.ts'
 import { areEqual, keyOf, lengthOf, power, tableOf } from './operators.ts'
 import type { ValueStack } from './value-stack.ts'
 import { isTrue, plain, textOf, withoutNaN } from './values.ts'
@@ -69,7 +69,7 @@ export const table: Library<ValueStack> = {
     const list = tableOf(stack.slot(1))
     const end = list.length + 1
     const position = stack.count === 2 ? end : stack.integer(2)
-    burn(2 * Math.max(0, end - position))
+    burnAny(2 * Math.max(0, end - position))
     for (let index = end; index > position; index--) list.set(index, list.get(index - 1))
     list.set(position, stack.slot(stack.count))
     return 0
@@ -80,7 +80,7 @@ export const table: Library<ValueStack> = {
     const position = stack.integer(2, last)
     if (position < 1 || position > last) return 0
     stack.keep(list.get(position))
-    burn(2 * (last - position))
+    burnAny(2 * (last - position))
     for (let index = position; index < last; index++) list.set(index, list.get(index + 1))
     list.set(last, undefined)
     return 1
@@ -144,7 +144,7 @@ export const string: Library<ValueStack> = {
   upper: (stack) => [asciiOf(stack.string(1)).toUpperCase()],
   rep: (stack) => {
     const [text, count] = [stack.string(1), Math.max(0, stack.integer(2))]
-    burnBytes(text.length * count)
+    burnAny((text.length * count) / 32)
     return stack.keep(text.repeat(count))
   },
   byte: (stack) => {
@@ -162,7 +162,7 @@ export const string: Library<ValueStack> = {
     const [text, wanted] = [stack.string(1), stack.string(2)]
     if (!isTrue(stack.slot(4)) && /[\^$*+?.([%-]/.test(wanted)) giveUp()
     // In the worst case, the search compares all of `wanted` at each position.
-    burnBytes(text.length * wanted.length)
+    burnAny((text.length * wanted.length) / 32)
     const at = text.indexOf(wanted, positionIn(text, stack.integer(3, 1)) - 1)
     return at < 0 ? [undefined] : [at + 1, at + wanted.length]
   }

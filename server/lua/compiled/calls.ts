@@ -2,6 +2,7 @@
 // the call that has made it. So an upvalue is a register of an outer frame, whose place the compiler knows.
 import type { LibraryFunction, Reference } from '../stack.ts'
 import { burn, fuel, giveUp } from './fuel.ts'
+import { indexOf, noLoad, registerOf, sourceOf, sources } from './loads.ts'
 import type { ValueStack } from './value-stack.ts'
 import type { Value } from './values.ts'
 
@@ -15,7 +16,13 @@ export const all = -1
 const depthMax = 100
 
 export interface Code {
-  readonly steps: readonly Step[]
+  /** An instruction has either a load or a step at its position. */
+  readonly loads: Int32Array
+  readonly steps: readonly (Step | undefined)[]
+  readonly constants: readonly Value[]
+  readonly globals: readonly Value[]
+  readonly children: readonly Code[]
+  readonly upvalueCount: number
   readonly parameterCount: number
   readonly isVararg: boolean
   /** Registers that are all nil. To copy them is the fastest way to get new ones. */
@@ -87,6 +94,7 @@ export function call(frame: Frame, at: number, count: number, wanted: number): v
     const inner = run(callee, frame, at + 1, count)
     frame.receive(at, wanted, inner.registers, inner.first, inner.top)
   } else if (callee === pcall && count > 0) {
+    // A chain of them would have no limit of depth.
     if (frame.registers[at + 1] === pcall) giveUp()
     call(frame, at + 1, count - 1, wanted === all ? all : Math.max(0, wanted - 1))
     frame.registers[at] = true
@@ -94,20 +102,14 @@ export function call(frame: Frame, at: number, count: number, wanted: number): v
     const { stack } = frame
     stack.begin(frame.registers, at, count)
     const results = callee.run(stack)
-    if (typeof results !== 'number') for (const result of results) stack.push(result)
+    const resultCount = typeof results === 'number' ? results : stack.pushAll(results)
     stack.reserve(0)
-    frame.receive(
-      at,
-      wanted,
-      stack.pushed,
-      stack.top - (typeof results === 'number' ? results : results.length),
-      stack.top
-    )
+    frame.receive(at, wanted, stack.pushed, stack.top - resultCount, stack.top)
   } else giveUp()
 }
 
 function run({ code, outer }: Closure, caller: Frame, start: number, count: number): Frame {
-  const { steps, parameterCount, blank } = code
+  const { parameterCount, blank } = code
   if (caller.depth === depthMax) giveUp()
   burn(5 + (blank.length >> 2))
   const given = caller.registers
@@ -115,6 +117,29 @@ function run({ code, outer }: Closure, caller: Frame, start: number, count: numb
   for (let i = Math.min(count, parameterCount) - 1; i >= 0; i--) registers[i] = given[start + i]
   const frame = new Frame(registers, caller.stack, outer, caller.depth + 1)
   if (code.isVararg && count > parameterCount) frame.rest = given.slice(start + parameterCount, start + count)
-  for (let at = 0; at !== returned; at = (steps[at] as Step)(registers, frame)) if (--fuel.left < 0) giveUp()
+  execute(code, frame)
   return frame
+}
+
+function execute({ loads, steps, constants, globals, children }: Code, frame: Frame): void {
+  const { registers } = frame
+  const outer = frame.outer?.registers ?? registers
+  for (let at = 0; at !== returned; ) {
+    if (--fuel.left < 0) giveUp()
+    const load = loads[at] as number
+    const source = sourceOf(load)
+    if (load === noLoad) at = (steps[at] as Step)(registers, frame)
+    else if (source === sources.child) {
+      const child = children[indexOf(load)] as Code
+      registers[registerOf(load)] = new Closure(child, frame)
+      at += 1 + child.upvalueCount
+    } else {
+      let values: readonly Value[] = constants
+      if (source === sources.register) values = registers
+      else if (source === sources.outer) values = outer
+      else if (source === sources.global) values = globals
+      registers[registerOf(load)] = values[indexOf(load)]
+      at++
+    }
+  }
 }

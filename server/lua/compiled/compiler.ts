@@ -1,13 +1,14 @@
-// Compiles the bytecode of a script to closures, one for each instruction. No source text is generated. An instruction
+// Compiles the bytecode of a script to closures and loads (loads.ts). No source text is generated. An instruction
 // outside of the subset gives a run up only if the run reaches it. `r` is the array of registers.
 import type { Scalar } from '../stack.ts'
 import { type Instruction, type Operation, type Prototype, prototypeOf } from './bytecode.ts'
-import { all, Closure, type Code, call, type Frame, returned, type Step } from './calls.ts'
+import { all, type Code, call, type Frame, returned, type Step } from './calls.ts'
 import type { Environment } from './environment.ts'
 import { burn, giveUp } from './fuel.ts'
+import { loadOf, noLoad } from './loads.ts'
 import { areEqual, concat, index, isLess, keyOf, lengthOf, modulo, power, tableOf } from './operators.ts'
 import { Table } from './table.ts'
-import { Bytes, isTrue, numberOf, textOf, type Value, withoutNaN } from './values.ts'
+import { Bytes, isTrue, numberOf, textOf, type Value, valuesOf, withoutNaN } from './values.ts'
 
 /** The register of an outer function: 1 is the function that contains this one. */
 interface Upvalue {
@@ -20,12 +21,15 @@ interface Unit {
   readonly prototype: Prototype
   readonly constants: readonly Value[]
   readonly upvalues: readonly Upvalue[]
+  /** The inner functions that are compiled so far. */
+  readonly children: Code[]
   readonly environment: Environment
   /** All functions of a script share their strings, so that the host gets one buffer for each. */
   readonly strings: Map<string, Bytes>
 }
 
-type Translation = (instruction: Instruction, unit: Unit) => Step
+/** Returns a step or a load. */
+type Translation = (instruction: Instruction, unit: Unit) => Step | number
 
 /** From this number on, an operand names a constant instead of a register. */
 const firstConstant = 256
@@ -38,11 +42,21 @@ export const compile = (bytecode: string, environment: Environment): Code =>
 function codeOf(prototype: Prototype, upvalues: Upvalue[], script: Pick<Unit, 'environment' | 'strings'>): Code {
   const { environment, strings } = script
   const { code, parameterCount, isVararg, registerCount, needsArg } = prototype
-  const constants = prototype.constants.map((constant) => sharedValue(constant, strings))
-  const unit: Unit = { prototype, constants, upvalues, environment, strings }
+  const constants = valuesOf(prototype.constants.map((constant) => sharedValue(constant, strings)))
+  const unit: Unit = { prototype, constants, upvalues, children: [], environment, strings }
   const isSupported = !needsArg && !code.some(({ operation, c }) => operation === 'setList' && c === 0)
-  const steps = isSupported ? code.map((each) => translations[each.operation](each, unit)) : [giveUp]
-  return { steps, parameterCount, isVararg, blank: Array.from({ length: registerCount }, () => undefined) }
+  const translated = isSupported ? code.map((each) => translations[each.operation](each, unit)) : [giveUp]
+  return {
+    loads: Int32Array.from(translated, (each) => (typeof each === 'number' ? each : noLoad)),
+    steps: translated.map((each) => (typeof each === 'number' ? undefined : each)),
+    constants,
+    globals: environment.globals,
+    children: unit.children,
+    upvalueCount: upvalues.length,
+    parameterCount,
+    isVararg,
+    blank: valuesOf(Array(registerCount))
+  }
 }
 
 function sharedValue(constant: Scalar, strings: Map<string, Bytes>): Value {
@@ -65,7 +79,7 @@ const targetOfTest = ({ next }: Instruction, { prototype }: Unit): number =>
 
 function outerRegisters(frame: Frame, distance: number): Value[] {
   let outer = frame.outer as Frame
-  if (distance > 2) burn(distance)
+  burn(distance)
   for (let i = 1; i < distance; i++) outer = outer.outer as Frame
   return outer.registers
 }
@@ -108,19 +122,8 @@ const calling: Translation =
   }
 
 const translations: Readonly<Record<Operation, Translation>> = {
-  move:
-    ({ a, b, next }) =>
-    (r) => {
-      r[a] = r[b]
-      return next
-    },
-  loadConstant: ({ a, bx, next }, { constants }) => {
-    const constant = constants[bx]
-    return (r) => {
-      r[a] = constant
-      return next
-    }
-  },
+  move: ({ a, b }) => loadOf(a, 'register', b),
+  loadConstant: ({ a, bx }) => loadOf(a, 'constant', bx),
   loadBoolean:
     ({ a, b, c, next }) =>
     (r) => {
@@ -141,17 +144,14 @@ const translations: Readonly<Record<Operation, Translation>> = {
       return next
     },
 
-  getGlobal: ({ a, bx, next }, { constants, environment }) => {
-    const global = environment.globals.get(textOf(constants[bx]))
-    if (global === undefined) return giveUp
-    return (r) => {
-      r[a] = global.value
-      return next
-    }
+  getGlobal: ({ a, bx }, { constants, environment }) => {
+    const place = environment.names.indexOf(textOf(constants[bx]))
+    return place < 0 ? giveUp : loadOf(a, 'global', place)
   },
   setGlobal: () => giveUp,
   getUpvalue: ({ a, b, next }, { upvalues }) => {
     const { distance, register } = upvalues[b] as Upvalue
+    if (distance === 1) return loadOf(a, 'outer', register)
     return (r, frame) => {
       r[a] = outerRegisters(frame, distance)[register]
       return next
@@ -172,12 +172,7 @@ const translations: Readonly<Record<Operation, Translation>> = {
       const { distance, register } = operation === 'move' ? { distance: 0, register: b } : (unit.upvalues[b] as Upvalue)
       return { distance: distance + 1, register }
     })
-    const code = codeOf(child, upvalues, unit)
-    return (r, frame) => {
-      burn(1)
-      r[a] = new Closure(code, frame)
-      return end
-    }
+    return loadOf(a, 'child', unit.children.push(codeOf(child, upvalues, unit)) - 1)
   },
   // A block ends whose variables a closure uses. They would have to move out of their registers.
   close: () => giveUp,
@@ -185,7 +180,7 @@ const translations: Readonly<Record<Operation, Translation>> = {
   newTable: ({ a, b, c, next }) => {
     const [arraySize, nodeCount] = [sizeOf(b), sizeOf(c)]
     return (r) => {
-      r[a] = Table.ofSize(arraySize, nodeCount)
+      r[a] = new Table(arraySize, nodeCount)
       return next
     }
   },
@@ -202,6 +197,13 @@ const translations: Readonly<Record<Operation, Translation>> = {
     },
   getTable: ({ a, b, c, next }, unit) => {
     const [key, { strings }] = [constantOf(c, unit), unit.environment]
+    if (typeof key === 'number' && key >= 1 && (key | 0) === key)
+      return (r) => {
+        const object = r[b]
+        r[a] =
+          object instanceof Table && key <= object.array.length ? object.array[key - 1] : index(object, key, strings)
+        return next
+      }
     return (r) => {
       r[a] = index(r[b], read(r, c, key), strings)
       return next

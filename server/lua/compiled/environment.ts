@@ -17,11 +17,10 @@ import { Namespace } from './operators.ts'
 import { Table } from './table.ts'
 import { ValueStack } from './value-stack.ts'
 import { Bytes, type Value } from './values.ts'
-import { TextWords } from './words.ts'
+import { ValueWords } from './words.ts'
 
-export interface Global {
-  value: Value
-}
+/** The places of KEYS and ARGV among the globals. */
+const places = { keys: 0, args: 1 }
 
 const builtinsOf = (library: Library<ValueStack>): [string, Value][] =>
   Object.entries(library).map(([name, run]) => [name, new Builtin(run)])
@@ -30,21 +29,22 @@ const namespaceOf = (library: Library<ValueStack>, constants: Record<string, Sca
   new Namespace(new Map([...builtinsOf(library), ...Object.entries(constants)]))
 
 function listOf(words: readonly Buffer[]): Table {
-  const items: Value[] = []
-  for (const word of words) {
-    burnBytes(64 + word.length)
-    items.push(new Bytes(word))
+  const list = new Table(words.length, 0)
+  for (let i = 0; i < words.length; i++) {
+    const item = new Bytes(words[i] as Buffer)
+    burnBytes(item.length)
+    list.array[i] = item
   }
-  return new Table(items)
+  return list
 }
 
 export class Environment {
-  readonly globals = new Map<string, Global>()
+  /** The names of the globals, and their values in the same order. */
+  readonly names = ['KEYS', 'ARGV']
+  readonly globals: Value[] = [undefined, undefined]
   readonly strings = namespaceOf({ ...string, format })
-  readonly #keys: Global = { value: undefined }
-  readonly #args: Global = { value: undefined }
   readonly #stack = new ValueStack()
-  readonly #redis = new RedisLibrary(new TextWords())
+  readonly #redis = new RedisLibrary(new ValueWords())
   readonly #cjson = new Cjson()
   readonly #random = new Random()
 
@@ -61,9 +61,10 @@ export class Environment {
       struct: namespaceOf(struct),
       bit: namespaceOf(bit)
     }
-    for (const [name, value] of [...builtinsOf({ ...base, tonumber }), ...Object.entries(others)])
-      this.globals.set(name, { value })
-    this.globals.set('KEYS', this.#keys).set('ARGV', this.#args)
+    for (const [name, value] of [...builtinsOf({ ...base, tonumber }), ...Object.entries(others)]) {
+      this.names.push(name)
+      this.globals.push(value)
+    }
   }
 
   /** Throws `outsideSubset`, and what `host` throws. REQUIRES: the code was compiled for this environment. */
@@ -73,14 +74,14 @@ export class Environment {
     this.#cjson.reset()
     this.#random.reset()
     try {
-      this.#keys.value = listOf(keys)
-      this.#args.value = listOf(args)
+      this.globals[places.keys] = listOf(keys)
+      this.globals[places.args] = listOf(args)
       const frame = new Frame([new Closure(code, undefined)], stack)
       call(frame, 0, 0, 1)
       return new ResultReader(stack, version, this.#redis.version).at(frame.registers[0])
     } finally {
       this.#redis.reset()
-      this.#keys.value = this.#args.value = undefined
+      this.globals[places.keys] = this.globals[places.args] = undefined
       stack.clear()
     }
   }

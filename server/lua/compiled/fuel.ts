@@ -1,8 +1,7 @@
 // The fuel of the compiled run, and the way to give a run up. Runs are synchronous and never nested, so all share one tank.
 
-/** A unit stands for about 10 ns, or for `bytesPerUnit` bytes of memory. So a run allocates at most 12 MiB. */
+/** A unit stands for about 10 ns, or for 32 bytes of strings. Tables and frames take up to about 64 bytes for a unit. */
 export const fuelMax = 390_000
-const bytesPerUnit = 32
 
 export const fuel = { left: 0 }
 
@@ -13,13 +12,17 @@ export function giveUp(): never {
   throw outsideSubset
 }
 
+/** REQUIRES: `units` is an integer and not negative. */
 export function burn(units: number): void {
-  fuel.left -= units | 0
-  if (fuel.left < 0 || units > fuelMax) giveUp()
+  fuel.left -= units
+  if (fuel.left < 0) giveUp()
 }
 
-/** For bytes that are copied or compared natively. */
-export const burnBytes = (count: number): void => burn(2 + count / bytesPerUnit)
+/** For any amount that is not negative. The rest of the fuel stays a small integer, with which V8 is faster. */
+export const burnAny = (units: number): void => (units > fuelMax ? giveUp() : burn(units | 0))
+
+/** For bytes of an existing string that are copied or compared natively. */
+export const burnBytes = (count: number): void => burn(2 + (count >>> 5))
 
 /** For bytes that a loop or a regular expression reads. */
-export const burnScan = (count: number): void => burn(1 + (count >> 2))
+export const burnScan = (count: number): void => burn(1 + (count >>> 2))

@@ -69,7 +69,7 @@ export class HotScripts {
       if (hasAsked) throw givenUp
       return undefined
     } finally {
-      this.work += (fuelMax - Math.min(fuelMax, Math.max(0, fuel.left))) / 100
+      this.work += (fuelMax - Math.max(0, fuel.left)) / 100
     }
   }
 

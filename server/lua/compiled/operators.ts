@@ -1,6 +1,6 @@
 // Lua's operators. Where Lua would raise an error or look for a metatable, they give the run up.
 import type { Reference } from '../stack.ts'
-import { burn, burnBytes, giveUp } from './fuel.ts'
+import { burnAny, burnBytes, burnScan, giveUp } from './fuel.ts'
 import { type Key, Table } from './table.ts'
 import { Bytes, plain, textOf, type Value } from './values.ts'
 
@@ -14,6 +14,13 @@ export class Namespace implements Reference {
   }
 }
 
+/** A loop compares so many bytes faster than they become a text. */
+const comparedBytesMax = 16
+/** A concatenation up to this length is most often a key for the host, so it gets a buffer at once. */
+const keyBytesMax = 80
+
+const isString = (value: Value): value is string | Bytes => value instanceof Bytes || typeof value === 'string'
+
 export const tableOf = (value: Value): Table => (value instanceof Table ? value : giveUp())
 
 export function keyOf(value: Value): Key {
@@ -26,21 +33,23 @@ export function index(object: Value, key: Value, strings: Namespace): Value {
   const name = plain(key)
   if (object instanceof Table)
     return typeof name === 'number' || typeof name === 'string' ? object.get(name) : undefined
-  const library = typeof object === 'string' || object instanceof Bytes ? strings : object
+  const library = isString(object) ? strings : object
   const member = library instanceof Namespace ? library.members.get(name) : undefined
   return member === undefined ? giveUp() : member
 }
 
-export function lengthOf(value: Value): number {
-  if (value instanceof Bytes) return value.buffer.length
-  return typeof value === 'string' ? value.length : tableOf(value).length
-}
+export const lengthOf = (value: Value): number =>
+  value instanceof Bytes || typeof value === 'string' ? value.length : tableOf(value).length
 
 export function areEqual(left: Value, right: Value): boolean {
-  const first = plain(left)
-  if (typeof first !== 'string') return first === right
-  burnBytes(first.length)
-  return first === plain(right)
+  if (!isString(left) || !isString(right)) return left === right
+  const length = lengthOf(left)
+  if (length !== lengthOf(right)) return false
+  burnBytes(length)
+  if (typeof left === 'string' || typeof right === 'string' || length > comparedBytesMax)
+    return plain(left) === plain(right)
+  for (let i = 0; i < length; i++) if (left.buffer[i] !== right.buffer[i]) return false
+  return true
 }
 
 export function isLess(left: Value, right: Value): boolean {
@@ -52,15 +61,31 @@ export function isLess(left: Value, right: Value): boolean {
   return first < second
 }
 
-/** V8 copies the parts only when the result is read, but the fuel pays for that now. */
-export function concat(values: readonly Value[], first: number, last: number): string {
-  let text = ''
+/** Joins the registers from `first` to `last`, and replaces their numbers by strings as Lua does. */
+export function concat(registers: Value[], first: number, last: number): Value {
+  let length = 0
   for (let i = first; i <= last; i++) {
-    const part = textOf(values[i])
-    burnBytes(part.length)
-    text += part
+    if (!isString(registers[i])) registers[i] = textOf(registers[i])
+    const added = lengthOf(registers[i])
+    burnBytes(added)
+    length += added
   }
+  if (length <= keyBytesMax) return joined(registers, first, last, length)
+  // V8 copies the parts only when the result is read, but the fuel has paid for that.
+  let text = ''
+  for (let i = first; i <= last; i++) text += textOf(registers[i])
   return text
+}
+
+function joined(parts: readonly Value[], first: number, last: number, length: number): Bytes {
+  burnScan(40 + length)
+  const bytes = Buffer.allocUnsafe(length)
+  for (let i = first, at = 0; i <= last; i++) {
+    const part = parts[i] as string | Bytes
+    if (typeof part === 'string') for (let k = 0; k < part.length; k++) bytes[at++] = part.charCodeAt(k)
+    else for (let k = 0, { buffer, length } = part; k < length; k++) bytes[at++] = buffer[k] as number
+  }
+  return new Bytes(bytes)
 }
 
 export const modulo = (left: number, right: number): number => left - Math.floor(left / right) * right
@@ -68,7 +93,7 @@ export const modulo = (left: number, right: number): number => left - Math.floor
 /** Only for exact results, because V8 and the C library may round the others differently. */
 export function power(base: number, exponent: number): number {
   if (!Number.isInteger(base) || !Number.isInteger(exponent) || exponent < 0) giveUp()
-  burn(exponent)
+  burnAny(exponent)
   let result = 1
   for (let i = 0; i < exponent; i++) result *= base
   return Number.isSafeInteger(result) || base === 2 ? result : giveUp()

@@ -39,13 +39,13 @@ function hashOf(key: Key): number {
 const ceilLog2 = (count: number): number => 32 - Math.clz32(count - 1)
 
 function blank<Item>(count: number): (Item | undefined)[] {
-  burn(4 + count)
-  const items: (Item | undefined)[] = []
-  for (let i = 0; i < count; i++) items.push(undefined)
+  burn(6 + count)
+  const items = new Array<Item | undefined>(count)
+  for (let i = 0; i < count; i++) items[i] = undefined
   return items
 }
 
-const noNodes: (Node | undefined)[] = []
+const noNodes = new Array<Node | undefined>(0)
 
 export class Table implements Reference {
   readonly type = 'table'
@@ -55,15 +55,9 @@ export class Table implements Reference {
   /** No place from here on is free. */
   #free = 0
 
-  constructor(array: Value[]) {
-    burn(4)
-    this.array = array
-  }
-
-  static ofSize(arraySize: number, nodeCount: number): Table {
-    const table = new Table(blank<Value>(arraySize))
-    if (nodeCount > 0) table.#allocate(nodeCount)
-    return table
+  constructor(arraySize: number, nodeCount: number) {
+    this.array = blank<Value>(arraySize)
+    if (nodeCount > 0) this.#allocate(nodeCount)
   }
 
   get(key: Key): Value {
@@ -192,13 +186,22 @@ export class Table implements Reference {
 
   /** Chooses the largest array that is more than half full with the present keys and a new one. */
   #rehash(added: Key): void {
-    burn(10 + this.array.length + this.#nodes.length)
+    const { array } = this
+    burn(10 + array.length + this.#nodes.length)
     // For each n, the number of keys above 2 ** (n - 1) and up to 2 ** n.
     const counts: number[] = []
     let total = 1
     countIndex(counts, added)
-    for (let at = this.positionAfter(-1); at >= 0; at = this.positionAfter(at), total++)
-      countIndex(counts, this.keyAt(at))
+    for (let i = 0; i < array.length; i++) {
+      if (array[i] === undefined) continue
+      countIndex(counts, i + 1)
+      total++
+    }
+    for (const node of this.#nodes) {
+      if (node?.value === undefined) continue
+      countIndex(counts, node.key)
+      total++
+    }
     let size = 0
     let inArray = 0
     for (let bits = 0, sum = 0; bits < counts.length; bits++) {

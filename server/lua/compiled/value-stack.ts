@@ -2,7 +2,7 @@
 // and a slot is the value itself. Library functions never call the script, so one stack serves all calls.
 import { fixedText, numberText } from '../../protocol/number-text.ts'
 import { type Reference, type Scalar, type Stack, type Tag, types } from '../stack.ts'
-import { burn, burnBytes, burnScan, giveUp } from './fuel.ts'
+import { burn, burnAny, burnBytes, burnScan, giveUp } from './fuel.ts'
 import { keyOf, Namespace } from './operators.ts'
 import { Table } from './table.ts'
 import { asNumber, Bytes, numberOf, plain, textOf, type Value, withoutNaN } from './values.ts'
@@ -112,11 +112,11 @@ export class ValueStack implements Stack {
   }
 
   burn(units: number): void {
-    burn(units)
+    burnAny(units)
   }
 
   charge(bytes = 0): void {
-    burn(10 + bytes / 4)
+    burnScan(40 + bytes)
   }
 
   reserve(count: number): void {
@@ -135,6 +135,12 @@ export class ValueStack implements Stack {
     this.keep(typeof value === 'number' ? withoutNaN(value) : value)
   }
 
+  /** Returns their number. */
+  pushAll(values: readonly Scalar[]): number {
+    for (const value of values) this.push(value)
+    return values.length
+  }
+
   pushBytes(data: Uint8Array, from = 0, length = data.length): void {
     burnBytes(128 + length)
     const isWhole = length === data.length && data instanceof Buffer
@@ -146,11 +152,11 @@ export class ValueStack implements Stack {
   }
 
   pushTable(arraySize = 0): void {
-    this.keep(Table.ofSize(arraySize, 0))
+    this.keep(new Table(arraySize, 0))
   }
 
   pushTagged(tag: Tag, value: Scalar): void {
-    this.keep(Table.ofSize(0, 1))
+    this.keep(new Table(0, 1))
     this.keep(tag)
     this.push(value)
     this.setField()

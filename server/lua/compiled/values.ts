@@ -5,25 +5,35 @@ import type { Reference, Scalar } from '../stack.ts'
 import { burn, burnScan, giveUp } from './fuel.ts'
 
 /**
- * A string that has a buffer: a constant, an argument or a reply. Most of them only go to the host again, so the text is
- * made when it is first needed. A string that the script computes is a plain latin1 string.
+ * A string that has a buffer: a constant, an argument, a reply or a short concatenation. Most of them only go to the
+ * host, so the text is made when it is first needed. Other strings are plain latin1 strings.
  */
 export class Bytes {
   readonly buffer: Buffer
+  readonly length: number
   #text: string | undefined
 
   constructor(buffer: Buffer, text?: string) {
     this.buffer = buffer
+    this.length = buffer.length
     this.#text = text
   }
 
   get text(): string {
-    this.#text ??= this.buffer.latin1Slice(0, this.buffer.length)
+    this.#text ??= this.buffer.latin1Slice(0, this.length)
     return this.#text
   }
 }
 
 export type Value = Scalar | Bytes | Reference
+
+/** A copy with the representation that V8 gives to registers, so that the code that reads them meets only one. */
+export function valuesOf(items: Iterable<Value>): Value[] {
+  const values: Value[] = [undefined]
+  values.pop()
+  for (const item of items) values.push(item)
+  return values
+}
 
 export const isTrue = (value: Value): boolean => value !== undefined && value !== false
 

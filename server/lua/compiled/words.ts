@@ -1,5 +1,5 @@
-// TextWords: the arguments of `redis.call` in a compiled script. A string that has a buffer passes it on. For the others,
-// recent buffers are shared as in ../words.ts.
+// ValueWords: the arguments of `redis.call` in a compiled script. A string that has a buffer passes it on, and the words
+// of recent numbers are shared.
 import { bytesOfText } from '../../protocol/number-text.ts'
 import type { WordReader } from '../libraries/redis.ts'
 import type { Stack } from '../stack.ts'
@@ -7,40 +7,34 @@ import { argumentText } from '../words.ts'
 import { burn, burnBytes } from './fuel.ts'
 import { Bytes, type Value } from './values.ts'
 
-const keptBits = 8
-const keptBytesMax = 64
-/** The keys of one script tend to differ at their ends, so only so many last bytes are hashed. */
-const hashedBytes = 6
+const keptCount = 256
+/** A loop copies this many bytes faster than a native call does. */
+const shortBytes = 32
 
-export class TextWords implements WordReader {
-  readonly #kept: Buffer[] = new Array<Buffer>(1 << keptBits).fill(Buffer.alloc(0))
+export class ValueWords implements WordReader {
+  /** Recent numbers, and the word for each of them. */
+  readonly #numbers = new Float64Array(keptCount).fill(Number.NaN)
+  readonly #digits: Buffer[] = new Array<Buffer>(keptCount).fill(Buffer.alloc(0))
 
   at(_stack: Stack, slot: Value): Buffer | undefined {
     if (slot instanceof Bytes) {
-      burnBytes(256 + slot.buffer.length)
+      burnBytes(slot.length)
       return slot.buffer
     }
-    if (typeof slot === 'string') return this.#bufferOf(slot)
-    if (typeof slot !== 'number') return undefined
-    burn(Number.isSafeInteger(slot) ? 10 : 200)
-    return this.#bufferOf(argumentText(slot))
+    if (typeof slot === 'number') return this.#digitsOf(slot)
+    if (typeof slot !== 'string') return undefined
+    burnBytes(512 + slot.length)
+    return slot.length > shortBytes ? Buffer.from(slot, 'latin1') : bytesOfText(slot)
   }
 
-  #bufferOf(text: string): Buffer {
-    const { length } = text
-    burnBytes(512 + length)
-    if (length > keptBytesMax) return Buffer.from(text, 'latin1')
-    let hash = length
-    for (let i = Math.max(0, length - hashedBytes); i < length; i++)
-      hash = Math.imul(hash ^ text.charCodeAt(i), 0x9e3779b1)
-    const place = hash >>> (32 - keptBits)
-    if (!spells(this.#kept[place] as Buffer, text)) this.#kept[place] = bytesOfText(text)
-    return this.#kept[place] as Buffer
+  #digitsOf(number: number): Buffer {
+    const place = number & (keptCount - 1)
+    burn(2)
+    if (!Object.is(this.#numbers[place], number)) {
+      burn(Number.isSafeInteger(number) ? 20 : 200)
+      this.#numbers[place] = number
+      this.#digits[place] = bytesOfText(argumentText(number))
+    }
+    return this.#digits[place] as Buffer
   }
-}
-
-function spells(bytes: Buffer, text: string): boolean {
-  if (bytes.length !== text.length) return false
-  for (let i = text.length - 1; i >= 0; i--) if (bytes[i] !== text.charCodeAt(i)) return false
-  return true
 }

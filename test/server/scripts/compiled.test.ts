@@ -18,8 +18,10 @@ import {
 } from '../../../server/protocol/reply.ts'
 import { encodeResp } from '../../../server/protocol/resp-encoder.ts'
 import { campaign, seedOf } from '../../support/campaign.ts'
+import { requestOf } from '../support/raw-client.ts'
 import { generatedScripts } from './generated.ts'
 import { generatedPrograms, tablePrograms } from './programs.ts'
+import { longPrefix, start } from './support.ts'
 
 const interpreter = new Interpreter(await loadModule('short'))
 const hot = new HotScripts(1)
@@ -157,10 +159,10 @@ test('a run finds nothing of the one before', () => {
   )
 })
 
-test('the host gets the buffers of arguments and replies, and one buffer for equal words', () => {
+test('the host gets the buffers of arguments and replies, and one buffer for each constant and short string', () => {
   const seen: Buffer[][] = []
   const value = Buffer.from('value')
-  const source = "redis.call('get', KEYS[1], KEYS[1] .. 1, redis.call('get', KEYS[1], KEYS[1] .. 1))"
+  const source = "local key = KEYS[1] .. 1 redis.call('get', KEYS[1], key, redis.call('get', KEYS[1], key))"
   hot.run(invocationOf(source), (request) => {
     if (request.type === 'call') seen.push(request.words)
     return valueReply(value)
@@ -182,4 +184,26 @@ test('a script pauses after a run is given up, and stays in WebAssembly if that 
   const invocation = invocationOf("redis.call('ping') error('no')")
   const runs = Array.from({ length: 500 }, (_, run) => run)
   expect(runs.filter(() => observed(hot, invocation).requests.length > 0)).toEqual([0, 17, 34, 51])
+})
+
+test.each([
+  ['alone', 1, [], []],
+  ['in a pipeline', 40, [], []],
+  ['in a transaction', 40, [requestOf('MULTI')], [requestOf('EXEC')]],
+  ['in a long transaction', 40, [requestOf('MULTI'), requestOf('EVAL', longPrefix, '0')], [requestOf('EXEC')]]
+])('the calls of a run that is given up %s have their effect once, and count once', async (_, count, before, after) => {
+  const { ask } = await start({ limits: { scriptHotRuns: 1 } })
+  const script = requestOf('EVAL', "redis.call('rpush', 'list', 'a') setmetatable({}, {}) redis.call('incr', 'n')", '0')
+  await ask.peer.ask([...before, ...Array(count).fill(script), ...after])
+  expect([await ask('LLEN list'), await ask('INCRBY n 0')]).toEqual([`:${count}`, `:${count}`])
+  expect(await ask('INFO commandstats')).toContain(`cmdstat_rpush:calls=${count},`)
+})
+
+test('a compiled script fails with the error of WebAssembly, also if it only reads', async () => {
+  const servers = await Promise.all([0, 1].map((scriptHotRuns) => start({ limits: { scriptHotRuns } })))
+  for (const command of ['EVAL', 'EVAL_RO']) {
+    const script = `return redis.call('get', '${command}').field`
+    const [plain, compiled] = await Promise.all(servers.map(({ ask }) => ask(command, script, 0)))
+    expect([plain, compiled]).toEqual([expect.stringContaining('user_script:1: attempt to index a boolean'), plain])
+  }
 })

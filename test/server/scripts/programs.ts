@@ -29,7 +29,7 @@ const branches: Readonly<Record<Kind, readonly string[]>> = {
     | redis.call('integer', $S) | bump() | sum($I) | (($S):find($S, $I, true) or 0) | (tonumber($I .. 'e' .. $I) or 0)`),
   I: leaves.I,
   S: forms(`($S .. $S) | ($S .. $N .. $S) | tostring($N) | tostring($B) | type($V) | ($S):sub($I) | ($S):sub($I, $I)
-    | string.rep($S, $I) | ('aB' .. $N):upper() | string.lower('Ab') | string.char(65, 200) | table.concat($L, $S)
+    | string.rep($S, $I) | (('long'):rep(19) .. $S .. $N) | ('aB' .. $N):upper() | string.lower('Ab') | string.char(65, 200) | table.concat($L, $S)
     | string.format('%d %s %5x', $N, $N, $I) | string.format('%.2f %f %.17g', $N, $N, $N) | cmsgpack.pack($V, $T)
     | cjson.encode({a = $V, [$S] = $S, $V}) | redis.call('echo', $S) | redis.call('echo', $N) | redis.call('ok').ok
     | struct.pack('>I2d', $I, $N) | redis.pcall('fail').err | assert($S)`),

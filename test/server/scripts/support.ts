@@ -1,4 +1,5 @@
 // Servers and pieces of Lua for the tests of scripts.
+import { defaultLimits } from '../../../server/connection/limits.ts'
 import type { Server, ServerOptions } from '../../../server/server.ts'
 import { connectTo } from '../support/ask.ts'
 import { databaseStore, served } from '../support/served.ts'
@@ -17,8 +18,15 @@ export function neverBusy(server: Server): void {
   server.view.scripts.busyAfterMs = 0
 }
 
+/** With VARVE_COMPILED=1, the tests of scripts compile each script from its first run. */
+const scriptHotRuns = process.env['VARVE_COMPILED'] ? 1 : defaultLimits.scriptHotRuns
+
 export async function start(options: Partial<ServerOptions> = {}) {
-  const server = await served({ store: await databaseStore(), ...options })
+  const server = await served({
+    store: await databaseStore(),
+    ...options,
+    limits: { scriptHotRuns, ...options.limits }
+  })
   neverBusy(server)
   return { server, ask: await connectTo(server.address), other: await connectTo(server.address) }
 }
