@@ -8,7 +8,7 @@ import { Environment } from './environment.ts'
 import { fuel, fuelMax, outsideSubset } from './fuel.ts'
 
 /** To compile this much bytecode takes a few milliseconds. */
-const bytecodeBytesMax = 128 * 2 ** 10
+const bytecodeBytesMax = 64 * 2 ** 10
 /** Closures take up to 20 times the memory of their bytecode. Beyond this sum, all scripts begin anew. */
 const totalBytesMax = 2 * 2 ** 20
 /** After a run is given up, so many use WebAssembly. Those of other clients may come before its repetition. */
@@ -83,7 +83,7 @@ export class HotScripts {
   }
 
   #compile(bytecode: string, environment: Environment): Code {
-    this.work += bytecode.length / 20
+    this.work += bytecode.length / 10
     this.#totalBytes += bytecode.length
     if (this.#totalBytes > totalBytesMax) {
       this.#histories = new WeakMap()

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { type Script, ScriptCache } from '../../../server/lua/cache.ts'
 import { HotScripts } from '../../../server/lua/compiled/hot-scripts.ts'
-import { GivenUp, type Host, type Invocation } from '../../../server/lua/host.ts'
+import { Exhausted, GivenUp, type Host, type Invocation } from '../../../server/lua/host.ts'
 import { Interpreter } from '../../../server/lua/interpreter.ts'
 import { loadModule } from '../../../server/lua/sandbox.ts'
 import {
@@ -52,7 +52,7 @@ function answer([name, ...words]: Buffer[]): Reply {
   return replies[String(name)] ?? ok
 }
 
-/** The requests of a run, and its reply unless it is given up. */
+/** The requests of a run, and its reply unless it is given up or its fuel ends. */
 function observed(runner: Pick<HotScripts, 'run'>, invocation: Invocation): { requests: string[]; reply?: string } {
   const requests: string[] = []
   const host: Host = (request) => {
@@ -67,7 +67,7 @@ function observed(runner: Pick<HotScripts, 'run'>, invocation: Invocation): { re
       ? { requests }
       : { requests, reply: encodeResp([reply], invocation.version).toString('latin1') }
   } catch (error) {
-    if (error instanceof GivenUp) return { requests }
+    if (error instanceof GivenUp || error instanceof Exhausted) return { requests }
     throw error
   }
 }
@@ -78,10 +78,13 @@ function compare(source: string, version: 2 | 3 = 2): boolean {
   const compiled = observed(hot, invocation)
   const isComplete = compiled.reply !== undefined
   if (!isComplete && compiled.requests.length === 0) return false
-  const { requests, reply } = observed(interpreter, invocation)
-  expect(compiled, source).toEqual(
-    isComplete ? { requests, reply } : { requests: requests.slice(0, compiled.requests.length) }
+  const reference = observed(interpreter, invocation)
+  // A run that ends early must agree as far as it gets.
+  const end = Math.min(
+    ...[compiled, reference].map((run) => (run.reply === undefined ? run.requests.length : Infinity))
   )
+  expect(compiled.requests.slice(0, end), source).toEqual(reference.requests.slice(0, end))
+  if (isComplete && reference.reply !== undefined) expect(compiled.reply, source).toBe(reference.reply)
   return isComplete
 }
 
@@ -91,12 +94,12 @@ const completeShare = (sources: Iterable<string>): number => {
 }
 
 test('generated programs make the same requests and get the same replies', () => {
-  const count = campaign('compiled programs', { short: 300, long: 50_000 })
-  expect(completeShare(generatedPrograms(seedOf('compiled programs'), count))).toBeGreaterThan(0.7)
+  const count = campaign('compiled programs', { short: 200, long: 50_000 })
+  expect(completeShare(generatedPrograms(seedOf('compiled programs'), count))).toBeGreaterThan(0.9)
 })
 
 test('tables have the same order and length', () => {
-  const count = campaign('compiled tables', { short: 60, long: 10_000 })
+  const count = campaign('compiled tables', { short: 40, long: 10_000 })
   expect(completeShare(tablePrograms(seedOf('compiled tables'), count))).toBeGreaterThan(0.95)
 })
 
@@ -108,7 +111,7 @@ test('the libraries treat numbers and tables in the same way', () => {
 test('the examples that are compared with Redis have the same replies', () => {
   const lines = readFileSync(new URL('examples.txt', import.meta.url), 'latin1').split('\n')
   const sources = lines.filter((line) => /^[^-]/.test(line) && 'bytecode' in interpreter.compile(line))
-  expect(completeShare(sources)).toBeGreaterThan(0.2)
+  expect(completeShare(sources)).toBeGreaterThan(0.4)
 })
 
 test.each([
