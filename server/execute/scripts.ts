@@ -10,7 +10,7 @@ import type { AdmittedRequest } from '../commands/base/command.ts'
 import { isSteps, type ReplyOrSteps, type Steps } from '../commands/base/keyspace.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
 import type { Script } from '../lua/cache.ts'
-import { Exhausted, type HostRequest, type Invocation } from '../lua/host.ts'
+import { Exhausted, GivenUp, type HostRequest, type Invocation } from '../lua/host.ts'
 import type { SizeLimit } from '../lua/limits.ts'
 import { acceptsCount, keysOf, spellingOf } from '../protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply, sizeOf } from '../protocol/reply.ts'
@@ -33,6 +33,8 @@ const callUnits = { short: 1, long: 5 }
 const shortAttemptsMax = 8
 /** Makes `retrying` undo an attempt, and lets the event loop serve other clients. */
 const needsWorker = new CacheMiss(async () => {}, true)
+/** Makes the job, or `retrying`, undo an attempt and make another one. */
+const needsRepeat = new CacheMiss(async () => {})
 
 /**
  * The number of times in a row that a script has done too much work for a short attempt, and has written. From
@@ -95,6 +97,7 @@ function runShort(calls: Calls, invocation: Invocation): Reply {
     longStreaks.delete(invocation.script)
     return calls.ended(result)
   } catch (error) {
+    if (error instanceof GivenUp) throw needsRepeat
     const key = calls.last?.args[0]
     if (error instanceof CacheMiss && popped !== undefined && key !== undefined)
       throw withNextKeys(error, calls.db, key, popped)

@@ -1,0 +1,28 @@
+// The fuel of the compiled run, and the way to give a run up. Runs are synchronous and never nested, so all share one tank.
+
+/** A unit stands for about 10 ns, or for 32 bytes of strings. Tables and frames take up to about 64 bytes for a unit. */
+export const fuelMax = 390_000
+
+export const fuel = { left: 0 }
+
+/** One instance serves all runs, because a stack trace takes longer than most of them. */
+export const outsideSubset = new Error('The script needs WebAssembly.')
+
+export function giveUp(): never {
+  throw outsideSubset
+}
+
+/** REQUIRES: `units` is an integer and not negative. */
+export function burn(units: number): void {
+  fuel.left -= units
+  if (fuel.left < 0) giveUp()
+}
+
+/** For any amount that is not negative. The rest of the fuel stays a small integer, with which V8 is faster. */
+export const burnAny = (units: number): void => (units > fuelMax ? giveUp() : burn(units | 0))
+
+/** For bytes of an existing string that are copied or compared natively. */
+export const burnBytes = (count: number): void => burn(2 + (count >>> 5))
+
+/** For bytes that a loop or a regular expression reads. */
+export const burnScan = (count: number): void => burn(1 + (count >>> 2))
