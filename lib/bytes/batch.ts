@@ -12,6 +12,17 @@ import { putFlags } from '../base/source.ts'
 import type { Spans } from '../base/spans.ts'
 import { isWellFormed } from './codec.ts'
 import { frameEndBytes, frameStartBytes } from './frame.ts'
+import {
+  type EncodedOperations,
+  kindExpire,
+  kindPut,
+  kindPutExpiring,
+  kindPutTyped,
+  kindPutTypedExpiring,
+  kindRangeTombstone,
+  kindTombstone,
+  writeVarint
+} from './operations.ts'
 import { addSpare, spareOrNew } from './spare-buffers.ts'
 
 const batchHeaderBytes = 8
@@ -25,14 +36,6 @@ const putBytesMax = 32
 const shortTextMax = 24
 /** Up to this length one call that writes utf8 is faster than one that counts the bytes and one that copies them. */
 const middleTextMax = 400
-
-const kindPut = 1
-const kindPutExpiring = 2
-const kindTombstone = 3
-const kindRangeTombstone = 4
-const kindExpire = 5
-const kindPutTyped = 9
-const kindPutTypedExpiring = 10
 
 export interface Mark {
   readonly end: number
@@ -131,6 +134,16 @@ export class Batch {
     this.#puts += count - from
     this.#batchOperations += count - from
     this.#operations += count - from
+  }
+
+  addEncoded({ encoded, count, growingPuts }: EncodedOperations): void {
+    if (this.#batchStart < 0) this.#openBatch()
+    this.reserve(encoded.length)
+    this.#bytes.set(encoded, this.#end)
+    this.#end += encoded.length
+    this.#puts += growingPuts
+    this.#batchOperations += count
+    this.#operations += count
   }
 
   del(space: number, key: string | Uint8Array): void {
@@ -351,12 +364,7 @@ export class Batch {
   }
 
   #varint(value: number): void {
-    let rest = value
-    while (rest > 127) {
-      this.#bytes[this.#end++] = (rest & 127) | 128
-      rest >>>= 7
-    }
-    this.#bytes[this.#end++] = rest
+    this.#end = writeVarint(this.#bytes, this.#end, value)
   }
 }
 

@@ -2,4 +2,11 @@
 
 export { compareKeys } from '../engine/write/workspace/key-index.ts'
 export { Workspace } from '../engine/write/workspace/workspace.ts'
-export { addWrite, isHead, type Write, WriteSet, writeBytes } from '../engine/write/workspace/write-set.ts'
+export {
+  addWrite,
+  contentBytesOf,
+  isHead,
+  type Write,
+  WriteSet,
+  writeBytes
+} from '../engine/write/workspace/write-set.ts'

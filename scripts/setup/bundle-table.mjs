@@ -40,9 +40,12 @@ const rules = [
   ['database', /^lib\/indexes\/(indexed-space|records|spans|store)$/],
   ['database', /^lib\/base\/(addon|events|timers)$/],
   // The client and the command line use these without the addon.
-  ['base', /^lib\/(base\/|bytes\/(codec|explained|json|ordered)$|collections\/structures\/(head|items|memory)$)/],
+  [
+    'base',
+    /^lib\/(base\/|bytes\/(codec|explained|json|operations|ordered)$|collections\/structures\/(head|items|memory)$)/
+  ],
   ['structures', /^lib\/(collections\/structures\/|engine\/write\/workspace\/workspace$)/],
-  ['write-sets', /^lib\/engine\/write\/workspace\/(key-index|write-set)$/],
+  ['write-sets', /^lib\/engine\/write\/workspace\/(key-index|member-run|write-set)$/],
   ['typed', /^lib\/collections\/api\//],
   ['collections', /^lib\/(collections\/|repair\/collections\/|database\/exclusive-writes$)/],
   ['collections', /^lib\/sharing\/rpc\/remote-collections$/],

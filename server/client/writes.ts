@@ -131,6 +131,7 @@ function wordsOf(operation: StoreOperation | Write): readonly RequestArgument[] 
     // In requests an empty end means "no end", but here it means an empty range.
     return operation.range.lt?.length === 0 ? [] : ['DELRANGE', ...boundsOf(operation.range)]
   }
+  if (operation.type === 'run') throw new TypeError('A decision over a remote server cannot write a collection.')
   const { key, value, expiresAt } = operation
   return expiresAt === undefined ? ['PUT', key, value] : ['PUTPXAT', key, value, expiresAt]
 }

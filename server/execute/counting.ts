@@ -18,7 +18,7 @@ export function* countKeys(db: Keyspace, execution: { readonly mode: string; uni
   for (const write of db.workspace.writes) {
     execution.units++
     if (db.isSliceOver) yield
-    if (write.space !== space) continue
+    if (write.space !== space || write.type === 'run') continue
     if (write.type === 'deleteRange') return yield* walk(db)
     if (canAccessKey(access, write.key)) written.set(textOf(write.key), Buffer.from(write.key))
   }

@@ -216,7 +216,7 @@ export class Waits implements WriteObserver {
     const isSpace = this.#isSpace[write.space]
     if (isSpace === undefined || !(this.waiters.needsAllWrites || (write.type === 'put' && isHead(write)))) return
     if (write.type === 'deleteRange') this.waiters.rangeWritten(isSpace, write.range)
-    else this.waiters.written(isSpace, write.key)
+    else if (write.type !== 'run') this.waiters.written(isSpace, write.key)
   }
 
   /** `wake` for one key, for a caller that calls `plan` itself. */

@@ -151,4 +151,6 @@ export class DatabaseWrites implements QueuedDatabase {
 }
 
 const changesOf = (writes: readonly Write[], timeMs: number): Change[] =>
-  writes.filter(({ space }) => space !== systemDatabase).map((write) => ({ ...write, database: write.space, timeMs }))
+  writes
+    .filter((write): write is Exclude<Write, { type: 'run' }> => write.space !== systemDatabase)
+    .map((write) => ({ ...write, database: write.space, timeMs }))

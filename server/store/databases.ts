@@ -259,6 +259,7 @@ export class Databases {
 /** Slightly more than a write takes in a batch. */
 function encodedBytesOf(write: Write): number {
   if (write.type === 'deleteRange') return 20 + (write.range.gte?.length ?? 0) + (write.range.lt?.length ?? 0)
+  if (write.type === 'run') return write.run.bytes
   if (write.type === 'del') return (write.expiredAt === undefined ? 8 : 16) + write.key.length
   return (write.expiresAt === undefined ? 12 : 20) + write.key.length + write.value.length
 }

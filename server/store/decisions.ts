@@ -100,6 +100,7 @@ export function bytesOf(writes: readonly (Write | StoreOperation)[] | Spans): nu
   }
   for (const write of writes) {
     if (write.type === 'deleteRange') bytes += (write.range.gte?.length ?? 0) + (write.range.lt?.length ?? 0)
+    else if (write.type === 'run') bytes += write.run.bytes
     else bytes += write.key.length + (write.type === 'put' ? write.value.length : 0)
   }
   return bytes + writes.length * writeBytes

@@ -30,7 +30,7 @@ const changed = new WeakSet<Workspace>()
 const parsed = new WeakMap<Write, Ownership>()
 
 export const isRecordWrite = (write: Write): boolean =>
-  write.space === systemDatabase && write.type !== 'deleteRange' && write.key === recordKey
+  write.space === systemDatabase && 'key' in write && write.key === recordKey
 
 /** REQUIRES: `isRecordWrite`. */
 export function ownershipAfter(write: Write): Ownership | undefined {

@@ -4,15 +4,15 @@
 //
 // The commit is atomic all the same: the write lock keeps other writes out, and the log gets a single batch.
 import { setImmediate } from 'node:timers/promises'
-import type { Workspace, Write } from '../../lib/internal/workspace.ts'
+import { contentBytesOf, type Workspace, type Write } from '../../lib/internal/workspace.ts'
 import { StoreError } from './store.ts'
 
 /** The limits of a batch of the log, and of the memory for its writes. */
 const commitMax = { bytes: 2 ** 30, writes: 4_000_000 } as const
 const sliceMax = { bytes: 2 ** 20, writes: 2_000 } as const
 
-export function checkCommitSize({ bytes, writes }: Workspace): void {
-  if (bytes <= commitMax.bytes && writes.length <= commitMax.writes) return
+export function checkCommitSize({ bytes, operations }: Workspace): void {
+  if (bytes <= commitMax.bytes && operations <= commitMax.writes) return
   const limits = `${commitMax.writes} entries and ${commitMax.bytes >>> 30} GiB`
   throw new StoreError('TOO_LARGE', `A request writes at most ${limits} at once. Nothing was written; divide it.`)
 }
@@ -21,17 +21,15 @@ export function checkCommitSize({ bytes, writes }: Workspace): void {
  * Whether a workspace is stored in slices. One that swaps databases never is, because the swap has to take effect in
  * the same synchronous call as the writes.
  */
-export const isLong = ({ bytes, writes, order }: Workspace): boolean =>
-  order === undefined && (writes.length > sliceMax.writes || (writes.length > 1 && bytes > 4 * sliceMax.bytes))
+export const isLong = ({ bytes, operations, order }: Workspace): boolean =>
+  order === undefined && (operations > sliceMax.writes || (operations > 1 && bytes > 4 * sliceMax.bytes))
 
 /** Calls `visit` for consecutive ranges of `writes`, each in its own turn of the event loop. */
 export async function eachSlice({ writes }: Workspace, visit: (start: number, end: number) => void): Promise<void> {
   for (let start = 0, end = 0; start < writes.length; start = end) {
     await setImmediate()
-    for (let bytes = 0; end < writes.length && end - start < sliceMax.writes && bytes < sliceMax.bytes; end++) {
-      const write = writes[end] as Write
-      if (write.type !== 'deleteRange') bytes += write.key.length + (write.type === 'put' ? write.value.length : 0)
-    }
+    for (let bytes = 0; end < writes.length && end - start < sliceMax.writes && bytes < sliceMax.bytes; end++)
+      bytes += contentBytesOf(writes[end] as Write)
     visit(start, end)
   }
 }

@@ -73,10 +73,11 @@ async function batchOf(workspace: Workspace, { turn }: CollectionsContext): Prom
   const batch = new Batch(Math.min(workspace.bytes, 2 ** 30) + 1024)
   batch.beginBatch()
   for (let start = 0; start < length; start += sliceWrites) {
-    for (const write of workspace.logged(start, Math.min(length, start + sliceWrites), length))
+    for (const write of workspace.logged(start, Math.min(length, start + sliceWrites), length)) {
       addWrite(batch, write.space, write)
-    const pause = turn.spend(sliceWrites)
-    if (pause !== undefined) await pause
+      const pause = turn.spend(write.type === 'run' ? write.run.count : 1)
+      if (pause !== undefined) await pause
+    }
   }
   return batch
 }

@@ -199,11 +199,10 @@ function add(store: CollectionStore, request: CollectionRequest): Outcome<number
   const collection = open(store, request)
   const { items, flags } = request
   if (collection instanceof StoredHash) {
-    const step = (i: number): boolean => {
-      const field = bytesAt(request, 2 * i)
-      return !(flags.only === 'new' && collection.has(field)) && collection.set(field, bytesAt(request, 2 * i + 1))
-    }
-    return changed(collection, collection.change(items.length / 2, step))
+    const step = (field: Uint8Array, i: number): boolean =>
+      !(flags.only === 'new' && collection.has(field)) && collection.set(field, bytesAt(request, 2 * i + 1))
+    const fieldAt = (i: number): Buffer => bytesAt(request, 2 * i)
+    return changed(collection, collection.changeMembers(items.length / 2, fieldAt, step))
   }
   if (collection instanceof StoredSortedSet) {
     const elementAt = (i: number): Scored => ({ member: bytesAt(request, 2 * i), score: numberAt(request, 2 * i + 1) })
@@ -211,7 +210,7 @@ function add(store: CollectionStore, request: CollectionRequest): Outcome<number
   }
   const counted =
     collection instanceof StoredSet
-      ? collection.change(items.length, (i) => collection.insert(bytesAt(request, i)))
+      ? collection.putMany(items.length, (i) => bytesAt(request, i))
       : collection.pushMany(items.length, (i) => bytesAt(request, i), flags.isLast === true)
   return changed(collection, counted)
 }

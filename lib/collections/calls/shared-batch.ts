@@ -31,8 +31,8 @@ export class SharedBatch {
 
   /** A much larger batch would be written on a thread, and later calls would have to wait for that. */
   get isFull(): boolean {
-    const { writes, bytes } = this.workspace
-    return writes.length + this.#waiting.length > limits.slicedOperations * 0.75 || bytes > limits.slicedBytes / 2
+    const { operations, bytes } = this.workspace
+    return operations + this.#waiting.length > limits.slicedOperations * 0.75 || bytes > limits.slicedBytes / 2
   }
 
   /** Settles a call when the batch is written, because its answer may depend on the writes of other calls. */

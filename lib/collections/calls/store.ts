@@ -85,6 +85,11 @@ export class LocalStore extends WorkspaceStore implements CollectionStore {
     this.#heads.del(this.#space.id, key)
   }
 
+  /** A transaction keeps each write by its key (pending.ts). */
+  protected override get takesRuns(): boolean {
+    return this.#heads === this.workspace
+  }
+
   protected get systemSpace(): number {
     return systemSpace
   }

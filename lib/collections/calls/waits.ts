@@ -152,7 +152,7 @@ export class LibraryWaits implements KeyWatcher {
     const { writes } = batch.workspace
     for (let at = start; at < writes.length; at++) {
       const write = writes[at] as Write
-      if (write.space !== id || write.type === 'deleteRange') continue
+      if (write.space !== id || !('key' in write)) continue
       if (waiters.needsAllWrites || (write.type === 'put' && isHead(write)))
         waiters.written((space) => space === name, write.key)
     }

@@ -2,11 +2,17 @@
 // (store.ts) and that of commands (server/execute/collections.ts) add the access to heads, which differs between them.
 import type { Page, PageLimits, PageRange, Range, Values } from '../../base/source.ts'
 import type { Workspace } from '../../engine/write/workspace/workspace.ts'
+import { isMemberKey } from '../structures/sub-entries.ts'
 
 export abstract class WorkspaceStore {
   abstract readonly workspace: Workspace
   /** The number of the system space in the workspace. */
   protected abstract get systemSpace(): number
+
+  /** Whether the host can store the runs of a workspace. */
+  protected get takesRuns(): boolean {
+    return true
+  }
 
   /** @see CollectionStore.spend */
   abstract spend(units: number): void
@@ -37,12 +43,14 @@ export abstract class WorkspaceStore {
 
   putSubEntry(key: Uint8Array, value: Uint8Array, flags: number): void {
     this.countWrite(key.length + value.length)
-    this.workspace.put(this.systemSpace, key, value, undefined, flags)
+    if (isMemberKey(key) && this.takesRuns) this.workspace.writeMember(this.systemSpace, key, value, flags)
+    else this.workspace.put(this.systemSpace, key, value, undefined, flags)
   }
 
   delSubEntry(key: Uint8Array): void {
     this.countWrite(key.length)
-    this.workspace.del(this.systemSpace, key)
+    if (isMemberKey(key) && this.takesRuns) this.workspace.writeMember(this.systemSpace, key, undefined, 0)
+    else this.workspace.del(this.systemSpace, key)
   }
 
   deleteSubEntries(range: Range): void {

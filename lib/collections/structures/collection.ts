@@ -47,6 +47,10 @@ const builtElements = 2 ** 16
 /** Each read may keep a page in memory. */
 const gatheredReadsMax = 32
 const readAheadMembers = { min: 8, max: 32 } as const
+const readAheadBytesMax = 4_096
+
+export type MemberAt = (index: number) => Uint8Array
+type MemberStep = (member: Uint8Array, index: number) => boolean
 
 export abstract class Collection<Element> {
   // With more than four subclasses, V8 calls its runtime to define each public field. So they are only assigned.
@@ -169,6 +173,33 @@ export abstract class Collection<Element> {
     return counted
   }
 
+  /** `change` for steps that each look one member up. It reads the members together. */
+  changeMembers(count: number, memberAt: MemberAt, step: MemberStep): number | Steps<number> {
+    if (count < readAheadMembers.min) return this.change(count, (i) => step(memberAt(i), i))
+    this.expect(count)
+    return this.eachMember(count, memberAt, step)
+  }
+
+  /** It gets each member only once, because a call of the library encodes it each time. */
+  protected *eachMember(count: number, memberAt: MemberAt, step: MemberStep): Steps<number> {
+    let members: Uint8Array[] = []
+    let [start, index, counted] = [0, 0, 0]
+    yield* repeat(this.store, () => {
+      if (index === start + members.length) {
+        start = index
+        members = nextMembers(start, count, memberAt)
+        if (this.id !== undefined) this.members.readAhead(members)
+      }
+      for (; index < start + members.length; index++) {
+        if (step(members[index - start] as Uint8Array, index)) counted++
+        this.store.spend(1)
+        if (this.store.isSliceOver) return ++index < count
+      }
+      return index < count
+    })
+    return counted
+  }
+
   *changeInSlices(count: number, step: (index: number) => boolean): Steps<number> {
     let counted = 0
     this.expect(count)
@@ -261,8 +292,14 @@ export abstract class Collection<Element> {
     this.beginBuild()
     for (let isAtEnd = false; !isAtEnd; ) {
       const all: Element[] = []
+      // Each batch has a fixed cost, so they grow with the collection.
+      const gatheredMax = Math.max(batchMax.elements, this.size)
       let bytes = 0
-      for (let left = gatheredReadsMax; left > 0 && !isAtEnd && !isBatch(all.length, bytes); left--) {
+      for (
+        let left = gatheredReadsMax;
+        left > 0 && !isAtEnd && all.length < gatheredMax && bytes < batchMax.bytes;
+        left--
+      ) {
         const some = yield* reader()
         isAtEnd = some === undefined
         for (const element of some ?? []) {
@@ -357,6 +394,17 @@ export abstract class Collection<Element> {
     copy(content, 0, content.length, head, headerBytes)
     return head
   }
+}
+
+/** As many members as are read together. A long one is the last, because it takes long to make its key. */
+function nextMembers(start: number, count: number, memberAt: MemberAt): Uint8Array[] {
+  const members: Uint8Array[] = []
+  for (let i = start; i < count && members.length < readAheadMembers.max; i++) {
+    const member = memberAt(i)
+    members.push(member)
+    if (member.length > readAheadBytesMax) break
+  }
+  return members
 }
 
 const isBatch = (elements: number, bytes: number): boolean => elements >= batchMax.elements || bytes >= batchMax.bytes

@@ -32,11 +32,19 @@ export function hashOf(seed: number, bytes: Uint8Array): number {
   return hash ^ (hash >>> 13)
 }
 
+/** The members that `readAhead` was given, their keys and what is stored under them, and the position of the next one. */
+interface Ahead {
+  readonly members: readonly Uint8Array[]
+  readonly keys: readonly Buffer[]
+  readonly hashes: readonly number[]
+  stored: Values | undefined
+  next: number
+}
+
 export class Members {
   readonly #store: CollectionStore
   readonly #id: Uint8Array
-  /** The members that `readAhead` was given, their keys and what is stored under them, and the position of the next one. */
-  #ahead: { members: readonly Uint8Array[]; keys: Buffer[]; stored: Values | undefined; next: number } | undefined
+  #ahead: Ahead | undefined
   /** A Bloom filter of all members, with one bit for each. It spares the lookups while a new collection is filled. */
   readonly #filter: Uint8Array | undefined
 
@@ -48,6 +56,7 @@ export class Members {
   }
 
   keyOf(member: Uint8Array): Buffer {
+    if (this.isAhead(member)) return this.#ahead?.keys[this.#ahead.next] as Buffer
     const isLong = member.length > inKeyBytesMax
     const name = isLong ? createHash('sha256').update(member).digest() : member
     const key = subEntryKey(this.#id, subEntryKinds.member, 4 + name.length)
@@ -58,17 +67,19 @@ export class Members {
   }
 
   has(key: Buffer): boolean {
-    return this.#mayHave(hashIn(key)) && this.#store.getSubEntry(key, false) !== undefined
+    return this.#stored(key, false) !== undefined
   }
 
   get(key: Buffer): Buffer | undefined {
-    return this.#mayHave(hashIn(key)) ? valueIn(key, this.#store.getSubEntry(key, true)) : undefined
+    return valueIn(key, this.#stored(key, true))
   }
 
-  /** Reads members together, for calls of `find` in the same order. REQUIRES: nothing changes until then. */
+  /** Reads members together, for lookups in the same order. */
   readAhead(members: readonly Uint8Array[]): void {
+    this.#ahead = undefined
+    if (this.#filter !== undefined) return
     const keys = members.map((member) => this.keyOf(member))
-    this.#ahead = { members, keys, stored: this.#store.getSubEntries?.(keys), next: 0 }
+    this.#ahead = { members, keys, hashes: keys.map(hashIn), stored: this.#store.getSubEntries?.(keys), next: 0 }
   }
 
   isAhead(member: Uint8Array): boolean {
@@ -77,20 +88,19 @@ export class Members {
 
   /** The value of a member. */
   find(member: Uint8Array): Buffer | undefined {
-    const ahead = this.#ahead
-    if (ahead === undefined || !this.isAhead(member)) {
-      const isFiltered = this.#filter !== undefined && member.length <= inKeyBytesMax
-      return isFiltered && !this.#mayHave(hashOf(uint32At(this.#id, 0), member))
-        ? undefined
-        : this.get(this.keyOf(member))
-    }
-    const key = ahead.keys[ahead.next] as Buffer
-    const stored = ahead.stored === undefined ? null : ahead.stored[ahead.next]
-    ahead.next++
-    return stored === null ? this.get(key) : valueIn(key, stored)
+    const isFiltered = this.#filter !== undefined && member.length <= inKeyBytesMax
+    if (isFiltered && !this.#mayHave(hashOf(uint32At(this.#id, 0), member))) return undefined
+    return this.get(this.keyOf(member))
+  }
+
+  /** Deletes the entry of a member. */
+  delete(key: Buffer): void {
+    this.#outdate(key)
+    this.#store.delSubEntry(key)
   }
 
   put(key: Buffer, member: Uint8Array, value: Uint8Array, flags: number): void {
+    this.#outdate(key)
     const filter = this.#filter
     if (filter !== undefined) {
       const bit = bitOf(filter, hashIn(key))
@@ -145,6 +155,22 @@ export class Members {
     const key = this.#first({ ...range, values: false }, place + 1)[place]?.[0]
     const stored = key && this.#store.getSubEntry(key, true)
     return key && stored && pairOf(key, stored)
+  }
+
+  #stored(key: Buffer, wantsValue: boolean): Buffer | undefined {
+    const ahead = this.#ahead
+    if (ahead !== undefined && ahead.keys[ahead.next] === key) {
+      const index = ahead.next++
+      const stored = ahead.stored === undefined ? null : ahead.stored[index]
+      if (stored !== null) return stored
+    }
+    return this.#mayHave(hashIn(key)) ? this.#store.getSubEntry(key, wantsValue) : undefined
+  }
+
+  /** Forgets what was read ahead if a member that changes may be among those that follow. */
+  #outdate(key: Buffer): void {
+    const ahead = this.#ahead
+    if (ahead?.hashes.includes(hashIn(key), ahead.next) === true) ahead.stored = undefined
   }
 
   #mayHave(hash: number): boolean {

@@ -1,7 +1,7 @@
 // Sequence: what lists, sorted sets and streams share: elements in a tree, which are read and removed by their ranks.
 import type { Entry, Steps } from '../../base/source.ts'
 import { BTree, type BTreeState } from './b-tree.ts'
-import { Collection } from './collection.ts'
+import { bulkMin, Collection } from './collection.ts'
 import { keyBytesOf } from './nodes.ts'
 import type { Pages } from './pages.ts'
 import {
@@ -102,6 +102,8 @@ export abstract class Sequence<Element> extends Collection<Element> {
     let left = Math.min(count, this.size)
     announce(this.store, left)
     if (left === this.size && left >= clearedMin) return this.#popAll(isLast, visit)
+    if (left >= bulkMin)
+      return this.#removeByPages(limitedRanks({ start: 0, end: this.size }, 0, left, isLast), isLast, visit)
     return repeat(this.store, () => {
       const elements = left === 0 ? [] : this.#take(isLast ? this.size - 1 : 0, left, isLast)
       for (const element of elements) visit(element)
@@ -114,6 +116,7 @@ export abstract class Sequence<Element> extends Collection<Element> {
   removeRanks({ start, end }: Ranks): Steps<void> {
     let left = end - start
     announce(this.store, left)
+    if (left >= bulkMin && this.hasMembers) return this.#removeByPages({ start, end }, false)
     return repeat(this.store, () => {
       if (left > 0) left -= this.removeSome(start, left)
       return left > 0
@@ -169,6 +172,20 @@ export abstract class Sequence<Element> extends Collection<Element> {
     this.store.expectWrites?.()
     yield* drain(this.reader(undefined, isLast), (element) => void visit(element))
     yield* this.clear()
+  }
+
+  /** Reads the elements, and then removes whole leaves where it can. */
+  *#removeByPages(ranks: Ranks, isReverse: boolean, visit?: (element: Element) => void): Steps<void> {
+    this.store.expectWrites?.()
+    yield* drain(this.reader(ranks, isReverse), (element) => {
+      visit?.(element)
+      this.removed(element)
+    })
+    let left = ranks.end - ranks.start
+    yield* repeat(this.store, () => {
+      left -= this.step(() => this.tree.removeRange(ranks.start, left))
+      return left > 0
+    })
   }
 
   #take(rank: number, countMax: number, isReverse: boolean): Element[] {

@@ -3,7 +3,7 @@
 import { noBytes } from '../../base/empty.ts'
 import type { Entry, Pair, Steps } from '../../base/source.ts'
 import type { BTreePosition } from './b-tree.ts'
-import { bulkMin } from './collection.ts'
+import { bulkMin, type MemberAt } from './collection.ts'
 import { damaged } from './head.ts'
 import { endOf, startOf } from './items.ts'
 import { viewOf } from './memory.ts'
@@ -133,7 +133,7 @@ export class StoredSortedSet extends Sequence<Scored> {
   }
 
   /** Removes `count` members, and returns how many existed. @see Collection.change */
-  removeMany(count: number, memberAt: (index: number) => Uint8Array): number | Steps<number> {
+  removeMany(count: number, memberAt: MemberAt): number | Steps<number> {
     if (count >= bulkMin && this.id !== undefined) return this.#removeSorted(count, memberAt)
     return this.change(count, (i) => this.remove(memberAt(i)))
   }
@@ -165,18 +165,26 @@ export class StoredSortedSet extends Sequence<Scored> {
     const { store } = this
     let changes: Changes | undefined
     let counted = 0
-    const add = ({ member, score }: Scored): void => {
+    const add = ({ member, score }: Scored): boolean => {
       if (this.id !== undefined) changes ??= { removed: new ScoreArray(store), added: new ScoreArray(store, true) }
       const added =
         changes === undefined ? this.add(member, score, options) : this.#collect(changes, member, score, options)
-      if (isCounted(added, options)) counted++
+      return isCounted(added, options)
     }
     for (;;) {
       const elements = yield* reader()
-      if (elements !== undefined) yield* each(store, elements, add)
+      if (elements !== undefined && elements.length > 0) {
+        const at = (index: number): Scored => elements[index] as Scored
+        counted += yield* this.eachMember(
+          elements.length,
+          (i) => at(i).member,
+          (_, i) => add(at(i))
+        )
+      }
       if (changes !== undefined && (elements === undefined || changes.added.isFull)) {
         yield* this.#removeFromTree(changes.removed)
-        yield* this.#insertSorted(changes.added, isBuild)
+        yield* this.#insertSorted(changes.added)
+        if (isBuild) yield* this.built(changes.added.size, changes.added.bytes)
         changes = undefined
       }
       if (elements === undefined) return counted
@@ -185,8 +193,9 @@ export class StoredSortedSet extends Sequence<Scored> {
 
   /** `add` that only records its change. */
   #collect({ removed, added }: Changes, member: Buffer, given: number, options: AddOptions): Added {
+    const stored = this.scoreOf(member)
     const index = added.indexOf(member)
-    const before = index < 0 ? this.scoreOf(member) : added.scores[index]
+    const before = index < 0 ? stored : added.scores[index]
     const result = decided(before, given, options)
     if (!isChange(result)) return result
     this.store.expectWrites?.()
@@ -202,38 +211,36 @@ export class StoredSortedSet extends Sequence<Scored> {
     return result
   }
 
-  *#insertSorted(added: ScoreArray, isBuild: boolean): Steps<void> {
+  *#insertSorted(added: ScoreArray): Steps<void> {
     const reader = added.reader(yield* added.order())
     for (let elements = yield* reader(); elements !== undefined; elements = yield* reader()) {
       const items = elements.map(itemOfScored)
       yield* this.#inRuns(items.length, (from) => this.tree.insertRun(items, from, positionAfter))
-      yield* each(this.store, elements, ({ member }, i) => this.#putMember(member, items[i] as Buffer))
-      if (isBuild)
-        yield* this.built(
-          items.length,
-          items.reduce((sum, { length }) => sum + length, 0)
-        )
+      for (let i = 0; i < items.length; i++) this.#putMember((elements[i] as Scored).member, items[i] as Buffer)
     }
   }
 
-  *#removeSorted(count: number, memberAt: (index: number) => Uint8Array): Steps<number> {
+  *#removeSorted(count: number, memberAt: MemberAt): Steps<number> {
     const { store, size } = this
-    this.expect(count)
-    for (let index = 0; index < count; ) {
-      const removed = new ScoreArray(store)
-      yield* repeat(store, () => {
-        const member = memberAt(index)
-        const key = this.members.keyOf(member)
-        const score = this.#scoreOf(member, key)
-        if (score !== undefined) {
-          store.delSubEntry(key)
-          removed.push(member, score)
-        }
-        store.spend(1)
-        return ++index < count && !removed.isFull
-      })
-      yield* this.#removeFromTree(removed)
+    let removed = new ScoreArray(store)
+    const remove = (member: Uint8Array): boolean => {
+      const key = this.members.keyOf(member)
+      const score = this.#scoreOf(member, key)
+      if (score === undefined) return false
+      this.members.delete(key)
+      removed.push(member, score)
+      return true
     }
+    this.expect(count)
+    const reader = readerOver(store, count, memberAt, ({ length }) => length)
+    for (let members = yield* reader(); members !== undefined; members = yield* reader()) {
+      const given = members
+      yield* this.eachMember(given.length, (i) => given[i] as Uint8Array, remove)
+      if (!removed.isFull) continue
+      yield* this.#removeFromTree(removed)
+      removed = new ScoreArray(store)
+    }
+    yield* this.#removeFromTree(removed)
     return size - this.size
   }
 
@@ -263,7 +270,7 @@ export class StoredSortedSet extends Sequence<Scored> {
     const score = this.#scoreOf(member, key)
     if (score === undefined) return false
     this.step(() => this.tree.remove(this.#placeOf(member, score), 1))
-    if (key !== undefined) this.store.delSubEntry(key)
+    if (key !== undefined) this.members.delete(key)
     return true
   }
 
@@ -324,7 +331,7 @@ export class StoredSortedSet extends Sequence<Scored> {
   }
 
   protected override removed({ member }: Scored): void {
-    if (this.id !== undefined) this.store.delSubEntry(this.members.keyOf(member))
+    if (this.id !== undefined) this.members.delete(this.members.keyOf(member))
   }
 
   #scoreOf(member: Uint8Array, key: Buffer | undefined): number | undefined {

@@ -3,7 +3,7 @@
 import { noBytes } from '../../base/empty.ts'
 import type { Entry, Pair, Steps } from '../../base/source.ts'
 import { packedMax } from './b-tree.ts'
-import { Collection } from './collection.ts'
+import { Collection, type MemberAt } from './collection.ts'
 import { damaged } from './head.ts'
 import { bytesAt, endOf, isAt, sizeOfItem, withGap, without, writeItem } from './items.ts'
 import { allocatePage } from './memory.ts'
@@ -33,9 +33,7 @@ export abstract class Table<Element> extends Collection<Element> {
   }
 
   has(member: Uint8Array): boolean {
-    if (this.id === undefined) return this.#find(member) >= 0
-    const { members } = this
-    return members.isAhead(member) ? members.find(member) !== undefined : members.has(members.keyOf(member))
+    return this.id === undefined ? this.#find(member) >= 0 : this.members.has(this.members.keyOf(member))
   }
 
   override insertNew(elements: readonly Element[]): boolean {
@@ -75,7 +73,7 @@ export abstract class Table<Element> extends Collection<Element> {
     } else {
       const key = this.members.keyOf(member)
       if (!isKnown && !this.members.has(key)) return false
-      this.store.delSubEntry(key)
+      this.members.delete(key)
     }
     this.size--
     this.isChanged = true
@@ -83,8 +81,13 @@ export abstract class Table<Element> extends Collection<Element> {
   }
 
   /** Removes `count` members, and returns how many existed. @see Collection.change */
-  removeMany(count: number, memberAt: (index: number) => Uint8Array): number | Steps<number> {
-    return this.change(count, (i) => this.remove(memberAt(i)))
+  removeMany(count: number, memberAt: MemberAt): number | Steps<number> {
+    return this.changeMembers(count, memberAt, (member) => this.remove(member))
+  }
+
+  /** Adds or replaces `count` members, and returns how many are new. A set has no values. @see Collection.change */
+  putMany(count: number, memberAt: MemberAt, valueAt: MemberAt = () => noBytes): number | Steps<number> {
+    return this.changeMembers(count, memberAt, (member, i) => this.put(member, valueAt(i)))
   }
 
   scan(cursor: number, count: number): Scanned<Element> {

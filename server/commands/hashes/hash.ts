@@ -3,7 +3,7 @@ import type { Pair } from '../../../lib/internal/base.ts'
 import { type Arguments, argument, oneKey } from '../../protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply, valueOrMissing, valueReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
-import { change, hashes, save } from '../base/collections.ts'
+import { change, changed, hashes, save } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { type Form, flatPairs, randomReply, replyForEach, replyWith, scanReply, singles } from '../base/elements.ts'
 import { notANumber } from '../base/expiry.ts'
@@ -18,9 +18,12 @@ function setCommand(name: string, summary: string, reply: (added: number) => Rep
   const run = (db: Keyspace, args: Arguments): ReplyOrSteps => {
     if (args.length % 2 === 0) return errorReply(`wrong number of arguments for '${name.toLowerCase()}' command`)
     const hash = hashes.get(db, argument(args, 0))
-    return change(db, hash, { count: args.length >>> 1, event: 'hset', reply }, (i) =>
-      hash.set(argument(args, 2 * i + 1), argument(args, 2 * i + 2))
+    const added = hash.putMany(
+      args.length >>> 1,
+      (i) => argument(args, 2 * i + 1),
+      (i) => argument(args, 2 * i + 2)
     )
+    return changed(db, hash, { event: 'hset', reply }, added)
   }
   return {
     name,
@@ -61,7 +64,8 @@ const hdel: Command = {
   usage: 'key field [field ...]',
   run: (db, args) => {
     const hash = hashes.get(db, argument(args, 0))
-    return change(db, hash, { count: args.length - 1, event: 'hdel' }, (i) => hash.remove(argument(args, i + 1)))
+    const removed = hash.removeMany(args.length - 1, (i) => argument(args, i + 1))
+    return changed(db, hash, { event: 'hdel' }, removed)
   }
 }
 

@@ -2,7 +2,7 @@
 import { argument, oneKey } from '../../protocol/description.ts'
 import { integerReply, valueOrMissing, valueReply } from '../../protocol/reply.ts'
 import { countAt } from '../base/arguments.ts'
-import { change, save, sets } from '../base/collections.ts'
+import { changed, save, sets } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { randomReply, replyForEach, replyWith, scanReply, singles, values } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
@@ -18,7 +18,8 @@ const sadd: Command = {
   usage: 'key member [member ...]',
   run: (db, args) => {
     const set = sets.get(db, argument(args, 0))
-    return change(db, set, { count: args.length - 1, event: 'sadd' }, (i) => set.insert(argument(args, i + 1)))
+    const added = set.putMany(args.length - 1, (i) => argument(args, i + 1))
+    return changed(db, set, { event: 'sadd' }, added)
   }
 }
 
@@ -33,7 +34,8 @@ const srem: Command = {
   usage: 'key member [member ...]',
   run: (db, args) => {
     const set = sets.get(db, argument(args, 0))
-    return change(db, set, { count: args.length - 1, event: 'srem' }, (i) => set.remove(argument(args, i + 1)))
+    const removed = set.removeMany(args.length - 1, (i) => argument(args, i + 1))
+    return changed(db, set, { event: 'srem' }, removed)
   }
 }
 

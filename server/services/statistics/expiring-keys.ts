@@ -113,7 +113,7 @@ export class ExpiringKeys implements WriteObserver {
   #perform(operation: Write): void {
     const notes = this.#databases[operation.space]
     const atMs = operation.type === 'put' ? operation.expiresAt : undefined
-    if (notes === undefined || (notes.byHash.size === 0 && atMs === undefined)) return
+    if (notes === undefined || (notes.byHash.size === 0 && atMs === undefined) || operation.type === 'run') return
     if (operation.type === 'deleteRange') {
       const { gte, lt } = operation.range
       notes.deleted ??= new DeletedRanges()

@@ -105,3 +105,42 @@ it('fills a new hash with few reads, and draws many of its fields with one scan'
   expect(drawn.filter(([field, value]) => `${field}=` === `${value}`)).toHaveLength(3_000)
   expect(new Set(drawn.map(String)).size).toBeGreaterThan(900)
 })
+
+it.each(seeds)('sets and removes fields that are read ahead, also those that are given twice, seed %i', (seed) => {
+  const { store, below, name } = drawsOf(seed)
+  const model = new Map<string, string>()
+  for (let round = 0; round < 6; round++) {
+    const hash = new StoredHash(store, key, store.get(key))
+    const fields = Array.from({ length: 100 + below(900) }, name)
+    const fieldAt = (i: number) => fields[i] as Buffer
+    const before = model.size
+    for (const [i, field] of fields.entries())
+      if (round % 3 === 2) model.delete(`${field}`)
+      else model.set(`${field}`, `${round}.${i}`)
+    const outcome =
+      round % 3 === 2
+        ? hash.removeMany(fields.length, fieldAt)
+        : hash.putMany(fields.length, fieldAt, (i) => Buffer.from(`${round}.${i}`))
+    expect(counted(outcome)).toBe(Math.abs(model.size - before))
+    finish(hash.saveInSlices())
+    expect(all(hash.reader()).map(String).sort().join()).toBe([...model].map(String).sort().join())
+  }
+})
+
+it.each(seeds)('pops and removes ranges of a sorted set by pages, seed %i', (seed) => {
+  const { store, below, name } = drawsOf(seed)
+  const set = new StoredSortedSet(store, key, undefined)
+  counted(set.addMany(3_000, () => ({ member: name(), score: below(50) }), {}))
+  const model = all(set.reader()).map(textOf)
+  for (const isLast of [true, false]) {
+    const [count, popped] = [64 + below(100), [] as string[]]
+    finish(set.popMany(count, isLast, (element) => popped.push(textOf(element))))
+    expect(popped.join()).toBe((isLast ? model.splice(-count).reverse() : model.splice(0, count)).join())
+  }
+  const start = below(100)
+  finish(set.removeRanks({ start, end: start + 300 }))
+  model.splice(start, 300)
+  finish(set.saveInSlices())
+  finish(verifyCollection(new StoredSortedSet(store, key, store.get(key))))
+  expect(all(set.reader()).map(textOf).join()).toBe(model.join())
+})

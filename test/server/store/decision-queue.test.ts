@@ -57,7 +57,7 @@ class FakeDatabase implements QueuedDatabase {
   }
 }
 
-const shown = (write: Write): string => (write.type === 'deleteRange' ? 'range' : Buffer.from(write.key).toString())
+const shown = (write: Write): string => ('key' in write ? Buffer.from(write.key).toString() : 'range')
 const put = (key: string) => writeDecision([{ type: 'put', key: Buffer.from(key), value: Buffer.alloc(0) }])
 /** Reads the key before it puts it. */
 const update = (key: string): Decision => ({

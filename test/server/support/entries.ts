@@ -26,7 +26,7 @@ export class Entries {
   }
 
   apply({ writes, order }: Batch): void {
-    for (const write of writes) {
+    for (const write of writes.flatMap(singleWritesOf)) {
       const entries = this.#spaces[write.space] as Map<string, Entry>
       const sequence = ++this.#sequence
       if (write.type === 'put')
@@ -63,4 +63,16 @@ export class Entries {
     }
     return { nowMs, get, page, prefetch: async () => {}, forget() {}, close() {} }
   }
+}
+
+function singleWritesOf(write: Write): Exclude<Write, { type: 'run' }>[] {
+  if (write.type !== 'run') return [write]
+  const { space, run } = write
+  const writes: Exclude<Write, { type: 'run' }>[] = []
+  for (let at = 0; at < run.bytes; ) {
+    const { key, value, next } = run.operationAt(at)
+    writes.push(value ? { type: 'put', space, key, value, expiresAt: undefined } : { type: 'del', space, key })
+    at = next
+  }
+  return writes
 }

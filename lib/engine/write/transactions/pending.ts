@@ -71,6 +71,7 @@ export class PendingWrites {
 
   /** Takes over a write of a workspace. */
   append(write: Write): void {
+    if (write.type === 'run') throw new TypeError('The workspace of a transaction must not have runs.')
     if (write.type === 'deleteRange') {
       const { gte, lt } = write.range
       this.deleteRange({ start: gte === undefined ? '' : textOf(gte), end: lt && textOf(lt) })

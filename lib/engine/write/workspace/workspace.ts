@@ -86,6 +86,11 @@ export class Workspace implements Source {
     return this.#set.writes
   }
 
+  /** @see WriteSet.operations */
+  get operations(): number {
+    return this.#set.operations
+  }
+
   /** Whether the value of a write may be used after it is stored: a read has returned one, or `keepValues` was called. */
   get isRead(): boolean {
     return this.#isRead
@@ -142,7 +147,10 @@ export class Workspace implements Source {
   }
 
   getMany(space: number, keys: readonly Uint8Array[]): Values | undefined {
-    return this.writes.length === 0 ? this.#source.getMany?.(this.#inSource(space), keys) : undefined
+    const own = this.#inSource(space)
+    const stored = this.#source.getMany?.(own, keys)
+    if (this.writes.length === 0) return stored
+    return stored?.map((value, i) => (this.#set.find(own, keys[i] as Uint8Array) === undefined ? value : null))
   }
 
   page(space: number, range: PageRange, limits: PageLimits): Page {
@@ -193,17 +201,29 @@ export class Workspace implements Source {
       this.del(space, key)
       return
     }
-    const bytes = key.length + value.length + writeBytes
+    const flags = this.#countPut(key.length + value.length + writeBytes, ownFlags)
+    this.#set.add({ type: 'put', space: this.#inSource(space), key, value, expiresAt, flags })
+  }
+
+  /** `put`, or without a value `del`, for the member of a collection. @see WriteSet.addMember */
+  writeMember(space: number, key: Uint8Array, value: Uint8Array | undefined, ownFlags: number): void {
+    if (value === undefined) this.#bytes += key.length + writeBytes
+    const flags = value === undefined ? 0 : this.#countPut(key.length + value.length + writeBytes, ownFlags)
+    this.#set.addMember(this.#inSource(space), key, value, flags)
+  }
+
+  /** Throws if there is no room for a put of this size. Returns its flags. */
+  #countPut(bytes: number, ownFlags: number): number {
     const flags = (ownFlags & putFlags.shrinking) === 0 ? ownFlags | this.addedFlags : ownFlags
     if ((flags & putFlags.fromReserve) !== 0) {
       this.#checkReserve?.(this.bytes + bytes)
-      this.#usesReserveAt = Math.min(this.#usesReserveAt, this.writes.length)
+      this.#usesReserveAt = Math.min(this.#usesReserveAt, this.#set.nextPosition)
     } else if ((flags & putFlags.shrinking) === 0) {
       this.#checkRoom?.(this.bytes + bytes)
-      this.#growsAt = Math.min(this.#growsAt, this.writes.length)
+      this.#growsAt = Math.min(this.#growsAt, this.#set.nextPosition)
     }
     this.#bytes += bytes
-    this.#set.add({ type: 'put', space: this.#inSource(space), key, value, expiresAt, flags })
+    return flags
   }
 
   del(space: number, key: Uint8Array): void {
@@ -267,6 +287,7 @@ export class Workspace implements Source {
   }
 
   savepoint(): Savepoint {
+    this.#set.endRun()
     return { writes: this.writes.length, calls: this.#calls.length, bytes: this.#bytes, order: this.#order }
   }
 

@@ -6,6 +6,7 @@ import { SortedKeys } from '../../../base/sorted-keys.ts'
 import { type PageRange, putFlags, type Range } from '../../../base/source.ts'
 import type { Batch } from '../../../bytes/batch.ts'
 import { compareKeys, KeyIndex, none } from './key-index.ts'
+import { MemberRun } from './member-run.ts'
 
 export interface Put {
   readonly type: 'put'
@@ -17,11 +18,19 @@ export interface Put {
   readonly flags?: number
 }
 
+/** Many writes of the system space. */
+interface Run {
+  readonly type: 'run'
+  readonly space: number
+  readonly run: MemberRun
+}
+
 export type Write =
   | Put
   /** `expiredAt`: the write records that the entry has expired at this time, and changes nothing. */
   | { readonly type: 'del'; readonly space: number; readonly key: Uint8Array; readonly expiredAt?: number }
   | { readonly type: 'deleteRange'; readonly space: number; readonly range: Range }
+  | Run
 
 /** The most that the log adds to a write: its kind, lengths, space and expiry. */
 export const writeBytes = 32
@@ -33,9 +42,21 @@ export function addWrite(batch: Batch, space: number | undefined, write: Write):
   if (space === undefined) return
   if (write.type === 'put') batch.put(space, write.key, write.value, write.expiresAt ?? 0, write.flags)
   else if (write.type === 'deleteRange') batch.deleteRange(space, write.range.gte ?? noBytes, write.range.lt ?? null)
+  else if (write.type === 'run') batch.addEncoded(write.run)
   else if (write.expiredAt === undefined) batch.del(space, write.key)
   else batch.expire(space, write.key, write.expiredAt)
 }
+
+/** The size of the keys and values of a write. */
+export function contentBytesOf(write: Write): number {
+  if (write.type === 'put') return write.key.length + write.value.length
+  if (write.type === 'del') return write.key.length
+  return write.type === 'run' ? write.run.bytes : (write.range.gte?.length ?? 0) + (write.range.lt?.length ?? 0)
+}
+
+/** A put, or without a value a delete. */
+const writeOf = (space: number, key: Uint8Array, value: Uint8Array | undefined, flags: number): Write =>
+  value === undefined ? { type: 'del', space, key } : { type: 'put', space, key, value, expiresAt: undefined, flags }
 
 const isMerged = (write: Write): write is Put => write.type === 'put' && ((write.flags ?? 0) & putFlags.merged) !== 0
 
@@ -47,10 +68,17 @@ const copiedBytesMax = 8_192
 /** So many keys are sorted, and so many writes are examined for that, in a few milliseconds. */
 const sortedAtOnceMax = { keys: 2_000, writes: 50_000 } as const
 
+/** A run begins after so many consecutive writes of members. */
+const beforeRun = 256
+/** Each lookup searches all runs, so their number is limited. */
+const runsMax = 32
+
 /** The keys of the puts of one space below the position `end`. Some may be of puts that were taken back. */
 interface Sorted {
   readonly keys: SortedKeys<Uint8Array>
   end: number
+  /** If the write at `end` is a run, the position in it up to which its keys are sorted. */
+  endInRun: number
 }
 
 export class WriteSet {
@@ -67,23 +95,73 @@ export class WriteSet {
   #compacted = 0
   /** The positions of the deleted ranges. */
   #ranges: number[] = []
+  /** The positions of the runs. */
+  readonly #runs: number[] = []
+  /** The run that the last write is, while it may grow. */
+  #openRun: MemberRun | undefined
+  /** The number of the last writes that `addMember` has added one by one. */
+  #members = 0
   #sorted: Map<number, Sorted> | undefined
 
+  /** The number of writes, with each of those in a run. */
+  get operations(): number {
+    let count = this.writes.length
+    for (const at of this.#runs) count += (this.writes[at] as Run).run.count - 1
+    return count
+  }
+
+  /** The next write gets this position or the one after it. */
+  get nextPosition(): number {
+    return this.writes.length - (this.#openRun === undefined ? 0 : 1)
+  }
+
   add(write: Write): void {
+    this.endRun()
+    if (write.type === 'run') this.#runs.push(this.writes.length)
     this.#hasMerged ||= isMerged(write)
     if (this.writes.push(write) >= this.#indexAt || this.#hasMerged) this.#indexed()
   }
 
-  /** The newest write that covers the key. */
+  /**
+   * Adds the put of a member, or without a value its delete. Many of them in a row become runs, in which no put is
+   * merged. REQUIRES: the space is the system space.
+   */
+  addMember(space: number, key: Uint8Array, value: Uint8Array | undefined, flags: number): void {
+    const isGrowing = value !== undefined && (flags & putFlags.shrinking) === 0
+    const run = this.#members >= beforeRun && this.#runs.length < runsMax ? new MemberRun(key) : this.#openRun
+    if (run?.add(key, value, isGrowing) === true) {
+      if (run !== this.#openRun) this.add({ type: 'run', space, run })
+      this.#openRun = run
+      return
+    }
+    const members = run === undefined ? this.#members : 0
+    this.add(writeOf(space, key, value, flags))
+    this.#members = members + 1
+  }
+
+  /** Gives further writes positions of their own. */
+  endRun(): void {
+    this.#openRun = undefined
+    this.#members = 0
+  }
+
+  /** The newest write that covers the key. It is never a run, but may be a part of one. */
   find(space: number, key: Uint8Array): Write | undefined {
     const { writes } = this
     if (writes.length === 0) return undefined
-    const at = Math.max(this.#indexed().find(space, key), this.first - 1)
+    let at = Math.max(this.#indexed().find(space, key), this.first - 1)
+    let inRun = -1
+    for (let i = this.#runs.length - 1; i >= 0 && (this.#runs[i] as number) > at; i--) {
+      const write = writes[this.#runs[i] as number] as Run
+      if (write.space === space) inRun = write.run.find(key)
+      if (inRun >= 0) at = this.#runs[i] as number
+    }
     const ranges = this.#ranges
     for (let i = ranges.length - 1; i >= 0 && (ranges[i] as number) > at; i--) {
       const write = writes[ranges[i] as number] as Extract<Write, { type: 'deleteRange' }>
       if (write.space === space && contains(write.range, key)) return write
     }
+    if (inRun >= 0) return writeOf(space, key, (writes[at] as Run).run.operationAt(inRun).value, 0)
     return at < this.first ? undefined : writes[at]
   }
 
@@ -122,12 +200,17 @@ export class WriteSet {
   sort(space: number): boolean {
     const { writes } = this
     const index = this.#indexed()
+    this.endRun()
     this.#sorted ??= new Map()
-    if (!this.#sorted.has(space)) this.#sorted.set(space, { keys: new SortedKeys(compareKeys), end: 0 })
+    if (!this.#sorted.has(space)) this.#sorted.set(space, { keys: new SortedKeys(compareKeys), end: 0, endInRun: 0 })
     const sorted = this.#sorted.get(space) as Sorted
     const end = Math.min(writes.length, sorted.end + sortedAtOnceMax.writes)
     for (let left = sortedAtOnceMax.keys; sorted.end < end && left > 0; sorted.end++) {
       const write = writes[sorted.end] as Write
+      if (write.space === space && write.type === 'run') {
+        left -= sortRun(sorted, write.run, left)
+        if (sorted.endInRun > 0) break
+      }
       if (write.space !== space || write.type !== 'put') continue
       const older = index.olderOf(sorted.end)
       if (older !== none && writes[older]?.type === 'put') continue
@@ -165,6 +248,7 @@ export class WriteSet {
   /** Takes back all writes but the first `count`. */
   truncate(count: number): void {
     if (count === this.writes.length) return
+    this.endRun()
     this.#compacted = Math.min(this.#compacted, count)
     if (count === 0) {
       this.#index = this.#sorted = undefined
@@ -174,7 +258,9 @@ export class WriteSet {
     for (const index = this.#index; index !== undefined && index.count > count; )
       this.replacedBytes -= this.#mergedBytesAt(index.pop())
     while ((this.#ranges.at(-1) ?? none) >= count) this.#ranges.pop()
-    for (const sorted of this.#sorted?.values() ?? []) sorted.end = Math.min(sorted.end, count)
+    while ((this.#runs.at(-1) ?? none) >= count) this.#runs.pop()
+    for (const sorted of this.#sorted?.values() ?? [])
+      if (sorted.end >= count) Object.assign(sorted, { end: count, endInRun: 0 })
     this.#indexAt = (this.#index?.count ?? 0) + unindexedMax
     this.writes.length = count
   }
@@ -198,4 +284,16 @@ export class WriteSet {
     const write = this.writes[at] as Write
     return isMerged(write) ? write.key.length + write.value.length + writeBytes : 0
   }
+}
+
+/** Sorts the keys of up to `countMax` further operations of a run, and returns their number. After its last, `endInRun` is 0. */
+function sortRun(sorted: Sorted, run: MemberRun, countMax: number): number {
+  let count = 0
+  for (; sorted.endInRun < run.bytes && count < countMax; count++) {
+    const { key, value, next } = run.operationAt(sorted.endInRun)
+    if (value !== undefined) sorted.keys.add(key)
+    sorted.endInRun = next
+  }
+  if (sorted.endInRun === run.bytes) sorted.endInRun = 0
+  return count
 }

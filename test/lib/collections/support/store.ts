@@ -1,7 +1,7 @@
 // A CollectionStore in memory, whose reads can fail at random as if they needed the disk.
 
 import { contains, rangeAfter } from '../../../../lib/base/key-ranges.ts'
-import { CacheMiss, type Entry, putFlags, type Steps } from '../../../../lib/base/source.ts'
+import { CacheMiss, type Entry, putFlags, type Steps, type Values } from '../../../../lib/base/source.ts'
 import { type CollectionStore, defaultThresholds } from '../../../../lib/collections/structures/store.ts'
 import { randomOf } from '../../../support/random.mjs'
 
@@ -49,6 +49,14 @@ export class MemoryStore implements CollectionStore {
   getSubEntry(key: Uint8Array): Buffer | undefined {
     this.#read()
     return this.subEntries.get(textOf(key))
+  }
+
+  getSubEntries(keys: readonly Uint8Array[]): Values {
+    return keys.map((key) => {
+      if (this.coldShare > 0 && this.random() < this.coldShare) return null
+      this.counts.reads++
+      return this.subEntries.get(textOf(key))
+    })
   }
 
   pageSubEntries(...[range, { entriesMax }]: Parameters<CollectionStore['pageSubEntries']>) {

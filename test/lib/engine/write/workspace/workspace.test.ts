@@ -36,7 +36,7 @@ function apply(model: Model, write: Write): void {
   const space = model[write.space] as Model[number]
   if (write.type === 'put') space.set(textOf(write.key), { value: textOf(write.value), expiresAt: write.expiresAt })
   else if (write.type === 'deleteRange') for (const key of keysOf(model, write.space, write.range)) space.delete(key)
-  else if (write.expiredAt === undefined) space.delete(textOf(write.key))
+  else if (write.type === 'del' && write.expiredAt === undefined) space.delete(textOf(write.key))
 }
 
 /** Its pages end early at random, as those of a database do. */

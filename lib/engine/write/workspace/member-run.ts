@@ -1,0 +1,133 @@
+// MemberRun: consecutive puts and deletes of the members of one collection (structures/members.ts), as one object. It
+// holds them as the operations of a batch (batch.ts). So storing them is one copy, and however many they are, the garbage
+// collector has nothing to move. The key of a member contains a hash, by which an open-addressing table finds its write.
+import { SlabBuffer } from '../../../base/slab-buffer.ts'
+import { type EncodedOperations, encodeSystemWrite, kindPut, systemWriteBytes } from '../../../bytes/operations.ts'
+import { uint32At } from '../../../collections/structures/items.ts'
+
+/** The length of the part of a key before its hash (structures/sub-entries.ts). */
+const prefixBytes = 14
+/** Neither growing a run nor copying it into its batch takes more than a few milliseconds. */
+const runMax = { count: 2 ** 17, bytes: 2 ** 22 } as const
+const [firstSlots, firstBytes, growth] = [2 ** 10, 2 ** 14, 4]
+/** A longer value is not worth copying. */
+const valueBytesMax = 1_024
+/** Members that were chosen for their equal hashes end a run, and so cannot make it slow. */
+const probesMax = 128
+
+// A slot has the hash of a key, and the position of its newest operation plus one; 0 if the slot is free.
+const [hashField, positionField, fields] = [0, 1, 2]
+
+export class MemberRun implements EncodedOperations {
+  count = 0
+  growingPuts = 0
+  /** The size of the operations. */
+  bytes = 0
+  readonly #prefix: Uint8Array
+  #buffer = Buffer.allocUnsafeSlow(firstBytes)
+  #slots = new Int32Array(fields * firstSlots)
+
+  /** `key` is that of any member of the collection. */
+  constructor(key: Uint8Array) {
+    this.#prefix = key.subarray(0, prefixBytes)
+  }
+
+  get encoded(): Buffer {
+    return this.#view(0, this.bytes)
+  }
+
+  /** Adds a put, or without a value a delete. Returns false, without an effect, if it does not fit. */
+  add(key: Uint8Array, value: Uint8Array | undefined, isGrowing: boolean): boolean {
+    const valueBytes = value === undefined ? 0 : value.length
+    const endMax = this.bytes + systemWriteBytes + key.length + valueBytes
+    if (valueBytes > valueBytesMax || endMax > runMax.bytes || this.count === runMax.count) return false
+    if (!this.#hasPrefix(key)) return false
+    if (2 * fields * this.count === this.#slots.length) this.#growSlots()
+    const hash = hashIn(key)
+    const slot = this.#slotOf(hash, key, probesMax)
+    if (slot < 0) return false
+    if (endMax > this.#buffer.length) this.#growBuffer()
+    this.#slots[slot + hashField] = hash
+    this.#slots[slot + positionField] = this.bytes + 1
+    this.bytes = encodeSystemWrite(this.#buffer, this.bytes, key, value)
+    this.count++
+    if (isGrowing) this.growingPuts++
+    return true
+  }
+
+  /** The position of the newest operation on a key; -1 if there is none. */
+  find(key: Uint8Array): number {
+    if (!this.#hasPrefix(key)) return -1
+    const slot = this.#slotOf(hashIn(key), key, this.#slots.length)
+    return (this.#slots[slot + positionField] as number) - 1
+  }
+
+  /** The operation at a position, which is 0 for the first, and the position of the next one. A delete has no value. */
+  operationAt(at: number): { readonly key: Buffer; readonly value: Buffer | undefined; readonly next: number } {
+    const keyEnd = this.#endOf(at + 1)
+    const key = this.#view(this.#startOf(at + 1) + 1, keyEnd)
+    if (this.#buffer[at] !== kindPut) return { key, value: undefined, next: keyEnd }
+    const next = this.#endOf(keyEnd)
+    return { key, value: this.#view(this.#startOf(keyEnd), next), next }
+  }
+
+  /** The slot that has the key, or else the free one for it; -1 if neither is among so many. */
+  #slotOf(hash: number, key: Uint8Array, probes: number): number {
+    const slots = this.#slots
+    const mask = slots.length - fields
+    for (let slot = hash & mask, left = probes; left > 0; slot = (slot + fields) & mask, left--) {
+      const position = slots[slot + positionField] as number
+      if (position === 0 || (slots[slot + hashField] === hash && this.#hasKey(position - 1, key))) return slot
+    }
+    return -1
+  }
+
+  #hasPrefix(key: Uint8Array): boolean {
+    const prefix = this.#prefix
+    for (let i = prefixBytes - 1; i >= 0; i--) if (key[i] !== prefix[i]) return false
+    return true
+  }
+
+  #hasKey(at: number, key: Uint8Array): boolean {
+    const start = this.#startOf(at + 1) + 1
+    if (this.#endOf(at + 1) - start !== key.length) return false
+    for (let i = prefixBytes; i < key.length; i++) if (this.#buffer[start + i] !== key[i]) return false
+    return true
+  }
+
+  /** Where the bytes begin whose length is at this position. A length in a run is a varint of one or two bytes. */
+  #startOf(at: number): number {
+    return (this.#buffer[at] as number) < 128 ? at + 1 : at + 2
+  }
+
+  #endOf(at: number): number {
+    const first = this.#buffer[at] as number
+    return first < 128 ? at + 1 + first : at + 2 + (first & 127) + 128 * (this.#buffer[at + 1] as number)
+  }
+
+  #view(start: number, end: number): Buffer {
+    return new SlabBuffer(this.#buffer.buffer, start, end - start)
+  }
+
+  #growBuffer(): void {
+    const grown = Buffer.allocUnsafeSlow(growth * this.#buffer.length)
+    grown.set(this.encoded)
+    this.#buffer = grown
+  }
+
+  #growSlots(): void {
+    const old = this.#slots
+    const slots = new Int32Array(growth * old.length)
+    const mask = slots.length - fields
+    for (let from = 0; from < old.length; from += fields) {
+      if (old[from + positionField] === 0) continue
+      let slot = (old[from + hashField] as number) & mask
+      while (slots[slot + positionField] !== 0) slot = (slot + fields) & mask
+      slots[slot + hashField] = old[from + hashField] as number
+      slots[slot + positionField] = old[from + positionField] as number
+    }
+    this.#slots = slots
+  }
+}
+
+const hashIn = (key: Uint8Array): number => uint32At(key, prefixBytes) | 0
