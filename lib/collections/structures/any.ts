@@ -78,11 +78,9 @@ export function putMoved(store: CollectionStore, key: Uint8Array, { value, expir
 /** Copies a collection with its expiry time, in place of whatever the key holds. Returns whether the key existed. */
 export function* copyTo(source: Collection<unknown>, store: CollectionStore, key: Uint8Array): Steps<boolean> {
   const target: Collection<unknown> = new classes[source.type](store, key, undefined)
-  // A sorted set that is not compact keeps the scores -0.
   target.isCompact = source.isCompact
   announce(store, source.size)
-  yield* target.addAll(source.reader())
-  if (target instanceof StoredStream) yield* target.copyRestOf(source as StoredStream)
+  yield* target.copyFrom(source)
   target.expiresAt = source.expiresAt
   target.isCompact = source.isCompact
   return yield* saveOver(target)

@@ -107,11 +107,11 @@ const lastRank = -1
 
 export class BTree {
   readonly pages: Pages
+  readonly keyBytes: number
   isPacked: boolean
   content: Buffer
   size: number
   readonly #owner: PageOwner
-  readonly #keyBytes: number
   #level: number
   #edge: Edge
 
@@ -122,7 +122,18 @@ export class BTree {
     this.content = content
     this.size = size
     this.#owner = owner
-    this.#keyBytes = keyBytes
+    this.keyBytes = keyBytes
+    this.#level = isPacked ? 0 : (content[0] as number)
+  }
+
+  get state(): BTreeState {
+    return { isPacked: this.isPacked, content: this.content, size: this.size, nextPage: this.pages.next }
+  }
+
+  /** Takes the root of another tree, whose pages the caller stores under the same numbers. REQUIRES: it is empty. */
+  adopt({ isPacked, content, size, nextPage }: BTreeState): void {
+    Object.assign(this, { isPacked, content, size })
+    this.pages.next = nextPage
     this.#level = isPacked ? 0 : (content[0] as number)
   }
 
@@ -476,8 +487,8 @@ export class BTree {
 
   /** The root does not follow the first item of the front, so its child is made again before it moves inwards. */
   #withFirstItem(front: Buffer): Buffer {
-    if (front.length === 0 || this.#keyBytes === 0) return front
-    return childOf(pageAt(front, 0), countAt(front, 0), this.pages.get(pageAt(front, 0)), 0, this.#keyBytes)
+    if (front.length === 0 || this.keyBytes === 0) return front
+    return childOf(pageAt(front, 0), countAt(front, 0), this.pages.get(pageAt(front, 0)), 0, this.keyBytes)
   }
 
   /** Stores the items in new, full leaves, and returns their children. */
@@ -502,7 +513,7 @@ export class BTree {
   #referenceTo(item: Uint8Array): Buffer {
     const number = this.pages.next++
     this.pages.set(number, item instanceof Buffer ? item : Buffer.from(item.buffer, item.byteOffset, item.length))
-    const kept = Math.min(this.#keyBytes, prefixBytes)
+    const kept = Math.min(this.keyBytes, prefixBytes)
     const reference = allocatePage(kept + numberBytes)
     writeUint48(reference, copy(item, 0, kept, reference, 0), number)
     return reference
@@ -532,7 +543,7 @@ export class BTree {
       const bytesMax = this.#bytesMax(0, countAt(path.page, path.at) + added)
       const fits = leaf.length <= bytesMax && leaf.length >= (isInRoot || added > 0 ? 1 : leafBytesMax / 3)
       // No search looks at the first item of the front in the root.
-      const keepsFirst = this.#keyBytes === 0 || at > 0 || (isInRoot && path.at === rootStart)
+      const keepsFirst = this.keyBytes === 0 || at > 0 || (isInRoot && path.at === rootStart)
       if (fits && keepsFirst) this.#recount(path, leaf, added)
       else this.#changeRoot(first, leaf, added)
     }
@@ -595,7 +606,7 @@ export class BTree {
     } else if (!isOneChild(back)) {
       middle = this.#editEnd(middle, lastRank, (leaf) => {
         const leaves = concatenated([leaf, back])
-        back = viewOf(leaves, lastChildAt(leaves, this.#keyBytes))
+        back = viewOf(leaves, lastChildAt(leaves, this.keyBytes))
         return without(leaves, leaves.length - back.length, leaves.length)
       })
     }
@@ -631,7 +642,7 @@ export class BTree {
     const number = pageAt(parent, at)
     const page = this.pages.get(number)
     let before = -1
-    let start = rank === lastRank ? lastChildAt(page, this.#keyBytes) : 0
+    let start = rank === lastRank ? lastChildAt(page, this.keyBytes) : 0
     let end = childEnd(page, start)
     let index = rank
     while (end < page.length && index >= countAt(page, start)) {
@@ -674,7 +685,7 @@ export class BTree {
       if (bytes.length > 0) this.#checked(bytes, endOf(bytes, level === 0 ? 0 : firstItemAt) - 1)
       else if (count > 0) this.#checked(bytes, 0)
       this.pages.set(number, bytes.length === 0 ? undefined : bytes)
-      return bytes.length === 0 ? noBytes : childOf(number, count, bytes, level, this.#keyBytes)
+      return bytes.length === 0 ? noBytes : childOf(number, count, bytes, level, this.keyBytes)
     }
     const left = viewOf(bytes, 0, split)
     const leftCount = countIn(left, level)
@@ -685,8 +696,8 @@ export class BTree {
   }
 
   #bytesMax(level: number, count = Number.POSITIVE_INFINITY): number {
-    if (level === 0) return this.#keyBytes === 0 && count <= longLeafMax.size ? longLeafMax.bytes : leafBytesMax
-    return this.#keyBytes > 0 ? innerBytesMax.ordered : innerBytesMax.unordered
+    if (level === 0) return this.keyBytes === 0 && count <= longLeafMax.size ? longLeafMax.bytes : leafBytesMax
+    return this.keyBytes > 0 ? innerBytesMax.ordered : innerBytesMax.unordered
   }
 }
 

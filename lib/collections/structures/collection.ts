@@ -35,7 +35,7 @@ import { announce, type CollectionStore, each, fetched, type Reader, readerOf, r
 import { deleteAllSubEntries, fewSubEntriesMax, ownerKey, putOwner } from './sub-entries.ts'
 
 /** A build stores its sub-entries after this many elements or bytes. */
-const batchMax = { elements: 2_000, bytes: 2 ** 20 } as const
+export const batchMax = { elements: 2_000, bytes: 2 ** 20 } as const
 const pagesPerStep = 256
 const elementsPerRead = 256
 /** Up to this number of steps, `change` uses no generator, which is faster. */
@@ -312,6 +312,11 @@ export abstract class Collection<Element> {
     }
   }
 
+  /** Builds a copy. REQUIRES: the source has this type, and no changes that are not saved. @see build */
+  copyFrom(source: this): Steps<void> {
+    return this.addAll(source.reader())
+  }
+
   /** `addAll` for a result whose encoding Redis chooses at the end. That decides whether a score can be -0. */
   addAsWhole(reader: Reader<Element>): Steps<void> {
     return this.addAll(reader)
@@ -338,12 +343,16 @@ export abstract class Collection<Element> {
     // Many elements of a list or stream share one sub-entry, so its batches may be longer once it has proved large.
     this.#unstored.elements += this.hasMembers || this.size < 4 * batchMax.elements ? elements : elements / 16
     this.#unstored.bytes += bytes
-    if (this.id !== undefined && isBatch(this.#unstored.elements, this.#unstored.bytes)) {
-      this.#unstored = undefined
-      yield* this.#writePages()
-      putOwner(this.store, this.id, this.key, this.flags)
-      yield* this.store.flush()
-    }
+    if (isBatch(this.#unstored.elements, this.#unstored.bytes)) yield* this.storeBatch()
+  }
+
+  /** Stores the sub-entries that a build has written so far. */
+  protected *storeBatch(): Steps<void> {
+    if (this.id === undefined) return
+    this.#unstored = undefined
+    yield* this.#writePages()
+    putOwner(this.store, this.id, this.key, this.flags)
+    yield* this.store.flush()
   }
 
   /** The size of the elements in bytes, estimated from the first of them. */

@@ -1,13 +1,15 @@
 // Sequence: what lists, sorted sets and streams share: elements in a tree, which are read and removed by their ranks.
 import type { Entry, Steps } from '../../base/source.ts'
 import { BTree, type BTreeState } from './b-tree.ts'
-import { bulkMin, Collection } from './collection.ts'
+import { batchMax, bulkMin, Collection } from './collection.ts'
+import { damaged } from './head.ts'
 import { keyBytesOf } from './nodes.ts'
-import type { Pages } from './pages.ts'
+import { type Pages, pageKey } from './pages.ts'
 import {
   announce,
   type CollectionStore,
   drain,
+  each,
   fetched,
   type Reader,
   readerOf,
@@ -15,6 +17,7 @@ import {
   repeat,
   type Scanned
 } from './store.ts'
+import { Walk } from './walk.ts'
 
 /** The ranks from `start` up to, but not including, `end`. */
 export interface Ranks {
@@ -35,6 +38,11 @@ export const orders = { list: keyBytesOf.none, sortedSet: keyBytesOf.item, strea
 
 /** A pop of all elements deletes their sub-entries as one range if they are so many. */
 const clearedMin = 4_000
+
+/** A copy stores a batch after at most so many items that it has looked at. */
+const copiedItemsMax = 16_000
+/** The size of the pages in the first batch of a copy. */
+const firstCopiedBytes = 2 ** 14
 
 export abstract class Sequence<Element> extends Collection<Element> {
   protected readonly tree: BTree
@@ -126,6 +134,52 @@ export abstract class Sequence<Element> extends Collection<Element> {
   /** `removeRanks` that is fast for all elements, too. REQUIRES: it is no stream, and only a save follows. */
   removeRange(ranks: Ranks): Steps<void> {
     return this.size > 0 && ranks.end - ranks.start === this.size ? this.clear() : this.removeRanks(ranks)
+  }
+
+  /** It copies whole pages, each after comparing it with its parent. */
+  override *copyFrom(source: this): Steps<void> {
+    this.store.expectWrites?.()
+    this.expect(source.size)
+    yield* fetched(this.store, () => this.grow())
+    if (source.id !== undefined) this.becomeLarge()
+    this.isChanged = true
+    yield* this.copyTrees(source)
+  }
+
+  protected copyTrees(source: this): Steps<void> {
+    return this.copyTree(source, source.tree, this.tree)
+  }
+
+  /** `visit` gets each item, as a step of `repeat`. */
+  protected *copyTree(source: this, from: BTree, to: BTree, visit?: (item: Buffer) => void): Steps<void> {
+    const { store, id } = this
+    let [items, bytes, stored] = [0, 0, 0]
+    const fail = (fault: string): never => {
+      throw damaged(source.key, fault)
+    }
+    // Pages wait for the end of their batch, so that they do not interrupt a run of members.
+    const pages: [number, Buffer][] = []
+    const visitPage = (number: number, page: Buffer): void => {
+      pages.push([number, page])
+      bytes += page.length
+    }
+    const putPages = (): void => {
+      for (const [number, page] of pages.splice(0))
+        store.putSubEntry(pageKey(id as Uint8Array, number), page, this.flags)
+    }
+    const { reader } = new Walk(source, from.state, from.keyBytes, fail, { visitPage, skipsItems: visit === undefined })
+    to.adopt(from.state)
+    for (let some = yield* reader(); some !== undefined; some = yield* reader()) {
+      if (visit !== undefined && some.length > 0) yield* each(store, some, visit)
+      items += some.length
+      // Each batch has a fixed cost, so they grow with the copy.
+      if (bytes < Math.min(batchMax.bytes, firstCopiedBytes + stored) && items < copiedItemsMax) continue
+      putPages()
+      yield* this.storeBatch()
+      stored += bytes
+      items = bytes = 0
+    }
+    putPages()
   }
 
   /** REQUIRES: `insertNew` takes any elements, as that of a list or stream does. */

@@ -160,6 +160,20 @@ export class StoredSortedSet extends Sequence<Scored> {
     yield* each(this.store, zeros, ({ member }) => this.add(member, 0, { tellsZerosApart: true }))
   }
 
+  /** The entries of the members are made from the tree, because their keys depend on the id. */
+  protected override copyTrees(source: this): Steps<void> {
+    let before: Scored | undefined
+    return this.copyTree(source, source.tree, this.tree, (item) => {
+      if (this.id === undefined) return
+      const element = source.elementOf(item)
+      const key = this.members.keyOf(element.member)
+      if (this.members.has(key) || (before !== undefined && !isBefore(before, element)))
+        throw damaged(source.key, 'its members are not in the order of their scores')
+      this.members.put(key, element.member, viewOf(item, 0, scoreBytes), this.flags)
+      before = element
+    })
+  }
+
   /** Collects as many changes as fit into memory, and makes them in the order of the tree, so each leaf is copied once. */
   *#addSorted(reader: Reader<Scored>, options: AddOptions, isBuild: boolean): Steps<number> {
     const { store } = this

@@ -1,8 +1,9 @@
 // Walk: reads all items of a tree (b-tree.ts) in their order, and trusts no page. It compares each page with the child
 // that refers to it, and reads no page twice, so it ends whatever the pages contain.
 import { noBytes } from '../../base/empty.ts'
+import { SlabBuffer } from '../../base/slab-buffer.ts'
 import type { BTreeState } from './b-tree.ts'
-import { bytesAt, endOf, isReference, numberBytes, uint48At } from './items.ts'
+import { endOf, isReference, numberBytes, startOf, uint48At } from './items.ts'
 import { childEnd, childOf, childrenOf, countAt, countIn, firstItemAt, pageAt } from './nodes.ts'
 import { type PageOwner, pageKey } from './pages.ts'
 import { type Reader, readerOf } from './store.ts'
@@ -16,6 +17,13 @@ interface Child {
 /** An item, the number of a long item, or a child. */
 type Unread = Buffer | number | Child
 
+export interface WalkOptions {
+  /** Gets each page and long item. It must not read the store. */
+  readonly visitPage?: (number: number, bytes: Buffer) => void
+  /** The reader returns no items. */
+  readonly skipsItems?: boolean
+}
+
 const bitsPerMask = 32
 
 export class Walk {
@@ -26,13 +34,21 @@ export class Walk {
   readonly #nextPage: number
   readonly #keyBytes: number
   readonly #onFault: (fault: string) => void
+  readonly #options: WalkOptions
   /** The next one is the last. */
   readonly #unread: Unread[] = []
   /** A bit for each page that was read. */
   readonly #masks = new Map<number, number>()
 
   /** If `onFault` returns, the walk goes on with what can be read. */
-  constructor(owner: PageOwner, state: BTreeState, keyBytes: number, onFault: (fault: string) => void) {
+  constructor(
+    owner: PageOwner,
+    state: BTreeState,
+    keyBytes: number,
+    onFault: (fault: string) => void,
+    options: WalkOptions = {}
+  ) {
+    this.#options = options
     this.reader = readerOf(owner.store, () => this.#next())
     this.#owner = owner
     this.#nextPage = state.nextPage
@@ -54,7 +70,7 @@ export class Walk {
     if (next === undefined) return undefined
     if (Buffer.isBuffer(next)) {
       const items: Buffer[] = []
-      while (Buffer.isBuffer(unread.at(-1))) items.push(unread.pop() as Buffer)
+      while (unread[unread.length - 1] instanceof Uint8Array) items.push(unread.pop() as Buffer)
       this.#owner.store.spend(items.length)
       return items
     }
@@ -62,7 +78,8 @@ export class Walk {
     const page = this.#read(number)
     unread.pop()
     if (page === undefined) return []
-    if (typeof next === 'number') return [page]
+    this.#options.visitPage?.(number, page)
+    if (typeof next === 'number') return this.#options.skipsItems === true ? [] : [page]
     if (!this.#matches(next, page)) this.#onFault(`its page ${number} does not match its parent`)
     this.#enter(page, next.level)
     return []
@@ -92,12 +109,18 @@ export class Walk {
 
   #enter(page: Buffer, level: number): void {
     const found: Unread[] = []
+    const { skipsItems } = this.#options
+    // The getter of `buffer` takes as long as to make a view.
+    const { buffer, byteOffset } = page
     for (let at = 0, end = 0; at < page.length; at = end) {
       end = level === 0 ? endOf(page, at) : childEnd(page, at)
+      const start = startOf(page, at)
       if (end > page.length) this.#onFault('a page ends within an item')
       else if (level > 0) found.push({ child: page.subarray(at, end), level: level - 1 })
-      else found.push(isReference(page, at) ? uint48At(page, end - numberBytes) : bytesAt(page, at))
+      else if (isReference(page, at)) found.push(uint48At(page, end - numberBytes))
+      else if (skipsItems !== true) found.push(new SlabBuffer(buffer, byteOffset + start, end - start))
     }
+    this.#owner.store.spend(page.length >>> 8)
     for (const one of found.reverse()) this.#unread.push(one)
   }
 }

@@ -21,18 +21,24 @@ export function itemOfEntry(id: StreamId, fields: readonly Uint8Array[]): Buffer
   return item
 }
 
+/** False if the item is malformed. */
+export function isEntry(item: Buffer): boolean {
+  let [at, count] = [streamIdBytes, 0]
+  for (; at < item.length; count++) at = endOf(item, at)
+  return at === item.length && count % 2 === 0
+}
+
 /** Undefined if the item is malformed. */
 export function entryOfItem(item: Buffer): StreamEntry | undefined {
+  if (!isEntry(item)) return undefined
   const fields: Buffer[] = []
   const { buffer, byteOffset } = item
-  let at = streamIdBytes
-  for (let end = endOf(item, at); at < end && end <= item.length; at = end, end = endOf(item, at)) {
+  for (let at = streamIdBytes, end = 0; at < item.length; at = end) {
     const start = startOf(item, at)
+    end = endOf(item, at)
     fields.push(new SlabBuffer(buffer, byteOffset + start, end - start))
   }
-  return at === item.length && fields.length % 2 === 0
-    ? { id: new SlabBuffer(buffer, byteOffset, streamIdBytes), fields }
-    : undefined
+  return { id: new SlabBuffer(buffer, byteOffset, streamIdBytes), fields }
 }
 
 /** The position before or after an id. */

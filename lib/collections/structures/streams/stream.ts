@@ -14,8 +14,8 @@ import { copy, numberBytes, uint32At, uint48At, writeUint32, writeUint48 } from 
 import { allocatePage, viewOf } from '../memory.ts'
 import { keyBytesOf } from '../nodes.ts'
 import { type Ranks, Sequence } from '../sequence.ts'
-import { type CollectionStore, readerOf } from '../store.ts'
-import { entryOfItem, IdPosition, itemOfEntry, type StreamEntry } from './entries.ts'
+import type { CollectionStore } from '../store.ts'
+import { entryOfItem, IdPosition, isEntry, itemOfEntry, type StreamEntry } from './entries.ts'
 import { fewIdsMax, IdMap, sortedByIds } from './id-map.ts'
 import { compareIds, isLowest, lowestId, type StreamId, streamIdBytes } from './ids.ts'
 import { Records } from './records.ts'
@@ -31,9 +31,6 @@ const rootsAt = recordBytesAt + 4
 
 /** The mean size of the two records of a pending entry. */
 const recordBytes = 40
-
-/** One step of a copy takes about so many bytes of records. */
-const copiedBytes = 8_192
 
 const blank = Buffer.alloc(rootsAt)
 
@@ -191,25 +188,14 @@ export class StoredStream extends Sequence<StreamEntry> implements StreamHistory
     this.entriesAdded = entriesAdded
   }
 
-  /** Completes a copy that has the entries of the source. */
-  *copyRestOf(source: StoredStream): Steps<void> {
-    const [from, to] = [source.records.tree, this.records.tree]
+  protected override *copyTrees(source: this): Steps<void> {
     this.setHistory(source)
     this.#lastNumber = source.#lastNumber
-    const reader = readerOf(source.store, () => {
-      const items: Buffer[] = []
-      let bytes = 0
-      while (to.size + items.length < from.size && bytes < copiedBytes)
-        for (const item of from.read(to.size + items.length, from.size)) {
-          items.push(item)
-          bytes += item.length + 1
-        }
-      return items.length === 0 ? undefined : [{ items, bytes }]
+    yield* this.copyTree(source, source.tree, this.tree, (item) => {
+      if (!isEntry(item)) throw damaged(source.key, 'an entry is malformed')
+      source.store.spend(item.length >>> 8)
     })
-    yield* this.build(reader, ({ items, bytes }) => {
-      this.changeRecords(() => to.extend(items, 'back'))
-      return bytes
-    })
+    yield* this.copyTree(source, source.records.tree, this.records.tree)
   }
 
   /** The highest number that a group or consumer has got. */

@@ -296,8 +296,8 @@ export const productionMutants: readonly SimulatedMutant[] = [
     edits: [
       {
         file: 'lib/collections/structures/collection.ts',
-        find: '      yield* this.store.flush()\n',
-        replace: '      this.save()\n      yield* this.store.flush()\n'
+        find: '    yield* this.store.flush()\n',
+        replace: '    this.save()\n    yield* this.store.flush()\n'
       },
       // Otherwise the build would delete its own sub-entries at its end, and fail without any fault.
       {
@@ -313,9 +313,8 @@ export const productionMutants: readonly SimulatedMutant[] = [
     edits: [
       {
         file: 'lib/collections/structures/any.ts',
-        find: '  yield* target.addAll(source.reader())\n',
-        replace:
-          '  yield* fetched(store, () => deleteSubEntriesAt(store, key))\n  yield* target.addAll(source.reader())\n'
+        find: '  yield* target.copyFrom(source)\n',
+        replace: '  yield* fetched(store, () => deleteSubEntriesAt(store, key))\n  yield* target.copyFrom(source)\n'
       }
     ]
   },
