@@ -42,7 +42,7 @@ const rules = [
   // The client and the command line use these without the addon.
   [
     'base',
-    /^lib\/(base\/|bytes\/(codec|explained|json|operations|ordered)$|collections\/structures\/(head|items|memory)$)/
+    /^lib\/(base\/|bytes\/(codec|explained|json|operations|ordered)$|collections\/structures\/(head|items|memory|sub-entries)$)/
   ],
   ['structures', /^lib\/(collections\/structures\/|engine\/write\/workspace\/workspace$)/],
   ['write-sets', /^lib\/engine\/write\/workspace\/(key-index|member-run|write-set)$/],

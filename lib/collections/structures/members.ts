@@ -11,7 +11,7 @@ import type { PageRange, Pair, Values } from '../../base/source.ts'
 import { copy, uint32At, writeUint32 } from './items.ts'
 import { viewOf } from './memory.ts'
 import type { CollectionStore, Scanned } from './store.ts'
-import { subEntriesOfKind, subEntryKey, subEntryKinds, subEntryPrefixBytes } from './sub-entries.ts'
+import { hashIn, subEntriesOfKind, subEntryKey, subEntryKinds, subEntryPrefixBytes } from './sub-entries.ts'
 
 const inKeyBytesMax = 200
 const memberAt = subEntryPrefixBytes + 4
@@ -44,6 +44,7 @@ interface Ahead {
 export class Members {
   readonly #store: CollectionStore
   readonly #id: Uint8Array
+  readonly #seed: number
   #ahead: Ahead | undefined
   /** A Bloom filter of all members, with one bit for each. It spares the lookups while a new collection is filled. */
   readonly #filter: Uint8Array | undefined
@@ -53,6 +54,7 @@ export class Members {
     this.#filter = expected === 0 ? undefined : new Uint8Array(Math.min(4 * expected, filterBytesMax))
     this.#store = store
     this.#id = id
+    this.#seed = uint32At(id, 0) | 0
   }
 
   keyOf(member: Uint8Array): Buffer {
@@ -60,7 +62,7 @@ export class Members {
     const isLong = member.length > inKeyBytesMax
     const name = isLong ? createHash('sha256').update(member).digest() : member
     const key = subEntryKey(this.#id, subEntryKinds.member, 4 + name.length)
-    writeUint32(key, subEntryPrefixBytes, (hashOf(uint32At(this.#id, 0), name) & ~1) | (isLong ? 1 : 0))
+    writeUint32(key, subEntryPrefixBytes, (hashOf(this.#seed, name) & ~1) | (isLong ? 1 : 0))
     copy(name, 0, name.length, key, memberAt)
     if (isLong) this.#store.spend(member.length >>> 9)
     return key
@@ -89,7 +91,7 @@ export class Members {
   /** The value of a member. */
   find(member: Uint8Array): Buffer | undefined {
     const isFiltered = this.#filter !== undefined && member.length <= inKeyBytesMax
-    if (isFiltered && !this.#mayHave(hashOf(uint32At(this.#id, 0), member))) return undefined
+    if (isFiltered && !this.#mayHave(hashOf(this.#seed, member))) return undefined
     return this.get(this.keyOf(member))
   }
 
@@ -202,7 +204,6 @@ export class Members {
   }
 }
 
-const hashIn = (key: Buffer): number => uint32At(key, subEntryPrefixBytes) | 0
 const bitOf = (filter: Uint8Array, hash: number): number => (hash >>> 2) % (8 * filter.length)
 
 const isDigest = (key: Buffer): boolean => ((key[memberAt - 1] as number) & 1) === 1

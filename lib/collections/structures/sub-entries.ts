@@ -28,6 +28,13 @@ export const idOfSubEntry = (key: Uint8Array): Uint8Array => key.subarray(1, 1 +
 export const isMemberKey = (key: Uint8Array): boolean =>
   key[0] === subEntryPrefix && key[subEntryPrefixBytes - 1] === subEntryKinds.member
 
+/** The hash in the key of a member, as a signed integer. */
+export function hashIn(key: Uint8Array): number {
+  let hash = 0
+  for (let at = subEntryPrefixBytes; at < subEntryPrefixBytes + 4; at++) hash = (hash << 8) | (key[at] as number)
+  return hash
+}
+
 /** A key whose last `restBytes` bytes the caller has to fill. */
 export function subEntryKey(id: Uint8Array, kind: number, restBytes: number): Buffer {
   const key = allocateKey(subEntryPrefixBytes + restBytes)

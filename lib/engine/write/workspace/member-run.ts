@@ -3,10 +3,8 @@
 // collector has nothing to move. The key of a member contains a hash, by which an open-addressing table finds its write.
 import { SlabBuffer } from '../../../base/slab-buffer.ts'
 import { type EncodedOperations, encodeSystemWrite, kindPut, systemWriteBytes } from '../../../bytes/operations.ts'
-import { uint32At } from '../../../collections/structures/items.ts'
+import { hashIn, subEntryPrefixBytes } from '../../../collections/structures/sub-entries.ts'
 
-/** The length of the part of a key before its hash (structures/sub-entries.ts). */
-const prefixBytes = 14
 /** Neither growing a run nor copying it into its batch takes more than a few milliseconds. */
 const runMax = { count: 2 ** 17, bytes: 2 ** 22 } as const
 const [firstSlots, firstBytes, growth] = [2 ** 10, 2 ** 14, 4]
@@ -29,7 +27,7 @@ export class MemberRun implements EncodedOperations {
 
   /** `key` is that of any member of the collection. */
   constructor(key: Uint8Array) {
-    this.#prefix = key.subarray(0, prefixBytes)
+    this.#prefix = key.subarray(0, subEntryPrefixBytes)
   }
 
   get encoded(): Buffer {
@@ -84,14 +82,14 @@ export class MemberRun implements EncodedOperations {
 
   #hasPrefix(key: Uint8Array): boolean {
     const prefix = this.#prefix
-    for (let i = prefixBytes - 1; i >= 0; i--) if (key[i] !== prefix[i]) return false
+    for (let i = subEntryPrefixBytes - 1; i >= 0; i--) if (key[i] !== prefix[i]) return false
     return true
   }
 
   #hasKey(at: number, key: Uint8Array): boolean {
     const start = this.#startOf(at + 1) + 1
     if (this.#endOf(at + 1) - start !== key.length) return false
-    for (let i = prefixBytes; i < key.length; i++) if (this.#buffer[start + i] !== key[i]) return false
+    for (let i = subEntryPrefixBytes; i < key.length; i++) if (this.#buffer[start + i] !== key[i]) return false
     return true
   }
 
@@ -129,5 +127,3 @@ export class MemberRun implements EncodedOperations {
     this.#slots = slots
   }
 }
-
-const hashIn = (key: Uint8Array): number => uint32At(key, prefixBytes) | 0
