@@ -1,6 +1,7 @@
 // Stream ids in arguments, and ids and entries in replies.
 import {
   announceChange,
+  compareIds,
   each,
   highestId,
   idBytesOf,
@@ -9,6 +10,7 @@ import {
   neighbourOf,
   parseId,
   parseIdBytes,
+  repeat,
   type StreamEntry,
   type StreamId
 } from '../../../lib/internal/collections.ts'
@@ -29,14 +31,33 @@ export const isSign = (bytes: Buffer, sign: string): boolean => bytes.length ===
 export const idOf = (bytes: Buffer): StreamId => parseIdBytes(bytes) ?? refuse(invalidId)
 
 /** The ids from an index on, up to the first argument that is none. They are for a change. */
-export function* leadingIds({ collections }: Keyspace, args: Arguments, from: number): Steps<StreamId[]> {
+export function* leadingIds(
+  { collections }: Keyspace,
+  args: Arguments,
+  from: number,
+  end: number = args.length
+): Steps<StreamId[]> {
   const ids: StreamId[] = []
-  announceChange(collections, args.length)
-  yield* each(collections, { length: args.length - from }, (_, i) => {
+  announceChange(collections, end - from)
+  yield* each(collections, { length: end - from }, (_, i) => {
     const id = ids.length === i ? parseIdBytes(argument(args, from + i)) : undefined
     if (id !== undefined) ids.push(id)
   })
   return ids
+}
+
+/** Whether all arguments from an index on are ids, and none is below the one before it. */
+export function* areRisingIds({ collections }: Keyspace, args: Arguments, from: number): Steps<boolean> {
+  let [at, before] = [from, lowestId]
+  announceChange(collections, args.length - from)
+  yield* repeat(collections, () => {
+    const id = parseIdBytes(argument(args, at))
+    if (id === undefined || compareIds(id, before) < 0) return false
+    before = id
+    collections.spend(1)
+    return ++at < args.length
+  })
+  return at === args.length
 }
 
 /** It also takes `-` and `+`. */

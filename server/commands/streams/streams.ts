@@ -11,7 +11,7 @@ import { errorReply, integerReply, type Reply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
 import { saveInSlices } from '../base/collections.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
-import { invalidId, leadingIds } from './ids.ts'
+import { areRisingIds, invalidId, leadingIds } from './ids.ts'
 
 const shownBytesMax = 1_024
 const shown = (bytes: Uint8Array): string => shownText(Buffer.from(bytes.subarray(0, shownBytesMax)))
@@ -28,6 +28,9 @@ export function managedGroupOf(stream: StoredStream, name: Buffer): StoredGroup 
   return findGroup(stream, name) ?? refuse(errorReply(refusal(), 'NOGROUP'))
 }
 
+/** Ids that need no sorting are taken in parts, so that their objects are freed while they are young. */
+const idsPerPart = 2_048
+
 /** Changes a stream for arguments that all have to be ids, saves it, and replies with the number that `change` returns. */
 export function* changeAll(
   db: Keyspace,
@@ -35,9 +38,14 @@ export function* changeAll(
   { args, from, event }: { readonly args: Arguments; readonly from: number; readonly event?: string },
   change: (ids: StreamId[]) => Steps<number>
 ): Steps<Reply> {
-  const ids = yield* leadingIds(db, args, from)
-  if (from + ids.length < args.length) refuse(invalidId)
-  const count = yield* change(ids)
+  const isInParts = args.length - from > idsPerPart && (yield* areRisingIds(db, args, from))
+  let count = 0
+  for (let start = from, end = from; start < args.length; start = end) {
+    end = isInParts ? Math.min(args.length, start + idsPerPart) : args.length
+    const ids = yield* leadingIds(db, args, start, end)
+    if (start + ids.length < end) refuse(invalidId)
+    count += yield* change(ids)
+  }
   yield* saveInSlices(db, stream, event)
   return integerReply(count)
 }
