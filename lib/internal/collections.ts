@@ -113,7 +113,12 @@ export {
   type Listing,
   type StoredGroup
 } from '../collections/structures/streams/group.ts'
-export type { Consumer, Pending } from '../collections/structures/streams/group-records.ts'
+export {
+  type Consumer,
+  deliveriesIn,
+  type Pending,
+  writeDeliveries
+} from '../collections/structures/streams/group-records.ts'
 export { announceChange, fewIdsMax } from '../collections/structures/streams/id-map.ts'
 export {
   compareIds,

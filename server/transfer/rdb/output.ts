@@ -34,9 +34,13 @@ export class RdbOutput {
   }
 
   length(length: number): void {
-    const width = length < 2 ** 6 ? 1 : length < 2 ** 14 ? 2 : 5
+    if (length < 2 ** 6) {
+      this.byte(length)
+      return
+    }
+    const width = length < 2 ** 14 ? 2 : 5
     const at = this.#reserve(width)
-    this.#chunk.writeUIntBE(length + (width === 1 ? 0 : width === 2 ? 0x4000 : 0x80 * 2 ** 32), at, width)
+    this.#chunk.writeUIntBE(length + (width === 2 ? 0x4000 : 0x80 * 2 ** 32), at, width)
   }
 
   /** A length of up to 64 bits. */
@@ -56,7 +60,9 @@ export class RdbOutput {
 
   time(ms: number): void {
     const at = this.#reserve(8)
-    this.#chunk.writeBigInt64LE(BigInt(Math.floor(ms)), at)
+    const high = Math.floor(ms / 2 ** 32)
+    this.#chunk.writeUInt32LE(Math.floor(ms) - high * 2 ** 32, at)
+    this.#chunk.writeInt32LE(high, at + 4)
   }
 
   string(bytes: Uint8Array): void {

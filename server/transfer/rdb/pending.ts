@@ -1,6 +1,12 @@
 // The pending entries of one consumer group. The RDB format lists them first, and then says which consumer has each, so
 // they are kept in memory meanwhile, with 32 bytes each: id · time of the delivery (double) · deliveries u64.
-import { compareIds, type StreamId, streamIdBytes, viewOf } from '../../../lib/internal/collections.ts'
+import {
+  compareIds,
+  deliveriesIn,
+  type StreamId,
+  streamIdBytes,
+  writeDeliveries
+} from '../../../lib/internal/collections.ts'
 import { malformed, RdbFault } from './fault.ts'
 import type { RdbInput } from './input.ts'
 
@@ -43,10 +49,10 @@ export class PendingEntries {
       malformed('the pending entries of a group are not in the order of their ids')
     entries.set(id, at)
     entries.writeDoubleLE(timeIn(input), at + timeAt)
-    entries.writeBigUInt64LE(input.uint64(), at + deliveriesAt)
+    writeDeliveries(entries, at + deliveriesAt, input.uint64())
   }
 
-  /** Each entry can be taken once. */
+  /** Each entry can be taken once. The result has the given id. */
   take(id: StreamId): { readonly id: StreamId; readonly deliveredAt: number; readonly deliveries: bigint } {
     const entries = this.#entries
     const isNext = this.#next < this.count && compareIds(entries, id, this.#next * entryBytes) === 0
@@ -63,7 +69,7 @@ export class PendingEntries {
     entries.writeDoubleLE(Number.NaN, at + timeAt)
     this.#next = low + 1
     this.#taken++
-    return { id: viewOf(entries, at, at + timeAt), deliveredAt, deliveries: entries.readBigUInt64LE(at + deliveriesAt) }
+    return { id, deliveredAt, deliveries: deliveriesIn(entries, at + deliveriesAt) }
   }
 
   checkAllTaken(): void {

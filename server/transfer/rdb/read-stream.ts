@@ -51,7 +51,7 @@ type Parse<Result = void> = Generator<typeof full | Wait, Result, void>
 const full: unique symbol = Symbol('full')
 
 /** One call of the reader returns at most this many elements, or about this many bytes. */
-const readMax = { elements: 64, bytes: 2 ** 18 } as const
+const readMax = { elements: 256, bytes: 2 ** 18 } as const
 const itemsPerSlice = 2_048
 /** Each field is an object in memory. By default, a request cannot have more. */
 const fieldsMax = 2 ** 19
@@ -257,8 +257,10 @@ export class StreamReader {
   }
 
   *#owned(pending: PendingEntries, count: number, group: Buffer, consumer: Buffer): Parse {
-    for (let left = count; left > 0; left--)
-      if (this.#add({ kind: 'pending', group, consumer, ...pending.take(this.#input.take(streamIdBytes)) })) yield full
+    for (let left = count; left > 0; left--) {
+      const { id, deliveredAt, deliveries } = pending.take(this.#input.take(streamIdBytes))
+      if (this.#add({ kind: 'pending', group, consumer, id, deliveredAt, deliveries })) yield full
+    }
   }
 
   *#producers(): Parse {

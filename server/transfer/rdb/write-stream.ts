@@ -2,6 +2,7 @@
 // size that it would give them.
 import type { Steps } from '../../../lib/internal/base.ts'
 import {
+  compareIds,
   damaged,
   drain,
   fetched,
@@ -68,6 +69,17 @@ function differenceOf(id: StreamId, base: StreamId, at: number): number | bigint
   return BigInt.asIntN(64, id.readBigUInt64BE(at) - base.readBigUInt64BE(at))
 }
 
+/** Whether two entries have the same fields. */
+function hasNames(fields: readonly Buffer[], names: readonly Buffer[]): boolean {
+  if (fields.length !== names.length) return false
+  for (let i = 0; i < fields.length; i += 2) if (!isSame(fields[i] as Buffer, names[i] as Buffer)) return false
+  return true
+}
+
+/** For short fields, a loop is faster than the call of `equals`. */
+const isSame = (one: Buffer, other: Buffer): boolean =>
+  one.length === other.length && (one.length > 64 ? one.equals(other) : compareIds(one, other, 0, one.length) === 0)
+
 function writeNode(output: RdbOutput, entries: readonly StreamEntry[]): void {
   const listpack = new Listpack(output)
   const { id: baseId, fields: names } = entries[0] as StreamEntry
@@ -75,12 +87,13 @@ function writeNode(output: RdbOutput, entries: readonly StreamEntry[]): void {
   for (let i = 0; i < names.length; i += 2) listpack.string(names[i] as Buffer)
   listpack.integer(0)
   for (const { id, fields } of entries) {
-    const hasBaseFields =
-      names.length === fields.length && fields.every((field, i) => i % 2 === 1 || field.equals(names[i] as Buffer))
+    const hasBaseFields = hasNames(fields, names)
     listpack.integer(hasBaseFields ? entryFlags.hasBaseFields : 0)
-    for (const at of [0, 8]) listpack.integer(differenceOf(id, baseId, at))
+    listpack.integer(differenceOf(id, baseId, 0))
+    listpack.integer(differenceOf(id, baseId, 8))
     if (!hasBaseFields) listpack.integer(fields.length / 2)
-    for (const [i, field] of fields.entries()) {
+    for (let i = 0; i < fields.length; i++) {
+      const field = fields[i] as Buffer
       if (hasBaseFields && i % 2 === 0) output.count(field.length)
       else listpack.string(field)
     }

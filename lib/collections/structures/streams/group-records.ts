@@ -129,12 +129,16 @@ export function writePending(
 ): void {
   writeUint48(bytes, at, consumer)
   bytes.writeDoubleBE(deliveredAt, at + numberBytes)
-  // The methods for 64 bits are many times slower.
+  writeDeliveries(bytes, at + deliveriesAt, deliveries)
+}
+
+/** As a u64. The methods of Buffer for that are many times slower. */
+export function writeDeliveries(bytes: Buffer, at: number, deliveries: bigint): void {
   const count = Number(deliveries)
-  if (count !== count >>> 0) bytes.writeBigUInt64BE(BigInt.asUintN(64, deliveries), at + deliveriesAt)
+  if (count !== count >>> 0) bytes.writeBigUInt64BE(BigInt.asUintN(64, deliveries), at)
   else {
-    writeUint32(bytes, at + deliveriesAt, 0)
-    writeUint32(bytes, at + deliveriesAt + 4, count)
+    writeUint32(bytes, at, 0)
+    writeUint32(bytes, at + 4, count)
   }
 }
 
@@ -146,13 +150,14 @@ export function pendingValue(pending: Pending): Buffer {
 
 const smallCounts = Array.from({ length: 64 }, (_, count) => BigInt(count))
 
+export const deliveriesIn = (bytes: Buffer, at: number): bigint =>
+  (uint32At(bytes, at) === 0 ? smallCounts[uint32At(bytes, at + 4)] : undefined) ?? bytes.readBigUInt64BE(at)
+
 export function pendingOf(id: StreamId, bytes: Buffer, at = 0): Pending {
-  const small =
-    uint32At(bytes, at + deliveriesAt) === 0 ? smallCounts[uint32At(bytes, at + deliveriesAt + 4)] : undefined
   return {
     id,
     consumer: uint48At(bytes, at),
     deliveredAt: bytes.readDoubleBE(at + numberBytes),
-    deliveries: small ?? bytes.readBigUInt64BE(at + deliveriesAt)
+    deliveries: deliveriesIn(bytes, at + deliveriesAt)
   }
 }
