@@ -101,6 +101,11 @@ export class Members {
     this.#store.delSubEntry(key)
   }
 
+  deleteAll(): void {
+    this.#ahead = undefined
+    this.#store.deleteSubEntries(subEntriesOfKind(this.#id, subEntryKinds.member))
+  }
+
   put(key: Buffer, member: Uint8Array, value: Uint8Array, flags: number): void {
     this.#outdate(key)
     const filter = this.#filter

@@ -36,8 +36,8 @@ export function limitedRanks({ start, end }: Ranks, offset: number, limit: numbe
 /** The `keyBytes` of the tree of each type. */
 export const orders = { list: keyBytesOf.none, sortedSet: keyBytesOf.item, stream: keyBytesOf.id } as const
 
-/** A pop of all elements deletes their sub-entries as one range if they are so many. */
-const clearedMin = 4_000
+/** A removal of so many elements may delete their sub-entries as one range. */
+export const clearedMin = 4_000
 
 /** A copy stores a batch after at most so many items that it has looked at. */
 const copiedItemsMax = 16_000
@@ -222,24 +222,28 @@ export abstract class Sequence<Element> extends Collection<Element> {
     return result
   }
 
+  /** Removes items from the tree without reading them, by whole leaves where it can. REQUIRES: there are some. */
+  protected removeItems({ start, end }: Ranks): Steps<void> {
+    let left = end - start
+    return repeat(this.store, () => {
+      left -= this.step(() => this.tree.removeRange(start, left))
+      return left > 0
+    })
+  }
+
   *#popAll(isLast: boolean, visit: (element: Element) => void): Steps<void> {
     this.store.expectWrites?.()
     yield* drain(this.reader(undefined, isLast), (element) => void visit(element))
     yield* this.clear()
   }
 
-  /** Reads the elements, and then removes whole leaves where it can. */
   *#removeByPages(ranks: Ranks, isReverse: boolean, visit?: (element: Element) => void): Steps<void> {
     this.store.expectWrites?.()
     yield* drain(this.reader(ranks, isReverse), (element) => {
       visit?.(element)
       this.removed(element)
     })
-    let left = ranks.end - ranks.start
-    yield* repeat(this.store, () => {
-      left -= this.step(() => this.tree.removeRange(ranks.start, left))
-      return left > 0
-    })
+    yield* this.removeItems(ranks)
   }
 
   #take(rank: number, countMax: number, isReverse: boolean): Element[] {

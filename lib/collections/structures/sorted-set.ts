@@ -10,8 +10,9 @@ import { viewOf } from './memory.ts'
 import { sample } from './random.ts'
 import { ScoreArray } from './score-array.ts'
 import { itemOf, Position, type Scored, scoreAt, scoreBytes, scoredOf } from './scores.ts'
-import { type Ranks, Sequence } from './sequence.ts'
+import { clearedMin, type Ranks, Sequence } from './sequence.ts'
 import {
+  announce,
   type CollectionStore,
   drain,
   each,
@@ -56,6 +57,9 @@ interface Changes {
   readonly removed: ScoreArray
   readonly added: ScoreArray
 }
+
+/** About the size of the entry of a member, without the member. */
+const entryBytes = 32
 
 const noOptions: AddOptions = {}
 
@@ -286,6 +290,28 @@ export class StoredSortedSet extends Sequence<Scored> {
     this.step(() => this.tree.remove(this.#placeOf(member, score), 1))
     if (key !== undefined) this.members.delete(key)
     return true
+  }
+
+  override removeRanks(ranks: Ranks): Steps<void> {
+    const count = ranks.end - ranks.start
+    return count >= clearedMin && count >= 2 * (this.size - count) ? this.#removeMost(ranks) : super.removeRanks(ranks)
+  }
+
+  /** Deletes the entries of all members as one range, and writes those of the rest again, unless they are long. */
+  *#removeMost({ start, end }: Ranks): Steps<void> {
+    announce(this.store, end - start)
+    this.store.expectWrites?.()
+    let bytesLeft = (end - start) * entryBytes
+    const fits = ({ member }: Scored): boolean => {
+      bytesLeft -= entryBytes + member.length
+      return bytesLeft >= 0
+    }
+    yield* drain(this.reader({ start: 0, end: start }), fits)
+    yield* drain(this.reader({ start: end, end: this.size }), fits)
+    if (bytesLeft < 0) return yield* super.removeRanks({ start, end })
+    yield* this.removeItems({ start, end })
+    this.members.deleteAll()
+    yield* drain(this.reader(), ({ member, score }) => this.#putMember(member, itemOf(score, noBytes)))
   }
 
   ranksByScore(min: Bound<number>, max: Bound<number>): Ranks {

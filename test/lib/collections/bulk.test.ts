@@ -144,3 +144,20 @@ it.each(seeds)('pops and removes ranges of a sorted set by pages, seed %i', (see
   finish(verifyCollection(new StoredSortedSet(store, key, store.get(key))))
   expect(all(set.reader()).map(textOf).join()).toBe(model.join())
 })
+
+it.each([
+  [0, 1],
+  [2_000, 0]
+])('removes most members of a sorted set, beside others of %i bytes, with %i ranges', (bytes, ranges) => {
+  const store = new MemoryStore()
+  const set = new StoredSortedSet(store, key, undefined)
+  const memberOf = (i: number) => Buffer.from(`${i}`.padEnd(i < 100 ? bytes : 0))
+  counted(set.addMany(4_200, (i) => ({ member: memberOf(i), score: i }), {}))
+  finish(set.saveInSlices())
+  const [model, { growing }] = [all(set.reader()).map(textOf).toSpliced(100, 4_000), store.counts]
+  store.coldShare = 0.02
+  finish(set.removeRanks({ start: 100, end: 4_100 }))
+  finish(set.saveInSlices())
+  finish(verifyCollection(new StoredSortedSet(store, key, store.get(key))))
+  expect([all(set.reader()).map(textOf), store.counts.ranges, store.counts.growing]).toEqual([model, ranges, growing])
+})
