@@ -21,6 +21,15 @@ async function using(work: (db: Database, machine: Machine) => Promise<void>, op
   machine.release()
 }
 
+test('many members are added and deleted by one call, also in a transaction', () =>
+  using(async (db) => {
+    const [set, members] = [db.set('s'), names(1_500)]
+    expect(await set.addMany([...members, ...members.slice(900)])).toBe(1_500)
+    expect(await set.deleteMany([...members.slice(1_000), 'missing'])).toBe(500)
+    expect(await db.transaction((tx) => tx.set('s').deleteMany(members.slice(500)))).toBe(500)
+    expect([await set.has('member 499'), await subEntriesIn(db)]).toEqual([true, 501])
+  }))
+
 test('types follow from the encodings, and explicit types need encodings that fit', () =>
   using(async (db) => {
     expectTypeOf(db.hash('h', { valueEncoding: 'buffer' })).toEqualTypeOf<Hash<string, Buffer>>()

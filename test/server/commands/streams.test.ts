@@ -63,3 +63,17 @@ test.each(['XTRIM s MAXLEN 2', 'XDEL s 1 2 3 4 5'])(
     expect(lags).toEqual([7, 6, 2, 1, 0, 0, 1])
   }
 )
+
+test('XACK and XDEL take many rising ids in parts, but change nothing if the last one is invalid', async () => {
+  const ask = await connectTo((await served({ store: await databaseStore() })).address)
+  const ids = Array.from({ length: 2_200 }, (_, i) => i + 1)
+  await ask.peer.ask(ids.map((id) => requestOf('XADD', 's', `${id}`, 'f', 'v')))
+  for (const line of ['XGROUP CREATE s g 0', 'XREADGROUP GROUP g c STREAMS s >']) await ask(line)
+  // The id 2049 ends one part and begins the next.
+  const given = [...ids.slice(1, 2_049), ...ids.slice(2_048)]
+  for (const command of ['XACK s g', 'XDEL s']) {
+    expect(await ask(command, ...given, 'x')).toMatch(/^-ERR Invalid stream ID/)
+    expect(await ask(command, ...given)).toBe(':2199')
+  }
+  expect([await ask('XLEN s'), await ask('XPENDING s g')]).toEqual([':1', '*4 :1 $3 1-0 $3 1-0 *1 *2 $1 c $1 1'])
+})

@@ -32,7 +32,7 @@ async function withSharedHandle() {
 }
 
 async function inCluster() {
-  const cluster = await ServedMembers.start(seedOf('long commits'), {}, { commands: table })
+  const cluster = await ServedMembers.start(seedOf('long commits'), { version: 3 }, { commands: table })
   return { cluster, stores: [1, 2, 3].map((id): Store => cluster.members.store(id)), connect: () => cluster.connect(1) }
 }
 
@@ -80,6 +80,21 @@ describe.each([
     expect([reply, [...states].sort(), await ask('GET k')]).toEqual(['+OK', ['000', '111'], `$4 ${count}`])
     expect(putsMax).toBeLessThan(count / 3)
     expect([await ask(`BULK k ${count}`), stateOf(stores[0] as Store)]).toEqual(['+OK', '001'])
+  })
+
+  test('many members of a collection are logged as runs, which the same transaction can read', async () => {
+    const ask = await (await start()).connect()
+    const fields = Array.from({ length: 3_000 }, (_, i) => `f${i % 2_900}`)
+    using runs = vi.spyOn(Batch.prototype, 'addEncoded')
+    expect(await ask('HSET h', ...fields.flatMap((field, i) => [field, i]))).toBe(':2900')
+    await ask('MULTI')
+    await ask('HDEL h', ...fields.slice(1_000))
+    await ask('HSET h', ...fields.slice(2_000, 2_900).flatMap((field) => [field, 'again']))
+    for (const line of ['HMGET h f0 f999 f1999 f2899', 'COPY h copy']) await ask(line)
+    expect(await ask('EXEC')).toBe('*4 :2000 :900 *4 $-1 $3 999 $-1 $5 again :1')
+    expect(runs.mock.calls.length).toBeGreaterThanOrEqual(4)
+    const expected = [...fields.slice(100, 1_000), ...fields.slice(2_000, 2_900)].sort().join()
+    for (const key of ['h', 'copy']) expect((await ask('HKEYS', key)).match(/f\d+/g)?.sort().join()).toBe(expected)
   })
 
   test('observers, watches and listeners get every key of a long MSET, in slices', async () => {

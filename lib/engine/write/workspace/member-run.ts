@@ -8,8 +8,8 @@ import { hashIn, subEntryPrefixBytes } from '../../../collections/structures/sub
 /** Neither growing a run nor copying it into its batch takes more than a few milliseconds. */
 const runMax = { count: 2 ** 17, bytes: 2 ** 22 } as const
 const [firstSlots, firstBytes, growth] = [2 ** 10, 2 ** 14, 4]
-/** A longer value is not worth copying. */
-const valueBytesMax = 1_024
+/** A longer key and value are not worth copying. */
+const contentBytesMax = 1_280
 /** Members that were chosen for their equal hashes end a run, and so cannot make it slow. */
 const probesMax = 128
 
@@ -36,9 +36,9 @@ export class MemberRun implements EncodedOperations {
 
   /** Adds a put, or without a value a delete. Returns false, without an effect, if it does not fit. */
   add(key: Uint8Array, value: Uint8Array | undefined, isGrowing: boolean): boolean {
-    const valueBytes = value === undefined ? 0 : value.length
-    const endMax = this.bytes + systemWriteBytes + key.length + valueBytes
-    if (valueBytes > valueBytesMax || endMax > runMax.bytes || this.count === runMax.count) return false
+    const contentBytes = key.length + (value === undefined ? 0 : value.length)
+    const endMax = this.bytes + systemWriteBytes + contentBytes
+    if (contentBytes > contentBytesMax || endMax > runMax.bytes || this.count === runMax.count) return false
     if (!this.#hasPrefix(key)) return false
     if (2 * fields * this.count === this.#slots.length) this.#growSlots()
     const hash = hashIn(key)
