@@ -1,13 +1,15 @@
 // Sequence: what lists, sorted sets and streams share: elements in a tree, which are read and removed by their ranks.
 import type { Entry, Steps } from '../../base/source.ts'
 import { BTree, type BTreeState } from './b-tree.ts'
-import { Collection } from './collection.ts'
+import { batchMax, bulkMin, Collection } from './collection.ts'
+import { damaged } from './head.ts'
 import { keyBytesOf } from './nodes.ts'
-import type { Pages } from './pages.ts'
+import { type Pages, pageKey } from './pages.ts'
 import {
   announce,
   type CollectionStore,
   drain,
+  each,
   fetched,
   type Reader,
   readerOf,
@@ -15,6 +17,7 @@ import {
   repeat,
   type Scanned
 } from './store.ts'
+import { Walk } from './walk.ts'
 
 /** The ranks from `start` up to, but not including, `end`. */
 export interface Ranks {
@@ -33,8 +36,13 @@ export function limitedRanks({ start, end }: Ranks, offset: number, limit: numbe
 /** The `keyBytes` of the tree of each type. */
 export const orders = { list: keyBytesOf.none, sortedSet: keyBytesOf.item, stream: keyBytesOf.id } as const
 
-/** A pop of all elements deletes their sub-entries as one range if they are so many. */
-const clearedMin = 4_000
+/** A removal of so many elements may delete their sub-entries as one range. */
+export const clearedMin = 4_000
+
+/** A copy stores a batch after at most so many items that it has looked at. */
+const copiedItemsMax = 16_000
+/** The size of the pages in the first batch of a copy. */
+const firstCopiedBytes = 2 ** 14
 
 export abstract class Sequence<Element> extends Collection<Element> {
   protected readonly tree: BTree
@@ -102,6 +110,8 @@ export abstract class Sequence<Element> extends Collection<Element> {
     let left = Math.min(count, this.size)
     announce(this.store, left)
     if (left === this.size && left >= clearedMin) return this.#popAll(isLast, visit)
+    if (left >= bulkMin)
+      return this.#removeByPages(limitedRanks({ start: 0, end: this.size }, 0, left, isLast), isLast, visit)
     return repeat(this.store, () => {
       const elements = left === 0 ? [] : this.#take(isLast ? this.size - 1 : 0, left, isLast)
       for (const element of elements) visit(element)
@@ -114,6 +124,7 @@ export abstract class Sequence<Element> extends Collection<Element> {
   removeRanks({ start, end }: Ranks): Steps<void> {
     let left = end - start
     announce(this.store, left)
+    if (left >= bulkMin && this.hasMembers) return this.#removeByPages({ start, end }, false)
     return repeat(this.store, () => {
       if (left > 0) left -= this.removeSome(start, left)
       return left > 0
@@ -123,6 +134,52 @@ export abstract class Sequence<Element> extends Collection<Element> {
   /** `removeRanks` that is fast for all elements, too. REQUIRES: it is no stream, and only a save follows. */
   removeRange(ranks: Ranks): Steps<void> {
     return this.size > 0 && ranks.end - ranks.start === this.size ? this.clear() : this.removeRanks(ranks)
+  }
+
+  /** It copies whole pages, each after comparing it with its parent. */
+  override *copyFrom(source: this): Steps<void> {
+    this.store.expectWrites?.()
+    this.expect(source.size)
+    yield* fetched(this.store, () => this.grow())
+    if (source.id !== undefined) this.becomeLarge()
+    this.isChanged = true
+    yield* this.copyTrees(source)
+  }
+
+  protected copyTrees(source: this): Steps<void> {
+    return this.copyTree(source, source.tree, this.tree)
+  }
+
+  /** `visit` gets each item, as a step of `repeat`. */
+  protected *copyTree(source: this, from: BTree, to: BTree, visit?: (item: Buffer) => void): Steps<void> {
+    const { store, id } = this
+    let [items, bytes, stored] = [0, 0, 0]
+    const fail = (fault: string): never => {
+      throw damaged(source.key, fault)
+    }
+    // Pages wait for the end of their batch, so that they do not interrupt a run of members.
+    const pages: [number, Buffer][] = []
+    const visitPage = (number: number, page: Buffer): void => {
+      pages.push([number, page])
+      bytes += page.length
+    }
+    const putPages = (): void => {
+      for (const [number, page] of pages.splice(0))
+        store.putSubEntry(pageKey(id as Uint8Array, number), page, this.flags)
+    }
+    const { reader } = new Walk(source, from.state, from.keyBytes, fail, { visitPage, skipsItems: visit === undefined })
+    to.adopt(from.state)
+    for (let some = yield* reader(); some !== undefined; some = yield* reader()) {
+      if (visit !== undefined && some.length > 0) yield* each(store, some, visit)
+      items += some.length
+      // Each batch has a fixed cost, so they grow with the copy.
+      if (bytes < Math.min(batchMax.bytes, firstCopiedBytes + stored) && items < copiedItemsMax) continue
+      putPages()
+      yield* this.storeBatch()
+      stored += bytes
+      items = bytes = 0
+    }
+    putPages()
   }
 
   /** REQUIRES: `insertNew` takes any elements, as that of a list or stream does. */
@@ -165,10 +222,28 @@ export abstract class Sequence<Element> extends Collection<Element> {
     return result
   }
 
+  /** Removes items from the tree without reading them, by whole leaves where it can. REQUIRES: there are some. */
+  protected removeItems({ start, end }: Ranks): Steps<void> {
+    let left = end - start
+    return repeat(this.store, () => {
+      left -= this.step(() => this.tree.removeRange(start, left))
+      return left > 0
+    })
+  }
+
   *#popAll(isLast: boolean, visit: (element: Element) => void): Steps<void> {
     this.store.expectWrites?.()
     yield* drain(this.reader(undefined, isLast), (element) => void visit(element))
     yield* this.clear()
+  }
+
+  *#removeByPages(ranks: Ranks, isReverse: boolean, visit?: (element: Element) => void): Steps<void> {
+    this.store.expectWrites?.()
+    yield* drain(this.reader(ranks, isReverse), (element) => {
+      visit?.(element)
+      this.removed(element)
+    })
+    yield* this.removeItems(ranks)
   }
 
   #take(rank: number, countMax: number, isReverse: boolean): Element[] {

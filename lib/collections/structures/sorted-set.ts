@@ -3,15 +3,16 @@
 import { noBytes } from '../../base/empty.ts'
 import type { Entry, Pair, Steps } from '../../base/source.ts'
 import type { BTreePosition } from './b-tree.ts'
-import { bulkMin } from './collection.ts'
+import { bulkMin, type MemberAt } from './collection.ts'
 import { damaged } from './head.ts'
 import { endOf, startOf } from './items.ts'
 import { viewOf } from './memory.ts'
 import { sample } from './random.ts'
 import { ScoreArray } from './score-array.ts'
 import { itemOf, Position, type Scored, scoreAt, scoreBytes, scoredOf } from './scores.ts'
-import { type Ranks, Sequence } from './sequence.ts'
+import { clearedMin, type Ranks, Sequence } from './sequence.ts'
 import {
+  announce,
   type CollectionStore,
   drain,
   each,
@@ -56,6 +57,9 @@ interface Changes {
   readonly removed: ScoreArray
   readonly added: ScoreArray
 }
+
+/** About the size of the entry of a member, without the member. */
+const entryBytes = 32
 
 const noOptions: AddOptions = {}
 
@@ -133,7 +137,7 @@ export class StoredSortedSet extends Sequence<Scored> {
   }
 
   /** Removes `count` members, and returns how many existed. @see Collection.change */
-  removeMany(count: number, memberAt: (index: number) => Uint8Array): number | Steps<number> {
+  removeMany(count: number, memberAt: MemberAt): number | Steps<number> {
     if (count >= bulkMin && this.id !== undefined) return this.#removeSorted(count, memberAt)
     return this.change(count, (i) => this.remove(memberAt(i)))
   }
@@ -160,23 +164,45 @@ export class StoredSortedSet extends Sequence<Scored> {
     yield* each(this.store, zeros, ({ member }) => this.add(member, 0, { tellsZerosApart: true }))
   }
 
+  /** The entries of the members are made from the tree, because their keys depend on the id. */
+  protected override copyTrees(source: this): Steps<void> {
+    let before: Scored | undefined
+    return this.copyTree(source, source.tree, this.tree, (item) => {
+      if (this.id === undefined) return
+      const element = source.elementOf(item)
+      const key = this.members.keyOf(element.member)
+      if (this.members.has(key) || (before !== undefined && !isBefore(before, element)))
+        throw damaged(source.key, 'its members are not in the order of their scores')
+      this.members.put(key, element.member, viewOf(item, 0, scoreBytes), this.flags)
+      before = element
+    })
+  }
+
   /** Collects as many changes as fit into memory, and makes them in the order of the tree, so each leaf is copied once. */
   *#addSorted(reader: Reader<Scored>, options: AddOptions, isBuild: boolean): Steps<number> {
     const { store } = this
     let changes: Changes | undefined
     let counted = 0
-    const add = ({ member, score }: Scored): void => {
+    const add = ({ member, score }: Scored): boolean => {
       if (this.id !== undefined) changes ??= { removed: new ScoreArray(store), added: new ScoreArray(store, true) }
       const added =
         changes === undefined ? this.add(member, score, options) : this.#collect(changes, member, score, options)
-      if (isCounted(added, options)) counted++
+      return isCounted(added, options)
     }
     for (;;) {
       const elements = yield* reader()
-      if (elements !== undefined) yield* each(store, elements, add)
+      if (elements !== undefined && elements.length > 0) {
+        const at = (index: number): Scored => elements[index] as Scored
+        counted += yield* this.eachMember(
+          elements.length,
+          (i) => at(i).member,
+          (_, i) => add(at(i))
+        )
+      }
       if (changes !== undefined && (elements === undefined || changes.added.isFull)) {
         yield* this.#removeFromTree(changes.removed)
-        yield* this.#insertSorted(changes.added, isBuild)
+        yield* this.#insertSorted(changes.added)
+        if (isBuild) yield* this.built(changes.added.size, changes.added.bytes)
         changes = undefined
       }
       if (elements === undefined) return counted
@@ -185,8 +211,9 @@ export class StoredSortedSet extends Sequence<Scored> {
 
   /** `add` that only records its change. */
   #collect({ removed, added }: Changes, member: Buffer, given: number, options: AddOptions): Added {
+    const stored = this.scoreOf(member)
     const index = added.indexOf(member)
-    const before = index < 0 ? this.scoreOf(member) : added.scores[index]
+    const before = index < 0 ? stored : added.scores[index]
     const result = decided(before, given, options)
     if (!isChange(result)) return result
     this.store.expectWrites?.()
@@ -202,38 +229,36 @@ export class StoredSortedSet extends Sequence<Scored> {
     return result
   }
 
-  *#insertSorted(added: ScoreArray, isBuild: boolean): Steps<void> {
+  *#insertSorted(added: ScoreArray): Steps<void> {
     const reader = added.reader(yield* added.order())
     for (let elements = yield* reader(); elements !== undefined; elements = yield* reader()) {
       const items = elements.map(itemOfScored)
       yield* this.#inRuns(items.length, (from) => this.tree.insertRun(items, from, positionAfter))
-      yield* each(this.store, elements, ({ member }, i) => this.#putMember(member, items[i] as Buffer))
-      if (isBuild)
-        yield* this.built(
-          items.length,
-          items.reduce((sum, { length }) => sum + length, 0)
-        )
+      for (let i = 0; i < items.length; i++) this.#putMember((elements[i] as Scored).member, items[i] as Buffer)
     }
   }
 
-  *#removeSorted(count: number, memberAt: (index: number) => Uint8Array): Steps<number> {
+  *#removeSorted(count: number, memberAt: MemberAt): Steps<number> {
     const { store, size } = this
-    this.expect(count)
-    for (let index = 0; index < count; ) {
-      const removed = new ScoreArray(store)
-      yield* repeat(store, () => {
-        const member = memberAt(index)
-        const key = this.members.keyOf(member)
-        const score = this.#scoreOf(member, key)
-        if (score !== undefined) {
-          store.delSubEntry(key)
-          removed.push(member, score)
-        }
-        store.spend(1)
-        return ++index < count && !removed.isFull
-      })
-      yield* this.#removeFromTree(removed)
+    let removed = new ScoreArray(store)
+    const remove = (member: Uint8Array): boolean => {
+      const key = this.members.keyOf(member)
+      const score = this.#scoreOf(member, key)
+      if (score === undefined) return false
+      this.members.delete(key)
+      removed.push(member, score)
+      return true
     }
+    this.expect(count)
+    const reader = readerOver(store, count, memberAt, ({ length }) => length)
+    for (let members = yield* reader(); members !== undefined; members = yield* reader()) {
+      const given = members
+      yield* this.eachMember(given.length, (i) => given[i] as Uint8Array, remove)
+      if (!removed.isFull) continue
+      yield* this.#removeFromTree(removed)
+      removed = new ScoreArray(store)
+    }
+    yield* this.#removeFromTree(removed)
     return size - this.size
   }
 
@@ -263,8 +288,30 @@ export class StoredSortedSet extends Sequence<Scored> {
     const score = this.#scoreOf(member, key)
     if (score === undefined) return false
     this.step(() => this.tree.remove(this.#placeOf(member, score), 1))
-    if (key !== undefined) this.store.delSubEntry(key)
+    if (key !== undefined) this.members.delete(key)
     return true
+  }
+
+  override removeRanks(ranks: Ranks): Steps<void> {
+    const count = ranks.end - ranks.start
+    return count >= clearedMin && count >= 2 * (this.size - count) ? this.#removeMost(ranks) : super.removeRanks(ranks)
+  }
+
+  /** Deletes the entries of all members as one range, and writes those of the rest again, unless they are long. */
+  *#removeMost({ start, end }: Ranks): Steps<void> {
+    announce(this.store, end - start)
+    this.store.expectWrites?.()
+    let bytesLeft = (end - start) * entryBytes
+    const fits = ({ member }: Scored): boolean => {
+      bytesLeft -= entryBytes + member.length
+      return bytesLeft >= 0
+    }
+    yield* drain(this.reader({ start: 0, end: start }), fits)
+    yield* drain(this.reader({ start: end, end: this.size }), fits)
+    if (bytesLeft < 0) return yield* super.removeRanks({ start, end })
+    yield* this.removeItems({ start, end })
+    this.members.deleteAll()
+    yield* drain(this.reader(), ({ member, score }) => this.#putMember(member, itemOf(score, noBytes)))
   }
 
   ranksByScore(min: Bound<number>, max: Bound<number>): Ranks {
@@ -324,7 +371,7 @@ export class StoredSortedSet extends Sequence<Scored> {
   }
 
   protected override removed({ member }: Scored): void {
-    if (this.id !== undefined) this.store.delSubEntry(this.members.keyOf(member))
+    if (this.id !== undefined) this.members.delete(this.members.keyOf(member))
   }
 
   #scoreOf(member: Uint8Array, key: Buffer | undefined): number | undefined {
