@@ -79,7 +79,12 @@ export class ClusterClients {
       },
       onSwitch: (change) => this.#notices.switched(change)
     })
-    this.deliveries = new Deliveries({ view, incarnation: randomUUID(), onLoss: () => this.#disconnectSubscribers() })
+    this.deliveries = new Deliveries({
+      view,
+      incarnation: randomUUID(),
+      queuedBytesMax: () => this.#queuedBytesMax,
+      onLoss: () => this.#disconnectSubscribers()
+    })
     this.relay = new Relay(view, broker, this.deliveries)
     this.#freshness = new Freshness(context.store.reads, context.onStale)
     this.forwarder = new Forwarder(context)
@@ -107,9 +112,15 @@ export class ClusterClients {
     shards?.start({
       ports: this.ports,
       counts: this.relay.counts,
+      queuedBytesMax: () => this.#queuedBytesMax,
       deliver: (channel, message) => broker.publish(channel, message),
       onLoss: () => this.#disconnectSubscribers()
     })
+  }
+
+  /** The limit for the published messages on their way to one member. */
+  get #queuedBytesMax(): number {
+    return this.#context.server().limits.outputBytesTotalMax
   }
 
   /** Sends the message of a client to the other members. */

@@ -3,8 +3,8 @@
 //   request ─▶ dispatch ─▶ message to the leader ─▶ admitted and executed there ─▶ message with the replies
 //
 // 1. No write is executed twice. A request is only sent again if the other member confirmed that it executed nothing.
-//    If that member does not answer in time, the outcome is unknown. During a long script or command the leader
-//    extends that time once a second.
+//    If that member does not answer in time, the outcome is unknown. That time is extended once a second while the
+//    leader reports that the request runs, and while a long message is on its way between the two.
 // 2. The requests of one message run in order, and a connection sends its messages one after the other.
 // 3. A transaction is one decision on the leader. The follower itself makes the replies of commands that concern the
 //    client's connection.
@@ -34,14 +34,15 @@ import {
   type ForwardRequest,
   type ForwardResponse,
   hasLongArray,
+  messageBytesMaxTo,
   parseForwardRequest,
   parseForwardResponse,
   plain,
-  queuedBytesMax,
   refused,
   replyCountOf,
   tooLarge
 } from './messages.ts'
+import { hasManyArguments, packRequests, unpackRequests } from './packed-requests.ts'
 import { ClusterWaits } from './waits/cluster-waits.ts'
 
 interface PendingRequest {
@@ -141,18 +142,28 @@ export class Forwarder implements Forwarding {
   /** Gives up requests without an answer. The server calls this about once a second. */
   tick(): void {
     const nowMs = this.#context.nowMs()
+    for (const [, pending] of this.#pending)
+      if (this.#context.view.peerMessages?.isTransferring(pending.to) === true) this.#extend(pending)
     this.#abandon(({ untilMs }) => nowMs >= untilMs)
     this.#waits.tick()
     this.#reportRunning()
   }
 
   #reportRunning(): void {
-    const { server, store, view } = this.#context
-    if (store.isLocked !== true && server().scripts.running === undefined) return
-    for (const [{ id, run }, from] of this.#executing) {
-      const response: ForwardResponse = { id, run, replies: 'running' }
-      view.peerMessages?.send(from, encodePeerMessage('forwarded', response), queuedBytesMax)
-    }
+    for (const [{ id, run }, from] of this.#executing)
+      this.#answer(from, encodePeerMessage('forwarded', { id, run, replies: 'running' } satisfies ForwardResponse))
+  }
+
+  /** If the answer cannot be sent, the other member runs into its timeout and reports an unknown outcome. */
+  #answer(to: string, message: Buffer): void {
+    const { view, server } = this.#context
+    view.peerMessages?.send(to, message, server().limits.outputBytesTotalMax)
+  }
+
+  /** Gives a request to the present leader the whole time for an answer again. */
+  #extend(pending: PendingRequest): void {
+    const { view, nowMs } = this.#context
+    if (leaderOf(view)?.id === pending.to) pending.untilMs = Math.max(pending.untilMs, nowMs() + answerTimeoutMs)
   }
 
   /** Settles all requests: sent ones with an unknown outcome, others as refused. Nothing is sent afterwards. */
@@ -198,9 +209,14 @@ export class Forwarder implements Forwarding {
     if (leader === undefined) return repeated(refused, count)
     if (leader.id === view.ownId) return this.#execute(payload)
     const id = ++this.#lastId
-    const message = encodeForwardRequest({ ...payload, id, run: server().runId })
-    if (message.length > queuedBytesMax) return repeated(tooLarge, count)
-    if (view.peerMessages?.send(leader.id, message, queuedBytesMax) !== true) return repeated(refused, count)
+    const isPacked = hasManyArguments(payload.requests) && view.peerMessages?.takesLongMessages(leader.id) === true
+    const body = isPacked ? { ...payload, requests: [], packed: await packRequests(payload.requests) } : payload
+    if (this.#isClosed) return repeated(refused, count)
+    const message = encodeForwardRequest({ ...body, id, run: server().runId })
+    const bytesMax = messageBytesMaxTo(view, leader.id)
+    if (message.length > bytesMax) return repeated(tooLarge(bytesMax), count)
+    if (view.peerMessages?.send(leader.id, message, server().limits.inputBytesTotalMax) !== true)
+      return repeated(refused, count)
     return this.#pending.add(id, {
       to: leader.id,
       untilMs: nowMs() + answerTimeoutMs + Math.floor(message.length / bytesPerMs),
@@ -211,10 +227,8 @@ export class Forwarder implements Forwarding {
   #receive(from: string, { id, run, replies }: ForwardResponse): void {
     const pending = this.#pending.get(id)
     if (pending === undefined || pending.to !== from || run !== this.#context.server().runId) return
-    if (replies === 'running') {
-      if (leaderOf(this.#context.view)?.id === from)
-        pending.untilMs = Math.max(pending.untilMs, this.#context.nowMs() + answerTimeoutMs)
-    } else if (replies === 'refused') this.#pending.resolve(id, repeated(refused, pending.count))
+    if (replies === 'running') this.#extend(pending)
+    else if (replies === 'refused') this.#pending.resolve(id, repeated(refused, pending.count))
     else this.#pending.resolve(id, replies.length === pending.count ? replies : repeated(unknownOutcome, pending.count))
   }
 
@@ -238,8 +252,9 @@ export class Forwarder implements Forwarding {
     }
   }
 
-  async #respond(from: string, request: ForwardRequest): Promise<void> {
-    const { id, run } = request
+  async #respond(from: string, received: ForwardRequest): Promise<void> {
+    const { id, run, packed } = received
+    const request = packed === undefined ? received : { ...received, requests: await unpackRequests(packed) }
     // During CLIENT PAUSE the other member gets a refusal, and repeats the request for a while.
     const isPaused =
       this.#context.server().activity.pause.mode !== undefined &&
@@ -250,13 +265,8 @@ export class Forwarder implements Forwarding {
     const encode = (some: readonly Reply[]) =>
       encodePeerMessage('forwarded', { id, run, replies: some.map(plain) } satisfies ForwardResponse)
     const message = encode(replies)
-    const isTooLong = message.length > queuedBytesMax
-    // If the answer cannot be sent, the other member runs into its timeout and reports an unknown outcome.
-    this.#context.view.peerMessages?.send(
-      from,
-      isTooLong ? encode(repeated(unknownOutcome, replies.length)) : message,
-      queuedBytesMax
-    )
+    const isTooLong = message.length > messageBytesMaxTo(this.#context.view, from)
+    this.#answer(from, isTooLong ? encode(repeated(unknownOutcome, replies.length)) : message)
   }
 
   async #execute({

@@ -3,21 +3,24 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { fieldsOf, isCount, isObject } from '../../lib/internal/base.ts'
-import { encodePeerMessage } from '../peers/messages.ts'
+import { encodePeerMessage, formerPeerMessageBytesMax, peerMessageBytesMax } from '../peers/messages.ts'
 import { encodeInChunks, splitReplies } from '../protocol/chunks.ts'
 import type { CommandRequest } from '../protocol/description.ts'
 import { errorReply, type Reply } from '../protocol/reply.ts'
 import { encodeResp } from '../protocol/resp-encoder.ts'
 import { databaseIndexes } from '../store/store.ts'
-
-/** The limit for bytes queued to a member, and for the length of one message. */
-export const queuedBytesMax = 64 * 2 ** 20
+import type { ClusterView } from '../topology/view.ts'
 
 export const refused = errorReply('no leader has taken the write; try again', 'NO_LEADER')
-export const tooLarge = errorReply(
-  `a follower forwards at most ${queuedBytesMax} bytes at once; send the request to the leader`,
-  'TOO_LARGE'
-)
+
+/** The longest request or answer for a member. */
+export const messageBytesMaxTo = ({ peerMessages }: ClusterView, id: string): number =>
+  peerMessages?.takesLongMessages(id) === false ? formerPeerMessageBytesMax : peerMessageBytesMax
+
+export function tooLarge(bytesMax: number): Reply {
+  const advice = bytesMax < peerMessageBytesMax ? 'send the request to the leader, or upgrade it' : 'divide the request'
+  return errorReply(`a follower forwards at most ${bytesMax} bytes at once; ${advice}`, 'TOO_LARGE')
+}
 
 /** The body of a request to the leader. */
 export interface ForwardRequest {
@@ -30,6 +33,8 @@ export interface ForwardRequest {
   /** The selected database; 0 if it is missing. */
   readonly database?: number
   readonly requests: readonly CommandRequest[]
+  /** Replaces `requests`, which is empty then (packed-requests.ts). */
+  readonly packed?: readonly Buffer[]
   /** Set for a transaction: its watched keys with the sequences of their entries. `null`: there was no entry. */
   readonly watched?: readonly {
     readonly database?: number
@@ -114,7 +119,7 @@ export function encodeForwardRequest(request: ForwardRequest): Buffer {
 export function parseForwardRequest(outer: unknown): ForwardRequest | undefined {
   const { selected } = fieldsOf(outer)
   const body = isObject(selected) ? selected : outer
-  const { id, run, user, language, version, database, requests, watched, watchedUpTo } = fieldsOf(body)
+  const { id, run, user, language, version, database, requests, packed, watched, watchedUpTo } = fieldsOf(body)
   const isRequestBody =
     typeof id === 'number' &&
     typeof run === 'string' &&
@@ -123,6 +128,7 @@ export function parseForwardRequest(outer: unknown): ForwardRequest | undefined 
     (version === 2 || version === 3) &&
     isDatabase(database) &&
     isListOf(requests, isRequest) &&
+    (packed === undefined || isListOf(packed, isBytes)) &&
     (watched === undefined || isListOf(watched, isWatched)) &&
     (watchedUpTo === undefined || isCount(watchedUpTo))
   return isRequestBody ? (body as ForwardRequest) : undefined
@@ -140,7 +146,7 @@ export function parseForwardResponse(body: unknown): ForwardResponse | undefined
 export const isListOf = (value: unknown, is: (item: unknown) => boolean): boolean =>
   Array.isArray(value) && value.every(is)
 export const isDatabase = (value: unknown = 0): boolean => databaseIndexes.includes(value as number)
-const isBytes = (value: unknown): boolean => Buffer.isBuffer(value)
+export const isBytes = (value: unknown): boolean => Buffer.isBuffer(value)
 export const isReply = (value: unknown): boolean => typeof fieldsOf(value)['kind'] === 'string'
 
 export function isRequest(value: unknown): boolean {

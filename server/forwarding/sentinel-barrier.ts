@@ -18,7 +18,6 @@ interface SentinelBarrierContext {
 
 /** A connection may be busy for ever, and a message may be lost. */
 const waitMsMax = 500
-const queuedBytesMax = 32 << 20
 
 export class SentinelBarrier {
   readonly #context: SentinelBarrierContext
@@ -66,9 +65,7 @@ export class SentinelBarrier {
   }
 
   #send(to: string, body: object): boolean {
-    return (
-      this.#context.view.peerMessages?.send(to, encodePeerMessage('sentinel-barrier', body), queuedBytesMax) === true
-    )
+    return this.#context.view.peerMessages?.send(to, encodePeerMessage('sentinel-barrier', body)) === true
   }
 
   #receive(from: string, { asked, answered }: Fields): void {

@@ -22,7 +22,6 @@ interface NoticesContext {
 const confirmationMs = 100
 /** The time that clients need to act on an event. */
 const movingMs = 2_000
-const queuedBytesMax = 32 << 20
 
 /** Only node-redis subscribes to this pattern, which lacks the "+" and matches no event. */
 const isNodeRedis = ({ patterns }: Subscriber): boolean => patterns.has('switch-master')
@@ -52,7 +51,7 @@ export class SentinelNotices {
   handedOver(): void {
     const { view } = this.#context
     const message = encodePeerMessage('handover', { term: view.term })
-    for (const { id } of othersOf(view)) view.peerMessages?.send(id, message, queuedBytesMax)
+    for (const { id } of othersOf(view)) view.peerMessages?.send(id, message)
     this.#confirm(view.term)
   }
 

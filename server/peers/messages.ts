@@ -33,6 +33,11 @@ interface PeerMessage {
   readonly body: unknown
 }
 
+/** A message has to fit into a frame of the transport. */
+export const peerMessageBytesMax = 2 ** 30
+/** A member of varve 0.3.0 drops its answers while a longer record waits in its queue. */
+export const formerPeerMessageBytesMax = 64 * 2 ** 20
+
 const headBytes = 5
 
 /** Bytes from this length on are stored once if a body has the same object several times, such as the text of a script. */
@@ -65,7 +70,8 @@ export function encodePeerMessage(kind: PeerMessageKind, body: unknown): Buffer 
 }
 
 /** Reads only the first byte of the message. */
-export const peerMessageKindOf = (message: Buffer): PeerMessageKind | undefined => peerMessageKinds[message[0] ?? -1]
+export const peerMessageKindOf = (message: Uint8Array): PeerMessageKind | undefined =>
+  peerMessageKinds[message[0] ?? -1]
 
 /**
  * Decodes a message. Bytes in the body are views into `message`. Undefined: the bytes are invalid or of an unknown

@@ -6,8 +6,6 @@ import { type Fields, fieldsOf } from '../../lib/internal/base.ts'
 import { encodePeerMessage } from '../peers/messages.ts'
 import { type ClusterMember, type ClusterView, endpointOf, leaderOf, memberOf, othersOf } from './view.ts'
 
-const queuedBytesMax = 32 << 20
-
 export class ClusterPorts {
   readonly #view: ClusterView
   readonly #ports = new Map<string, number | undefined>()
@@ -63,7 +61,7 @@ export class ClusterPorts {
   }
 
   #send(to: string, asks: boolean): void {
-    this.#view.peerMessages?.send(to, encodePeerMessage('cluster-port', { port: this.own, asks }), queuedBytesMax)
+    this.#view.peerMessages?.send(to, encodePeerMessage('cluster-port', { port: this.own, asks }))
   }
 
   #receive(from: string, { port, asks }: Fields): void {

@@ -47,10 +47,14 @@ export interface PeerProgress {
 /** Messages between the servers of the members, outside of the Raft log. Each arrives at most once. */
 export interface PeerMessages extends Pick<PeerDispatcher<string>, 'on'> {
   /**
-   * Returns false if the message was not sent: there is no connection, or other bytes are queued and the total would
-   * exceed `queuedBytesMax`.
+   * Returns false if the message was not sent: there is no connection, or the queued messages of its kind would exceed
+   * `shareBytesMax`, by default 64 MiB. One long message does not count.
    */
-  send(to: string, message: Uint8Array, queuedBytesMax: number): boolean
+  send(to: string, message: Uint8Array, shareBytesMax?: number): boolean
+  /** False for members of varve 0.3.0 and earlier. */
+  takesLongMessages(id: string): boolean
+  /** Whether so many bytes are on their way to or from the member that the messages behind them may be late. */
+  isTransferring(id: string): boolean
 }
 
 /** The time by which entries expire. */

@@ -68,8 +68,6 @@ export interface NodeOptions extends PeerServiceOptions, JoinOptions {
 const memberIdMax = 2 ** 48 - 1
 /** How long a stopping leader waits for the transfer of its leadership. */
 const transferTimeoutMs = 1_500
-/** A request for tables is dropped if more bytes than this are queued for the leader. */
-const requestQueueBytesMax = 2 ** 20
 const timing: Omit<RaftConfig, 'id' | 'electionTicks' | 'electionSeed' | 'readIdStart' | 'reads'> = {
   heartbeatTicks: 2,
   messageBytesMax: 1 << 20,
@@ -230,8 +228,7 @@ class NodeParts {
       peers: contacts,
       onFailure: (error) => this.#failed(asExclusion(error)),
       onRole: () => this.#roleChanged(),
-      requestTables: (leader, index) =>
-        void transport.sendPeerMessage(leader, encodePeerMessage('tables', { index }), requestQueueBytesMax),
+      requestTables: (leader, index) => void transport.sendPeerMessage(leader, encodePeerMessage('tables', { index })),
       onDamage: (damage) => this.#damageChanged(damage)
     })
     this.#store = store
@@ -373,7 +370,9 @@ class NodeParts {
         store.leadership.lastLeader === none ? this.#metadata.lastLeader : store.leadership.lastLeader,
       tls,
       transfer: (to) => store.handover.begin(to),
-      sendPeerMessage: (to, message, queueBytesMax) => transport.sendPeerMessage(to, message, queueBytesMax)
+      sendPeerMessage: (to, message, shareBytesMax) => transport.sendPeerMessage(to, message, shareBytesMax),
+      takesLongMessages: (id) => transport.takesLongMessages(id),
+      isTransferring: (id) => transport.isTransferring(id)
     })
   }
 }

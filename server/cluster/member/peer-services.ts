@@ -25,12 +25,9 @@ export interface PeerServicesContext extends Pick<VerifierContext, 'members' | '
   readonly view: ClusterView
 }
 
-/** Above the bytes of the appends in flight to a peer, so that these do not displace the messages. */
-const queueBytesMax = 32 << 20
-
 /** How a member and its services send peer messages. */
 export const peerLinkOf = (transport: Transport) => ({
-  sendPeerMessage: (to: NodeId, message: Buffer): boolean => transport.sendPeerMessage(to, message, queueBytesMax),
+  sendPeerMessage: (to: NodeId, message: Buffer): boolean => transport.sendPeerMessage(to, message),
   isOutdated: (id: NodeId): boolean => transport.versionOf(id) === 1
 })
 

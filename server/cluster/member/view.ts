@@ -34,13 +34,13 @@ export interface MemberViewContext {
   /** Whether clients must use TLS. */
   readonly tls: boolean
   readonly transfer: (to: NodeId) => void
-  /** As `PeerMessages.send`. */
-  readonly sendPeerMessage: (to: NodeId, message: Uint8Array, queueBytesMax: number) => boolean
+  /** These three are those of `PeerMessages`. */
+  readonly sendPeerMessage: (to: NodeId, message: Uint8Array, shareBytesMax?: number) => boolean
+  readonly takesLongMessages?: (id: NodeId) => boolean
+  readonly isTransferring?: (id: NodeId) => boolean
 }
 
 const defaultTimeoutMs = 5_000
-/** The limit of the queue to a peer, above which refusals are dropped. */
-const refusalQueueBytesMax = 2 ** 20
 
 export class MemberView implements ClusterView {
   readonly clusterId: string
@@ -150,7 +150,9 @@ export class MemberView implements ClusterView {
   snapshotCounts?: { readonly sentBytes: number; readonly receivedBytes: number }
 
   readonly peerMessages: PeerMessages = {
-    send: (to, message, queueBytesMax) => this.#context.sendPeerMessage(Number(to), message, queueBytesMax),
+    send: (to, message, shareBytesMax) => this.#context.sendPeerMessage(Number(to), message, shareBytesMax),
+    takesLongMessages: (id) => this.#context.takesLongMessages?.(Number(id)) ?? true,
+    isTransferring: (id) => this.#context.isTransferring?.(Number(id)) ?? false,
     on: (kind, parse, handle) => this.#dispatcher.on(kind, parse, handle)
   }
 
@@ -161,7 +163,7 @@ export class MemberView implements ClusterView {
   peerMessageReceived(from: NodeId, message: Buffer): void {
     if (this.#dispatcher.dispatch(String(from), message)) return
     const refusal = refusalTo(message)
-    if (refusal !== undefined) this.#context.sendPeerMessage(from, refusal, refusalQueueBytesMax)
+    if (refusal !== undefined) this.#context.sendPeerMessage(from, refusal)
   }
 
   /** Called when the leader, a role or the members have changed. */

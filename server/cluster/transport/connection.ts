@@ -37,10 +37,23 @@ export interface ConnectionOptions {
 
 const byeBytesMax = 1024
 const joinedBytesMax = 2 ** 14
+/** A longer write takes a turn of the event loop for each slice, because TLS encrypts all that it gets at once. */
+const sliceBytes = 4 * 2 ** 20
 const fullChunkBytes = 2 ** 16
 const fullChunksMax = 3
 const remoteCodes = new Set(['ECONNRESET', 'EPIPE', 'ECONNABORTED'])
 const pingFrame = encodeFrame(frameKinds.ping, () => {})
+
+/** Removes up to `bytes` bytes from the start of `parts`, and returns them. */
+function takeBytes(parts: Uint8Array[], bytes: number): Uint8Array[] {
+  let [count, missing] = [0, bytes]
+  for (let part = parts[0]; part !== undefined && part.length <= missing; part = parts[++count]) missing -= part.length
+  const taken = parts.splice(0, count)
+  const [next] = parts
+  if (next === undefined || missing === 0) return taken
+  parts[0] = next.subarray(missing)
+  return [...taken, next.subarray(0, missing)]
+}
 
 export class Connection {
   readonly socket: Socket
@@ -55,6 +68,9 @@ export class Connection {
   #isPaused = false
   /** The number of chunks in a row that had the maximum size. */
   #fullChunks = 0
+  /** The parts that wait behind the slice that the socket is sending. */
+  readonly #unwritten: Uint8Array[] = []
+  #unwrittenBytes = 0
 
   constructor(socket: Socket, { clock, payloadBytesMax, onFrame, onEnd }: ConnectionOptions) {
     this.socket = socket
@@ -78,7 +94,12 @@ export class Connection {
 
   /** The number of bytes that the operating system has not accepted yet. */
   get waitingBytes(): number {
-    return this.socket.writableLength
+    return this.socket.writableLength + this.#unwrittenBytes
+  }
+
+  /** The length of the frame of which only a part has arrived; 0 if there is none. */
+  get arrivingBytes(): number {
+    return this.#reader.arrivingBytes
   }
 
   /** Replaces the frame handler and the size limit once the channel is known. */
@@ -93,12 +114,19 @@ export class Connection {
     this.write([magic, ...frame.parts])
   }
 
-  /** Sends all parts in one write. */
+  /** Sends the parts in one write, or in slices if they are long. */
   write(parts: readonly Uint8Array[]): void {
     if (this.#isEnded) return
     const { socket } = this
     let bytes = 0
     for (const part of parts) bytes += part.length
+    if (this.#unwrittenBytes > 0 || bytes > sliceBytes) {
+      const isFirst = this.#unwrittenBytes === 0
+      for (const part of parts) if (part.length > 0) this.#unwritten.push(part)
+      this.#unwrittenBytes += bytes
+      if (isFirst) this.#writeSlice()
+      return
+    }
     if (bytes <= joinedBytesMax) {
       // Copying a few bytes is cheaper than passing a list of buffers.
       socket.write(parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts, bytes))
@@ -107,6 +135,24 @@ export class Connection {
     socket.cork()
     for (const part of parts) socket.write(part)
     socket.uncork()
+  }
+
+  #writeSlice(): void {
+    const { socket } = this
+    if (socket.destroyed) return
+    const slice = takeBytes(this.#unwritten, sliceBytes)
+    this.#unwrittenBytes = Math.max(0, this.#unwrittenBytes - sliceBytes)
+    const hasMore = this.#unwrittenBytes > 0
+    const next = (): void => void setImmediate(() => this.#writeSlice())
+    socket.cork()
+    for (const [i, part] of slice.entries()) socket.write(part, hasMore && i === slice.length - 1 ? next : undefined)
+    socket.uncork()
+    if (this.#isEnded) this.#endOutput()
+  }
+
+  /** Closes the sending side unless slices are left. The last slice does it then. */
+  #endOutput(): void {
+    if (this.#unwrittenBytes === 0) this.socket.end()
   }
 
   /** Resolves once the send buffer has room, or when the connection has ended. */
@@ -160,13 +206,13 @@ export class Connection {
     const frame = encodeFrame(frameKinds.bye, (writer) => writer.text(reason))
     if (this.#hasBegun) this.write(frame.parts)
     else this.begin(frame)
-    this.socket.end()
+    this.#endOutput()
     this.end(cause, fault, false)
   }
 
   /** Closes the connection once the last frame is sent. Bytes received in the meantime are discarded. */
   closeAfterFlush(): void {
-    this.socket.end()
+    this.#endOutput()
     this.end('own', new TransportFault('CLOSED', 'The connection was closed.'), false)
   }
 

@@ -87,6 +87,11 @@ export class FrameReader {
     this.payloadBytesMax = payloadBytesMax
   }
 
+  /** The length of the payload of which only a part has arrived; 0 if there is none. */
+  get arrivingBytes(): number {
+    return this.#payloadLeft > 0 ? this.#length : 0
+  }
+
   /**
    * Calls `onFrame` for each frame that ends in this chunk, in order. Throws a TransportFault at the first invalid
    * frame.

@@ -31,7 +31,19 @@ export interface Versions {
 /** The features of nodes that support cluster versions 2, 3 and 4. */
 const versionFeatures = [0b1, 0b11, 0b111]
 
-export const ownVersions: Versions = { protocolMin: 1, protocolMax: 1, features: Math.max(...versionFeatures) }
+/**
+ * The node answers forwarded requests above 64 MiB, and reads packed ones (server/forwarding/packed-requests.ts). The
+ * lower bits are left to cluster versions.
+ */
+const longMessages = 2 ** 16
+
+export const ownVersions: Versions = {
+  protocolMin: 1,
+  protocolMax: 1,
+  features: Math.max(...versionFeatures) + longMessages
+}
+
+export const hasLongMessages = (features: number): boolean => commonBits(features, longMessages) !== 0
 
 /** The highest cluster version that both sides of a handshake support. */
 export const versionIn = ({ features }: Pick<Agreement, 'features'>): number =>

@@ -53,6 +53,11 @@ export class Inbound {
     return this.#byChannel[channel].has(id)
   }
 
+  /** @see Connection.arrivingBytes */
+  arrivingBytes(id: NodeId, channel: SteadyChannel): number {
+    return this.#byChannel[channel].get(id)?.connection.arrivingBytes ?? 0
+  }
+
   ended(accepted: Accepted, channel: SteadyChannel): void {
     const byPeer = this.#byChannel[channel]
     if (byPeer.get(accepted.peer.id) === accepted) byPeer.delete(accepted.peer.id)

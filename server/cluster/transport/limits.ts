@@ -19,7 +19,8 @@ export interface TransportLimits {
   readonly controlBytesMax: number
   readonly logBytesMax: number
   /**
-   * The maximum size of the messages that the operating system has not accepted yet. Beyond it, messages are dropped.
+   * The maximum size of the messages of one kind that the operating system has not accepted yet, beside one long
+   * message. Beyond it, messages are dropped.
    */
   readonly controlQueueBytesMax: number
   readonly logQueueBytesMax: number

@@ -5,11 +5,11 @@
 //      ▲            │          │
 //      └── backoff ─┴──────────┘
 //
-// The messages of one turn of the event loop are sent in one write. The size of the queue is limited and includes the
-// bytes that the operating system has not accepted yet. A message above this limit is accepted only if the queue is
-// empty.
+// The messages of one turn of the event loop are sent in one write. The queue includes the bytes that the operating
+// system has not accepted yet. Raft and each kind of peer message have a limited share of it (queue-share.ts).
 
 import { backoffMs } from '../../../lib/internal/base.ts'
+import { type PeerMessageKind, peerMessageKindOf } from '../../peers/messages.ts'
 import type { PeerMessage as RaftMessage } from '../raft/types.ts'
 import { type Address, parseAddress } from './address.ts'
 import type { SteadyChannel } from './channels.ts'
@@ -19,6 +19,7 @@ import { badBytes, TransportFault } from './fault.ts'
 import { encodeFrame, type Frame, frameKinds, frameOverheadBytes } from './frames.ts'
 import type { Welcome } from './handshake.ts'
 import type { MemberInfo } from './identity.ts'
+import { QueueShare } from './queue-share.ts'
 import type { Wiring } from './wiring.ts'
 
 export interface LinkEvents {
@@ -37,6 +38,8 @@ export interface LinkStatus {
   readonly fault: string | undefined
 }
 
+type ShareKind = 'raft' | PeerMessageKind | undefined
+
 export class Link {
   readonly channel: SteadyChannel
   #peer: MemberInfo
@@ -51,6 +54,9 @@ export class Link {
   #attempts = 0
   #dialledMs = 0
   #fault: string | undefined
+  readonly #shares = new Map<ShareKind, QueueShare>()
+  /** The bytes that were queued since the start. */
+  #position = 0
   #queue: Uint8Array[] = []
   #queuedBytes = 0
   #queued = 0
@@ -84,41 +90,52 @@ export class Link {
       sent: this.#sent,
       dropped: this.#dropped,
       overflowed: this.#overflowed,
-      waitingBytes: this.#queuedBytes + (this.#connection?.waitingBytes ?? 0),
+      waitingBytes: this.waitingBytes,
       fault: this.#fault
     }
   }
 
-  /** Queues a Raft message for the next `flush`. Returns false if it is dropped. */
-  send(message: RaftMessage): boolean {
-    return this.#enqueue(this.#queueBytesMax, () => this.#encode(message))
+  /** The size of the queue. */
+  get waitingBytes(): number {
+    return this.#queuedBytes + (this.#connection?.waitingBytes ?? 0)
   }
 
-  /** Queues a peer message, or drops it if other bytes are waiting and the total would exceed `queueBytesMax`. */
-  sendPeerMessage(message: Uint8Array, queueBytesMax: number): boolean {
-    const bytesMax = Math.min(queueBytesMax, this.#queueBytesMax)
-    return this.#enqueue(bytesMax, () =>
+  /** Queues a Raft message for the next `flush`. Returns false if it is dropped. */
+  send(message: RaftMessage): boolean {
+    return this.#enqueue('raft', this.#queueBytesMax, () => this.#encode(message))
+  }
+
+  /** Queues a peer message. Returns false if it is dropped. `shareBytesMax` limits the messages of its kind. */
+  sendPeerMessage(message: Uint8Array, shareBytesMax = this.#queueBytesMax): boolean {
+    return this.#enqueue(peerMessageKindOf(message), shareBytesMax, () =>
       this.#fitting(encodeFrame(frameKinds.peerMessage, (writer) => writer.raw(message)))
     )
   }
 
-  #enqueue(queueBytesMax: number, encode: () => Frame | undefined): boolean {
-    const connection = this.#connection
-    if (connection === undefined) {
+  #enqueue(kind: ShareKind, bytesMax: number, encode: () => Frame | undefined): boolean {
+    if (this.#connection === undefined) {
       this.#dropped++
       return false
     }
-    const held = this.#queuedBytes + connection.waitingBytes
+    const share = this.#shareOf(kind)
+    const left = Math.max(0, this.#position - this.waitingBytes)
     // Checked before encoding too, so that a dropped message costs nothing.
-    const frame = held >= queueBytesMax ? undefined : encode()
-    if (frame === undefined || (held > 0 && held + frame.bytes > queueBytesMax)) {
+    const frame = share.isFull(left, bytesMax) ? undefined : encode()
+    if (frame === undefined || !share.add({ end: this.#position + frame.bytes, bytes: frame.bytes }, left, bytesMax)) {
       this.#overflowed++
       return false
     }
     for (const part of frame.parts) this.#queue.push(part)
+    this.#position += frame.bytes
     this.#queuedBytes += frame.bytes
     this.#queued++
     return true
+  }
+
+  #shareOf(kind: ShareKind): QueueShare {
+    const share = this.#shares.get(kind) ?? new QueueShare()
+    this.#shares.set(kind, share)
+    return share
   }
 
   /** The size of the messages that wait for `flush`. */

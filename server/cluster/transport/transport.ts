@@ -25,7 +25,14 @@ import { channelOf, isForMembers, peerMessageChannel, type SteadyChannel, steady
 import type { EndCause } from './connection.ts'
 import { type Answer, answer, exchange, type OnStatement } from './exchange.ts'
 import { TransportFault } from './fault.ts'
-import { type HandshakeRefusal, type Hello, ownVersions, type Versions, type Welcome } from './handshake.ts'
+import {
+  type HandshakeRefusal,
+  type Hello,
+  hasLongMessages,
+  ownVersions,
+  type Versions,
+  type Welcome
+} from './handshake.ts'
 import type { Directory, ExpectedPeer, Identity, MemberInfo } from './identity.ts'
 import { Inbound } from './inbound.ts'
 import { defaultTransportLimits, type TransportLimits } from './limits.ts'
@@ -211,10 +218,10 @@ export class Transport {
 
   /**
    * Sends a peer message at the end of this turn. Returns false if it is dropped because there is no connection, or
-   * because other bytes are waiting and the total would exceed `queueBytesMax`. The message arrives at most once.
+   * because the waiting messages of its kind would exceed `shareBytesMax` (queue-share.ts). It arrives at most once.
    */
-  sendPeerMessage(to: NodeId, message: Uint8Array, queueBytesMax: number): boolean {
-    if (this.#isClosed || this.#links.get(to)?.[peerMessageChannel].sendPeerMessage(message, queueBytesMax) !== true)
+  sendPeerMessage(to: NodeId, message: Uint8Array, shareBytesMax?: number): boolean {
+    if (this.#isClosed || this.#links.get(to)?.[peerMessageChannel].sendPeerMessage(message, shareBytesMax) !== true)
       return false
     this.#planFlush()
     return true
@@ -262,6 +269,18 @@ export class Transport {
   isConnected(id: NodeId): boolean {
     const links = this.#links.get(id)
     return steadyChannels.every((channel) => links?.[channel].isReady === true && this.#inbound.has(id, channel))
+  }
+
+  /** Whether so many bytes are on their way to or from a member that the peer messages behind them may be late. */
+  isTransferring(id: NodeId): boolean {
+    const sending = this.#links.get(id)?.[peerMessageChannel].waitingBytes ?? 0
+    const arriving = this.#inbound.arrivingBytes(id, peerMessageChannel)
+    return Math.max(sending, arriving) > this.#wiring.limits.logQueueBytesMax / 2
+  }
+
+  /** Whether the member stated that feature (handshake.ts) when this node last dialled it. */
+  takesLongMessages(id: NodeId): boolean {
+    return hasLongMessages(this.#handshakes.welcomeOf(id)?.features ?? 0)
   }
 
   status(): ReadonlyMap<NodeId, PeerStatus> {

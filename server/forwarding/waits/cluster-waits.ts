@@ -7,7 +7,6 @@ import type { AdmittedRequest } from '../../commands/base/command.ts'
 import { encodePeerMessage } from '../../peers/messages.ts'
 import type { Reply } from '../../protocol/reply.ts'
 import type { ForwarderContext } from '../context.ts'
-import { queuedBytesMax } from '../messages.ts'
 import { AppliedWrites } from './applied-writes.ts'
 import { LeaderWaits } from './leader-waits.ts'
 import { MemberWaits } from './member-waits.ts'
@@ -25,12 +24,15 @@ export class ClusterWaits {
     // The server is not complete yet.
     queueMicrotask(() => this.#applied.leaderChanged())
     this.#member = new MemberWaits(context, (to, calls) => {
-      if (to !== ownId) return peerMessages?.send(to, encodePeerMessage('waits', calls), queuedBytesMax) === true
+      if (to !== ownId) return peerMessages?.send(to, encodePeerMessage('waits', calls)) === true
       this.#leader.receive(to, calls)
       return true
     })
     this.#leader = new LeaderWaits(context, (to, answers) => {
-      if (to !== ownId) return peerMessages?.send(to, encodePeerMessage('waited', answers), queuedBytesMax) === true
+      if (to !== ownId) {
+        const { outputBytesTotalMax } = context.server().limits
+        return peerMessages?.send(to, encodePeerMessage('waited', answers), outputBytesTotalMax) === true
+      }
       // The member may be sending the message that this one answers.
       queueMicrotask(() => this.#member.link.receive(to, answers))
       return true

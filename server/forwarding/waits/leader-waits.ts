@@ -11,7 +11,7 @@ import { missingArray, type Reply, sizeOf, unanswered, unknownOutcome } from '..
 import { deleteOldReplies, deleteReplies, memberRequestId } from '../../services/sessions/member-session.ts'
 import { leaderOf } from '../../topology/view.ts'
 import type { ForwarderContext } from '../context.ts'
-import { plain, queuedBytesMax } from '../messages.ts'
+import { messageBytesMaxTo, plain } from '../messages.ts'
 import { type Answers, type Calls, itemBytesMax, itemsMax, type SentWait, type WaitOutcome } from './messages.ts'
 import { lastingRefusalOf } from './put-back.ts'
 
@@ -104,6 +104,7 @@ export class LeaderWaits {
     const { view, store } = this.#context
     for (const link of this.#links.values()) {
       if (link.attempts.size === 0 || link.member === view.ownId) continue
+      if (view.peerMessages?.isTransferring(link.member) === true) link.silentTicks = 0
       if (++link.silentTicks >= silentTicksMax || !this.#isReachable(link)) this.#end(link)
     }
     if (++this.#ticks % ticksPerCleaning === 0 && this.#term !== undefined && store.databases.allowsCollections)
@@ -222,7 +223,7 @@ export class LeaderWaits {
       queueMicrotask(() => this.#end(link))
       return missingArray
     }
-    const replyBytesMax = isOwn ? Number.POSITIVE_INFINITY : queuedBytesMax
+    const replyBytesMax = isOwn ? Number.POSITIVE_INFINITY : messageBytesMaxTo(this.#context.view, link.member)
     const requestId =
       request.requestId ?? memberRequestId(link.incarnation, wait.number, wait, { refusal, replyBytesMax })
     return { ...request, kind: 'write', reply: lastingRefusalOf(request), requestId }

@@ -89,7 +89,8 @@ export class MemberLink {
   }
 
   tick(hasWaits: boolean): void {
-    this.silentTicks = hasWaits ? this.silentTicks + 1 : 0
+    const isDelayed = this.#link !== undefined && this.#context.view.peerMessages?.isTransferring(this.#link.leader)
+    this.silentTicks = hasWaits && isDelayed !== true ? this.silentTicks + 1 : 0
     this.#isPingDue = hasWaits
     if (hasWaits || this.#received.length > 0) this.#flushSoon()
   }

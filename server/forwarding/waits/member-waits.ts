@@ -22,8 +22,9 @@ import { envelope, type RequestId } from '../../services/sessions/request-id.ts'
 import type { Ending } from '../../services/waits.ts'
 import { leaderWaitMs } from '../../store/waiting-list.ts'
 import { isInTransit } from '../../topology/shards/move-steps.ts'
+import { peerMessageBytesMax } from '../../peers/messages.ts'
 import type { ForwarderContext } from '../context.ts'
-import { queuedBytesMax, refused, tooLarge } from '../messages.ts'
+import { refused, tooLarge } from '../messages.ts'
 import { type LinkedWait, MemberLink } from './member-link.ts'
 import type { Calls, SentWait, WaitOutcome } from './messages.ts'
 import { putBackOf } from './put-back.ts'
@@ -126,7 +127,8 @@ export class MemberWaits {
       return errorReplyTo(request, error, caller)
     }
     if ((view.version ?? 3) < 3) return notFinalized
-    if (request.args.reduce((bytes, { length }) => bytes + length, 0) > queuedBytesMax) return tooLarge
+    if (request.args.reduce((bytes, { length }) => bytes + length, 0) > peerMessageBytesMax)
+      return tooLarge(peerMessageBytesMax)
     if (this.#isClosed || caller.link.isDraining) return unanswered
     const { user, version, database, server } = caller
     const wait = this.#add({ user, version, database }, request)

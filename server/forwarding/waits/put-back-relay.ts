@@ -19,7 +19,7 @@ import type { ShardMessage } from '../../topology/shards/calls.ts'
 import { type OwnedRange, rangeOf } from '../../topology/shards/map.ts'
 import { slotOf } from '../../topology/slots.ts'
 import type { ForwarderContext } from '../context.ts'
-import { queuedBytesMax } from '../messages.ts'
+import { peerMessageBytesMax } from '../../peers/messages.ts'
 import { decodeRelayed, type SentWait } from './messages.ts'
 import { isPutBack, lastingRefusalOf } from './put-back.ts'
 
@@ -64,7 +64,7 @@ export class PutBackRelay {
     const caller = Caller.detached(server, server.users.identityOf(wait.user), wait.version, wait.database)
     const refusal: Attempt['refusal'] = (workspace) =>
       ownershipIn(workspace)?.epochOf(wait.request.args[0] as Buffer) === epoch ? undefined : otherEpoch
-    const requestId = memberRequestId(relayed.run, wait.number, wait, { refusal, replyBytesMax: queuedBytesMax })
+    const requestId = memberRequestId(relayed.run, wait.number, wait, { refusal, replyBytesMax: peerMessageBytesMax })
     const request = admitted(wait.request, caller, 'resp')
     const [reply] = await run([{ ...request, kind: 'write', reply: lastingRefusalOf(request), requestId }], caller)
     if (reply?.kind !== 'array' || isMisplaced(reply.items[0])) throw new Error('The shard has not stored the write.')

@@ -44,7 +44,6 @@ const classOf = (name: string): string => classes.get(name) ?? 'g'
 
 export const isNotificationSetting = (text: string): boolean => /^[Ag$lshzxeKEtmdn]*$/.test(text)
 
-const queuedBytesMax = 8 * 2 ** 20
 /** A member that has not repeated its setting for this many ticks gets no more events. */
 const wantedTicks = 10
 
@@ -196,7 +195,7 @@ export class Notifications implements Observer {
   #announce(): void {
     if (this.#cluster === undefined) return
     const message = encodePeerMessage('keyspace', { flags: this.#flags })
-    for (const { id } of othersOf(this.#cluster)) this.#cluster.peerMessages?.send(id, message, queuedBytesMax)
+    for (const { id } of othersOf(this.#cluster)) this.#cluster.peerMessages?.send(id, message)
   }
 
   #receive(from: string, { flags, events }: Fields): void {

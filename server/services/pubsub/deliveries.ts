@@ -15,6 +15,8 @@ export interface DeliveriesContext {
   readonly view: ClusterView
   /** Differs after each start of this member. */
   readonly incarnation: string
+  /** Above this many bytes that are queued for a member, messages for its subscribers are dropped. */
+  readonly queuedBytesMax: () => number
   /** A message for the subscribers of this member was lost. */
   readonly onLoss: () => void
 }
@@ -33,10 +35,6 @@ interface Incoming {
   received: number
 }
 
-/** Above this many queued bytes, messages for subscribers are dropped. */
-const queuedBytesMax = 8 << 20
-const countQueuedBytesMax = 32 << 20
-
 export class Deliveries {
   readonly #context: DeliveriesContext
   readonly #outgoing = new Map<string, Outgoing>()
@@ -51,7 +49,7 @@ export class Deliveries {
   /** Returns false if the message is dropped. The receiver has to call `received` for it. */
   send(to: string, message: Uint8Array): boolean {
     this.count(to)
-    return this.#context.view.peerMessages?.send(to, message, queuedBytesMax) === true
+    return this.#context.view.peerMessages?.send(to, message, this.#context.queuedBytesMax()) === true
   }
 
   /** Counts a message without sending it, so that the member takes it for lost. */
@@ -94,7 +92,7 @@ export class Deliveries {
 
   #tell(to: string, body: object): boolean {
     const message = encodePeerMessage('deliveries', body)
-    return this.#context.view.peerMessages?.send(to, message, countQueuedBytesMax) === true
+    return this.#context.view.peerMessages?.send(to, message) === true
   }
 
   #receive(from: string, { run: incarnation, sent, tell, isLost }: Fields): void {

@@ -4,6 +4,7 @@ import { hostsOf, parseAddress } from '../../cluster/transport/address.ts'
 import { faultOf, TransportFault } from '../../cluster/transport/fault.ts'
 import type { ShardRoute } from '../../cluster/transport/handshake.ts'
 import type { CallMessage } from '../../cluster/transport/shards/call-frames.ts'
+import { bytesPerMs } from '../../cluster/transport/shards/connection.ts'
 import type { Admission } from '../../cluster/transport/shards/shard-channel.ts'
 import type { Shard, ShardMember } from '../../topology/shards/map.ts'
 import type { Dialled, LinksContext } from './context.ts'
@@ -18,8 +19,6 @@ export interface Recipient {
 
 const idleMsMax = 60_000
 export const answerMsMax = 5_000
-/** A request gets the time that its bytes take at 1 MB/s. */
-const bytesPerMs = 1_000
 const stopping = 'This member is stopping.'
 /** The refused member recognizes these sentences, also those of version 0.3.0. */
 const replaced = 'A restored group has replaced shard'
@@ -41,11 +40,12 @@ export class ShardConnections {
   }
 
   /** Rejects with a TransportFault. Its code is UNREACHABLE if the request was not sent. */
-  async call(recipient: Recipient, request: CallMessage): Promise<CallMessage> {
+  async call(recipient: Recipient, request: CallMessage, queuedBytesMax?: number): Promise<CallMessage> {
     const { map, own, muted } = this.#live
     if (muted !== undefined && recipient.kind !== 'inquiry') throw new TransportFault('CLOSED', muted)
     try {
-      return await this.#connectionTo(recipient).call(request, answerMsMax + (request.bytes?.length ?? 0) / bytesPerMs)
+      const timeoutMs = answerMsMax + (request.bytes?.length ?? 0) / bytesPerMs
+      return await this.#connectionTo(recipient).call(request, timeoutMs, queuedBytesMax)
     } catch (error) {
       const { message } = faultOf(error)
       if (map === undefined || map.id !== this.#live.map?.id || own === undefined || own.id !== this.#live.ownId)

@@ -62,6 +62,8 @@ export interface ShardClients {
   readonly ports: Pick<ClusterPorts, 'of'>
   /** The published messages, counted once for each member. */
   readonly counts: { relayed: number; dropped: number }
+  /** Above this many bytes that a member has not confirmed, messages for its subscribers are dropped. */
+  queuedBytesMax(): number
   /** Hands a message from another shard to the subscribers of this member. */
   deliver(channel: Buffer, message: Buffer): void
   /** Such a message was lost. */

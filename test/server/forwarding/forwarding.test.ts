@@ -62,17 +62,41 @@ describe('a write on a follower', () => {
     await expectReply(client, 'SET b 1 XX EX', '-ERR syntax error\r\n')
   })
 
-  test('is refused at once if it is longer than the send queue allows', async () => {
-    const { clock, follower, connect } = await start()
+  test('is refused at once if it exceeds 64 MiB and the leader has an earlier release', async () => {
+    const { clock, group, leader, follower, connect } = await start()
+    group.formerReleases.add(leader)
     const client = await connect(follower)
     const value = Buffer.alloc(2 ** 20, 'v')
     const pairs = Array.from({ length: 65 }, (_, i) => [`key${i}`, value]).flat()
     client.send(Buffer.concat([respOf('MSET', ...pairs), respOf('QUIT')]))
     const startMs = clock.dateMs()
     expect(await client.rest()).toBe(
-      '-TOO_LARGE a follower forwards at most 67108864 bytes at once; send the request to the leader\r\n+OK\r\n'
+      '-TOO_LARGE a follower forwards at most 67108864 bytes at once; send the request to the leader, or upgrade it\r\n+OK\r\n'
     )
     expect(clock.dateMs()).toBe(startMs)
+  })
+
+  test.each([false, true])('may have very many arguments; the leader has an earlier release: %s', async (isFormer) => {
+    const { group, leader, follower } = await start()
+    if (isFormer) group.formerReleases.add(leader)
+    const ask = await group.connect(follower)
+    const elements = Array.from({ length: 20_000 }, (_, i) => i).join(' ')
+    for (const line of ['MULTI', 'SELECT 1', `RPUSH list ${elements}`, 'LINDEX list -1']) await ask(line)
+    expect(await ask('EXEC')).toBe('*3 +OK :20000 $5 19999')
+    expect(await ask(`RPUSH list ${elements}`)).toBe(':40000')
+  })
+
+  test('waits for an answer that a long message delays', async () => {
+    const { clock, group, leader, follower } = await start()
+    const ask = await group.connect(follower)
+    const delayed: (() => void)[] = []
+    group.intercepts = ({ kind, deliver }) => kind === 'forwarded' && delayed.push(deliver) > 0
+    group.transfers.add(`${follower} ${leader}`)
+    const reply = ask('INCR n')
+    while (delayed.length === 0) await turns(1)
+    await pass(clock, 8)
+    for (const deliver of delayed) deliver()
+    expect(await reply).toBe(':1')
   })
 
   test('is refused if forwarding is off', async () => {

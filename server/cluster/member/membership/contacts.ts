@@ -48,7 +48,6 @@ export interface ContactsContext extends Pick<Peers, 'saved' | 'savedHistory' | 
 const discoveryEveryMs = 500
 /** A member that this node has reached dials back at once. The node warns after this many rounds without that. */
 const undialledRoundsMax = 8
-const reportQueueBytesMax = 64 << 20
 
 /** A node remembers the ids of this many removed members. */
 const removedMax = 64
@@ -142,7 +141,7 @@ export class Contacts implements Peers {
   }
 
   send(to: NodeId, report: Report): void {
-    this.#context.transport.sendPeerMessage(to, encodePeerMessage('acknowledged', report), reportQueueBytesMax)
+    this.#context.transport.sendPeerMessage(to, encodePeerMessage('acknowledged', report))
   }
 
   save(acknowledgements: readonly Acknowledgement[], history: TermHistory): void {

@@ -11,6 +11,9 @@ import type { DialTarget } from '../handshake.ts'
 import type { Wiring } from '../wiring.ts'
 import { type CallMessage, callFrame, readCall } from './call-frames.ts'
 
+/** A request gets the time that its bytes, and those before it, take at 1 MB/s. */
+export const bytesPerMs = 1_000
+
 export class ShardConnection {
   readonly #wiring: Wiring
   readonly #pending: PendingCalls<CallMessage, Frame>
@@ -43,14 +46,15 @@ export class ShardConnection {
   }
 
   /** Rejects with a TransportFault. Its code is UNREACHABLE if the request was not sent. REQUIRES: not `isEnded`. */
-  async call(request: CallMessage, timeoutMs: number): Promise<CallMessage> {
+  async call(request: CallMessage, ownMs: number, queuedBytesMax?: number): Promise<CallMessage> {
     const { clock, limits } = this.#wiring
     const [id, answers] = [++this.#lastId, this.#answers]
     this.#usedMs = clock.monotonicMs()
     const queuedBytes = Math.max(this.#pendingBytes, this.#connection?.waitingBytes ?? 0)
-    if (this.#pending.size >= limits.callsMax || queuedBytes > limits.callQueueBytesMax)
+    if (this.#pending.size >= limits.callsMax || queuedBytes > (queuedBytesMax ?? limits.callQueueBytesMax))
       throw new TransportFault('UNREACHABLE', 'Too many requests are waiting for their answers.')
     const frame = callFrame(id, request)
+    const timeoutMs = ownMs + Math.floor(queuedBytes / bytesPerMs)
     const onTimeout = (): void => {
       const reason = `There was no answer within ${Math.round(timeoutMs / 1_000)} s.`
       if (answers === this.#answers) this.close(reason)

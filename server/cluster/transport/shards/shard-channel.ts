@@ -58,11 +58,13 @@ export class ShardChannel {
       )
         throw new TransportFault('REFUSED', 'Too many requests are waiting for their answers.')
       const request = readCall(kind, payload)
+      // A long request leaves room for those that arrive with its end.
+      const bytes = Math.min(payload.length, limits.callQueueBytesMax / 2)
       running.count++
-      running.bytes += payload.length
+      running.bytes += bytes
       void this.host?.answer(request, route).then((answer) => {
         running.count--
-        running.bytes -= payload.length
+        running.bytes -= bytes
         connection.write(callFrame(request.id, answer).parts)
       })
     })

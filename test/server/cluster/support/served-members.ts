@@ -68,6 +68,10 @@ export class ServedMembers {
   readonly ports: number[]
   /** The directions in which the servers cannot send peer messages, as "from to". Raft's messages still pass. */
   readonly cutMessages = new Set<string>()
+  /** The members that the others take for varve 0.3.0. */
+  readonly formerReleases = new Set<NodeId>()
+  /** As "from to": the first member sees a long message on its way to or from the second. */
+  readonly transfers = new Set<string>()
   intercepts: Interceptor = () => false
   readonly #version: number
   readonly #optionsOf: OptionsOf
@@ -189,6 +193,8 @@ export class ServedMembers {
       clock,
       tls,
       transfer: (to) => store.handover.begin(to),
+      takesLongMessages: (peer) => !this.formerReleases.has(peer),
+      isTransferring: (peer) => this.transfers.has(`${id} ${peer}`),
       sendPeerMessage: (to, message) => {
         if (!isConnected(to) || this.cutMessages.has(`${id} ${to}`)) return false
         const bytes = Buffer.from(message)

@@ -1,8 +1,8 @@
 // Tests messages over real sockets: independent channels, full queues, fragmented frames, invalid bytes.
 import { once } from 'node:events'
-import { connect, isIP, type Socket } from 'node:net'
+import { connect, isIP, Socket } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { ByteReader } from '../../../../server/cluster/transport/bytes.ts'
 import type { Channel } from '../../../../server/cluster/transport/channels.ts'
 import { encodeFrame, FrameReader, frameKinds } from '../../../../server/cluster/transport/frames.ts'
@@ -13,6 +13,7 @@ import {
   readHello,
   welcomeFrame
 } from '../../../../server/cluster/transport/handshake.ts'
+import { encodePeerMessage, type PeerMessageKind, peerMessageKindOf } from '../../../../server/peers/messages.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 import {
@@ -101,7 +102,6 @@ describe('messages', () => {
       expect(first.transport.sendPeerMessage(2, Buffer.from(`note ${i}`), 1_000)).toBe(i < 63)
     expect(first.transport.sendPeerMessage(9, Buffer.from('nobody'), 1_000)).toBe(false)
     second.transport.send(append(2, 3, 0, Buffer.alloc(100)))
-    expect(second.transport.sendPeerMessage(3, Buffer.from('after'), 0)).toBe(false)
     expect(second.transport.sendPeerMessage(3, Buffer.from('after'), 1_000)).toBe(true)
     await third.seen.until(() => third.seen.messages.length === 1)
     await first.transport.close()
@@ -109,6 +109,41 @@ describe('messages', () => {
     await second.seen.until(() => second.seen.lost.length === 1)
     expect(heard.filter((note) => note.startsWith('1'))).toEqual(Array.from({ length: 63 }, (_, i) => `1 note ${i}`))
     expect(heard.filter((note) => note.startsWith('2'))).toEqual(['2 after'])
+  })
+
+  test('a record that is longer than the queue is sent behind others, and displaces none', async () => {
+    const heard: unknown[] = []
+    const onPeerMessage = (_: number, message: Buffer) => void heard.push(peerMessageKindOf(message))
+    const [a, b] = (await groupOf(2, { onPeerMessage, limits: { logQueueBytesMax: 10_000 } })) as [Opened, Opened]
+    const send = (kind: PeerMessageKind, bytes: number) =>
+      a.transport.sendPeerMessage(2, encodePeerMessage(kind, Buffer.alloc(bytes)), 10_000)
+    for (let round = 1; round <= 2; round++) {
+      a.transport.send(append(1, 2, 0, Buffer.alloc(100)))
+      a.transport.send(append(1, 2, 1, Buffer.alloc(50_000)))
+      a.transport.send(append(1, 2, 2, Buffer.alloc(100)))
+      expect([send('clock', 10), send('published', 50_000), send('forwarded', 50_000)]).toEqual([true, true, true])
+      expect([send('published', 50_000), send('published', 10)]).toEqual([false, true])
+      a.transport.send(append(1, 2, 3, Buffer.alloc(100)))
+      await b.seen.until(() => b.seen.messages.length === 4 * round)
+      expect(heard.splice(0)).toEqual(['clock', 'published', 'forwarded', 'published'])
+    }
+    expect(a.seen.unreachable).toEqual([])
+  })
+
+  test('of many megabytes reach the socket in slices, and both sides know of the transfer', async () => {
+    const limits = { logQueueBytesMax: 2 ** 20 }
+    const [a, b] = (await groupOf(2, { limits })) as [Opened, Opened]
+    const write = vi.spyOn(Socket.prototype, 'write')
+    atEnd(() => write.mockRestore())
+    const sent = [append(1, 2, 0, Buffer.alloc(13 * 2 ** 20, 'abc')), append(1, 2, 1, Buffer.alloc(100))]
+    for (const message of sent) a.transport.send(message)
+    expect([a.transport.isTransferring(2), b.transport.isTransferring(1)]).toEqual([true, false])
+    while (!b.transport.isTransferring(1) && b.seen.messages.length === 0) await new Promise(setImmediate)
+    expect(b.seen.messages).toEqual([])
+    await b.seen.until(() => b.seen.messages.length === 2)
+    expect(isDeepStrictEqual(b.seen.messages, sent)).toBe(true)
+    expect(Math.max(...write.mock.calls.map(([bytes]) => bytes.length))).toBeLessThanOrEqual(4 * 2 ** 20)
+    expect([a.transport.isTransferring(2), b.transport.isTransferring(1)]).toEqual([false, false])
   })
 
   test('of one turn are sent in one write', async () => {
