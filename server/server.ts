@@ -12,8 +12,7 @@ import { closeRevokedSubscribers } from './commands/pubsub/rights.ts'
 import { commands as allCommands } from './commands/table.ts'
 import { version } from './config/version.ts'
 import { ClientConnection } from './connection/client-connection.ts'
-import type { Limits } from './connection/limits.ts'
-import { defaultLimits } from './connection/limits.ts'
+import { defaultLimits, fallbackHandshakeMs, type Limits } from './connection/limits.ts'
 import { Memory } from './connection/memory.ts'
 import { exec } from './execute/transaction.ts'
 import { ClusterClients } from './forwarding/cluster-clients.ts'
@@ -363,7 +362,7 @@ export class Server {
 
   #makeTlsAcceptor(options: TlsOptions): TlsAcceptor {
     return new TlsAcceptor(options, {
-      handshakeMs: this.#limits.handshakeMs,
+      handshakeMs: this.#limits.handshakeMs || fallbackHandshakeMs,
       onSecure: (socket) => this.accept(socket),
       onPlain: (options.mode ?? 'require') === 'require' ? undefined : (socket) => this.accept(socket)
     })

@@ -12,6 +12,8 @@ export interface Hashing {
 }
 
 const hashBytes = 32
+/** The longest argument that a client may send before its login, as in Redis. */
+export const passwordBytesMax = 16 * 2 ** 10
 
 export const newHashing = (): Hashing => ({
   cost: 2 ** 14,

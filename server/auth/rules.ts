@@ -9,17 +9,21 @@
 //   +@read +@write +@admin +@all -@all       set the role; each role includes the ones before it
 //   -@admin -@write -@read                   lower the role to the one before it
 //   +@string -@dangerous +get -client|kill   allow or forbid a category, a command or a subcommand (command-rules.ts)
+import { setImmediate } from 'node:timers/promises'
 import { type CommandTable, commandNamed, withSubcommands } from '../protocol/description.ts'
 import { refusalNamed } from '../protocol/refusals.ts'
 import { type Grant, grantText, keyRuleOf, parseGrant, parseKeyRule } from './access.ts'
 import { type Role, roleFor } from './categories.ts'
 import { concerns, isAllowing, isRule, roleIn } from './command-rules.ts'
-import { hashOf, isAmong, newHashing } from './password.ts'
+import { hashOf, isAmong, newHashing, passwordBytesMax } from './password.ts'
 import type { User } from './user.ts'
 
 type Ruled = { readonly user: User } | { readonly fault: string }
 
 type Hash = (password: Buffer) => Promise<string>
+
+/** Each grant is compared with all earlier ones, so a long list would hold the event loop. */
+const rulesPerTurn = 32
 
 export const newUser = (name: string): User => ({
   name,
@@ -40,7 +44,8 @@ export async function applyRules(
 ): Promise<Ruled> {
   let changed = user
   const hash: Hash = (password) => hashOf(password, user.hashing)
-  for (const rule of rules) {
+  for (const [i, rule] of rules.entries()) {
+    if (i % rulesPerTurn === rulesPerTurn - 1) await setImmediate()
     const next = await applyRule(changed, rule, hash, table)
     if (typeof next === 'string') return { fault: next }
     changed = next
@@ -68,13 +73,11 @@ async function applyRule(user: User, rule: Buffer, hash: Hash, table: CommandTab
   }
 }
 
-const passwordsMax = 8
-
 async function addPassword(user: User, password: Buffer, hash: Hash): Promise<User | string> {
   if (password.length === 0) return 'a password is not empty: write >password'
+  if (password.length > passwordBytesMax) return `a password has at most ${passwordBytesMax} bytes, as a login has`
   const made = await hash(password)
   if (isAmong(made, user.hashes)) return user
-  if (user.hashes.length === passwordsMax) return `a user has at most ${passwordsMax} passwords: take one away first`
   return { ...user, hashes: [...user.hashes, made] }
 }
 
@@ -84,7 +87,6 @@ async function removePassword(user: User, password: Buffer, hash: Hash): Promise
   return { ...user, hashes: user.hashes.filter((each) => each !== gone) }
 }
 
-const grantsMax = 1_000
 const grantFault = 'a grant is a prefix with a star at its end, or one whole name: app:* or app:counter'
 
 function withGrant(grants: readonly Grant[], grant: Grant | undefined): readonly Grant[] | string {
@@ -92,7 +94,7 @@ function withGrant(grants: readonly Grant[], grant: Grant | undefined): readonly
   const { bytes, isExact, only } = grant
   const at = grants.findIndex((each) => each.isExact === isExact && each.bytes.equals(bytes))
   if (at !== -1) return grants[at]?.only === only ? grants : grants.with(at, { bytes, isExact })
-  return grants.length === grantsMax ? `a user has at most ${grantsMax} grants` : [...grants, grant]
+  return [...grants, grant]
 }
 
 function grantKeys(user: User, rule: Buffer): User | string {

@@ -30,8 +30,8 @@ export interface User extends Commands {
 export const keyOfUser = (name: string): string => `user:${name}`
 export const userKeys = 'user:'
 
-/** Names are printable and have no spaces, so that they can be written in commands, lists and logs. */
-export const isName = (name: string): boolean => /^[\x21-\x7e]{1,64}$/.test(name)
+/** Names are printable and have no spaces, so that they can be written in commands, lists and logs. A login cannot carry a longer one. */
+export const isName = (name: string): boolean => /^[\x21-\x7e]{1,16384}$/.test(name)
 
 export const accessOfUser = ({ isOn, role, rules, keys, channels }: User): Access =>
   isOn ? accessOf(role, keys, channels, rules) : noAccess

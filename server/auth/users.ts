@@ -15,7 +15,7 @@ import { type Access, fullAccess, noAccess } from './access.ts'
 import { canRun, standIn } from './command-rules.ts'
 import { Denials } from './denials.ts'
 import { Logins, passwordsOf } from './logins.ts'
-import { hashOf, isAmong, newHashing } from './password.ts'
+import { hashOf, isAmong, newHashing, passwordBytesMax } from './password.ts'
 import { applyRules, newUser } from './rules.ts'
 import { Throttle } from './throttle.ts'
 import { accessOfUser, decodeUser, encodeUser, isName, keyOfUser, needsVersion2, type User, userKeys } from './user.ts'
@@ -56,7 +56,6 @@ const defaultUser = 'default'
 /** The maximum number of concurrent scrypt hashes. Each takes 16 MiB and a thread of the pool that also reads files. */
 const hashingMax = 2
 const hashingWaitingMax = 64
-const passwordBytesMax = 1_024
 const reloadMs = 500
 
 const notFinalized =
@@ -245,7 +244,7 @@ export class Users {
   /** Changes or creates a user by rules. Resolves with the reason if the change is refused, else with undefined. */
   change(name: string, rules: readonly Buffer[], context: ChangeContext = {}): Promise<string | undefined> {
     return this.#serialize(async () => {
-      if (!isName(name)) return 'a name of a user is 1 to 64 printable characters without spaces'
+      if (!isName(name)) return 'a name of a user is 1 to 16384 printable characters without spaces'
       const before = this.#known.get(name)?.user ?? newUser(name)
       const ruled = await applyRules(before, rules, context.commands)
       if ('fault' in ruled) return ruled.fault
@@ -287,7 +286,7 @@ export class Users {
    */
   seed(name: string, password: Buffer): Promise<string | undefined> {
     return this.#serialize(async () => {
-      if (!isName(name)) return 'a name of a user is 1 to 64 printable characters without spaces'
+      if (!isName(name)) return 'a name of a user is 1 to 16384 printable characters without spaces'
       if (password.length === 0 || password.length > passwordBytesMax) {
         return `the password of ${name} has 1 to ${passwordBytesMax} bytes`
       }

@@ -234,8 +234,14 @@ const keys = {
   ),
   'limits.subscriber': optional(size, 'unread messages of a connection, or `0B` for no limit; default: 32 MiB'),
   'limits.cursors': optional(integer(1, 10_000_000), 'cursors of scans that the server remembers; default: 100 000'),
-  'limits.tracking_prefixes': optional(integer(1, 1_000_000), 'prefixes that a connection tracks; default: 10 000'),
-  'limits.handshake_ms': optional(milliseconds, 'time to log in, including the TLS handshake; default: 10 000'),
+  'limits.tracking_prefixes': optional(
+    integer(0, 1_000_000),
+    'prefixes that a connection tracks; default: 0, which means no limit'
+  ),
+  'limits.handshake_ms': optional(
+    milliseconds,
+    'time to log in, including the TLS handshake; default: 0, which means [only under load](server/limits.md)'
+  ),
   'limits.request_ms': optional(
     milliseconds,
     'time for a request to arrive, plus 1 ms for each of its bytes; default: 0, which means no limit'

@@ -197,6 +197,7 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
     const isOver = this.#timeouts.isOver(
       {
         isAuthenticated: this.caller.isAuthenticated,
+        isCrowded: this.#context.server.clients.size > this.#context.limits.connectionsMax / 2,
         isBusy:
           this.#isServing ||
           this.#socket.isPaused() ||

@@ -24,7 +24,7 @@ export interface Limits extends RequestLimits {
   readonly firstLookupMax: number
   /** The number of SCAN cursors that the server remembers. */
   readonly cursorsMax: number
-  /** The number of prefixes that one connection may track. */
+  /** The number of prefixes that one connection may track; with 0, only their memory is limited. */
   readonly prefixesMax: number
   /** A subscriber with more unread messages than this is disconnected; 0 means never. */
   readonly pushedBytesMax: number
@@ -35,7 +35,7 @@ export interface Limits extends RequestLimits {
    * bytes.
    */
   readonly chunkBytesMax: number
-  /** The time from the connection to a successful login, with the TLS handshake. Applies where a login is required. */
+  /** The time from the connection to a successful login, with the TLS handshake; with 0, see `fallbackHandshakeMs`. */
   readonly handshakeMs: number
   /** The time for a request to arrive completely, plus one millisecond for each byte of it; 0 means no limit. */
   readonly requestMs: number
@@ -80,7 +80,7 @@ export const defaultLimits: Limits = {
   firstLookupMax: 16,
   lingerMs: 1_000,
   chunkBytesMax: 16 * 2 ** 10,
-  handshakeMs: 10_000,
+  handshakeMs: 0,
   requestMs: 0,
   stalledMs: 0,
   idleMs: 0,
@@ -88,9 +88,15 @@ export const defaultLimits: Limits = {
   scriptMs: 0,
   scriptBytesMax: scriptBytesForMemory(),
   cursorsMax: 100_000,
-  prefixesMax: 10_000,
+  prefixesMax: 0,
   pushedBytesMax: 32 * 2 ** 20
 }
+
+/**
+ * Unless `handshakeMs` is set, this limits a TLS handshake, and the time to log in while connections are scarce, so that
+ * strangers cannot keep all of them.
+ */
+export const fallbackHandshakeMs = 10_000
 
 /** Limits for requests before the login, so that an unauthenticated client can occupy little memory. */
 export const earlyLimits: RequestLimits = {

@@ -1,10 +1,12 @@
 // Timeouts: decides whether a client exceeds its time limits. Each connection is checked about once a second, which is
 // cheaper than a timer for each.
-import type { Limits } from './limits.ts'
+import { fallbackHandshakeMs, type Limits } from './limits.ts'
 
 /** The state of a connection at a check. */
 export interface Progress {
   readonly isAuthenticated: boolean
+  /** More than half of `limits.connections` are in use. */
+  readonly isCrowded?: boolean
   /** Requests are running, or the client has subscriptions and waits for messages. */
   readonly isBusy: boolean
   /** The input ends in the middle of a request. */
@@ -39,7 +41,8 @@ export class Timeouts {
       this.#requests = progress.requests
       this.#unfinishedMs = nowMs
     }
-    if (!progress.isAuthenticated && nowMs - this.#connectedMs > handshakeMs) return true
+    const loginMs = handshakeMs || (progress.isCrowded === true ? fallbackHandshakeMs : Number.POSITIVE_INFINITY)
+    if (!progress.isAuthenticated && nowMs - this.#connectedMs > loginMs) return true
     if (requestMs > 0 && nowMs - this.#unfinishedMs > requestMs + progress.heldBytes) return true
     return idleMs > 0 && nowMs - Math.max(this.#busyMs, progress.activeMs) > idleMs
   }

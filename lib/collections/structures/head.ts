@@ -35,7 +35,7 @@ export const largeHeaderBytes = nextPageAt + numberBytes
 
 export const sizeMax = 2 ** 32 - 1
 /** The limit for the fields of hashes, and for the members of sets and sorted sets. */
-export const memberBytesMax = 64 * 2 ** 20
+export const memberBytesMax = 512 * 2 ** 20
 
 export const isLarge = (head: Uint8Array): boolean => ((head[1] as number) & headFlags.large) !== 0
 

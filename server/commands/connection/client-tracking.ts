@@ -21,6 +21,7 @@ const overheadBytes = 64
 const prefixBytesMin = 100 * (1_024 + overheadBytes)
 const memoryOf = (prefixes: readonly string[]): number =>
   prefixes.reduce((sum, { length }) => sum + length + overheadBytes, 0)
+const prefixesMaxOf = ({ server }: Caller): number => server.limits.prefixesMax || Number.POSITIVE_INFINITY
 const switchesMode = (modes: string): string =>
   `You can't switch ${modes} before disabling tracking for this client, and then re-enabling it with a different mode.`
 
@@ -46,8 +47,7 @@ function parse(args: Arguments, caller: Caller): Parsed | Reply {
 function parseValue(parsed: Parsed, word: string, value: Buffer | undefined, caller: Caller): Reply | undefined {
   if (value === undefined || (word !== 'PREFIX' && word !== 'REDIRECT')) return syntaxError
   if (word === 'PREFIX') {
-    const fits =
-      value.length <= keyBytesMax && parsed.prefixes.push(value.toString('latin1')) <= caller.server.limits.prefixesMax
+    const fits = value.length <= keyBytesMax && parsed.prefixes.push(value.toString('latin1')) <= prefixesMaxOf(caller)
     return fits
       ? undefined
       : errorReply(value.length > keyBytesMax ? 'the prefix is longer than any key' : tooManyPrefixes)
@@ -97,7 +97,7 @@ function overlapFault(added: readonly string[], existing: readonly string[]): st
 
 function turnOn(parsed: Parsed, caller: Caller): Reply {
   const { mode: before, prefixes: existing = [] } = caller.tracking?.options ?? {}
-  const fault = modeFault(parsed, before) ?? prefixFault(parsed.prefixes, existing, caller.server.limits.prefixesMax)
+  const fault = modeFault(parsed, before) ?? prefixFault(parsed.prefixes, existing, prefixesMaxOf(caller))
   if (fault !== undefined) return errorReply(fault)
   const { words, redirect } = parsed
   // Redis accepts this and sends no invalidations, so the client's cache would become stale.

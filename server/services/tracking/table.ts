@@ -4,6 +4,19 @@ import type { Change, Changes } from '../../store/changes.ts'
 import type { Key } from '../../store/store.ts'
 import type { Expiries } from '../notifications/expiries.ts'
 
+/** The prefixes with which the key begins. REQUIRES: they are sorted, and only the empty one overlaps with others. */
+export function matchingPrefixes(prefixes: readonly string[], key: string): string[] {
+  let [low, high] = [0, prefixes.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if ((prefixes[middle] as string) <= key) low = middle + 1
+    else high = middle
+  }
+  const last = prefixes[low - 1]
+  const found = prefixes[0] === '' ? [''] : []
+  return last && key.startsWith(last) ? [...found, last] : found
+}
+
 /** Keys and prefixes are latin1 text. */
 export interface Tracked {
   /** All keys with these prefixes are reported, whether they were read or not. */
@@ -117,7 +130,7 @@ export class TrackingTable {
     }
     for (const key of keys) this.#invalidate(key)
     for (const member of this.#broadcasts.values()) {
-      member.changed(keys.filter((key) => member.prefixes.some((prefix) => key.startsWith(prefix))))
+      member.changed(keys.filter((key) => matchingPrefixes(member.prefixes, key).length > 0))
     }
   }
 

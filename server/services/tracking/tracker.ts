@@ -11,7 +11,7 @@ import { systemDatabase } from '../../store/store.ts'
 import type { Executed, ObservedClient, ObservedRequest, Observer } from '../observers.ts'
 import type { Subscriber } from '../pubsub/broker.ts'
 import { subscriptionsOf } from '../pubsub/broker.ts'
-import { latin1Key, type Tracked, type TrackingTable } from './table.ts'
+import { latin1Key, matchingPrefixes, type Tracked, type TrackingTable } from './table.ts'
 
 export interface TrackingOptions {
   readonly mode: 'default' | 'bcast' | 'optin' | 'optout'
@@ -144,8 +144,18 @@ export class Tracker implements Tracked {
 
   /** As in Redis, a message has one key, or with BCAST the keys of one prefix. */
   #sendKeys(keys: readonly string[]): void {
-    if (this.options.mode !== 'bcast') for (const key of keys) this.#send([key])
-    else for (const prefix of this.prefixes) this.#send(keys.filter((key) => key.startsWith(prefix)))
+    if (this.options.mode !== 'bcast') {
+      for (const key of keys) this.#send([key])
+      return
+    }
+    const byPrefix = new Map<string, string[]>()
+    for (const key of keys) {
+      for (const prefix of matchingPrefixes(this.prefixes, key)) {
+        if (!byPrefix.has(prefix)) byPrefix.set(prefix, [])
+        byPrefix.get(prefix)?.push(key)
+      }
+    }
+    for (const prefix of [...byPrefix.keys()].sort()) this.#send(byPrefix.get(prefix))
   }
 
   /** Without `texts`, the client has to drop all keys. */

@@ -154,7 +154,7 @@ describe('users', () => {
   test('a configured admin with an invalid name or an empty password is refused', async () => {
     const users = new Users()
     expect(await users.seed('with space', bytes('x'))).toMatch(/a name of a user/)
-    expect(await users.seed('root', bytes(''))).toMatch(/1 to 1024 bytes/)
+    expect(await users.seed('root', bytes(''))).toMatch(/1 to 16384 bytes/)
   })
 
   test('simultaneous logins of a client pool count as one attempt', async () => {

@@ -8,7 +8,7 @@ import { type Progress, Timeouts } from '../../../server/connection/timeouts.ts'
 import { RespCodec } from '../../../server/protocol/resp.ts'
 import { MemoryStore } from '../support/memory-store.ts'
 import { respOf } from '../support/raw-client.ts'
-import { clientOf, FakeClock, served } from '../support/served.ts'
+import { clientOf, databaseStore, FakeClock, served } from '../support/served.ts'
 
 const pong = '+PONG\r\n'
 const ping = respOf('PING').toString()
@@ -177,6 +177,22 @@ describe('time limits over sockets', () => {
     expect(await known.exchange(ping, pong)).toBe(pong)
   })
 
+  test('by default a client may log in late, unless connections are scarce', async () => {
+    const clock = new FakeClock()
+    const users = new Users()
+    await users.seed('default', Buffer.from('secret'))
+    const server = await served({ clock, users, limits: { connectionsMax: 4 } })
+    const [late, stranger] = [await clientOf(server), await clientOf(server)]
+    const refusal = '-NOAUTH Authentication required.\r\n'
+    for (const client of [late, stranger]) await client.exchange(ping, refusal)
+    clock.pass(60)
+    expect(await late.exchange(respOf('AUTH', 'secret').toString(), '+OK\r\n')).toBe('+OK\r\n')
+    await (await clientOf(server)).exchange(ping, refusal)
+    clock.pass(1)
+    expect(await stranger.rest()).toBe('')
+    expect(await late.exchange(ping, pong)).toBe(pong)
+  })
+
   test.each(['*2\r\n$3\r\nGET\r\n$1000000\r\n', '*1000\r\n', 'PUT a '])(
     'a client that stops within a request is disconnected: %j',
     async (start) => {
@@ -289,6 +305,17 @@ describe('lengths', () => {
       expect(await set(value)).toMatch(/^-ERR/)
     expect(await set('normal 0 0 0 pubsub 64mb 8mb 60')).toBe('+OK\r\n')
     expect(server.view.limits).toMatchObject({ bulkBytesMax: 2 ** 21, pushedBytesMax: 2 ** 26 })
+  })
+
+  test('by default a connection tracks any number of prefixes', async () => {
+    const server = await served({ store: await databaseStore() })
+    const [client, writer] = [await clientOf(server), await clientOf(server)]
+    const prefixes = Array.from({ length: 10_001 }, (_, i) => ['PREFIX', `${i}:`]).flat()
+    await client.reply('HELLO', 3)
+    expect(await client.reply('CLIENT', 'TRACKING', 'ON', 'BCAST', ...prefixes)).toBe('+OK\r\n')
+    await writer.reply('MSET', '777', 'v', '777:a', 'v')
+    const push = '>2\r\n$10\r\ninvalidate\r\n*1\r\n$5\r\n777:a\r\n'
+    expect((await client.bytes(push.length)).toString()).toBe(push)
   })
 
   test('a connection tracks as many prefixes as the setting allows', async () => {

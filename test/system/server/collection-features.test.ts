@@ -5,7 +5,7 @@ import { setImmediate } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { putFlags } from '../../../lib/base/source.ts'
 import { timers } from '../../../lib/base/timers.ts'
-import { memberBytesMax, sizeAt, sizeMax } from '../../../lib/collections/structures/head.ts'
+import { sizeAt, sizeMax } from '../../../lib/collections/structures/head.ts'
 import { Execution } from '../../../server/execute/execution.ts'
 import { sizeOf } from '../../../server/protocol/reply.ts'
 import { ReplyParser } from '../../../server/protocol/resp-replies.ts'
@@ -57,23 +57,15 @@ test('a collection with the most members takes no more, and a command that reach
   })
 })
 
-test('the longest member is stored, and a longer one is refused', async () => {
+test('a field or member may be as long as a value', async () => {
   const world = await filledWorld({ limits: { bulkBytesMax: 128 * mebibyte, requestBytesMax: 256 * mebibyte } })
   const { call } = world
-  const tooLong = Buffer.alloc(memberBytesMax + 1, 'x')
-  const requests: Words[] = [
-    ['HSET', 'hash:packed', 'a', 1, tooLong, 1],
-    ['SADD', 'set:large', 'a', tooLong],
-    ['ZADD', 'zset:large', 1, 'a', 1, tooLong]
-  ]
-  for (const words of requests)
-    expect(await call(...words)).toMatch(/^-TOO_LARGE A field or member is limited to 64 MiB/)
-  await expectAll(call)
-  const longest = tooLong.subarray(1)
-  expect([await call('SADD', 'set:packed', longest), await call('SISMEMBER', 'set:packed', longest)]).toEqual([1, 1])
-  // The element of a list has only the limit of a value. No pop may refuse what a push has taken.
-  expect(await call('RPUSH', 'long', tooLong)).toBe(1)
-  expect(((await call('LPOP', 'long', 1)) as string[]).map(({ length }) => length)).toEqual([tooLong.length])
+  const long = Buffer.alloc(64 * mebibyte + 1, 'x')
+  expect([await call('SADD', 'set:packed', long), await call('SISMEMBER', 'set:packed', long)]).toEqual([1, 1])
+  expect([await call('HSET', 'hash:packed', long, 1), await call('ZADD', 'zset:large', 1, long)]).toEqual([1, 1])
+  // No pop may refuse what a push has taken.
+  expect(await call('RPUSH', 'long', long)).toBe(1)
+  expect(((await call('LPOP', 'long', 1)) as string[]).map(({ length }) => length)).toEqual([long.length])
   await expectNoOrphans(world)
 })
 

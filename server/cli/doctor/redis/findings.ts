@@ -1,6 +1,5 @@
 // The checks of `varve doctor <url>`: what a server of Redis uses that varve does not offer. A finding is bad if data
 // cannot be imported or a program would fail, and a warning if something has to be set up or looked at.
-import { memberBytesMax } from '../../../../lib/internal/collections.ts'
 import { supportOf } from '../../../commands/support.ts'
 import { valueBytesForMemory } from '../../../protocol/long-arguments.ts'
 import { redisTypes } from '../../../protocol/type-names.ts'
@@ -90,7 +89,7 @@ function limits({ longKeys, longStrings, largeCollections, sampled }: Survey): F
     findings.push(warning('limits', `${limit}; longer: ${keysOf(longStrings)}. Raise limits.bulk and limits.request`))
   }
   if (largeCollections.count > 0) {
-    const limit = `a field or member, the reply of a pop and the input of SORT have at most ${sizeText(memberBytesMax)}`
+    const limit = `on this machine an element, and the input of SORT, have at most ${sizeText(valueBytesForMemory())} by default`
     const advice = 'varve import --dry-run checks their members'
     findings.push(warning('limits', `${limit}; larger collections: ${keysOf(largeCollections)}. ${advice}`))
   }

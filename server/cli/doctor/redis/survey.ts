@@ -1,7 +1,6 @@
 // Collects what `varve doctor <url>` judges: the statistics of each node, and the types and sizes of a sample of its keys.
 // All commands only read, and each may be forbidden.
 import { setTimeout } from 'node:timers/promises'
-import { memberBytesMax } from '../../../../lib/internal/collections.ts'
 import { valueBytesForMemory } from '../../../protocol/long-arguments.ts'
 import { ReplyError, type ReplyValue } from '../../../protocol/resp-replies.ts'
 import { keyBytesMax } from '../../../store/store.ts'
@@ -178,7 +177,7 @@ async function lookAt(connection: SourceConnection, keys: readonly Buffer[], dat
     if (!survey.types.has(name) && survey.types.size < typesMax) survey.types.set(name, new Tally())
     survey.types.get(name)?.add(key, database)
     if (name !== 'string') {
-      if (Number(size) > memberBytesMax) survey.largeCollections.add(key, database)
+      if (Number(size) > stringBytesMax) survey.largeCollections.add(key, database)
     } else if (!(typeof size === 'number' && size <= stringBytesMax)) unmeasured.push(key)
   }
   const lengths = await connection.callAll(unmeasured.map((key) => ['STRLEN', key]))
