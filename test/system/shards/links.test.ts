@@ -112,6 +112,16 @@ test('with TLS, a leader that was added meanwhile gets through, and the certific
   await expect(call(added, a)).rejects.toThrow('certificate')
 })
 
+test('the messages behind a very long one reach another shard too', async () => {
+  const site = await ServedShards.start({ a: 1, b: 1 })
+  const [a, b] = [site.member('a'), site.member('b')]
+  const [ask, listening] = [await connectTo({ port: a.port }), await connectTo({ port: b.port })]
+  await listening('SUBSCRIBE news')
+  for (const words of [['MULTI'], ['PUBLISH', 'other', 'x'.repeat(33 * 2 ** 20)], ['PUBLISH news last'], ['EXEC']])
+    await ask(...(words as [string]))
+  expect(await listening.next()).toContain('last')
+})
+
 test.each([0, 1])('a subscriber is disconnected if a message is lost after %i others', async (before) => {
   const site = await ServedShards.start({ a: 1, b: 1 })
   const [a, b] = [site.member('a'), site.member('b')]

@@ -260,6 +260,7 @@ export class MemberLog implements LogStorage {
       const stored = last?.kind === 'membership' ? applyMembership(last, this.storedMembership) : undefined
       await this.#member.apply(batch.map(toLogEntry), stored)
     }
+    this.#recent.applied(this.applied)
   }
 }
 

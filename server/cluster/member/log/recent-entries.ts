@@ -1,6 +1,9 @@
 // RecentEntries: a cache of the end of the log, so that recent entries are sent and applied without reading them from
 // disk. Its size is limited in bytes, and in entries because each one costs the garbage collector time. The oldest
 // entries are removed first.
+//
+// One entry that is longer than the cache does not count until it is applied. Reading it back would hold the event loop,
+// and so the heartbeats.
 
 import { entryBytes } from '../../raft/entry.ts'
 import type { Entry, LogIndex } from '../../raft/types.ts'
@@ -16,6 +19,8 @@ export class RecentEntries {
   /** The number of empty places at the start of `#entries`, which is truncated only from time to time. */
   #gone = 0
   #bytes = 0
+  /** The entry that `#bytes` leaves out. */
+  #long: Entry | undefined
 
   constructor(limits: RecentLimits) {
     this.#limits = limits
@@ -32,8 +37,18 @@ export class RecentEntries {
     this.#cutFrom(first.index)
     for (const entry of entries) {
       this.#entries.push(entry)
-      this.#bytes += entryBytes(entry)
+      const bytes = entryBytes(entry)
+      if (this.#long === undefined && bytes > this.#limits.bytesMax) this.#long = entry
+      else this.#bytes += bytes
     }
+    this.#shrink()
+  }
+
+  /** Reports that the entries up to `index` are applied. */
+  applied(index: LogIndex): void {
+    if (this.#long === undefined || this.#long.index > index) return
+    this.#bytes += entryBytes(this.#long)
+    this.#long = undefined
     this.#shrink()
   }
 
@@ -49,6 +64,12 @@ export class RecentEntries {
     this.#entries = []
     this.#gone = 0
     this.#bytes = 0
+    this.#long = undefined
+  }
+
+  #forget(entry: Entry): void {
+    if (entry === this.#long) this.#long = undefined
+    else this.#bytes -= entryBytes(entry)
   }
 
   // Removes the entries from `index` on, or all entries if the new ones do not follow them.
@@ -59,7 +80,7 @@ export class RecentEntries {
       return
     }
     for (let last = this.#entries.at(-1); last !== undefined && last.index >= index; last = this.#entries.at(-1)) {
-      this.#bytes -= entryBytes(last)
+      this.#forget(last)
       this.#entries.pop()
     }
   }
@@ -69,7 +90,7 @@ export class RecentEntries {
     while (this.#bytes > bytesMax || this.#entries.length - this.#gone > entriesMax) {
       const oldest = this.#entries[this.#gone]
       if (oldest === undefined) break
-      this.#bytes -= entryBytes(oldest)
+      this.#forget(oldest)
       this.#entries[this.#gone++] = undefined
     }
     if (this.#gone < 64 || this.#gone * 2 < this.#entries.length) return

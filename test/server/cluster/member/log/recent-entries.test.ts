@@ -26,6 +26,17 @@ test('the oldest entries are removed first, by number or by bytes', () => {
   expect([indexes(recent, 501), indexes(recent, 502)]).toEqual([undefined, [502]])
 })
 
+test('an entry that is longer than the cache stays until it is applied', () => {
+  const recent = new RecentEntries({ bytesMax: 10_000, entriesMax: 100 })
+  recent.append([entry(1), entry(2, 50_000), entry(3)])
+  recent.applied(1)
+  expect(indexes(recent, 1)).toEqual([1, 2, 3])
+  recent.applied(2)
+  expect([indexes(recent, 2), indexes(recent, 3)]).toEqual([undefined, [3]])
+  recent.append([entry(4, 50_000), entry(5, 50_000)])
+  expect(indexes(recent, 5)).toBeUndefined()
+})
+
 test('the memory of a removed entry is free at once', async () => {
   const recent = new RecentEntries({ bytesMax: 10_000, entriesMax: 100 })
   const added = [1, 2].map((index) => {
