@@ -40,11 +40,17 @@ export class CursorTable {
   readonly #weightMax: number
   #weight = 0
   #last: number
+  #wasFull = false
 
   /** `random` returns a number from 0 to below 1. */
   constructor(random: () => number, { cursorsMax }: { readonly cursorsMax: number }) {
     this.#weightMax = cursorsMax
     this.#last = 1 + Math.floor(random() * 2 ** 48)
+  }
+
+  /** Whether a cursor was ever removed for lack of room. */
+  get wasFull(): boolean {
+    return this.#wasFull
   }
 
   /** The key at which the scan continues; undefined if the user has no such cursor. */
@@ -62,6 +68,7 @@ export class CursorTable {
     if (grandparent !== undefined) this.#remove(grandparent)
     const cursor = String(++this.#last)
     this.#insert({ id, user, cursor, next: next.toString('latin1'), before, stamp })
+    this.#wasFull ||= this.#weight > this.#weightMax
     while (this.#weight > this.#weightMax)
       this.#remove(this.#shareToShrink(id).positions.values().next().value as Position)
     return cursor

@@ -32,7 +32,8 @@ function* scanFrom(db: Keyspace, cursor: string, { count, glob, type }: ScanOpti
   const { caller, ownership } = db
   const { cursors } = caller.server
   const next = cursor === '0' ? undefined : cursors.find(caller, cursor, ownership?.stamp)
-  if (next === undefined && cursor !== '0') return errorReply('unknown cursor, start again from 0')
+  if (next === undefined && cursor !== '0')
+    return errorReply(`unknown cursor, start again from 0${cursors.wasFull ? ', or raise limits.cursors' : ''}`)
   const { gte, lt } = rangeOfPrefix(glob?.prefix ?? noBytes)
   const from = next !== undefined && (gte === undefined || Buffer.compare(next, gte) > 0) ? next : gte
   const range = { ...(from === undefined ? {} : { gte: from }), ...(lt === undefined ? {} : { lt }) }

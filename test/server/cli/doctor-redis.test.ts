@@ -79,7 +79,11 @@ test.each<[MockOptions, number, RegExp]>([
   [{ keys: keysNamed('b'), on: typeOfB('\x1b[2J') }, 1, /^bad types: varve has no type \?\[2J/],
   [{ keys: keysNamed('k'.repeat(65_536)) }, 1, /^bad limits: a key has at most 65535 bytes.*"k{80}…"/],
   [{ keys: keysNamed('b'), on: { MEMORY: huge, STRLEN: huge } }, 0, /^warning limits: .*"b".*limits\.bulk/],
-  [{ keys: keysNamed('b'), on: { MEMORY: huge, ...typeOfB('set') } }, 0, /^warning limits: .* 64\.0 MiB.*"b"/],
+  [
+    { keys: keysNamed('b'), on: { MEMORY: huge, ...typeOfB('set') } },
+    0,
+    /^warning limits: .*an element.*"b".*limits\.bulk/
+  ],
   [{ info: { db0: 'keys=3,subexpiry=2' } }, 1, /^bad field expiry: .*: 2\./],
   [{ info: { db0: 'keys=3,keys_with_volatile_items=1' } }, 1, /^bad field expiry: .*: 1\./],
   [{ keys: [{ database: 20, key: 'a', value: 'v' }] }, 1, /^bad databases: .*: 20\..*--source-db 20 --db/],

@@ -307,6 +307,14 @@ describe('lengths', () => {
     expect(server.view.limits).toMatchObject({ bulkBytesMax: 2 ** 21, pushedBytesMax: 2 ** 26 })
   })
 
+  test('the error for a cursor that had no room names the setting', async () => {
+    const client = await clientOf(await served({ store: await databaseStore(), limits: { cursorsMax: 1 } }))
+    await client.reply('MSET', 'a', 1, 'b', 2, 'c', 3)
+    const cursor = (await client.reply('SCAN', 0, 'COUNT', 1)).split('\r\n')[2] as string
+    await client.reply('SCAN', 0, 'COUNT', 1)
+    expect(await client.reply('SCAN', cursor)).toContain('raise limits.cursors')
+  })
+
   test('by default a connection tracks any number of prefixes', async () => {
     const server = await served({ store: await databaseStore() })
     const [client, writer] = [await clientOf(server), await clientOf(server)]

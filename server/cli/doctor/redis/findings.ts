@@ -90,7 +90,7 @@ function limits({ longKeys, longStrings, largeCollections, sampled }: Survey): F
   }
   if (largeCollections.count > 0) {
     const limit = `on this machine an element, and the input of SORT, have at most ${sizeText(valueBytesForMemory())} by default`
-    const advice = 'varve import --dry-run checks their members'
+    const advice = 'If one needs more, raise limits.bulk and limits.request'
     findings.push(warning('limits', `${limit}; larger collections: ${keysOf(largeCollections)}. ${advice}`))
   }
   return findings.length > 0 || sampled === 0
