@@ -84,7 +84,13 @@ export class Channels {
     void links.ready.then(() => {
       if (node.store !== store) return
       const counts = { relayed: 0, dropped: 0 }
-      links.start({ ports: { of: ({ port }) => port }, counts, deliver: () => void this.delivered++, onLoss: silent })
+      links.start({
+        ports: { of: ({ port }) => port },
+        counts,
+        queuedBytesMax: () => Number.POSITIVE_INFINITY,
+        deliver: () => void this.delivered++,
+        onLoss: silent
+      })
     })
     return links
   }

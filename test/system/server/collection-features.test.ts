@@ -25,7 +25,7 @@ import {
   verbs
 } from '../../server/collections/support/samples.ts'
 import { expectNoOrphans, filledWorld, idsOfHeads, idsOfSubEntries } from '../../server/collections/support/world.ts'
-import { outcomeOf, type Words } from '../../server/support/decoding-client.ts'
+import { outcomeOf } from '../../server/support/decoding-client.ts'
 import { bytesOf, requestOf } from '../../server/support/raw-client.ts'
 import { atEnd } from '../../server/support/served.ts'
 import { stopClock } from '../../support/clock.ts'

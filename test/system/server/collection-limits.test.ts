@@ -1,16 +1,17 @@
 // Commands of collections whose arguments or replies are over a limit get a refusal, and change nothing.
 import { expect, test } from 'vitest'
+import { open } from '../../../lib/index.ts'
 import { type Ask, connectTo } from '../../server/support/ask.ts'
-import { requestOf } from '../../server/support/raw-client.ts'
 import { databaseStore, served } from '../../server/support/served.ts'
+import { scratch } from '../../support/directory.ts'
 
 const start = async (): Promise<Ask> => connectTo((await served({ store: await databaseStore() })).address)
 
-test('a member over 64 MiB is refused, and so are the members before it', async () => {
-  const ask = await start()
-  const [reply] = await ask.peer.ask([requestOf('SADD', 's', 'a', Buffer.alloc(2 ** 26 + 1))])
-  expect(reply).toMatch(/^-TOO_LARGE .*64 MiB/)
-  expect(await ask('EXISTS s')).toBe(':0')
+test('a member over 512 MiB is refused, and so are the members before it', async () => {
+  await using db = await open(scratch())
+  const set = db.set('s', { memberEncoding: 'buffer' })
+  await expect(set.addMany([Buffer.from('a'), Buffer.alloc(2 ** 29 + 1)])).rejects.toThrow('limited to 512 MiB')
+  expect(await set.size()).toBe(0)
 })
 
 test('a transaction cannot collect endless random members', async () => {
