@@ -13,10 +13,12 @@
 #include <thread>
 #include <vector>
 
+#include "core/util/background.h"
 #include "testing/stepped_executor.h"
 
 #if defined(__linux__)
 #include <pthread.h>
+#include <sched.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -151,15 +153,16 @@ TEST(ThreadExecutor, TasksThatHangDelayNeitherTheTasksNorTheEndOfAnotherExecutor
 }
 
 #if defined(__linux__)
+int NiceOfThisThread() { return getpriority(PRIO_PROCESS, static_cast<id_t>(syscall(SYS_gettid))); }
+
 TEST(ThreadExecutor, ThreadsHaveNamesPrioritiesAndBlockedSignals) {
-  const auto executor = NewThreadExecutor({});
-  std::mutex mutex;
   for (const Lane lane : kAllLanes) {
-    executor->Submit(lane, [&, lane] {
-      const std::lock_guard<std::mutex> guard(mutex);
+    // A new executor does not know yet whether the machine is busy.
+    const auto executor = NewThreadExecutor({});
+    executor->Submit(lane, [lane] {
       char name[16] = "";
       pthread_getname_np(pthread_self(), name, sizeof(name));
-      const int nice = getpriority(PRIO_PROCESS, static_cast<id_t>(syscall(SYS_gettid)));
+      const int nice = NiceOfThisThread();
       const bool background = lane == Lane::kFlush || lane == Lane::kCompact;
       EXPECT_STREQ(name, background ? "varve-merge" : "varve-io");
       EXPECT_EQ(nice >= 10, background);
@@ -171,10 +174,44 @@ TEST(ThreadExecutor, ThreadsHaveNamesPrioritiesAndBlockedSignals) {
       EXPECT_FALSE(sigismember(&blocked, SIGSEGV));
     });
   }
-  executor->Drain();
   sigset_t blocked;
   pthread_sigmask(SIG_BLOCK, nullptr, &blocked);
   EXPECT_FALSE(sigismember(&blocked, SIGINT)) << "the caller's own mask is as it was";
+}
+
+void PinTo(int cpu) {
+  cpu_set_t cpus;
+  CPU_ZERO(&cpus);
+  CPU_SET(cpu, &cpus);
+  ASSERT_EQ(sched_setaffinity(0, sizeof cpus, &cpus), 0);
+}
+
+// The task shares its core with a busy thread until it has changed its priority.
+TEST(ThreadExecutor, StarvedTaskAndTheNextOneGetTheNormalPriority) {
+  const int normal = NiceOfThisThread();
+  if (normal > 0 || access("/proc/thread-self/schedstat", R_OK) != 0) GTEST_SKIP();
+  const int cpu = sched_getcpu();
+  std::atomic<bool> is_over{false};
+  std::thread busy([&] {
+    PinTo(cpu);
+    while (!is_over.load()) continue;
+  });
+  const auto executor = NewThreadExecutor({});
+  std::vector<int> nices;
+  executor->Submit(Lane::kCompact, [&] {
+    PinTo(cpu);
+    nices.push_back(NiceOfThisThread());
+    RunInPieces([&] {
+      if (NiceOfThisThread() != normal) return true;
+      nices.push_back(normal);
+      is_over = true;
+      return false;
+    });
+  });
+  executor->Submit(Lane::kCompact, [&] { nices.push_back(NiceOfThisThread()); });
+  executor->Drain();
+  busy.join();
+  EXPECT_EQ(nices, (std::vector<int>{15, normal, normal}));
 }
 #endif
 

@@ -1,11 +1,12 @@
 // JobPace: divides a job into pieces of about half a millisecond. Between them the job reports its
-// progress, rests if it is throttled, and ends if it is cancelled.
+// progress, rests if it is throttled, ends if it is cancelled, and changes its thread if it is starved.
 #pragma once
 
 #include <chrono>
 #include <thread>
 
 #include "core/compaction/jobs.h"
+#include "core/util/background.h"
 
 namespace varve {
 
@@ -26,6 +27,23 @@ class JobPace {
     return progress_->cancelled.load(std::memory_order_relaxed) ? Status::Aborted() : Status::Ok();
   }
 
+  // Calls `piece(&is_last)` until it fails or sets that flag.
+  template <typename Piece>
+  Status Run(const Piece& piece) {
+    Status status;
+    RunInPieces([&] {
+      bool is_last = false;
+      status = piece(&is_last);
+      if (status.ok() && !is_last) status = Rest();
+      return status.ok() && !is_last;
+    });
+    return status;
+  }
+
+  uint64_t entries() const { return entries_; }
+  uint64_t bytes() const { return bytes_; }
+
+ private:
   Status Rest() {
     VARVE_TRY(Report());
     const uint32_t rest_us = progress_->rest_us.load(std::memory_order_relaxed);
@@ -33,10 +51,6 @@ class JobPace {
     return Status::Ok();
   }
 
-  uint64_t entries() const { return entries_; }
-  uint64_t bytes() const { return bytes_; }
-
- private:
   static constexpr uint64_t kPieceEntries = 1024, kPieceBytes = 512 << 10;
 
   JobProgress* const progress_;

@@ -21,16 +21,8 @@ class Merge {
         pace_(progress) {}
 
   Status Run() {
-    for (cursor_->SeekToFirst(); cursor_->valid(); cursor_->Next()) {
-      VARVE_TRY(MergeEntry());
-      if (!pace_.Count(cursor_->key().size() + sizeof(uint64_t) + cursor_->value().size()))
-        continue;
-      outputs_.ReportProgress();
-      VARVE_TRY(pace_.Rest());
-    }
-    VARVE_TRY(cursor_->status());
-    VARVE_TRY(pace_.Report());
-    return Finish();
+    cursor_->SeekToFirst();
+    return pace_.Run([this](bool* is_last) { return MergePiece(is_last); });
   }
 
  private:
@@ -42,6 +34,22 @@ class Merge {
 
     Slice expiry() const { return value.substr(0, HasExpiry(kind) ? kExpiryBytes : 0); }
   };
+
+  Status MergePiece(bool* is_last) {
+    while (cursor_->valid()) {
+      VARVE_TRY(MergeEntry());
+      const bool ends_piece =
+          pace_.Count(cursor_->key().size() + sizeof(uint64_t) + cursor_->value().size());
+      cursor_->Next();
+      if (!ends_piece) continue;
+      outputs_.ReportProgress();
+      return Status::Ok();
+    }
+    *is_last = true;
+    VARVE_TRY(cursor_->status());
+    VARVE_TRY(pace_.Report());
+    return Finish();
+  }
 
   Status MergeEntry() {
     Entry entry{cursor_->key(), cursor_->sequence(), cursor_->kind(), cursor_->value()};

@@ -60,30 +60,44 @@ class References {
   std::unique_ptr<Cursor> cursor_;
 };
 
+// Sets `bytes` to the size of the value if it is copied.
+Status CopyIfReferred(const ValueFiles::Place& place, std::vector<References>* runs,
+                      JobOutputs* outputs, JobResult* result, size_t* bytes) {
+  const LookupKey key{KeyAt(place), Hash64(KeyAt(place)), TrailerSequence(TrailerAt(place))};
+  bool is_referred = false;
+  for (size_t i = 0; i < runs->size() && !is_referred; ++i) {
+    VARVE_TRY((*runs)[i].Find(key, &is_referred));
+  }
+  ++result->entries_in;
+  if (!is_referred) {
+    ++result->entries_dropped;
+    return Status::Ok();
+  }
+  BlockPin pin;
+  Slice value;
+  VARVE_TRY(
+      place.file->ReadValue(place.block, ReadTier::kMayBlock, CacheFill::kNever, &pin, &value));
+  VARVE_TRY(outputs->Add(key.key, true, TrailerAt(place), value, 0));
+  result->bytes_in += place.file->index().block_bytes(place.block);
+  *bytes = value.size();
+  return Status::Ok();
+}
+
 Status CopyReferred(const ValueGcJob& job, JobOutputs* outputs, JobProgress* progress,
                     JobResult* result) {
   std::vector<References> runs(job.runs.begin(), job.runs.end());
+  const auto places = ListValues(job.files);
+  size_t next = 0;
   JobPace pace(progress);
-  for (const ValueFiles::Place& place : ListValues(job.files)) {
-    const LookupKey key{KeyAt(place), Hash64(KeyAt(place)), TrailerSequence(TrailerAt(place))};
-    bool is_referred = false;
-    for (size_t i = 0; i < runs.size() && !is_referred; ++i) {
-      VARVE_TRY(runs[i].Find(key, &is_referred));
+  return pace.Run([&](bool* is_last) -> Status {
+    while (next < places.size()) {
+      size_t bytes = 0;
+      VARVE_TRY(CopyIfReferred(places[next++], &runs, outputs, result, &bytes));
+      if (pace.Count(bytes)) return Status::Ok();
     }
-    ++result->entries_in;
-    BlockPin pin;
-    Slice value;
-    if (is_referred) {
-      VARVE_TRY(
-          place.file->ReadValue(place.block, ReadTier::kMayBlock, CacheFill::kNever, &pin, &value));
-      VARVE_TRY(outputs->Add(key.key, true, TrailerAt(place), value, 0));
-      result->bytes_in += place.file->index().block_bytes(place.block);
-    } else {
-      ++result->entries_dropped;
-    }
-    if (pace.Count(value.size())) VARVE_TRY(pace.Rest());
-  }
-  return outputs->Finish();
+    *is_last = true;
+    return outputs->Finish();
+  });
 }
 
 }  // namespace

@@ -8,17 +8,20 @@
 #include <mutex>
 #include <utility>
 
+#include "core/util/background.h"
 #include "core/util/immortal.h"
 #include "core/util/thread_pool.h"
 
 namespace varve {
 namespace {
 
-// Each pool has its own mutex, so that submitting a sync never waits for a compaction thread that
-// was preempted while it held the mutex.
+constexpr char kBackgroundName[] = "varve-merge";
+
+// There are two pools, so that flushes and compactions never occupy the threads for syncs and reads.
 struct SharedPools {
-  ThreadPool foreground{{.thread_name = "varve-io", .background = false, .threads_max = 8}};
-  ThreadPool background{{.thread_name = "varve-merge", .background = true, .threads_max = 4}};
+  Background background;
+  ThreadPool for_foreground{{.thread_name = "varve-io", .threads_max = 8}};
+  ThreadPool for_background{{.thread_name = kBackgroundName, .threads_max = 4}};
 };
 
 // The pools end with the last executor, because the addon may be unloaded after that.
@@ -77,19 +80,22 @@ class ThreadExecutor final : public Executor {
       queue.after_task = [count = count_] { count->Leave(); };
     QueueOf(Lane::kRead)->width = static_cast<size_t>(std::max(1, options.read_threads));
     QueueOf(Lane::kCompact)->width = static_cast<size_t>(std::max(1, options.compact_threads));
-    pools_->foreground.Widen(added_threads_);
+    pools_->for_foreground.Widen(added_threads_);
   }
 
   ~ThreadExecutor() override {
     count_->Close();
-    pools_->foreground.Widen(-added_threads_);
+    pools_->for_foreground.Widen(-added_threads_);
   }
 
   void Submit(Lane lane, Task task) override {
     if (!count_->Enter()) return task();
-    const bool is_background = lane == Lane::kFlush || lane == Lane::kCompact;
-    (is_background ? pools_->background : pools_->foreground)
-        .Submit(QueueOf(lane), std::move(task));
+    if (lane != Lane::kFlush && lane != Lane::kCompact) {
+      return pools_->for_foreground.Submit(QueueOf(lane), std::move(task));
+    }
+    pools_->for_background.Submit(QueueOf(lane), [pools = pools_.get(), work = std::move(task)] {
+      pools->background.Run(kBackgroundName, work);
+    });
   }
 
   void Drain() override { count_->Close(); }

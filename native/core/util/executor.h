@@ -17,8 +17,8 @@ enum class Lane : uint8_t {
   kWrite = 1,    // large batches, applied off the event loop: one at a time
   kDisk = 2,     // the manifest, changes of directories and files: one at a time
   kRead = 3,     // reads that need the disk: `read_threads` at a time
-  kFlush = 4,    // memtable → table: one at a time, low priority
-  kCompact = 5,  // table → table, verification: `compact_threads` at a time, low priority
+  kFlush = 4,    // memtable → table: one at a time, in the background (background.h)
+  kCompact = 5,  // table → table, verification: `compact_threads` at a time, in the background
 };
 inline constexpr int kLanes = 6;
 

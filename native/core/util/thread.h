@@ -9,6 +9,7 @@
 #include <pthread.h>
 #endif
 
+#include <chrono>
 #include <functional>
 
 namespace varve {
@@ -28,5 +29,12 @@ class Thread {
   pthread_t handle_{};
 #endif
 };
+
+struct ThreadTimes {
+  std::chrono::nanoseconds running{0};
+  std::chrono::nanoseconds waiting{0};  // it was ready to run, but had no core
+};
+// Since the start of the thread. Only Linux tells them; elsewhere they are 0.
+ThreadTimes TimesOfThisThread();
 
 }  // namespace varve

@@ -61,7 +61,7 @@ bool ThreadPool::StartThread(bool watches) {
     if (!watches || Watch(&lock)) Work(&lock);
     if (!is_stopping_) ended_.splice(ended_.end(), threads_, self);
   };
-  if (self->Start(options_.thread_name, options_.background, body)) return true;
+  if (self->Start(options_.thread_name, false, body)) return true;
   threads_.erase(self);
   return false;
 }

@@ -26,7 +26,6 @@ class ThreadPool {
 
   struct Options {
     const char* thread_name;  // Linux allows 15 characters
-    bool background;
     size_t threads_max;
     int stall_ms = 250;
     int idle_ms = 2000;

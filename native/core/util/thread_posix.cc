@@ -4,12 +4,14 @@
 #include <signal.h>
 
 #include <cstdint>
+#include <cstdlib>
 #include <memory>
 #include <utility>
 
 #include "core/util/thread.h"
 
 #if defined(__linux__)
+#include <fcntl.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -116,5 +118,21 @@ bool Thread::Start(const char* name, bool background, std::function<void()> body
 }
 
 void Thread::Join() { pthread_join(handle_, nullptr); }
+
+ThreadTimes TimesOfThisThread() {
+  ThreadTimes times;
+#if defined(__linux__)
+  const int fd = open("/proc/thread-self/schedstat", O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return times;
+  char text[64] = {};
+  if (read(fd, text, sizeof text - 1) > 0) {
+    char* rest = nullptr;
+    times.running = std::chrono::nanoseconds(std::strtoll(text, &rest, 10));
+    times.waiting = std::chrono::nanoseconds(std::strtoll(rest, nullptr, 10));
+  }
+  close(fd);
+#endif
+  return times;
+}
 
 }  // namespace varve

@@ -61,4 +61,6 @@ void Thread::Join() {
   CloseHandle(handle_);
 }
 
+ThreadTimes TimesOfThisThread() { return {}; }
+
 }  // namespace varve
