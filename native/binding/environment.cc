@@ -5,9 +5,6 @@
 #include <algorithm>
 #include <string>
 
-#if defined(__GLIBC__)
-#include <malloc.h>
-#endif
 #if defined(__linux__) || defined(__APPLE__)
 #include <sys/random.h>
 #endif
@@ -18,6 +15,7 @@
 #include "binding/exports.h"
 #include "binding/scratch.h"
 #include "core/util/crc32c.h"
+#include "core/util/free_memory.h"
 #include "core/util/huge_pages.h"
 
 namespace varve::binding {
@@ -201,9 +199,7 @@ napi_value FreeBuffer(napi_env env, napi_callback_info info) {
 }
 
 napi_value ReturnFreeMemory(napi_env, napi_callback_info) {
-#if defined(__GLIBC__)
-  malloc_trim(0);
-#endif
+  ReturnFreeMemoryToSystem();
   return nullptr;
 }
 

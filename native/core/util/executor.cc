@@ -4,11 +4,13 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <condition_variable>
 #include <mutex>
 #include <utility>
 
 #include "core/util/background.h"
+#include "core/util/free_memory.h"
 #include "core/util/immortal.h"
 #include "core/util/thread_pool.h"
 
@@ -16,10 +18,27 @@ namespace varve {
 namespace {
 
 constexpr char kBackgroundName[] = "varve-merge";
+// Freed memory goes back to the system whenever background tasks have run for this long.
+constexpr std::chrono::seconds kTrimmedAfter{3};
 
 // There are two pools, so that flushes and compactions never occupy the threads for syncs and reads.
 struct SharedPools {
+  // REQUIRES: it is called by a thread of `for_background`, which has the normal priority. A thread
+  // with a low one could be preempted while it has locked the heap of the event loop.
+  void RunInBackground(const Executor::Task& task) {
+    using Clock = std::chrono::steady_clock;
+    const Clock::time_point start = Clock::now();
+    background.Run(kBackgroundName, task);
+    const Clock::duration time = Clock::now() - start;
+    if (untrimmed_ticks.fetch_add(time.count()) + time.count() <
+        Clock::duration(kTrimmedAfter).count())
+      return;
+    untrimmed_ticks.store(0);
+    ReturnFreeMemoryToSystem();
+  }
+
   Background background;
+  std::atomic<int64_t> untrimmed_ticks{0};
   ThreadPool for_foreground{{.thread_name = "varve-io", .threads_max = 8}};
   ThreadPool for_background{{.thread_name = kBackgroundName, .threads_max = 4}};
 };
@@ -94,7 +113,7 @@ class ThreadExecutor final : public Executor {
       return pools_->for_foreground.Submit(QueueOf(lane), std::move(task));
     }
     pools_->for_background.Submit(QueueOf(lane), [pools = pools_.get(), work = std::move(task)] {
-      pools->background.Run(kBackgroundName, work);
+      pools->RunInBackground(work);
     });
   }
 
