@@ -40,6 +40,7 @@ import {
   plain,
   refused,
   replyCountOf,
+  shareBytesFor,
   tooLarge
 } from './messages.ts'
 import { hasManyArguments, packRequests, unpackRequests } from './packed-requests.ts'
@@ -157,7 +158,7 @@ export class Forwarder implements Forwarding {
   /** If the answer cannot be sent, the other member runs into its timeout and reports an unknown outcome. */
   #answer(to: string, message: Buffer): void {
     const { view, server } = this.#context
-    view.peerMessages?.send(to, message, server().limits.outputBytesTotalMax)
+    view.peerMessages?.send(to, message, shareBytesFor(server().limits.outputBytesTotalMax))
   }
 
   /** Gives a request to the present leader the whole time for an answer again. */
@@ -215,7 +216,7 @@ export class Forwarder implements Forwarding {
     const message = encodeForwardRequest({ ...body, id, run: server().runId })
     const bytesMax = messageBytesMaxTo(view, leader.id)
     if (message.length > bytesMax) return repeated(tooLarge(bytesMax), count)
-    if (view.peerMessages?.send(leader.id, message, server().limits.inputBytesTotalMax) !== true)
+    if (view.peerMessages?.send(leader.id, message, shareBytesFor(server().limits.inputBytesTotalMax)) !== true)
       return repeated(refused, count)
     return this.#pending.add(id, {
       to: leader.id,

@@ -17,6 +17,14 @@ export const refused = errorReply('no leader has taken the write; try again', 'N
 export const messageBytesMaxTo = ({ peerMessages }: ClusterView, id: string): number =>
   peerMessages?.takesLongMessages(id) === false ? formerPeerMessageBytesMax : peerMessageBytesMax
 
+const shareBytesMin = 64 * 2 ** 20
+
+/**
+ * The limit for the requests or replies that wait in the queue to a member. A low total for clients does not lower it,
+ * because the client of a dropped reply cannot know the outcome of its write.
+ */
+export const shareBytesFor = (bytesTotalMax: number): number => Math.max(bytesTotalMax, shareBytesMin)
+
 export function tooLarge(bytesMax: number): Reply {
   const advice = bytesMax < peerMessageBytesMax ? 'send the request to the leader, or upgrade it' : 'divide the request'
   return errorReply(`a follower forwards at most ${bytesMax} bytes at once; ${advice}`, 'TOO_LARGE')

@@ -7,6 +7,7 @@ import type { AdmittedRequest } from '../../commands/base/command.ts'
 import { encodePeerMessage } from '../../peers/messages.ts'
 import type { Reply } from '../../protocol/reply.ts'
 import type { ForwarderContext } from '../context.ts'
+import { shareBytesFor } from '../messages.ts'
 import { AppliedWrites } from './applied-writes.ts'
 import { LeaderWaits } from './leader-waits.ts'
 import { MemberWaits } from './member-waits.ts'
@@ -30,8 +31,8 @@ export class ClusterWaits {
     })
     this.#leader = new LeaderWaits(context, (to, answers) => {
       if (to !== ownId) {
-        const { outputBytesTotalMax } = context.server().limits
-        return peerMessages?.send(to, encodePeerMessage('waited', answers), outputBytesTotalMax) === true
+        const shareBytesMax = shareBytesFor(context.server().limits.outputBytesTotalMax)
+        return peerMessages?.send(to, encodePeerMessage('waited', answers), shareBytesMax) === true
       }
       // The member may be sending the message that this one answers.
       queueMicrotask(() => this.#member.link.receive(to, answers))

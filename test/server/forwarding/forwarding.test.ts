@@ -1,6 +1,7 @@
 // Tests writes that a follower forwards to the leader: the replies, the user's access, and that no write runs twice.
 import { describe, expect, test, vi } from 'vitest'
 import type { Users } from '../../../server/auth/users.ts'
+import { QueueShare } from '../../../server/cluster/transport/queue-share.ts'
 import { seedOf } from '../../support/campaign.ts'
 import { ids, type OptionsOf, type ServedMembers } from '../cluster/support/served-members.ts'
 import { lead, startCluster } from '../cluster/support/steered-cluster.ts'
@@ -97,6 +98,26 @@ describe('a write on a follower', () => {
     await pass(clock, 8)
     for (const deliver of delayed) deliver()
     expect(await reply).toBe(':1')
+  })
+
+  test('has room in the queues between members although the limits for clients are low', async () => {
+    const limits = { inputBytesTotalMax: 1_000, outputBytesTotalMax: 1_000 }
+    const { group, leader, follower } = await start(() => ({ limits }))
+    const dropped: Uint8Array[] = []
+    for (const id of [leader, follower]) {
+      const { peerMessages } = group.view(id)
+      const [{ send }, share] = [peerMessages, new QueueShare()]
+      // Messages count for ever, as if they all waited behind a long record.
+      peerMessages.send = (to, message, bytesMax) => {
+        const fits = bytesMax === undefined || share.add({ end: 1, bytes: message.length }, 0, bytesMax)
+        if (!fits) dropped.push(message)
+        return send(to, message)
+      }
+    }
+    const ask = await group.connect(follower)
+    for (let i = 1; i <= 20; i++) expect(await ask('RPUSH list a')).toBe(`:${i}`)
+    expect(await ask('BLPOP list 0')).toBe('*2 $4 list $1 a')
+    expect(dropped).toHaveLength(0)
   })
 
   test('is refused if forwarding is off', async () => {
