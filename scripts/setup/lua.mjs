@@ -1,6 +1,7 @@
 // Makes the two WebAssembly modules of server/lua/ from the build of Lua 5.1 in the package wasmoon-lua5.1.
 //
-// Both get a limit of memory, guarded tables, the string hash of Redis, and three imports for JavaScript.
+// Both get a limit of memory, guarded tables, the string hash of Redis, two corrections of overflows, and three
+// imports for JavaScript.
 // short.wasm, for the main thread, also gets:
 //
 //   fuel    Each iteration of a loop uses one unit, and the module traps when none is left. Lua's own hook cannot bound
@@ -22,7 +23,9 @@ const functions = {
   newString: 389,
   sprintf: 498,
   rawSets: [76, 77],
-  setMetatable: 78
+  setMetatable: 78,
+  unpack: 163,
+  prepareCall: 236
 }
 /** Imports that only the libraries `os` and `io` would call, with their new names and their indexes. */
 const imports = {
@@ -131,6 +134,15 @@ function prologueOf(index, isMetered) {
   return index === functions.newString && isMetered ? burn([op.get, 2, ...constant(2), 0x76]) : []
 }
 
+/** By function: the first instruction of a kind is replaced, which corrects an overflow in Lua. */
+const corrections = {
+  // `unpack` adds 1 to `last - first`, which therefore has to be below the largest integer, and not only at least 0.
+  [functions.unpack]: { bytes: [0x4e], by: [op.drop, ...constant(2 ** 31 - 1), 0x49] },
+  // A function with `...` gets its parameters twice, so it needs room for `numparams` besides `maxstacksize`. The local
+  // 11 has its prototype.
+  [functions.prepareCall]: { bytes: [0x2d, 0, 75], by: [0x2d, 0, 75, op.get, 11, 0x2d, 0, 73, 0x6a] }
+}
+
 function patchedFunction(body, index, parameterCount, { heapBytes, isMetered }) {
   const reader = new Reader(body)
   const locals = Array.from({ length: reader.number() }, () => [reader.number(), ...reader.take(1)])
@@ -139,6 +151,7 @@ function patchedFunction(body, index, parameterCount, { heapBytes, isMetered }) 
   const out = [...leb(locals.length), ...locals.flatMap(([count, type]) => [...leb(count), type])]
   out.push(...prologueOf(index, isMetered))
   let isBeforeHash = index === functions.newString
+  let correction = corrections[index]
   while (!reader.isAtEnd) {
     const instruction = reader.instruction()
     const { code, operands, bytes } = instruction
@@ -147,6 +160,9 @@ function patchedFunction(body, index, parameterCount, { heapBytes, isMetered }) 
     if (index === functions.setTable && code === op.call && operands[0] === functions.addField) {
       out.push(op.set, spare + 1, op.tee, spare, op.get, spare + 1, ...bytes)
       out.push(op.tee, spare + 1, ...guard([op.get, spare], [op.get, spare + 1]))
+    } else if (correction?.bytes.every((byte, i) => byte === bytes[i])) {
+      out.push(...correction.by)
+      correction = undefined
     } else if (code === op.size) out.push(0x23, globals.heapBytes, ...constant(16), 0x76)
     // Lua hashes every (length >> 5) + 1st byte, and Redis hashes all. The order of the keys in a table depends on it.
     else if (isBeforeHash && code === 0x41 && operands[0] === 5 && body[reader.at] === 0x76) out.push(...constant(31))

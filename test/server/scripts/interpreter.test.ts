@@ -131,6 +131,23 @@ test.each([
   expect(() => start()(script)).toThrow(Exhausted)
 })
 
+test.each(['0, 2^31 - 1', '-1, 2^31 - 2', '-2^31, -1', '-2^31, 2^31 - 1', '1, 2^31 - 1', '1, 8001'])(
+  'unpack refuses the range %s at once',
+  (range) => expect(start()(`return unpack({}, ${range})`)).toContain('too many results to unpack')
+)
+
+test.each(['short', 'long'] as const)('a %s script has room for many parameters and `...` on a new stack', (kind) => {
+  const names = Array.from({ length: 190 }, (_, i) => `a${i}`).join(', ')
+  // Parameters beyond the end of the stack would overwrite the heap.
+  const script = `local function f(${names}, ...)
+      local rest, texts = ..., {}
+      for i = 1, 40 do texts[i] = ('x'):rep(100) .. i end
+      return a189 or #table.concat(texts)
+    end
+    return coroutine.wrap(f)()`
+  expect(start(kind)(script)).toBe(':4071')
+})
+
 test('the thread passes words of any size, and runs the next script after an abandoned one', async () => {
   const thread = new LuaThread()
   onTestFinished(() => thread.stop())
