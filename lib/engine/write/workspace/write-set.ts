@@ -122,6 +122,19 @@ export class WriteSet {
     if (this.writes.push(write) >= this.#indexAt || this.#hasMerged) this.#indexed()
   }
 
+  /** `add` for a set that is never logged. It takes a run apart, without the flags of its puts, if there are too many. */
+  addForReads(write: Write): void {
+    if (write.type !== 'run' || this.#runs.length < runsMax) {
+      this.add(write)
+      return
+    }
+    for (let at = 0; at < write.run.bytes; ) {
+      const { key, value, next } = write.run.operationAt(at)
+      this.add(writeOf(write.space, key, value, 0))
+      at = next
+    }
+  }
+
   /**
    * Adds the put of a member, or without a value its delete. Many of them in a row become runs, in which no put is
    * merged. REQUIRES: the space is the system space.

@@ -51,7 +51,7 @@ export class ProposedWrites {
     for (; this.#inSet < this.#entries.length; this.#inSet++) {
       const entry = this.#entries[this.#inSet] as Proposed
       for (const writes of entry.group)
-        for (const write of isZeroCopy(writes) ? writesAt(writes) : writes) set.add(write)
+        for (const write of isZeroCopy(writes) ? writesAt(writes) : writes) set.addForReads(write)
       entry.end = set.writes.length
     }
     return new Workspace(source, { writes: set })

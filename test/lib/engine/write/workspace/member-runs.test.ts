@@ -1,10 +1,12 @@
 // Members that a workspace keeps in runs are read, taken back and logged like single writes.
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { CacheMiss, type PageRange, putFlags, type Source } from '../../../../../lib/base/source.ts'
 import { Batch } from '../../../../../lib/bytes/batch.ts'
 import { operationsOf } from '../../../../../lib/bytes/batch-reader.ts'
+import { MemberRun } from '../../../../../lib/engine/write/workspace/member-run.ts'
 import { Workspace } from '../../../../../lib/engine/write/workspace/workspace.ts'
 import { addWrite } from '../../../../../lib/engine/write/workspace/write-set.ts'
+import { ProposedWrites } from '../../../../../server/cluster/member/writes/proposed-writes.ts'
 import { randomOf } from '../../../../server/support/random.ts'
 
 const stored = Buffer.from('stored')
@@ -103,4 +105,19 @@ it('writes members with equal hashes one by one, and limits the number of runs',
   const counts = workspace.writes.flatMap((write) => (write.type === 'run' ? write.run.count : []))
   expect(counts).toEqual(new Array(32).fill(128))
   expect(workspace.get(0, keyOf(1, 300, 2))?.value).toEqual(stored)
+})
+
+it('a read of a leader searches few runs, however many of its entries have one', () => {
+  const proposed = new ProposedWrites()
+  for (let index = 1; index <= 40; index++) {
+    const workspace = new Workspace(source)
+    for (let i = 0; i < 300; i++) workspace.writeMember(0, keyOf(1, i), Buffer.from(`${index}`), 0)
+    workspace.writeMember(0, keyOf(1, 1_000 + index), stored, 0)
+    workspace.writeMember(0, keyOf(1, 1_000 + index - 2), undefined, 0)
+    proposed.add(index, [workspace.writes])
+  }
+  const textAt = (member: number) => proposed.over(source).get(0, keyOf(1, member), true)?.value.toString()
+  expect([0, 299, 1_001, 1_032, 1_038, 1_039].map(textAt)).toEqual(['40', '40', ...new Array(3), 'stored'])
+  using searches = vi.spyOn(MemberRun.prototype, 'find')
+  expect([textAt(500), searches.mock.calls.length]).toEqual([undefined, 32])
 })
