@@ -162,12 +162,19 @@ export class IdleMaintenance {
 
   async #run(): Promise<void> {
     try {
-      while (!this.#isOver && (await this.#step()));
+      while (!this.#isOver && !this.#haveWritesResumed() && (await this.#step()));
     } catch (error) {
       this.#report(error)
     }
     this.#running = undefined
-    this.#sleep()
+    if (this.#haveWritesResumed()) this.#alarm.set(tickMs)
+    else this.#sleep()
+  }
+
+  // Steady writes would give each step a new memtable to flush, so the steps would never end.
+  #haveWritesResumed(): boolean {
+    const { written, memtableBytes, health } = this.#context
+    return health.refusal === undefined && written() - this.#written >= memtableBytes * quietShare
   }
 
   // A full disk is already reported, and closing is no error.

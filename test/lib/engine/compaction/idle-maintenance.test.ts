@@ -3,6 +3,7 @@ import { beforeAll, expect, test, vi } from 'vitest'
 import native from '#native'
 import type { Database } from '../../../../lib/database/database.ts'
 import { Scheduler } from '../../../../lib/engine/compaction/scheduler.ts'
+import { LsmTree } from '../../../../lib/engine/tree/lsm-tree.ts'
 import type { OpenOptions } from '../../../../lib/index.ts'
 import { filesOf, type Machine, machineTime, useMachineTime } from '../../support/machine.ts'
 import { type Running, running } from '../../support/running.ts'
@@ -157,6 +158,31 @@ test('a few writes cause neither compactions nor frequent estimates', async () =
   }
   expect(db.stats().upkeep.reclaims).toBe(0)
   expect(db.stats().upkeep.estimates).toBeLessThan(4)
+  await machine.run(db.close())
+})
+
+test('maintenance ends when writes resume, although each of its steps finds expiring entries', async () => {
+  const one = await running({ ...options, memtableBytes: 1 << 20 })
+  const { machine, db, sleep } = one
+  await writeAll(one, 1, 1e9)
+  const { drainFlushes } = Scheduler.prototype
+  const rotate = vi.spyOn(LsmTree.prototype, 'rotate')
+  let flushes = 0
+  const spy = vi.spyOn(Scheduler.prototype, 'drainFlushes').mockImplementation(async function (this: Scheduler) {
+    await drainFlushes.call(this)
+    if (rotate.mock.calls.length > flushes && ++flushes < 5)
+      for (let i = 0; i < keys; i++) await db.put(keyOf(i), textOf(2, i), { ttl: 1e9 })
+  })
+  try {
+    while (flushes === 0) await sleep(500)
+    await sleep(2_000)
+    expect(flushes).toBe(1)
+    await sleep(6_000)
+    expect(flushes).toBe(2)
+  } finally {
+    rotate.mockRestore()
+    spy.mockRestore()
+  }
   await machine.run(db.close())
 })
 
