@@ -1,7 +1,7 @@
 // Runs a Lua script. Its calls pass through `admit` and `execute` like the requests of its user, so a new command works
-// in scripts without code here. A short attempt runs the interpreter on this thread, a long one on the worker thread. A
-// long transaction chooses for each of its scripts, because a call from the worker thread costs two switches of
-// threads.
+// in scripts without code here. A short attempt runs on this thread. A long one runs on the worker thread, unless its
+// compiled form can run in steps. A long transaction chooses for each of its scripts, because a call from the worker
+// thread costs two switches of threads.
 
 import { getHeapStatistics } from 'node:v8'
 import { CacheMiss } from '../../lib/internal/base.ts'
@@ -143,6 +143,8 @@ function* runLong(calls: Calls, invocation: Invocation): Steps<Reply> {
       }
       step = script.next(reply !== undefined && sizeOf([reply]) > received.bytesMax ? received.refusal : reply)
     }
+  } catch (error) {
+    throw error instanceof GivenUp ? needsRepeat : error
   } finally {
     script.return(ok)
   }

@@ -70,8 +70,10 @@ export class Lua {
     )
   }
 
-  /** The same on the worker thread, for one script at a time. @see LuaThread.run */
+  /** The same in steps, for one script at a time: compiled, or else on the worker thread. @see LuaThread.run */
   *runLong(user: string, invocation: Invocation): Steps<Reply> {
+    const reply = invocation.script.bytecode === undefined ? undefined : yield* this.#hot.runLong(invocation)
+    if (reply !== undefined) return reply
     clearTimeout(this.#idle)
     if (this.#thread?.isStopped !== false) this.#thread = this.#newThread()
     const thread = this.#thread

@@ -1,14 +1,18 @@
 // The functions of a compiled script, and their calls. Each call has registers of its own, and a closure keeps those of
 // the call that has made it. So an upvalue is a register of an outer frame, whose place the compiler knows.
+//
+// A library function may *suspend* the run. All calls then return without an effect on the registers, and their frames
+// remember where they were. To make the outermost call again resumes the run, and repeats that of the library function.
 import type { LibraryFunction, Reference } from '../stack.ts'
 import { burn, fuel, giveUp } from './fuel.ts'
 import { indexOf, noLoad, registerOf, sourceOf, sources } from './loads.ts'
 import type { ValueStack } from './value-stack.ts'
 import type { Value } from './values.ts'
 
-/** Executes one instruction. Returns the position of the next one, or `returned`. */
+/** Executes one instruction. Returns the position of the next one, `returned` or `suspended`. */
 export type Step = (registers: Value[], frame: Frame) => number
 export const returned = -1
+export const suspended = -2
 /** As a number of results: all that the function returns. */
 export const all = -1
 
@@ -68,6 +72,9 @@ export class Frame {
   first = 0
   /** The register after the last result, or after the last of a variable number of values. */
   top = 0
+  /** While it is suspended: the position of its call, and the frame of the function that it has called. */
+  position = 0
+  inner: Frame | undefined
 
   constructor(registers: Value[], stack: ValueStack, outer?: Frame, depth = 0) {
     this.registers = registers
@@ -86,29 +93,36 @@ export class Frame {
   }
 }
 
-/** Calls the function in the register `at` with the `count` registers after it. The results replace them. */
-export function call(frame: Frame, at: number, count: number, wanted: number): void {
+/**
+ * Calls the function in the register `at` with the `count` registers after it. The results replace them. Returns false if
+ * the run is suspended.
+ */
+export function call(frame: Frame, at: number, count: number, wanted: number): boolean {
   const callee = frame.registers[at]
   burn(5 + count)
   if (callee instanceof Closure) {
-    const inner = run(callee, frame, at + 1, count)
+    const inner = frame.inner ?? frameFor(callee, frame, at + 1, count)
+    frame.inner = execute(callee.code, inner) ? undefined : inner
+    if (frame.inner !== undefined) return false
     frame.receive(at, wanted, inner.registers, inner.first, inner.top)
   } else if (callee === pcall && count > 0) {
     // A chain of them would have no limit of depth.
     if (frame.registers[at + 1] === pcall) giveUp()
-    call(frame, at + 1, count - 1, wanted === all ? all : Math.max(0, wanted - 1))
+    if (!call(frame, at + 1, count - 1, wanted === all ? all : Math.max(0, wanted - 1))) return false
     frame.registers[at] = true
   } else if (callee instanceof Builtin) {
     const { stack } = frame
     stack.begin(frame.registers, at, count)
     const results = callee.run(stack)
+    if (stack.isSuspended) return false
     const resultCount = typeof results === 'number' ? results : stack.pushAll(results)
     stack.reserve(0)
     frame.receive(at, wanted, stack.pushed, stack.top - resultCount, stack.top)
   } else giveUp()
+  return true
 }
 
-function run({ code, outer }: Closure, caller: Frame, start: number, count: number): Frame {
+function frameFor({ code, outer }: Closure, caller: Frame, start: number, count: number): Frame {
   const { parameterCount, blank } = code
   if (caller.depth === depthMax) giveUp()
   burn(5 + (blank.length >> 2))
@@ -117,19 +131,21 @@ function run({ code, outer }: Closure, caller: Frame, start: number, count: numb
   for (let i = Math.min(count, parameterCount) - 1; i >= 0; i--) registers[i] = given[start + i]
   const frame = new Frame(registers, caller.stack, outer, caller.depth + 1)
   if (code.isVararg && count > parameterCount) frame.rest = given.slice(start + parameterCount, start + count)
-  execute(code, frame)
   return frame
 }
 
-function execute({ loads, steps, constants, globals, children }: Code, frame: Frame): void {
+function execute({ loads, steps, constants, globals, children }: Code, frame: Frame): boolean {
   const { registers } = frame
   const outer = frame.outer?.registers ?? registers
-  for (let at = 0; at !== returned; ) {
+  for (let at = frame.position; at !== returned; ) {
     if (--fuel.left < 0) giveUp()
     const load = loads[at] as number
     const source = sourceOf(load)
-    if (load === noLoad) at = (steps[at] as Step)(registers, frame)
-    else if (source === sources.child) {
+    if (load === noLoad) {
+      frame.position = at
+      at = (steps[at] as Step)(registers, frame)
+      if (at === suspended) return false
+    } else if (source === sources.child) {
       const child = children[indexOf(load)] as Code
       registers[registerOf(load)] = new Closure(child, frame)
       at += 1 + child.upvalueCount
@@ -142,4 +158,5 @@ function execute({ loads, steps, constants, globals, children }: Code, frame: Fr
       at++
     }
   }
+  return true
 }

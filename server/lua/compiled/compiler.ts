@@ -2,7 +2,7 @@
 // outside of the subset gives a run up only if the run reaches it. `r` is the array of registers.
 import type { Scalar } from '../stack.ts'
 import { type Instruction, type Operation, type Prototype, prototypeOf } from './bytecode.ts'
-import { all, type Code, call, type Frame, returned, type Step } from './calls.ts'
+import { all, type Code, call, type Frame, returned, type Step, suspended } from './calls.ts'
 import type { Environment } from './environment.ts'
 import { burn, giveUp } from './fuel.ts'
 import { loadOf, noLoad } from './loads.ts'
@@ -116,10 +116,8 @@ const comparison =
 /** The operands count one more than there are values, and 0 stands for a variable number. */
 const calling: Translation =
   ({ a, b, c, next }) =>
-  (_, frame) => {
-    call(frame, a, b === 0 ? frame.top - a - 1 : b - 1, c === 0 ? all : c - 1)
-    return next
-  }
+  (_, frame) =>
+    call(frame, a, b === 0 ? frame.top - a - 1 : b - 1, c === 0 ? all : c - 1) ? next : suspended
 
 const translations: Readonly<Record<Operation, Translation>> = {
   move: ({ a, b }) => loadOf(a, 'register', b),
@@ -288,7 +286,7 @@ const translations: Readonly<Record<Operation, Translation>> = {
     const target = targetOfTest(instruction, unit)
     return (r, frame) => {
       for (let i = a; i < a + 3; i++) r[i + 3] = r[i]
-      call(frame, a + 3, 2, c)
+      if (!call(frame, a + 3, 2, c)) return suspended
       if (r[a + 3] === undefined) return next + 1
       r[a + 2] = r[a + 3]
       return target

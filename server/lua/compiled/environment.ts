@@ -1,7 +1,7 @@
 // Environment: the globals of compiled scripts, and the state of their libraries during a run. It has the part of
 // ../prelude.ts that is in the subset.
-import type { Reply } from '../../protocol/reply.ts'
-import type { Host, Invocation } from '../host.ts'
+import { ok, type Reply } from '../../protocol/reply.ts'
+import type { Host, HostRequest, Invocation } from '../host.ts'
 import { bit } from '../libraries/bit.ts'
 import { Cjson } from '../libraries/cjson.ts'
 import { cmsgpack } from '../libraries/cmsgpack.ts'
@@ -68,21 +68,55 @@ export class Environment {
   }
 
   /** Throws `outsideSubset`, and what `host` throws. REQUIRES: the code was compiled for this environment. */
-  run(code: Code, { keys, args, version }: Invocation, host: Host): Reply {
+  run(code: Code, invocation: Invocation, host: Host): Reply {
+    try {
+      const frame = this.#begin(code, invocation, host)
+      call(frame, 0, 0, 1)
+      return this.#resultOf(frame, invocation)
+    } finally {
+      this.#end()
+    }
+  }
+
+  /** `run` that yields its requests, each to be answered with its reply. No other run may begin until it has ended. */
+  *runInSteps(code: Code, invocation: Invocation): Generator<HostRequest, Reply, Reply | undefined> {
     const stack = this.#stack
+    let request: HostRequest | undefined
+    let reply: Reply | undefined
+    const host: Host = (asked) => {
+      const known = reply
+      request = asked
+      reply = undefined
+      stack.isSuspended = known === undefined
+      return known ?? ok
+    }
+    try {
+      const frame = this.#begin(code, invocation, host)
+      while (!call(frame, 0, 0, 1)) reply = (yield request as HostRequest) ?? ok
+      return this.#resultOf(frame, invocation)
+    } finally {
+      stack.isSuspended = false
+      this.#end()
+    }
+  }
+
+  /** Returns a frame whose first register is the script. */
+  #begin(code: Code, { keys, args }: Invocation, host: Host): Frame {
     this.#redis.reset(host)
     this.#cjson.reset()
     this.#random.reset()
-    try {
-      this.globals[places.keys] = listOf(keys)
-      this.globals[places.args] = listOf(args)
-      const frame = new Frame([new Closure(code, undefined)], stack)
-      call(frame, 0, 0, 1)
-      return new ResultReader(stack, version, this.#redis.version).at(frame.registers[0])
-    } finally {
-      this.#redis.reset()
-      this.globals[places.keys] = this.globals[places.args] = undefined
-      stack.clear()
-    }
+    this.globals[places.keys] = listOf(keys)
+    this.globals[places.args] = listOf(args)
+    return new Frame([new Closure(code, undefined)], this.#stack)
+  }
+
+  #resultOf({ registers }: Frame, { version }: Invocation): Reply {
+    return new ResultReader(this.#stack, version, this.#redis.version).at(registers[0])
+  }
+
+  #end(): void {
+    this.#redis.reset()
+    this.globals[places.keys] = this.globals[places.args] = undefined
+    this.#stack.clear()
   }
 }

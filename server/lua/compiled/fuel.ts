@@ -1,4 +1,4 @@
-// The fuel of the compiled run, and the way to give a run up. Runs are synchronous and never nested, so all share one tank.
+// The fuel of the compiled run, and the way to give a run up. Runs are never nested, and one that is resumed refuels, so all share one tank.
 
 /** A unit stands for about 10 ns, or for 32 bytes of strings. Tables and frames take up to about 64 bytes for a unit. */
 export const fuelMax = 390_000

@@ -1,7 +1,7 @@
 // HotScripts: decides which runs use the compiled form of their script, and makes them.
-import type { Reply } from '../../protocol/reply.ts'
+import { ok, type Reply } from '../../protocol/reply.ts'
 import type { Script } from '../cache.ts'
-import { GivenUp, type Host, type Invocation } from '../host.ts'
+import { GivenUp, type Host, type HostRequest, type Invocation } from '../host.ts'
 import type { Code } from './calls.ts'
 import { compile } from './compiler.ts'
 import { Environment } from './environment.ts'
@@ -17,12 +17,18 @@ const pauseRuns = 16
 const lossRuns = 20
 /** A script that has lost so much stays in WebAssembly. */
 const lossMax = 4 * lossRuns
+/** The fuel of all steps of a long run. It bounds the memory that the run takes on the heap of Node.js to about 100 MB. */
+const longFuelMax = 8 * fuelMax
 
 interface History {
   /** The number of runs that WebAssembly makes before the next compiled one. */
   waits: number
   loss: number
   code: Code | undefined
+  /** The same for the environment of long runs. */
+  longCode: Code | undefined
+  /** Its last long run was given up, so the next one is its repetition. */
+  isLongGivenUp: boolean
 }
 
 const givenUp = new GivenUp()
@@ -32,6 +38,8 @@ export class HotScripts {
   work = 0
   readonly #firstRun: number
   #environment: Environment | undefined
+  /** Short runs are made between the steps of a long one. */
+  #longEnvironment: Environment | undefined
   #histories = new WeakMap<Script, History>()
   #totalBytes = 0
 
@@ -47,9 +55,8 @@ export class HotScripts {
   run(invocation: Invocation, host: Host): Reply | undefined {
     this.work = 0
     const { script } = invocation
-    if (this.#firstRun === 0 || script.isLibrary === true || script.library !== undefined) return undefined
-    const history = this.#historyOf(script)
-    if (history.waits-- > 0) return undefined
+    const history = this.#historyIfHot(script)
+    if (history === undefined) return undefined
     this.#environment ??= new Environment()
     history.code ??= this.#compile(script.bytecode as string, this.#environment)
     let hasAsked = false
@@ -62,22 +69,66 @@ export class HotScripts {
       history.loss = Math.max(0, history.loss - 1)
       return reply
     } catch (error) {
-      // A RangeError means that the stack of JavaScript is full.
-      if (error !== outsideSubset && !(error instanceof RangeError)) throw error
-      history.loss += lossRuns
-      history.waits = history.loss < lossMax ? pauseRuns : Number.POSITIVE_INFINITY
-      if (hasAsked) throw givenUp
-      return undefined
+      return this.#giveUp(error, history, hasAsked)
     } finally {
       this.work += (fuelMax - Math.max(0, fuel.left)) / 100
     }
+  }
+
+  /**
+   * `run` for a long script, which yields its requests. Each step has the fuel of a short run. It spares the two switches
+   * of threads that each request of the worker thread takes. REQUIRES: no other long run is in progress.
+   */
+  *runLong(invocation: Invocation): Generator<HostRequest, Reply | undefined, Reply | undefined> {
+    const history = this.#historyIfHot(invocation.script)
+    if (history === undefined) return undefined
+    if (history.isLongGivenUp) {
+      history.isLongGivenUp = false
+      return undefined
+    }
+    this.#longEnvironment ??= new Environment()
+    history.longCode ??= this.#compile(invocation.script.bytecode as string, this.#longEnvironment)
+    const steps = this.#longEnvironment.runInSteps(history.longCode, invocation)
+    let reply: Reply | undefined
+    try {
+      for (let left = longFuelMax; ; ) {
+        const granted = Math.min(left, fuelMax)
+        fuel.left = granted
+        const step = steps.next(reply)
+        if (step.done === true) return step.value
+        left -= granted - fuel.left
+        reply = (yield step.value) ?? ok
+      }
+    } catch (error) {
+      history.isLongGivenUp = reply !== undefined
+      return this.#giveUp(error, history, reply !== undefined)
+    } finally {
+      steps.return(ok)
+    }
+  }
+
+  #giveUp(error: unknown, history: History, hasAsked: boolean): undefined {
+    // A RangeError means that the stack of JavaScript is full.
+    if (error !== outsideSubset && !(error instanceof RangeError)) throw error
+    history.loss += lossRuns
+    history.waits = history.loss < lossMax ? pauseRuns : Number.POSITIVE_INFINITY
+    if (hasAsked) throw givenUp
+    return undefined
+  }
+
+  /** Counts a run. Returns undefined if WebAssembly has to make it. */
+  #historyIfHot(script: Script): History | undefined {
+    if (this.#firstRun === 0 || script.isLibrary === true || script.library !== undefined) return undefined
+    const history = this.#historyOf(script)
+    return history.waits-- > 0 ? undefined : history
   }
 
   #historyOf(script: Script): History {
     let history = this.#histories.get(script)
     if (history !== undefined) return history
     const isSmall = (script.bytecode as string).length <= bytecodeBytesMax
-    history = { waits: isSmall ? this.#firstRun - 1 : Number.POSITIVE_INFINITY, loss: 0, code: undefined }
+    const waits = isSmall ? this.#firstRun - 1 : Number.POSITIVE_INFINITY
+    history = { waits, loss: 0, code: undefined, longCode: undefined, isLongGivenUp: false }
     this.#histories.set(script, history)
     return history
   }

@@ -15,6 +15,8 @@ export class ValueStack implements Stack {
   /** The values that the function has pushed, up to `top`. */
   pushed: Value[] = []
   top = 0
+  /** The running function suspends the run (calls.ts). Its results do not count. */
+  isSuspended = false
   #registers: readonly Value[] = []
   #base = 0
 

@@ -1,11 +1,12 @@
 // Compiled scripts do what the same scripts do in WebAssembly, or are given up.
 import { readFileSync } from 'node:fs'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { type Script, ScriptCache } from '../../../server/lua/cache.ts'
 import { HotScripts } from '../../../server/lua/compiled/hot-scripts.ts'
 import { Exhausted, GivenUp, type Host, type Invocation } from '../../../server/lua/host.ts'
 import { Interpreter } from '../../../server/lua/interpreter.ts'
 import { loadModule } from '../../../server/lua/sandbox.ts'
+import { LuaThread } from '../../../server/lua/thread.ts'
 import {
   arrayReply,
   doubleReply,
@@ -72,12 +73,27 @@ function observed(runner: Pick<HotScripts, 'run'>, invocation: Invocation): { re
   }
 }
 
-/** Compares both ways to run a script. Returns whether the compiled run has reached its end. */
+const between = invocationOf(
+  "cjson.encode_number_precision(1) redis.setresp(3) return KEYS[1] .. redis.call('echo', 1)"
+)
+/** Makes a long run, and another script's short run at each of its requests. */
+const inSteps: Pick<HotScripts, 'run'> = {
+  run: (invocation, host) => {
+    const steps = hot.runLong(invocation)
+    let step = steps.next()
+    for (; step.done !== true; step = steps.next(host(step.value)))
+      hot.run({ ...between, args: [] }, () => integerReply(1))
+    return step.value
+  }
+}
+
+/** Compares all ways to run a script. Returns whether the compiled run has reached its end. */
 function compare(source: string, version: 2 | 3 = 2): boolean {
   const invocation = invocationOf(source, version)
   const compiled = observed(hot, invocation)
   const isComplete = compiled.reply !== undefined
   if (!isComplete && compiled.requests.length === 0) return false
+  if (isComplete) expect(observed(inSteps, invocation), source).toEqual(compiled)
   const reference = observed(interpreter, invocation)
   // A run that ends early must agree as far as it gets.
   const end = Math.min(
@@ -209,4 +225,19 @@ test('a compiled script fails with the error of WebAssembly, also if it only rea
     const [plain, compiled] = await Promise.all(servers.map(({ ask }) => ask(command, script, 0)))
     expect([plain, compiled]).toEqual([expect.stringContaining('user_script:1: attempt to index a boolean'), plain])
   }
+})
+
+test('a long compiled script stays on the main thread, and one that is given up writes once', async () => {
+  const { ask } = await start({ limits: { scriptHotRuns: 1 } })
+  const onThread = vi.spyOn(LuaThread.prototype, 'run')
+  onTestFinished(() => onThread.mockRestore())
+  const script = `local function add(i) return select(2, pcall(redis.call, 'RPUSH', KEYS[1], i)) end
+    local length for i = 1, 3000 do length = add(i) end
+    if ARGV[1] then setmetatable({}, {}) end
+    return length`
+  expect(await ask('EVAL', script, 1, 'compiled')).toBe(':3000')
+  expect(onThread).not.toHaveBeenCalled()
+  expect(await ask('EVAL', script, 1, 'repeated', 'x')).toBe(':3000')
+  expect(onThread).toHaveBeenCalledTimes(1)
+  expect(await ask('INFO commandstats')).toContain('cmdstat_rpush:calls=6000,')
 })
