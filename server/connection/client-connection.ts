@@ -194,7 +194,7 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
     if (this.#isActive) this.#activeMs = nowMs
     this.#isActive = false
     this.caller.keptSnapshot?.tick(nowMs)
-    const isOver = this.#timeouts.isOver(
+    const exceeded = this.#timeouts.exceeded(
       {
         isAuthenticated: this.caller.isAuthenticated,
         isCrowded: this.#context.server.clients.size > this.#context.limits.connectionsMax / 2,
@@ -210,7 +210,9 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
       },
       nowMs
     )
-    if (isOver) this.destroy()
+    // To close idle connections is routine, and would fill the log.
+    if (exceeded === 'limits.idle_ms') this.destroy()
+    else if (exceeded !== undefined) this.disconnect(exceeded)
   }
 
   /** Closes the connection once the replies up to the present request are written. */

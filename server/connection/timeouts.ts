@@ -33,8 +33,8 @@ export class Timeouts {
     this.#busyMs = connectedMs
   }
 
-  /** Whether the connection has to be closed. */
-  isOver(progress: Progress, nowMs: number): boolean {
+  /** The setting because of which the connection has to be closed, if there is one. */
+  exceeded(progress: Progress, nowMs: number): `limits.${'handshake' | 'request' | 'idle'}_ms` | undefined {
     const { handshakeMs, requestMs, idleMs } = this.#limits
     if (progress.isBusy) this.#busyMs = nowMs
     if (progress.isBusy || !progress.isUnfinished || progress.requests !== this.#requests) {
@@ -42,8 +42,8 @@ export class Timeouts {
       this.#unfinishedMs = nowMs
     }
     const loginMs = handshakeMs || (progress.isCrowded === true ? fallbackHandshakeMs : Number.POSITIVE_INFINITY)
-    if (!progress.isAuthenticated && nowMs - this.#connectedMs > loginMs) return true
-    if (requestMs > 0 && nowMs - this.#unfinishedMs > requestMs + progress.heldBytes) return true
-    return idleMs > 0 && nowMs - Math.max(this.#busyMs, progress.activeMs) > idleMs
+    if (!progress.isAuthenticated && nowMs - this.#connectedMs > loginMs) return 'limits.handshake_ms'
+    if (requestMs > 0 && nowMs - this.#unfinishedMs > requestMs + progress.heldBytes) return 'limits.request_ms'
+    return idleMs > 0 && nowMs - Math.max(this.#busyMs, progress.activeMs) > idleMs ? 'limits.idle_ms' : undefined
   }
 }

@@ -26,33 +26,33 @@ describe('timeouts', () => {
 
   test('a client has to log in within the time limit', () => {
     const timeouts = new Timeouts(limits, 0)
-    expect(timeouts.isOver({ ...calm, isAuthenticated: false }, 10_000)).toBe(false)
-    expect(timeouts.isOver({ ...calm, isAuthenticated: false }, 10_001)).toBe(true)
-    expect(timeouts.isOver(calm, 10_001)).toBe(false)
+    expect(timeouts.exceeded({ ...calm, isAuthenticated: false }, 10_000)).toBeUndefined()
+    expect(timeouts.exceeded({ ...calm, isAuthenticated: false }, 10_001)).toBe('limits.handshake_ms')
+    expect(timeouts.exceeded(calm, 10_001)).toBeUndefined()
   })
 
   test('an unfinished request has a time limit that grows with its bytes', () => {
     const timeouts = new Timeouts(limits, 0)
     const unfinished = { ...calm, isUnfinished: true, heldBytes: 5_000 }
-    expect(timeouts.isOver(calm, 100_000)).toBe(false)
-    expect(timeouts.isOver(unfinished, 135_000)).toBe(false)
-    expect(timeouts.isOver(unfinished, 135_001)).toBe(true)
+    expect(timeouts.exceeded(calm, 100_000)).toBeUndefined()
+    expect(timeouts.exceeded(unfinished, 135_000)).toBeUndefined()
+    expect(timeouts.exceeded(unfinished, 135_001)).toBe('limits.request_ms')
   })
 
   test('the time limit begins anew with each request', () => {
     const timeouts = new Timeouts(limits, 0)
     for (let i = 1; i < 100; i++) {
-      expect(timeouts.isOver({ ...calm, isUnfinished: true, requests: i }, i * 20_000)).toBe(false)
+      expect(timeouts.exceeded({ ...calm, isUnfinished: true, requests: i }, i * 20_000)).toBeUndefined()
     }
   })
 
   test('the idle limit does not apply to clients that wait for a reply or a message', () => {
     const timeouts = new Timeouts({ ...limits, idleMs: 60_000 }, 0)
-    expect(timeouts.isOver({ ...calm, activeMs: 10_000 }, 70_000)).toBe(false)
-    expect(timeouts.isOver({ ...calm, activeMs: 10_000 }, 70_001)).toBe(true)
-    expect(timeouts.isOver({ ...calm, isBusy: true, activeMs: 10_000 }, 900_000)).toBe(false)
-    expect(timeouts.isOver({ ...calm, activeMs: 10_000 }, 960_001)).toBe(true)
-    expect(new Timeouts(limits, 0).isOver(calm, 1e12)).toBe(false)
+    expect(timeouts.exceeded({ ...calm, activeMs: 10_000 }, 70_000)).toBeUndefined()
+    expect(timeouts.exceeded({ ...calm, activeMs: 10_000 }, 70_001)).toBe('limits.idle_ms')
+    expect(timeouts.exceeded({ ...calm, isBusy: true, activeMs: 10_000 }, 900_000)).toBeUndefined()
+    expect(timeouts.exceeded({ ...calm, activeMs: 10_000 }, 960_001)).toBe('limits.idle_ms')
+    expect(new Timeouts(limits, 0).exceeded(calm, 1e12)).toBeUndefined()
   })
 })
 
