@@ -120,6 +120,8 @@ test('an old copy at another address does not take the place of a stopped member
   expect(isReplaced()).toBe(false)
   // Another change must not record the address of the copy.
   await site.invite(4)
+  await site.settled()
+  await site.stop(7)
   site.wipe(7)
   await expect(site.start(7, { name: '3' })).rejects.toThrow('varve cluster replace 3')
   await site.start(3)

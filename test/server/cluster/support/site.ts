@@ -107,6 +107,11 @@ export class Site {
     await Promise.all(nodes.map((node) => node.close()))
   }
 
+  /** Resolves when all starts have ended, also those of nodes that have failed and start again by themselves. */
+  async settled(): Promise<void> {
+    for (const work of this.#pending) await work
+  }
+
   wipe(n: number | string): void {
     rmSync(this.directory(n), { recursive: true, force: true })
   }
