@@ -348,8 +348,11 @@ export class BTree {
     const { leaf, at, rank } = place
     const [start, end] = [startOf(leaf, at), endOf(leaf, at)]
     this.#edge = undefined
-    if (!isReference(leaf, at) && end - start === item.length) {
-      this.#replaceLeaf(place, spliced(leaf, start, end, item), 0)
+    if (!isReference(leaf, at) && item.length <= Math.max(end - start, this.isPacked ? 0 : inlineBytesMax)) {
+      this.#checked(leaf, end - 1)
+      const changed = withGap(leaf, at, end, sizeOfItem(item.length))
+      writeItem(changed, at, item)
+      this.#replaceLeaf(place, changed, 0)
       return
     }
     this.insert(place, item)
@@ -556,6 +559,7 @@ export class BTree {
     for (let parent: Path | undefined = path; parent !== undefined; parent = parent.above) {
       const { page, at } = parent
       this.pages.set(pageAt(page, at), bytes)
+      if (added === 0) return
       bytes = copyOf(page)
       writeUint32(bytes, at, countAt(page, at) + added)
     }
