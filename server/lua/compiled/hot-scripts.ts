@@ -17,7 +17,7 @@ const pauseRuns = 16
 const lossRuns = 20
 /** A script that has lost so much stays in WebAssembly. */
 const lossMax = 4 * lossRuns
-/** The fuel of all steps of a long run. It bounds the memory that the run takes on the heap of Node.js to about 100 MB. */
+/** The fuel of all steps of a long run. It bounds the memory that the run takes on the heap of Node.js to about 200 MB. */
 const longFuelMax = 8 * fuelMax
 
 interface History {
@@ -80,12 +80,13 @@ export class HotScripts {
    * of threads that each request of the worker thread takes. REQUIRES: no other long run is in progress.
    */
   *runLong(invocation: Invocation): Generator<HostRequest, Reply | undefined, Reply | undefined> {
-    const history = this.#historyIfHot(invocation.script)
-    if (history === undefined) return undefined
-    if (history.isLongGivenUp) {
-      history.isLongGivenUp = false
+    const known = this.#histories.get(invocation.script)
+    if (known?.isLongGivenUp === true) {
+      known.isLongGivenUp = false
       return undefined
     }
+    const history = this.#historyIfHot(invocation.script)
+    if (history === undefined) return undefined
     this.#longEnvironment ??= new Environment()
     history.longCode ??= this.#compile(invocation.script.bytecode as string, this.#longEnvironment)
     const steps = this.#longEnvironment.runInSteps(history.longCode, invocation)
@@ -95,7 +96,10 @@ export class HotScripts {
         const granted = Math.min(left, fuelMax)
         fuel.left = granted
         const step = steps.next(reply)
-        if (step.done === true) return step.value
+        if (step.done === true) {
+          history.loss = Math.max(0, history.loss - 1)
+          return step.value
+        }
         left -= granted - fuel.left
         reply = (yield step.value) ?? ok
       }
