@@ -178,7 +178,8 @@ export class Job implements Decision<Reply[]>, SlicedJob {
     const sharesSaves = session === undefined && caller.tracking === undefined
     const replies: Reply[] = []
     let savepoint = execution.workspace.savepoint()
-    // The numbers of requests whose writes lie before the savepoint, that the observers have seen, and that may run.
+    // The first `saved` requests have their writes before the savepoint. The observers have seen the first `observed`,
+    // and must not count them again after a rollback. A request that fails lowers `end`, and is left to the next job.
     let [saved, observed, end] = [0, 0, requests.length]
     while (replies.length < end) {
       const request = requests[replies.length] as AdmittedRequest
