@@ -28,6 +28,20 @@ export const isInternalEntry = (source) => source.startsWith('lib/internal/')
  */
 export const completeBundles = ['start', 'cluster', 'shard-links', 'http', 'cli-server', 'simulation']
 
+/**
+ * The bundles that run requests, and those that each loads at once, because their names can then be constants
+ * (constants.mjs). These imports must have no cycle.
+ */
+export const eagerImports = {
+  'write-sets': ['base'],
+  structures: ['base', 'write-sets'],
+  sources: ['base'],
+  collections: ['base', 'structures', 'write-sets'],
+  protocol: ['base'],
+  lua: ['base', 'protocol'],
+  server: ['auth', 'base', 'common', 'protocol', 'structures', 'write-sets']
+}
+
 /** Other packages are loaded with the bundle that imports them. These are slow to load, and are loaded when used. */
 export const lazyPackages = ['aws4fetch', 'commander', 'yaml']
 

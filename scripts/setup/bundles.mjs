@@ -8,7 +8,8 @@ import { isBuiltin } from 'node:module'
 import { posix, relative } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import { inRoot, root } from '../support/project.mjs'
-import { bundleOf, completeBundles, entries, isInternalEntry, lazyPackages } from './bundle-table.mjs'
+import { bundleOf, completeBundles, eagerImports, entries, isInternalEntry, lazyPackages } from './bundle-table.mjs'
+import { withConstants } from './constants.mjs'
 import { SetupError } from './run.mjs'
 
 export const loaderFile = 'dist/bundles/loader.cjs'
@@ -106,7 +107,9 @@ export async function bundleFiles(name, sources, hash) {
   const generated = await generate(listId, sources, 'cjs', plugin)
   const imported = [...generated.matchAll(staticImport)].map(([, , id]) => id)
   const imports = new Set(imported.filter(isSource).map(bundleOf))
-  const code = withLazyImports(generated)
+  const code = withLazyImports(
+    withConstants(generated, (id) => isSource(id) && eagerImports[name]?.includes(bundleOf(id)))
+  )
   // V8 compiles a function in parentheses at once. It would parse any other twice.
   const bundle = `'use strict';
 exports.hash = '${hash}';
