@@ -30,7 +30,7 @@ export const completeBundles = ['start', 'cluster', 'shard-links', 'http', 'cli-
 
 /**
  * The bundles that run requests, and those that each loads at once, because their names can then be constants
- * (constants.mjs). These imports must have no cycle.
+ * (rewrites.mjs). These imports must have no cycle.
  */
 export const eagerImports = {
   'write-sets': ['base'],

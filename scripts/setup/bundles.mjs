@@ -9,7 +9,7 @@ import { posix, relative } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import { inRoot, root } from '../support/project.mjs'
 import { bundleOf, completeBundles, eagerImports, entries, isInternalEntry, lazyPackages } from './bundle-table.mjs'
-import { withConstants } from './constants.mjs'
+import { rewritten } from './rewrites.mjs'
 import { SetupError } from './run.mjs'
 
 export const loaderFile = 'dist/bundles/loader.cjs'
@@ -108,7 +108,7 @@ export async function bundleFiles(name, sources, hash) {
   const imported = [...generated.matchAll(staticImport)].map(([, , id]) => id)
   const imports = new Set(imported.filter(isSource).map(bundleOf))
   const code = withLazyImports(
-    withConstants(generated, (id) => isSource(id) && eagerImports[name]?.includes(bundleOf(id)))
+    await rewritten(generated, (id) => isSource(id) && eagerImports[name]?.includes(bundleOf(id)))
   )
   // V8 compiles a function in parentheses at once. It would parse any other twice.
   const bundle = `'use strict';

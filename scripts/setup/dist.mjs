@@ -22,7 +22,7 @@ const declarationsList = join(scratch, 'types.json')
 export const compilerFiles = [
   'package-lock.json',
   'tsconfig.json',
-  ...['bundle-table.mjs', 'bundles.mjs', 'constants.mjs', 'dist.mjs', 'loader.cjs', 'lua.mjs', 'uplot.mjs'].map(
+  ...['bundle-table.mjs', 'bundles.mjs', 'rewrites.mjs', 'dist.mjs', 'loader.cjs', 'lua.mjs', 'uplot.mjs'].map(
     (name) => `scripts/setup/${name}`
   )
 ]
