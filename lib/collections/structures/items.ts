@@ -9,7 +9,7 @@ import { allocatePage, viewOf } from './memory.ts'
 
 export const numberBytes = 6
 /** Up to these lengths a loop copies faster than a call into the runtime, which needs a view for a part of a buffer. */
-const wholeInLoopMax = 8
+const wholeInLoopMax = 16
 const partInLoopMax = 40
 
 /** The position of the bytes of the item at `at`. */
@@ -21,8 +21,12 @@ export function startOf(bytes: Buffer, at: number): number {
 
 /** The position after the item at `at`. */
 export function endOf(bytes: Buffer, at: number): number {
+  const byte = bytes[at] as number
+  return byte < 128 ? at + 1 + (byte >>> 1) : endOfLonger(bytes, at)
+}
+
+function endOfLonger(bytes: Buffer, at: number): number {
   let byte = bytes[at] as number
-  if (byte < 128) return at + 1 + (byte >>> 1)
   let [header, next] = [byte & 127, at + 1]
   for (let shift = 7; byte >= 128; shift += 7) {
     byte = bytes[next++] as number

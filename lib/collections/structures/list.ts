@@ -20,7 +20,8 @@ export class StoredList extends Sequence<Buffer> {
   }
 
   push(value: Uint8Array, isLast: boolean): void {
-    this.insertAt(isLast ? this.size : 0, value)
+    this.grow()
+    this.pushItem(value, isLast)
   }
 
   /** Pushes `count` values, and returns that number. @see Collection.change */
@@ -111,14 +112,28 @@ export class StoredList extends Sequence<Buffer> {
 
   /** Removes the first or last `countMax` occurrences of a value. Returns their number. */
   *remove(value: Uint8Array, isReverse: boolean, countMax: number): Steps<number> {
+    const { size } = this
+    yield* repeat(this.store, this.#removal(value, isReverse, countMax))
+    return size - this.size
+  }
+
+  /** `remove` as one step. REQUIRES: the list is packed. */
+  removeFromPacked(value: Uint8Array, isReverse: boolean, countMax: number): number {
+    const { size } = this
+    for (const step = this.#removal(value, isReverse, countMax); step(); );
+    return size - this.size
+  }
+
+  /** The result makes a step of `remove`, and returns false at the end. */
+  #removal(value: Uint8Array, isReverse: boolean, countMax: number): () => boolean {
     const { tree, size } = this
     let kept = 0
-    yield* repeat(this.store, () => {
+    return () => {
       const left = countMax - (size - this.size)
       if (left <= 0 || kept >= this.size) return false
       const first = isReverse ? this.size - 1 - kept : kept
       // The value is often among the first, as that of a queue's oldest job is.
-      const items = tree.read(first, Math.max(left, 2 * kept, 4), isReverse)
+      const items = tree.read(first, Math.max(left, 4 * kept), isReverse)
       const ranks: number[] = []
       for (let i = 0; i < items.length && ranks.length < left; i++)
         if (isSame(items[i] as Buffer, value)) ranks.push(isReverse ? first - i : first + i)
@@ -126,8 +141,7 @@ export class StoredList extends Sequence<Buffer> {
       if (ranks.length > 0) this.step(() => tree.removeRanks(tree.seek(ranks[0] as number), ranks))
       kept += items.length - ranks.length
       return true
-    })
-    return size - this.size
+    }
   }
 
   bytesOf(value: Buffer): number {

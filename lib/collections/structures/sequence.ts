@@ -39,13 +39,17 @@ export const orders = { list: keyBytesOf.none, sortedSet: keyBytesOf.item, strea
 /** A removal of so many elements may delete their sub-entries as one range. */
 export const clearedMin = 4_000
 
+const pushedMax = 256
+
 /** A copy stores a batch after at most so many items that it has looked at. */
 const copiedItemsMax = 16_000
 /** The size of the pages in the first batch of a copy. */
 const firstCopiedBytes = 2 ** 14
 
 export abstract class Sequence<Element> extends Collection<Element> {
-  protected readonly tree: BTree
+  readonly #tree: BTree
+  /** Items that belong at one end of the tree, and enter it together before its next use. */
+  #pushed: { readonly items: Uint8Array[]; readonly isLast: boolean } | undefined
 
   /** `treeIn` finds the tree in a head that has more than that. */
   constructor(
@@ -56,11 +60,11 @@ export abstract class Sequence<Element> extends Collection<Element> {
     treeIn?: (opened: BTreeState) => BTreeState
   ) {
     super(store, key, entry, type)
-    this.tree = new BTree(this, treeIn?.(this.opened) ?? this.opened, orders[type])
+    this.#tree = new BTree(this, treeIn?.(this.opened) ?? this.opened, orders[type])
   }
 
   get size(): number {
-    return this.tree.size
+    return this.#tree.size + (this.#pushed?.items.length ?? 0)
   }
 
   /** The ranks from `first` to `last`, which count from the end if they are negative. In reverse, 0 is the last. */
@@ -192,6 +196,29 @@ export abstract class Sequence<Element> extends Collection<Element> {
     )
     for (let run = yield* reader(); run !== undefined; run = yield* reader())
       yield* fetched(this.store, () => this.insertNew(run))
+  }
+
+  protected get tree(): BTree {
+    if (this.#pushed !== undefined) this.#addPushed(this.#pushed.items, this.#pushed.isLast)
+    return this.#tree
+  }
+
+  /** Adds an item at one end. While the save is postponed, it waits for further ones, so that its leaf is copied once. */
+  protected pushItem(item: Uint8Array, isLast: boolean): void {
+    const pushed = this.#pushed
+    if (pushed?.isLast === isLast && pushed.items.length < pushedMax) pushed.items.push(item)
+    else {
+      const { tree } = this
+      if (this.isPostponed && !tree.isPacked) this.#pushed = { items: [item], isLast }
+      else this.step(() => tree.insert(tree.seek(isLast ? tree.size : 0), item))
+    }
+    this.isChanged = true
+  }
+
+  #addPushed(items: readonly Uint8Array[], isLast: boolean): void {
+    const tree = this.#tree
+    tree.step(() => (isLast ? tree.extend(items, 'back') : tree.extend(items.toReversed(), 'front')))
+    this.#pushed = undefined
   }
 
   protected abstract elementOf(item: Buffer): Element

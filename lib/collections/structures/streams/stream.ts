@@ -144,7 +144,7 @@ export class StoredStream extends Sequence<StreamEntry> implements StreamHistory
   insert({ id, fields }: StreamEntry): void {
     this.grow()
     this.store.spend(fields.length >>> 3)
-    this.step(() => this.tree.insert(this.tree.seek(this.size), itemOfEntry(id, fields)))
+    this.pushItem(itemOfEntry(id, fields), true)
     this.lastId = id
     this.entriesAdded++
     this.#exists = true
