@@ -8,6 +8,7 @@ import { type Identity, Users } from './auth/users.ts'
 import type { Backups } from './backup/backups.ts'
 import type { Caller, ServedCluster, ServerView } from './commands/base/caller.ts'
 import type { Command } from './commands/base/command.ts'
+import { resolveAll } from './commands/base/resolved.ts'
 import { closeRevokedSubscribers } from './commands/pubsub/rights.ts'
 import { commands as allCommands } from './commands/table.ts'
 import { version } from './config/version.ts'
@@ -433,7 +434,7 @@ export class Server {
       startedMs: this.#clock.dateMs(),
       upSinceMs: this.#clock.monotonicMs(),
       clients,
-      commands,
+      commands: resolveAll(commands),
       broker: this.#broker,
       activity: this.#activity,
       scripts: new Scripts(store, this.#limits, onScriptLog),

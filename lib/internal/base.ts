@@ -41,3 +41,4 @@ export {
 } from '../base/source.ts'
 export type { Spans } from '../base/spans.ts'
 export { isUrl, urlFault } from '../base/urls.ts'
+export { allocateKey } from '../collections/structures/memory.ts'

@@ -2,7 +2,8 @@
 // transaction is open. The result depends on the state of the connection, so all earlier `serve` requests must have run.
 import { isRefusal } from '../auth/permission.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import type { AdmittedRequest, Command } from '../commands/base/command.ts'
+import type { AdmittedRequest } from '../commands/base/command.ts'
+import { resolve } from '../commands/base/resolved.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
 import { varveOnce } from '../commands/sessions/session.ts'
 import type { CommandRequest } from '../protocol/description.ts'
@@ -20,7 +21,7 @@ export function accept(decoded: Single, caller: Caller, language: 'resp' | 'line
 /** Permissions, statistics and observers see the inner command of VARVE.ONCE. */
 export function admitted(sent: CommandRequest, caller: Caller, language: 'resp' | 'line'): AdmittedRequest {
   const request = admit(sent, caller, language)
-  return request.command === varveOnce && request.reply === undefined
+  return request.command.name === varveOnce.name && request.reply === undefined
     ? unwrapOnce(request, caller, sent.clientName)
     : request
 }
@@ -46,5 +47,5 @@ function malformed(decoded: Exclude<Single, { kind: 'request' }>): AdmittedReque
     link.close()
     return decoded.kind === 'fatal' ? errorReply(decoded.reason) : { kind: 'many', replies: [] }
   }
-  return { ...request, command: { ...unknown, serve } satisfies Command, kind: 'serve', reply: undefined }
+  return { ...request, command: resolve({ ...unknown, serve }), kind: 'serve', reply: undefined }
 }

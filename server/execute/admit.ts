@@ -4,7 +4,8 @@
 import { noAccess } from '../auth/access.ts'
 import { refusalOf } from '../auth/permission.ts'
 import type { Caller, Transaction } from '../commands/base/caller.ts'
-import type { AdmittedRequest, Command, RequestKind } from '../commands/base/command.ts'
+import type { AdmittedRequest, Command, ResolvedCommand } from '../commands/base/command.ts'
+import { resolve, resolveAll } from '../commands/base/resolved.ts'
 import { lineCommands } from '../commands/line.ts'
 import { channelRefusal } from '../commands/pubsub/slots.ts'
 import { busyText } from '../lua/scripts.ts'
@@ -38,12 +39,14 @@ export interface ScriptOrigin {
 export type Origin = 'resp' | 'line' | ScriptOrigin
 
 /** Stands in for the command of a request that has none. */
-export const unknown: Command = { name: '', arity: -1, flags: [], group: 'server', summary: '' }
+export const unknown: ResolvedCommand = resolve({ name: '', arity: -1, flags: [], group: 'server', summary: '' })
+const resolvedLineCommands = resolveAll(lineCommands)
 
 export const noAuth = errorReply('Authentication required.', 'NOAUTH')
 const notInScriptsText = 'This Redis command is not allowed from script'
 const unknownInScriptsText = 'Unknown Redis command called from script'
 const notInScripts = errorReply(notInScriptsText)
+const keyTooLong = errorReply(`the key is longer than ${keyBytesMax} bytes`)
 const shownBytesMax = 128
 
 /** The result has a `reply` if the request is refused. */
@@ -53,16 +56,18 @@ export function admit(
   origin: Origin,
   transaction: Transaction | undefined = caller.transaction
 ): AdmittedRequest {
-  const command = (origin === 'line' ? lineCommands.get(name) : commandOf(name, args, caller)) ?? unknown
+  const command = (origin === 'line' ? resolvedLineCommands.get(name) : commandOf(name, args, caller)) ?? unknown
   let reply: Reply | undefined
   // A client without a login does not learn whether a command exists.
   if (caller.access === noAccess && !command.flags.includes('noauth')) reply = noAuth
   else if (command === unknown) reply = errorReply(unknownFault({ name, spelt, args }, caller, origin))
+  else if (typeof origin !== 'string')
+    reply = formRefusal(command, args, origin) ?? callRefusal(command, args, caller, origin)
   else
     reply =
       formRefusal(command, args, origin) ??
       stateRefusal(asSent(command, clientName, caller), args, caller, origin, transaction)
-  return { name, spelt, args, command, kind: reply === undefined ? kindOf(command) : 'answered', reply }
+  return { name, spelt, args, command, kind: reply === undefined ? command.kind : 'answered', reply }
 }
 
 /** A follower forwards EVALSHA as EVAL, which the user need not be allowed to run. */
@@ -70,59 +75,55 @@ const asSent = (command: Command, clientName: string | undefined, caller: Caller
   (clientName !== undefined && command.forwardedAs !== undefined && commandOf(clientName, [], caller)) || command
 
 /** Finds the command, or the subcommand of a container such as CLIENT. */
-export function commandOf(name: string, args: Arguments, { server }: Caller): Command | undefined {
-  const command = server.commands.get(name) as Command | undefined
+export function commandOf(name: string, args: Arguments, { server }: Caller): ResolvedCommand | undefined {
+  const command = server.commands.get(name) as ResolvedCommand | undefined
   const word = args[0]
   return command?.subcommands === undefined || word === undefined ? command : command.subcommands.get(wordOf(word))
 }
 
-export function kindOf(command: Command): RequestKind {
-  if (command.serve !== undefined) return 'serve'
-  if (mayWrite(command)) return 'write'
-  return command.flags.includes('read') ? 'read' : 'local'
-}
-
 function formRefusal(command: Command, args: Arguments, origin: Origin): Reply | undefined {
-  if (!acceptsCount(command, args)) {
-    return typeof origin === 'string'
-      ? errorReply(`wrong number of arguments for '${displayNameOf(command)}' command`)
-      : errorReply('Wrong number of args calling Redis command from script')
-  }
+  if (!acceptsCount(command, args)) return wrongCount(command, origin)
   const fault = command.fault?.(args)
   if (fault !== undefined) return errorReply(fault)
-  if (hasTooLong(args) && hasTooLong(keysOf(command, args)))
-    return errorReply(`the key is longer than ${keyBytesMax} bytes`)
-  return typeof origin === 'string' ? undefined : scriptRefusal(command, args, origin)
+  return hasTooLong(args) && hasTooLong(keysOf(command, args)) ? keyTooLong : undefined
 }
+
+const wrongCount = (command: Command, origin: Origin): Reply =>
+  typeof origin === 'string'
+    ? errorReply(`wrong number of arguments for '${displayNameOf(command)}' command`)
+    : errorReply('Wrong number of args calling Redis command from script')
 
 function hasTooLong(words: readonly Uint8Array[]): boolean {
   for (let i = 0; i < words.length; i++) if ((words[i] as Uint8Array).length > keyBytesMax) return true
   return false
 }
 
-function scriptRefusal(command: Command, args: Arguments, { isReadOnly }: ScriptOrigin): Reply | undefined {
-  const { flags } = command
-  const isBarred = flags.includes('script') || flags.includes('alone') || flags.includes('no_script')
-  if (isBarred || (command.inScript ?? command.run) === undefined) return notInScripts
-  if (isReadOnly && mayWrite(command)) return errorReply('Write commands are not allowed from read-only scripts.')
-  return command.needsSync?.(args) === true ? errorReply('SYNC is not allowed from script') : undefined
+/** The refusals of a call that depend on its script, the user or the server. */
+function callRefusal(
+  command: ResolvedCommand,
+  args: Arguments,
+  caller: Caller,
+  script: ScriptOrigin
+): Reply | undefined {
+  if (command.runInScript === undefined) return notInScripts
+  if (script.isReadOnly && mayWrite(command))
+    return errorReply('Write commands are not allowed from read-only scripts.')
+  if (command.needsSync?.(args) === true) return errorReply('SYNC is not allowed from script')
+  const refusal = refusalOf(caller.access, command, args)
+  if (refusal !== undefined) return refusal
+  const overQuota = caller.server.activity.quota.refusalOf(command, args)
+  return overQuota === undefined || script.passesQuota || letsScriptGoOn(command, args) ? undefined : overQuota
 }
 
-/** The refusals that depend on the user, the connection or the server. */
+/** The refusals of a request that depend on the user, the connection or the server. */
 function stateRefusal(
   command: Command,
   args: Arguments,
   caller: Caller,
-  origin: Origin,
+  origin: 'resp' | 'line',
   transaction?: Transaction
 ): Reply | undefined {
-  const { activity, scripts } = caller.server
-  if (typeof origin !== 'string') {
-    const refusal = refusalOf(caller.access, command, args)
-    if (refusal !== undefined || origin.passesQuota) return refusal
-    const overQuota = activity.quota.refusalOf(command, args)
-    return overQuota === undefined || letsScriptGoOn(command, args) ? undefined : overQuota
-  }
+  const { scripts } = caller.server
   if (subscriptionsOf(caller) > 0 && caller.version === 2 && !command.flags.includes('subscribed')) {
     const allowed = '(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET'
     return errorReply(`Can't execute '${displayNameOf(command)}': only ${allowed} are allowed in this context`)

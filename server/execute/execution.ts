@@ -14,7 +14,7 @@
 // the event loop continue after each.
 
 import { CacheMiss, type Page, type PageLimits, type PageRange } from '../../lib/internal/base.ts'
-import { type Collection, type CollectionStore, isPaged } from '../../lib/internal/collections.ts'
+import { type Collection, type CollectionStore, type CollectionType, isPaged } from '../../lib/internal/collections.ts'
 import type { Savepoint, Workspace } from '../../lib/internal/workspace.ts'
 import { canAccessKey, canAccessRange, grantedPart, NotGranted, needs } from '../auth/access.ts'
 import type { Caller } from '../commands/base/caller.ts'
@@ -100,12 +100,14 @@ export interface Runner {
 }
 
 export function execute(db: DatabaseView, request: AdmittedRequest): ReplyOrSteps {
-  for (const observer of db.caller.server.observers.executing) observer.executing(request, db)
-  db.execution.usedSlots?.add(request, db.isInScript)
-  if (db.isInScript || db.within === 'transaction') db.execution.beginCommand(request, db.isInScript)
-  const { run, inScript = run } = request.command
+  const { execution, isInScript } = db
+  const { executing } = db.caller.server.observers
+  for (let i = 0; i < executing.length; i++) executing[i]?.executing(request, db)
+  execution.usedSlots?.add(request, isInScript)
+  if (isInScript || db.within === 'transaction') execution.beginCommand(request, isInScript)
+  const run = isInScript ? request.command.runInScript : request.command.run
   try {
-    const outcome = ((db.isInScript ? inScript : run) as NonNullable<typeof run>)(db, request.args)
+    const outcome = (run as NonNullable<typeof run>)(db, request.args)
     return isSteps(outcome) ? answering(outcome) : outcome
   } catch (error) {
     return replyOf(error)
@@ -269,8 +271,9 @@ export class Execution implements Executed {
 
   /** Has to precede each command of a script or transaction. */
   beginCommand({ command, args }: AdmittedRequest, isInScript: boolean): void {
-    if (!this.hasWritten) this.#mayUseReserve = (isInScript ? letsScriptGoOn : removesOrMoves)(command, args)
-    this.workspace.addedFlags = this.#mayUseReserve ? reserveFlagsOf(command, args) : 0
+    if (!this.hasWritten)
+      this.#mayUseReserve = command.isWrite && (isInScript ? letsScriptGoOn : removesOrMoves)(command, args)
+    this.workspace.addedFlags = this.#mayUseReserve && command.isWrite ? reserveFlagsOf(command, args) : 0
   }
 
   beginRequest(): void {
@@ -458,17 +461,17 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     return entry
   }
 
-  reopen(key: Key, isRead: boolean): Collection<unknown> | undefined {
+  reopen(key: Key, type: CollectionType, isRead: boolean): Collection<unknown> | undefined {
     const { execution } = this
-    const collection = execution.open.get(this.database, key)
+    const collection = execution.open.get(this.database, key, type)
     if (collection === undefined) return undefined
-    if (isRead) execution.hits++
+    if (isRead) this.#countLookup(key, collection.isStored)
     execution.units++
     return collection
   }
 
   keepOpen(collection: Collection<unknown>): void {
-    if (collection.exists) this.execution.open.add(this.database, collection)
+    this.execution.open.add(this.database, collection)
   }
 
   postpone(collection: Collection<unknown>): boolean {
@@ -564,7 +567,8 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   }
 
   notify(event: string, key: Key): void {
-    for (const observer of this.caller.server.observers.notified) observer.notified(event, key, this)
+    const { notified } = this.caller.server.observers
+    for (let i = 0; i < notified.length; i++) notified[i]?.notified(event, key, this)
   }
 
   in(database: number): DatabaseView {

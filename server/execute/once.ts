@@ -2,12 +2,13 @@
 // (docs/server/client-sessions.md). The inner request gets a request id, and is otherwise executed like any other.
 import type { Caller } from '../commands/base/caller.ts'
 import type { AdmittedRequest, Command } from '../commands/base/command.ts'
+import { kindOf } from '../commands/base/resolved.ts'
 import { notNested, varveOnce } from '../commands/sessions/session.ts'
 import { argument, type CommandRequest, wordOf } from '../protocol/description.ts'
 import { errorReply } from '../protocol/reply.ts'
 import { spells } from '../protocol/request.ts'
 import { parseRequestId, type RequestId } from '../services/sessions/request-id.ts'
-import { admit, kindOf } from './admit.ts'
+import { admit } from './admit.ts'
 
 const notAWrite = errorReply('VARVE.ONCE takes EVAL, EVALSHA, FCALL, or a command that writes keys except MIGRATE')
 

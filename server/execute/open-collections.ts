@@ -1,14 +1,15 @@
 // OpenCollections: the collections that the commands of one execution have used. Scripts and pipelines use the same few
 // again and again, so each is opened once, and in a short attempt it is also saved once.
 //
-// 1. A collection in here is the present state of its key. So each other write of the key has to `close` it first.
+// 1. A collection in here is the present state of its key, which may be missing. So each other write of the key has to
+//    `close` it first.
 // 2. The save of a collection may be *postponed*, unless it creates or deletes the key. So the workspace always knows
 //    which keys exist, but each other read of the key has to `close` it first.
 // 3. A rollback cannot restore postponed changes. So it has to go back to a savepoint at which there were none, and
 //    `clear` has to follow.
 
 import { cacheBucketOf, cacheBuckets } from '../../lib/internal/base.ts'
-import type { Collection } from '../../lib/internal/collections.ts'
+import type { Collection, CollectionType } from '../../lib/internal/collections.ts'
 import { compareKeys, type Workspace } from '../../lib/internal/workspace.ts'
 
 /** A signal: a postponed save has failed. The requests since the last save have to run again, each command with its own. */
@@ -22,12 +23,14 @@ interface Open {
 }
 
 /** It bounds the memory and the length of a bucket. */
-const openMax = 128
+const openMax = 256
 
 export class OpenCollections {
   /** The number of writes that postponed saves have added to the workspace. */
   lateWrites = 0
   #buckets: (Open | undefined)[] | undefined
+  /** The last one that was found. A command that has changed it asks for it again. */
+  #last: Open | undefined
   #count = 0
   /** Some of them may be saved already. */
   readonly #postponed: Collection<unknown>[] = []
@@ -41,10 +44,10 @@ export class OpenCollections {
     return this.#postponed.length > 0
   }
 
-  get(database: number, key: Uint8Array): Collection<unknown> | undefined {
+  get(database: number, key: Uint8Array, type: CollectionType): Collection<unknown> | undefined {
     const collection = this.#find(database, key)
-    if (collection?.isChanged !== true) return collection
-    // A command has changed it and then given up.
+    if (collection === undefined || (collection.type === type && !collection.isChanged)) return collection
+    // It has another type, or a command has changed it and then given up.
     this.close(database, key)
     return undefined
   }
@@ -79,6 +82,7 @@ export class OpenCollections {
     if (open === undefined) return
     if (before === undefined) buckets[bucket] = open.next
     else before.next = open.next
+    this.#last = undefined
     this.#count--
     this.#savePostponed(open.collection)
   }
@@ -100,13 +104,16 @@ export class OpenCollections {
 
   /** Forgets all collections and their postponed changes. */
   clear(): void {
-    this.#buckets = undefined
+    this.#buckets = this.#last = undefined
     this.#count = this.#postponed.length = 0
   }
 
   #find(database: number, key: Uint8Array): Collection<unknown> | undefined {
-    let open = this.#buckets?.[cacheBucketOf(key)]
+    let open = this.#last
+    if (open?.collection.key === key && open.database === database) return open.collection
+    open = this.#buckets?.[cacheBucketOf(key)]
     while (open !== undefined && !isOf(open, database, key)) open = open.next
+    this.#last = open
     return open?.collection
   }
 

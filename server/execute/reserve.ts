@@ -62,8 +62,6 @@ function isWorkerUpdate(name: string, args: Arguments): boolean {
 export const letsScriptGoOn = (command: CommandDescription, args: Arguments): boolean =>
   removesOrMoves(command, args) || isQueueCleanup(command.name, args) || isWorkerUpdate(command.name, args)
 
-/** The flags for the puts of a command, in a script or transaction that goes on. */
-export function reserveFlagsOf({ name, flags }: CommandDescription, args: Arguments): number {
-  if (!flags.includes('write')) return 0
-  return isQueueCleanup(name, args) ? putFlags.shrinking : putFlags.shrinking | putFlags.fromReserve
-}
+/** The flags for the puts of a command that writes, in a script or transaction that goes on. */
+export const reserveFlagsOf = ({ name }: CommandDescription, args: Arguments): number =>
+  isQueueCleanup(name, args) ? putFlags.shrinking : putFlags.shrinking | putFlags.fromReserve

@@ -12,7 +12,7 @@ import { recordDenial } from '../commands/connection/denials.ts'
 import type { Script } from '../lua/cache.ts'
 import { Exhausted, GivenUp, type HostRequest, type Invocation } from '../lua/host.ts'
 import type { SizeLimit } from '../lua/limits.ts'
-import { acceptsCount, keysOf, spellingOf } from '../protocol/description.ts'
+import { type Arguments, acceptsCount, keysOf, spellingOf } from '../protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply, sizeOf } from '../protocol/reply.ts'
 import { ScriptCounts } from '../services/statistics/script-counts.ts'
 import { StoreError } from '../store/store.ts'
@@ -188,7 +188,7 @@ class Calls implements ScriptOrigin {
 
   /** Counts the command that has just run, if there is one. */
   count(reply: Reply): void {
-    if (this.last !== undefined) this.#counts.ran(this.last.command.name, reply)
+    if (this.last !== undefined) this.#counts.ran(this.last.command, reply)
   }
 
   ended(reply: Reply): Reply {
@@ -201,22 +201,30 @@ class Calls implements ScriptOrigin {
   }
 
   answer(request: HostRequest): ReplyOrSteps {
-    const { caller } = this.db
     this.last = undefined
     if (request.type === 'log') return this.#log(request)
+    const { db } = this
     const { name, spelt } = spellingOf(request.words[0] as Buffer)
     const args = request.words.slice(1)
-    if (request.type === 'call') {
-      const admitted = admit({ name, spelt, args }, caller, this)
-      const reply = admitted.reply ?? this.#slots?.refusalOf(keysOf(admitted.command, args))
-      if (reply === undefined) this.last = admitted
-      else this.#counts.refused(admitted.command.name, reply)
-      // The script may start again, and its refusal must count once.
-      if (isRefusal(reply))
-        this.db.afterWrite(() => recordDenial(caller, reply.denial, 'lua'), reply.denial.object.length)
-      this.db.version = request.version
-      return reply ?? execute(this.db, admitted)
-    }
+    if (request.type === 'check') return this.#check(name, args)
+    const admitted = admit({ name, spelt, args }, db.caller, this)
+    const refusal = admitted.reply ?? this.#slots?.refusalOf(keysOf(admitted.command, args))
+    if (refusal !== undefined) return this.#refuse(admitted, refusal)
+    this.last = admitted
+    db.version = request.version
+    return execute(db, admitted)
+  }
+
+  #refuse({ command }: AdmittedRequest, reply: Reply): Reply {
+    const { db } = this
+    this.#counts.refused(command.name, reply)
+    // The script may start again, and its refusal must count once.
+    if (isRefusal(reply)) db.afterWrite(() => recordDenial(db.caller, reply.denial, 'lua'), reply.denial.object.length)
+    return reply
+  }
+
+  #check(name: string, args: Arguments): Reply {
+    const { caller } = this.db
     const command = commandOf(name, args, caller)
     if (command === undefined) return errorReply('Invalid command passed to redis.acl_check_cmd()')
     if (!acceptsCount(command, args)) return errorReply('Wrong number of args for redis.acl_check_cmd()')

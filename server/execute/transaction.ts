@@ -7,6 +7,7 @@ import { isRefusal } from '../auth/permission.ts'
 import type { Caller, Transaction } from '../commands/base/caller.ts'
 import type { AdmittedRequest, Command } from '../commands/base/command.ts'
 import type { Steps } from '../commands/base/keyspace.ts'
+import { resolve } from '../commands/base/resolved.ts'
 import { fenced } from '../commands/base/slots.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
 import { busyText } from '../lua/scripts.ts'
@@ -117,7 +118,7 @@ export async function transact(
   }
   const transaction = { requests, watched }
   const [reply] = await dispatch(
-    [{ name: 'EXEC', args: [], command, kind: 'write', reply: undefined, transaction }],
+    [{ name: 'EXEC', args: [], command: resolve(command), kind: 'write', reply: undefined, transaction }],
     caller
   )
   return reply as Reply

@@ -1,7 +1,9 @@
 // ScriptCache: the scripts that EVALSHA can run. Those of SCRIPT LOAD are pinned, because a client cannot repair the error
 // NOSCRIPT inside a transaction. Of the others, it drops those that were not used lately when it is full.
 import { createHash } from 'node:crypto'
+import { fnv1a } from '../../lib/internal/base.ts'
 import { errorReply, type Reply } from '../protocol/reply.ts'
+import { spells } from '../protocol/request.ts'
 import { type ScriptLimits, scriptLimitsOf } from './limits.ts'
 
 export interface Script {
@@ -43,6 +45,16 @@ const cacheBytesMax = 64 * 2 ** 20
 /** V8 hashes only the length of a longer string. */
 const textKeyBytesMax = 16_000
 
+/** Digests that were asked for lately. To compare the bytes is several times faster than to make and hash a string. */
+const recentDigests: string[] = new Array(256).fill('')
+
+function digestText(sha: Buffer | string): string {
+  if (typeof sha === 'string') return sha.toLowerCase()
+  const place = fnv1a(sha, 0, 4) & 255
+  if (!spells(sha, recentDigests[place] as string)) recentDigests[place] = sha.toString('latin1').toLowerCase()
+  return recentDigests[place] as string
+}
+
 interface Entry {
   readonly script: Script
   readonly bytes: number
@@ -73,7 +85,7 @@ export class ScriptCache {
   }
 
   get(sha: Buffer | string): Script | undefined {
-    const key = sha.length === 40 ? sha.toString('latin1').toLowerCase() : ''
+    const key = sha.length === 40 ? digestText(sha) : ''
     return used(this.#pinned.get(key) ?? this.#others.get(key))
   }
 

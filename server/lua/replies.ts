@@ -16,7 +16,12 @@ export function pushReply(stack: Stack, reply: Reply, version: Version): boolean
   else if (reply.kind === 'integer') stack.push(Number(reply.value))
   else if (reply.kind === 'ok') stack.pushTagged('ok', 'OK')
   else if (reply.kind === 'missing') stack.push(version === 2 ? false : undefined)
-  else if (reply.kind === 'array' || (version === 2 && (reply.kind === 'set' || reply.kind === 'map'))) {
+  else return pushOther(stack, reply, version)
+  return false
+}
+
+function pushOther(stack: Stack, reply: Reply, version: Version): boolean {
+  if (reply.kind === 'array' || (version === 2 && (reply.kind === 'set' || reply.kind === 'map'))) {
     const items = reply.kind === 'map' ? reply.pairs.flat() : reply.items
     pushList(stack, items.length, (i) => pushReply(stack, items[i] as Reply, version))
   } else {

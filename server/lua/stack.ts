@@ -24,6 +24,8 @@ export const isTable = (value: Value): value is Reference => typeof value === 'o
 export interface Stack {
   /** The number of arguments. */
   readonly count: number
+  /** True if the caller is known to use no result. */
+  readonly dropsResults?: boolean
 
   /** The slot of an argument, or of a value counted from the top. */
   slot(index: number): Slot

@@ -1,7 +1,7 @@
 // The description of a command: its name, its number of arguments, which of them are keys or channels, and the access
 // that it needs. The functions find these parts in the arguments of a request.
 import type { Range } from '../../lib/internal/base.ts'
-import { spells } from './request.ts'
+import { spells, upperCaseOf } from './request.ts'
 
 export type Arguments = readonly Buffer[]
 
@@ -205,7 +205,7 @@ export function spellingOf(bytes: Buffer): { readonly name: string; readonly spe
   const known = spellings[slot]
   if (known !== undefined && spells(bytes, known.spelt)) return known
   const spelt = bytes.toString('latin1', 0, 32)
-  spellings[slot] = { name: spelt.toUpperCase(), spelt }
+  spellings[slot] = { name: upperCaseOf(spelt), spelt }
   return spellings[slot]
 }
 

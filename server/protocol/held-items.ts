@@ -9,6 +9,14 @@ const runMax = { items: 256, bytes: 32 * 2 ** 10 } as const
 /** A longer item is not copied. It stays as it is, and so does the unfinished run before it. */
 const copiedBytesMax = 4 * 2 ** 10
 
+const withHead = (count: number, shape: Shape, parts: Reply[]): Reply => ({
+  kind: 'many',
+  replies: [headOf(count, shape)].concat(parts)
+})
+
+export const itemsReply = (items: Reply[], shape: Shape): Reply =>
+  shape === 'array' ? arrayReply(items) : withHead(items.length, shape, items)
+
 export class HeldItems {
   count = 0
   /** The approximate encoded size. */
@@ -46,8 +54,7 @@ export class HeldItems {
   }
 
   end(shape: Shape): Reply {
-    if (shape === 'array' && this.#encodedCount === 0) return arrayReply(this.#parts)
-    return { kind: 'many', replies: [headOf(this.count, shape)].concat(this.#parts) }
+    return this.#encodedCount === 0 ? itemsReply(this.#parts, shape) : withHead(this.count, shape, this.#parts)
   }
 
   /** Removes the items so far, for a reply that is sent in chunks. */

@@ -1,4 +1,5 @@
 // Floating-point numbers as Redis prints them.
+import { allocateKey, digitCountOf, writeDigits } from '../../lib/internal/base.ts'
 
 /** `printf('%.*g', precision, value)` */
 export function numberText(value: number, precision: number): string {
@@ -56,9 +57,16 @@ function hasSignBit(value: number): boolean {
   return scratch.getInt8(0) < 0
 }
 
+/** REQUIRES: the number is a safe integer, and not negative. */
+export function bytesOfDigits(number: number): Buffer {
+  const bytes = allocateKey(digitCountOf(number))
+  writeDigits(bytes, 0, number, bytes.length)
+  return bytes
+}
+
 /** For a short ASCII text, such as a number, this is faster than `Buffer.from`. */
 export function bytesOfText(text: string): Buffer {
-  const bytes = Buffer.allocUnsafe(text.length)
+  const bytes = allocateKey(text.length)
   for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i)
   return bytes
 }

@@ -97,3 +97,12 @@ export function spells(bytes: Uint8Array, text: string, start = 0, end = bytes.l
   for (let i = 0; i < text.length; i++) if (bytes[start + i] !== text.charCodeAt(i)) return false
   return true
 }
+
+/**
+ * For a word that is kept and compared often. V8 interns the names of properties as it does literals, and then compares
+ * them by their addresses.
+ */
+export function upperCaseOf(word: string): string {
+  const upper = word.toUpperCase()
+  return /^[A-Z]+$/.test(upper) ? (Object.keys({ __proto__: null, [upper]: 0 })[0] as string) : upper
+}

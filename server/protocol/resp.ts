@@ -16,7 +16,15 @@ import { carriageReturn, lineFeed } from './line-ends.ts'
 import { LineSplitter } from './lines.ts'
 import { noteOwnBuffer } from './long-arguments.ts'
 import type { Reply } from './reply.ts'
-import { type Codec, type Decoded, ownCopies, type RequestLimits, requestSetting, spells } from './request.ts'
+import {
+  type Codec,
+  type Decoded,
+  ownCopies,
+  type RequestLimits,
+  requestSetting,
+  spells,
+  upperCaseOf
+} from './request.ts'
 import { burstAt } from './resp-bursts.ts'
 import { encodeResp } from './resp-encoder.ts'
 
@@ -316,7 +324,7 @@ export class RespCodec implements Codec {
     if (spelt !== this.#lastSpelt) {
       this.#lastSpelt = spelt
       // The names are cached as the client writes them, because a client uses few.
-      this.#lastName = this.#names.get(spelt) ?? spelt.toUpperCase()
+      this.#lastName = this.#names.get(spelt) ?? upperCaseOf(spelt)
       if (this.#names.size < 64) this.#names.set(spelt, this.#lastName)
     }
     const name = this.#lastName

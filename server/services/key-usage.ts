@@ -31,8 +31,8 @@ export class KeyUsage implements Observer {
   }
 
   executing({ command, args }: ObservedRequest): void {
-    if (command.keys === undefined || command.flags.includes('no_touch')) return
-    if (command.keys === oneKey) this.#access(argument(args, 0))
+    if (command.touchedKeys === undefined) return
+    if (command.touchedKeys === oneKey) this.#access(argument(args, 0))
     else if (!this.#isRepeated(args)) for (const key of keysOf(command, args)) this.#access(key)
   }
 

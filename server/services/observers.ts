@@ -4,13 +4,18 @@
 // Bursts of plain GET and SET take a fast path that creates no requests. An observer has to say how it goes with that:
 // it accounts for a burst in `answeredBurst`, or it `ignores` the command. Otherwise the fast path is off.
 import type { Write } from '../../lib/internal/workspace.ts'
-import type { CommandDescription, CommandRequest } from '../protocol/description.ts'
+import type { CommandDescription, CommandRequest, KeyPositions } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
 import type { Burst } from '../protocol/resp-bursts.ts'
 import type { Key } from '../store/store.ts'
 
+export interface ObservedCommand extends CommandDescription {
+  /** The keys whose idle time it resets. */
+  readonly touchedKeys: KeyPositions | undefined
+}
+
 export interface ObservedRequest extends CommandRequest {
-  readonly command: CommandDescription
+  readonly command: ObservedCommand
   /** Set if the request was refused, or queued in a transaction. */
   readonly reply: Reply | undefined
 }

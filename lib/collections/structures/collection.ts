@@ -39,7 +39,7 @@ export const batchMax = { elements: 2_000, bytes: 2 ** 20 } as const
 const pagesPerStep = 256
 const elementsPerRead = 256
 /** Up to this number of steps, `change` uses no generator, which is faster. */
-const fewStepsMax = 4
+const fewStepsMax = 7
 /** From this number of elements on, a change of a tree goes by runs, which costs more to set up. */
 export const bulkMin = 64
 /** A build does not know its size, and expects this one. */
@@ -67,7 +67,8 @@ export abstract class Collection<Element> {
   declare isPostponed: boolean
   /** As it was opened. */
   declare readonly opened: BTreeState
-  #isStored: boolean
+  /** Whether its key exists in the store. */
+  declare isStored: boolean
   #hasOwner: boolean
   #hasGrown = false
   #isCleared = false
@@ -88,7 +89,7 @@ export abstract class Collection<Element> {
     this.id = head && idOf(head)
     this.isChanged = this.isPostponed = false
     this.opened = head === undefined ? empty : stateOf(head)
-    this.#isStored = head !== undefined
+    this.isStored = head !== undefined
     this.#hasOwner = this.id !== undefined
   }
 
@@ -214,18 +215,18 @@ export abstract class Collection<Element> {
     if (exists && id !== undefined && !this.#hasOwner) putOwner(store, id, key, this.flags)
     if (!exists && id !== undefined && this.#hasOwner) store.delSubEntry(ownerKey(id))
     if (exists) store.putHead(key, this.#head(), this.expiresAt, this.flags | putFlags.typed)
-    else if (this.#isStored) store.delHead(key)
-    this.#isStored = exists
+    else if (this.isStored) store.delHead(key)
+    this.isStored = exists
     this.#hasOwner = exists && id !== undefined
     this.isChanged = this.#hasGrown = false
   }
 
   /**
    * Leaves the changes to a later `save`, so that the next command can add its own. Returns false, without an effect, if
-   * they create or delete the key.
+   * they create or delete the key. That `save` may throw a CacheMiss, after which the host has to open the collection again.
    */
   postpone(): boolean {
-    if (!this.#isStored || !this.exists) return false
+    if (!this.isStored || !this.exists) return false
     this.isChanged = false
     this.isPostponed = true
     return true
@@ -367,7 +368,7 @@ export abstract class Collection<Element> {
       const text = `A field or member is limited to ${memberBytesMax >>> 20} MiB; this one has ${member.length} bytes.`
       throw new VarveError('VARVE_TOO_LARGE', text)
     }
-    if (!this.#isStored && !this.#hasGrown) this.store.checkCreatable()
+    if (!this.isStored && !this.#hasGrown) this.store.checkCreatable()
     this.#hasGrown = true
   }
 

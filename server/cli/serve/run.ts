@@ -3,6 +3,7 @@ import { resolve } from 'node:path'
 import type { Users } from '../../auth/users.ts'
 import { runServer } from '../../start/run.ts'
 import { databaseExit } from '../local/database-errors.ts'
+import { setV8Flag } from '../local/v8-flags.ts'
 import { codeOf, exit, exitCodes, messageOf } from '../terminal/exit.ts'
 import { print } from '../terminal/output.ts'
 import { printBanner } from './banner.ts'
@@ -20,6 +21,8 @@ export async function run(configured: Omit<Reloading, 'users'>, stopExitingAtSig
   let stopExiting = stopExitingAtSignal
   let isServing = false
   const { onShutdown, requested } = shutdownRequests(log)
+  // V8 optimizes the access to a property for up to four shapes of objects, but there are five types of collections.
+  setV8Flag('--max-valid-polymorphic-map-count=10')
   reloadOnceStarted()
   try {
     await runServer({

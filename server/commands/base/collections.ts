@@ -33,12 +33,13 @@ export interface Opener<Kind> {
 function createOpener<Type extends CollectionType>(type: Type): Opener<Of<Type>> {
   const Kind = classes[type]
   const open = (db: Keyspace, key: Key, isRead: boolean): Of<Type> => {
-    const known = db.reopen(key, isRead)
-    if (known !== undefined) return known.type === type ? (known as Of<Type>) : refuse(wrongType)
+    const known = db.reopen(key, type, isRead)
+    if (known !== undefined) return known as Of<Type>
     const entry = isRead ? db.readAny(key) : db.getAny(key)
     if (entry !== undefined && typeOf(entry) !== type) refuse(wrongType)
     const collection = new Kind(db.collections, key, entry) as Of<Type>
-    if (entry !== undefined) db.keepOpen(collection)
+    // The scripts of a queue ask for the same missing keys again and again.
+    if (entry !== undefined || db.isInScript) db.keepOpen(collection)
     return collection
   }
   return {
@@ -79,7 +80,7 @@ export function save(db: Keyspace, collection: Collection<unknown>, event?: stri
   if (!collection.isChanged) return
   if (!db.postpone(collection)) {
     collection.save()
-    db.keepOpen(collection)
+    if (collection.exists) db.keepOpen(collection)
   }
   notify(db, collection, event)
 }
@@ -88,7 +89,7 @@ export function* saveInSlices(db: Keyspace, collection: Collection<unknown>, eve
   if (!collection.isChanged) return
   if (!db.postpone(collection)) {
     yield* collection.saveInSlices()
-    db.keepOpen(collection)
+    if (collection.exists) db.keepOpen(collection)
   }
   notify(db, collection, event)
 }

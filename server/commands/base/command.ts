@@ -4,6 +4,7 @@ import type { Arguments, CommandDescription, CommandRequest } from '../../protoc
 import { refusalText } from '../../protocol/refusals.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import type { ObstaclesIn } from '../../services/cross-slots.ts'
+import type { ObservedCommand } from '../../services/observers.ts'
 import type { RequestId } from '../../services/sessions/request-id.ts'
 import type { Watched } from '../../services/watched-keys.ts'
 import type { Caller } from './caller.ts'
@@ -40,6 +41,18 @@ export interface Command extends CommandDescription {
   readonly forwardedAs?: (request: CommandRequest, caller: Caller) => CommandRequest
 }
 
+/** A command with what follows from its definition (resolved.ts). */
+export interface ResolvedCommand extends Command, Pick<ObservedCommand, 'touchedKeys'> {
+  readonly subcommands?: ReadonlyMap<string, ResolvedCommand>
+  readonly kind: RequestKind
+  /** It has the flag `write`. */
+  readonly isWrite: boolean
+  /** Undefined if scripts may not call it. */
+  readonly runInScript: Command['run']
+  /** @see counterOf */
+  readonly counter: number
+}
+
 /** Lets a command send the beginning of its reply before it returns the end. */
 export interface ChunkOutput {
   /** Resolves when the client is ready for more. */
@@ -64,7 +77,7 @@ export type RequestKind = 'answered' | 'local' | 'read' | 'write' | 'serve'
 
 /** A request that has passed `admit`. */
 export interface AdmittedRequest extends CommandRequest {
-  readonly command: Command
+  readonly command: ResolvedCommand
   readonly kind: RequestKind
   /** Takes the place of the execution: the request was refused, or queued in a transaction. */
   readonly reply: Reply | undefined

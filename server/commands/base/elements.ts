@@ -11,11 +11,12 @@ import {
 } from '../../../lib/internal/collections.ts'
 import type { Shape } from '../../protocol/chunks.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
+import { itemsReply } from '../../protocol/held-items.ts'
 import { arrayReply, missing, type Reply, textValue, valueReply } from '../../protocol/reply.ts'
 import { refuse, signedAt } from './arguments.ts'
 import type { Opener } from './collections.ts'
 import { syntaxError } from './expiry.ts'
-import type { ArrayReply, Keyspace, Steps } from './keyspace.ts'
+import type { ArrayReply, Keyspace, ReplyOrSteps, Steps } from './keyspace.ts'
 import { wholeNumberOf } from './number.ts'
 import { cursorOf, invalidCursor, scanOptionsOf } from './scan-options.ts'
 
@@ -64,6 +65,23 @@ export function* replyWith<Element>(
   return array.end()
 }
 
+/** `replyWith` for the whole reply of a command. With a few short elements, it needs neither slices nor chunks. */
+function replyWithFew<Element>(db: Keyspace, form: Form<Element>, elements: readonly Element[]): Reply {
+  const items: Reply[] = []
+  const array = { add: (item: Reply): void => void items.push(item) }
+  for (let i = 0; i < elements.length; i++) form.add(array, elements[i] as Element)
+  return itemsReply(items, db.version === 2 ? 'array' : form.shape)
+}
+
+/** All elements of a hash or set. */
+export function replyWithTable<Element>(db: Keyspace, form: Form<Element>, from: Collection<Element>): ReplyOrSteps {
+  const elements = from.id === undefined ? from.scan(0, from.size).elements : undefined
+  // The reader reports a head whose count is wrong.
+  return elements?.length === from.size
+    ? replyWithFew(db, form, elements)
+    : replyWith(db, form, from.size, from.reader())
+}
+
 /** So much of a reply is kept while its length is not known. */
 const keptBytesMax = 2 ** 20
 
@@ -88,13 +106,23 @@ export function* replyWithAll<Element>(
   return array.end()
 }
 
+const fewMembersMax = 16
+
 /** One item for each argument after the key. `replyOf` looks it up in the collection. */
-export function* replyForEach(
+export function replyForEach(
   db: Keyspace,
   from: Collection<unknown>,
   args: Arguments,
   replyOf: (member: Buffer) => Reply
-): Steps<Reply> {
+): ReplyOrSteps {
+  if (from.id !== undefined || args.length > fewMembersMax) return replyForMany(db, from, args, replyOf)
+  const items: Reply[] = []
+  for (let i = 1; i < args.length; i++) items.push(replyOf(argument(args, i)))
+  db.collections.spend(items.length)
+  return arrayReply(items)
+}
+
+function* replyForMany(...[db, from, args, replyOf]: Parameters<typeof replyForEach>): Steps<Reply> {
   const array = db.array(args.length - 1)
   announce(db.collections, args.length)
   yield* from.lookUpEach(args.slice(1), (member) => array.add(replyOf(member)))

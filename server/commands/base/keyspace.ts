@@ -11,13 +11,13 @@ import {
   type Pair,
   type Steps
 } from '../../../lib/internal/base.ts'
-import type { Collection, CollectionStore } from '../../../lib/internal/collections.ts'
+import type { Collection, CollectionStore, CollectionType } from '../../../lib/internal/collections.ts'
 import type { Workspace } from '../../../lib/internal/workspace.ts'
 import type { Invocation } from '../../lua/host.ts'
 import type { Shape } from '../../protocol/chunks.ts'
 import type { Arguments } from '../../protocol/description.ts'
 import type { HeldItems } from '../../protocol/held-items.ts'
-import { errorReply, type Reply } from '../../protocol/reply.ts'
+import { errorReply, integerReply, type Reply } from '../../protocol/reply.ts'
 import type { Entry, Key, Range } from '../../store/store.ts'
 import type { Ownership } from '../../topology/shards/ownership.ts'
 import type { Caller } from './caller.ts'
@@ -57,7 +57,7 @@ export interface Keyspace {
   readonly collections: CollectionStore
   /** Set while a command that has waited runs again: the key that was written. */
   readonly readyKey: Buffer | undefined
-  /** The arguments of the next few requests that have the same command and key, if that only reads. */
+  /** The arguments of the next few requests that have the same command and key. */
   following(): readonly Arguments[]
   /** The entry of a key that the client asks for. It counts as a hit or a miss. With a value, it has to be a string. */
   read(key: Key, wantsValue?: boolean): Entry | undefined
@@ -66,8 +66,8 @@ export interface Keyspace {
   /** `read` and `get` for any type. The value of a collection or a paged string is its head. */
   readAny(key: Key, wantsValue?: boolean): Entry | undefined
   getAny(key: Key, wantsValue?: boolean): Entry | undefined
-  /** The collection of a key, if an earlier command has left it open. With `isRead` it counts as a hit. */
-  reopen(key: Key, isRead: boolean): Collection<unknown> | undefined
+  /** The collection of a key, if an earlier command has left it open with this type. With `isRead` it counts as a hit or a miss. */
+  reopen(key: Key, type: CollectionType, isRead: boolean): Collection<unknown> | undefined
   /** Leaves a collection that was just opened or saved to later commands. */
   keepOpen(collection: Collection<unknown>): void
   /** Takes over the saving of a changed collection, if that can wait for later commands. Returns whether it has. */
@@ -176,6 +176,21 @@ export function* eachKey(
     }
     if (db.isSliceOver) yield
   }
+}
+
+/** Replies with the number of keys for which `holds` returns true. One key needs no generator. @see eachKey */
+export function countEach(
+  db: Keyspace,
+  keys: readonly Buffer[],
+  holds: (key: Buffer, index: number) => boolean
+): ReplyOrSteps {
+  return keys.length === 1 ? integerReply(holds(keys[0] as Buffer, 0) ? 1 : 0) : countInSlices(db, keys, holds)
+}
+
+function* countInSlices(...[db, keys, holds]: Parameters<typeof countEach>): Steps<Reply> {
+  let count = 0
+  yield* eachKey(db, keys, (key, index) => holds(key, index) && count++)
+  return integerReply(count)
 }
 
 export interface Walk extends PageRange {

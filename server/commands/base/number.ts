@@ -1,6 +1,6 @@
 // Signed 64-bit integers in arguments and values. Only the canonical decimal form is valid, as in Redis: no leading
 // zeros, no plus sign.
-import { bytesOfText } from '../../protocol/number-text.ts'
+import { bytesOfDigits, bytesOfText } from '../../protocol/number-text.ts'
 
 const first = -(2n ** 63n)
 const last = 2n ** 63n - 1n
@@ -32,6 +32,20 @@ export function wholeNumberOf(bytes: Uint8Array): bigint | undefined {
   return /^-?[1-9]\d*$/.test(text) && isInt64(BigInt(text)) ? BigInt(text) : undefined
 }
 
-export const bytesOfNumber = (number: number | bigint): Buffer => bytesOfText(String(number))
+/** `wholeNumberOf` that returns a small integer as a number. */
+export const integerOf = (bytes: Uint8Array): number | bigint | undefined =>
+  smallNumberOf(bytes) ?? wholeNumberOf(bytes)
+
+/** Adds two results of `integerOf`. Undefined if the sum has more than 64 bits. */
+export function addIntegers(one: number | bigint, other: number | bigint): number | bigint | undefined {
+  if (typeof one === 'number' && typeof other === 'number') return one + other
+  const sum = BigInt(one) + BigInt(other)
+  return isInt64(sum) ? sum : undefined
+}
+
+export const bytesOfNumber = (number: number | bigint): Buffer =>
+  typeof number === 'number' && number >= 0 && Number.isSafeInteger(number)
+    ? bytesOfDigits(number)
+    : bytesOfText(String(number))
 
 export const isInt64 = (number: bigint): boolean => number >= first && number <= last

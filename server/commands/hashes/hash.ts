@@ -5,11 +5,19 @@ import { errorReply, integerReply, ok, type Reply, valueOrMissing, valueReply } 
 import { refuse } from '../base/arguments.ts'
 import { change, changed, hashes, save } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
-import { type Form, flatPairs, randomReply, replyForEach, replyWith, scanReply, singles } from '../base/elements.ts'
+import {
+  type Form,
+  flatPairs,
+  randomReply,
+  replyForEach,
+  replyWithTable,
+  scanReply,
+  singles
+} from '../base/elements.ts'
 import { notANumber } from '../base/expiry.ts'
 import type { Keyspace, ReplyOrSteps } from '../base/keyspace.ts'
 import { formatLongDouble, longDoubleOf, sumOf } from '../base/long-double.ts'
-import { bytesOfNumber, isInt64, wholeNumberOf } from '../base/number.ts'
+import { addIntegers, bytesOfNumber, integerOf } from '../base/number.ts'
 
 const two = ([field, value]: Pair) => [valueReply(field), valueReply(value)] as const
 const zero = Buffer.from('0')
@@ -79,12 +87,12 @@ const hincrby: Command = {
   summary: 'Adds to the whole number in a field of a hash.',
   usage: 'key field increment',
   run: (db, args) => {
-    const by = wholeNumberOf(argument(args, 2))
+    const by = integerOf(argument(args, 2))
     if (by === undefined) return notANumber
     const hash = hashes.get(db, argument(args, 0))
     const sum = hash.increment(argument(args, 1), bytesOfNumber, (value) => {
-      const after = (wholeNumberOf(value) ?? refuse('hash value is not an integer')) + by
-      return isInt64(after) ? after : refuse('increment or decrement would overflow')
+      const before = integerOf(value) ?? refuse('hash value is not an integer')
+      return addIntegers(before, by) ?? refuse('increment or decrement would overflow')
     })
     save(db, hash, 'hincrby')
     return integerReply(sum)
@@ -186,10 +194,7 @@ const whole = (name: string, summary: string, form: Form<Pair>): Command => ({
   group: 'hash',
   summary,
   usage: 'key',
-  run: (db, args) => {
-    const hash = hashes.read(db, argument(args, 0))
-    return replyWith(db, form, hash.size, hash.reader())
-  }
+  run: (db, args) => replyWithTable(db, form, hashes.read(db, argument(args, 0)))
 })
 
 const hrandfield: Command = {

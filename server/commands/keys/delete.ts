@@ -3,11 +3,11 @@
 
 import { deleteSubEntriesAt } from '../../../lib/internal/collections.ts'
 import { allKeys, argument, wordOf } from '../../protocol/description.ts'
-import { integerReply, ok } from '../../protocol/reply.ts'
+import { ok } from '../../protocol/reply.ts'
 import { databaseIndexes } from '../../store/store.ts'
 import type { Command } from '../base/command.ts'
 import { syntaxError } from '../base/expiry.ts'
-import { eachKey } from '../base/keyspace.ts'
+import { countEach } from '../base/keyspace.ts'
 
 function deleteCommand(name: string): Command {
   return {
@@ -19,15 +19,12 @@ function deleteCommand(name: string): Command {
     group: 'generic',
     summary: 'Removes keys, and returns how many existed.',
     usage: 'key [key ...]',
-    *run(db, keys) {
-      let count = 0
-      yield* eachKey(db, keys, (key) => {
-        if (!deleteSubEntriesAt(db.collections, key)) return
-        db.del(key)
-        count++
+    run: (db, keys) =>
+      countEach(db, keys, (key) => {
+        const exists = deleteSubEntriesAt(db.collections, key)
+        if (exists) db.del(key)
+        return exists
       })
-      return integerReply(count)
-    }
   }
 }
 

@@ -1,10 +1,9 @@
 // EXISTS and TOUCH key … return how many of the keys exist, TYPE key returns the type of a key, as in Redis.
 import type { Flag } from '../../protocol/description.ts'
 import { allKeys, argument, oneKey } from '../../protocol/description.ts'
-import { integerReply } from '../../protocol/reply.ts'
 import { typeNameOf } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
-import { eachKey } from '../base/keyspace.ts'
+import { countEach } from '../base/keyspace.ts'
 import { readTogether } from '../base/read-together.ts'
 
 function countCommand(name: string, summary: string, flags: readonly Flag[]): Command {
@@ -17,14 +16,12 @@ function countCommand(name: string, summary: string, flags: readonly Flag[]): Co
     group: 'generic',
     summary,
     usage: 'key [key ...]',
-    *run(db, keys) {
-      let count = 0
+    run: (db, keys) => {
       const valueAt = readTogether(db, keys.length, (i) => keys[i])
-      yield* eachKey(db, keys, (key, i) => {
+      return countEach(db, keys, (key, i) => {
         const value = valueAt(i)
-        if ((value === null ? db.read(key, false) : value) !== undefined) count++
+        return (value === null ? db.read(key, false) : value) !== undefined
       })
-      return integerReply(count)
     }
   }
 }

@@ -3,7 +3,7 @@
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, missing, ok, valueOrMissing } from '../../protocol/reply.ts'
 import { atLeast, integerAt, isSecondOf, refuse, signedAt } from '../base/arguments.ts'
-import { lists, save, saveInSlices } from '../base/collections.ts'
+import { changed, lists, save, saveInSlices } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWith, replyWithAll, singles, values } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
@@ -101,12 +101,15 @@ const lrem: Command = {
   group: 'list',
   summary: 'Removes the first occurrences of a value from a list; the last with a negative count, all with 0.',
   usage: 'key count element',
-  *run(db, args) {
+  run: (db, args) => {
     const count = integerAt(args, 1)
     const list = lists.get(db, argument(args, 0))
-    const removed = yield* list.remove(argument(args, 2), count < 0, Math.abs(count) || unlimited)
-    yield* saveInSlices(db, list, 'lrem')
-    return integerReply(removed)
+    const [value, isReverse, countMax] = [argument(args, 2), count < 0, Math.abs(count) || unlimited]
+    const removed =
+      list.id === undefined
+        ? list.removeFromPacked(value, isReverse, countMax)
+        : list.remove(value, isReverse, countMax)
+    return changed(db, list, { event: 'lrem' }, removed)
   }
 }
 

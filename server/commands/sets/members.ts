@@ -4,7 +4,7 @@ import { integerReply, valueOrMissing, valueReply } from '../../protocol/reply.t
 import { countAt } from '../base/arguments.ts'
 import { changed, save, sets } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
-import { randomReply, replyForEach, replyWith, scanReply, singles, values } from '../base/elements.ts'
+import { randomReply, replyForEach, replyWithTable, scanReply, singles, values } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
 
 const sadd: Command = {
@@ -131,7 +131,7 @@ const smembers: Command = {
   usage: 'key',
   run: (db, args) => {
     const set = sets.read(db, argument(args, 0))
-    return replyWith(db, singles<Buffer>(valueReply, 'set'), set.size, set.reader())
+    return replyWithTable(db, singles<Buffer>(valueReply, 'set'), set)
   }
 }
 

@@ -1,7 +1,7 @@
 // The commands that read, count, store and remove ranges of a sorted set, by rank, score or member, as in Redis.
 import { announce, limitedRanks, type Ranks, type StoredSortedSet } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
-import { integerReply } from '../../protocol/reply.ts'
+import { emptyArray, integerReply } from '../../protocol/reply.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
 import { saveInSlices, sortedSets, store } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
@@ -76,6 +76,7 @@ const rangeCommand = (name: string, named: Named, usage: string, summary: string
     const { isReverse, withScores, ranksIn } = selectionOf(args, 1, named)
     const set = sortedSets.read(db, argument(args, 0))
     const ranks = ranksIn(set)
+    if (ranks.end === ranks.start) return emptyArray
     return replyWith(db, formOf(db, withScores), ranks.end - ranks.start, set.reader(ranks, isReverse))
   }
 })

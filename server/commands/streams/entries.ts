@@ -122,14 +122,18 @@ const xtrim: Command = {
   group: 'stream',
   summary: 'Removes the oldest entries of a stream, and returns their number.',
   usage: `key ${trimUsage}`,
-  *run(db, args) {
+  run: (db, args) => {
     const { trim } = optionsOf(args, false)
     const stream = streams.get(db, argument(args, 0))
     const excess = excessOf(stream, trim as Trim)
-    yield* removeOldest(stream, excess)
-    yield* saveInSlices(db, stream, 'xtrim')
-    return integerReply(excess)
+    return excess === 0 ? integerReply(0) : removeExcess(db, stream, excess)
   }
+}
+
+function* removeExcess(db: Keyspace, stream: StoredStream, excess: number): Steps<Reply> {
+  yield* removeOldest(stream, excess)
+  yield* saveInSlices(db, stream, 'xtrim')
+  return integerReply(excess)
 }
 
 const xdel: Command = {

@@ -7,16 +7,16 @@ import { errorReply, integerReply } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'
 import { notANumber } from '../base/expiry.ts'
 import type { Keyspace } from '../base/keyspace.ts'
-import { bytesOfNumber, isInt64, smallNumberOf, wholeNumberOf } from '../base/number.ts'
+import { addIntegers, bytesOfNumber, integerOf, isInt64 } from '../base/number.ts'
 
 const overflow = errorReply('increment or decrement would overflow')
 
 export function add(db: Keyspace, key: Buffer, by: number | bigint): Reply {
   const entry = db.get(key)
-  const before = entry === undefined ? 0 : (smallNumberOf(entry.value) ?? wholeNumberOf(entry.value))
+  const before = entry === undefined ? 0 : integerOf(entry.value)
   if (before === undefined) return notANumber
-  const sum = typeof before === 'number' && typeof by === 'number' ? before + by : BigInt(before) + BigInt(by)
-  if (typeof sum === 'bigint' && !isInt64(sum)) return overflow
+  const sum = addIntegers(before, by)
+  if (sum === undefined) return overflow
   db.put(key, bytesOfNumber(sum), entry?.expiresAt, 'incrby')
   return integerReply(sum)
 }
@@ -44,7 +44,7 @@ function byMany(name: string, sign: number, summary: string): Command {
     summary,
     usage: `key ${sign > 0 ? 'increment' : 'decrement'}`,
     run: (db, args) => {
-      const by = smallNumberOf(argument(args, 1)) ?? wholeNumberOf(argument(args, 1))
+      const by = integerOf(argument(args, 1))
       if (by === undefined) return notANumber
       const signed = sign > 0 ? by : -by
       if (typeof signed === 'bigint' && !isInt64(signed)) return errorReply('decrement would overflow')

@@ -113,6 +113,7 @@ export function call(frame: Frame, at: number, count: number, wanted: number): b
   } else if (callee instanceof Builtin) {
     const { stack } = frame
     stack.begin(frame.registers, at, count)
+    stack.dropsResults = wanted === 0
     const results = callee.run(stack)
     if (stack.isSuspended) return false
     const resultCount = typeof results === 'number' ? results : stack.pushAll(results)

@@ -1,4 +1,5 @@
 // Lua's operators. Where Lua would raise an error or look for a metatable, they give the run up.
+import { allocateKey } from '../../../lib/internal/base.ts'
 import type { Reference } from '../stack.ts'
 import { burnAny, burnBytes, burnScan, giveUp } from './fuel.ts'
 import { type Key, Table } from './table.ts'
@@ -79,7 +80,7 @@ export function concat(registers: Value[], first: number, last: number): Value {
 
 function joined(parts: readonly Value[], first: number, last: number, length: number): Bytes {
   burnScan(40 + length)
-  const bytes = Buffer.allocUnsafe(length)
+  const bytes = allocateKey(length)
   for (let i = first, at = 0; i <= last; i++) {
     const part = parts[i] as string | Bytes
     if (typeof part === 'string') for (let k = 0; k < part.length; k++) bytes[at++] = part.charCodeAt(k)

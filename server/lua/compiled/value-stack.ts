@@ -12,6 +12,7 @@ const sizeMax = 4_000
 
 export class ValueStack implements Stack {
   count = 0
+  dropsResults = false
   /** The values that the function has pushed, up to `top`. */
   pushed: Value[] = []
   top = 0

@@ -55,9 +55,24 @@ const decimal = /^[-+]?(?:\d{1,30}(?:\.\d{0,30})?|\.\d{1,30})(?:[eE][-+]?\d{1,2}
 /** Matches at least all other texts that `strtod` of C accepts. */
 const unusual = /^\s*[-+]?(?:0x|inf|nan|[\d.][-+\d.e]*\s*(?:$|\0))/i
 
+/** Undefined unless the bytes are up to 15 digits. Most numbers in arguments and replies are, and so need no text. */
+function valueOfDigits(bytes: Buffer): number | undefined {
+  if (bytes.length === 0 || bytes.length > 15) return undefined
+  burn(4)
+  let number = 0
+  for (let i = 0; i < bytes.length; i++) {
+    const digit = (bytes[i] as number) - 0x30
+    if (digit < 0 || digit > 9) return undefined
+    number = 10 * number + digit
+  }
+  return number
+}
+
 /** A number, or a string as a number. Undefined if Lua cannot convert the value. */
 export function asNumber(value: Value): number | undefined {
   if (typeof value === 'number') return value
+  const digits = value instanceof Bytes ? valueOfDigits(value.buffer) : undefined
+  if (digits !== undefined) return digits
   const text = plain(value)
   if (typeof text !== 'string') return undefined
   burnScan(40 + 4 * text.length)

@@ -1,6 +1,6 @@
 // ValueWords: the arguments of `redis.call` in a compiled script. A string that has a buffer passes it on, and the words
 // of recent numbers are shared.
-import { bytesOfText } from '../../protocol/number-text.ts'
+import { bytesOfDigits, bytesOfText } from '../../protocol/number-text.ts'
 import type { WordReader } from '../libraries/redis.ts'
 import type { Stack } from '../stack.ts'
 import { argumentText } from '../words.ts'
@@ -33,7 +33,8 @@ export class ValueWords implements WordReader {
     if (!Object.is(this.#numbers[place], number)) {
       burn(Number.isSafeInteger(number) ? 20 : 200)
       this.#numbers[place] = number
-      this.#digits[place] = bytesOfText(argumentText(number))
+      this.#digits[place] =
+        number > 0 && Number.isSafeInteger(number) ? bytesOfDigits(number) : bytesOfText(argumentText(number))
     }
     return this.#digits[place] as Buffer
   }

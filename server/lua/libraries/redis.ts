@@ -1,6 +1,6 @@
 // The library `redis`, through which a script reaches the server.
 
-import { ok } from '../../protocol/reply.ts'
+import { missing, ok } from '../../protocol/reply.ts'
 import { sha1Of } from '../cache.ts'
 import type { Host, Version } from '../host.ts'
 import { pushReply, withoutLineEnd } from '../replies.ts'
@@ -71,17 +71,23 @@ export class RedisLibrary {
 
   /** Pushes the reply, and returns whether it is an error. */
   #ask(type: 'call' | 'check', stack: Stack): boolean {
-    const words: Buffer[] = []
-    for (let i = 1; i <= stack.count; i++) {
-      const word = this.#words.at(stack, stack.slot(i))
+    const { count } = stack
+    const words = new Array<Buffer>(count)
+    let read = 0
+    for (; read < count; read++) {
+      const word = this.#words.at(stack, stack.slot(read + 1))
       if (word === undefined) break
-      words.push(word)
+      words[read] = word
     }
     // The arguments may fill the stack.
-    if (stack.count > 100) stack.dropArguments()
-    if (stack.count === 0) pushError(stack, 'Please specify at least one argument for this redis lib call')
-    else if (words.length < stack.count) pushError(stack, 'Lua redis lib command arguments must be strings or integers')
-    else return pushReply(stack, this.#host({ type, words, version: this.version }), this.version)
+    if (count > 100) stack.dropArguments()
+    if (count === 0) pushError(stack, 'Please specify at least one argument for this redis lib call')
+    else if (read < count) pushError(stack, 'Lua redis lib command arguments must be strings or integers')
+    else {
+      const reply = this.#host({ type, words, version: this.version })
+      // The table of an OK takes longer to make than many a command.
+      return pushReply(stack, reply === ok && stack.dropsResults === true ? missing : reply, this.version)
+    }
     return true
   }
 

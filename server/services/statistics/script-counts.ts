@@ -14,14 +14,40 @@ interface Failure {
 
 const minus = 0x2d
 
+const counters = new Map<string, number>()
+
+/** A small number for the name of a command, so that its calls can be counted in an array. */
+export function counterOf(name: string): number {
+  if (!counters.has(name)) counters.set(name, counters.size)
+  return counters.get(name) as number
+}
+
+/** The counts above zero in such an array. */
+export const countsByName = (counts: readonly number[]): Map<string, number> =>
+  new Map([...counters].flatMap(([name, counter]) => (counts[counter] ? [[name, counts[counter]] as const] : [])))
+
 export class ScriptCounts {
-  readonly calls = new Map<string, number>()
   failures: Map<string, Failure> | undefined
+  /** Counters, each followed by its number of calls. A script uses few commands. */
+  readonly #calls: number[] = []
   #last: Failure | undefined
 
-  ran(name: string, reply: Reply): void {
-    this.calls.set(name, (this.calls.get(name) ?? 0) + 1)
+  ran({ name, counter }: { readonly name: string; readonly counter: number }, reply: Reply): void {
+    const calls = this.#calls
+    let at = 0
+    while (at < calls.length && calls[at] !== counter) at += 2
+    if (at === calls.length) calls.push(counter, 1)
+    else calls[at + 1] = (calls[at + 1] as number) + 1
     if (reply.kind === 'error') this.#note(name, reply.code, 'failed')
+  }
+
+  addCallsTo(counts: number[]): void {
+    const calls = this.#calls
+    while (counts.length < counters.size) counts.push(0)
+    for (let at = 0; at < calls.length; at += 2) {
+      const counter = calls[at] as number
+      counts[counter] = (counts[counter] as number) + (calls[at + 1] as number)
+    }
   }
 
   refused(name: string, reply: Reply): void {

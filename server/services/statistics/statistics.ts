@@ -9,7 +9,7 @@ import type { Reply } from '../../protocol/reply.ts'
 import type { AnsweredBurst, Executed, ObservedClient, ObservedRequest, Observer } from '../observers.ts'
 import { ExpiringKeys } from './expiring-keys.ts'
 import { Samples } from './samples.ts'
-import type { ScriptCounts } from './script-counts.ts'
+import { countsByName, type ScriptCounts } from './script-counts.ts'
 
 /**
  * The number of histogram buckets. Bucket i counts durations below 2^i microseconds but not below 2^(i-1); the last one
@@ -79,7 +79,7 @@ export class Statistics implements Observer {
   readonly latency = { isShown: true, percentiles: [50, 99, 99.9] }
   readonly #tallies = new Map<string, Tally>()
   readonly #errors = new Map<string, number>()
-  readonly #scriptCalls = new Map<string, number>()
+  readonly #scriptCalls: number[] = []
   #counts = noCounts()
 
   get counts(): Counts {
@@ -98,12 +98,13 @@ export class Statistics implements Observer {
 
   /** How often scripts have called each command. These calls are not timed, so `tallies` leaves them out. */
   get scriptCalls(): ReadonlyMap<string, number> {
-    return this.#scriptCalls
+    return countsByName(this.#scriptCalls)
   }
 
-  calledByScript({ calls, failures }: ScriptCounts): void {
-    for (const [name, count] of calls) this.#scriptCalls.set(name, (this.#scriptCalls.get(name) ?? 0) + count)
-    for (const { name, code, outcome, count, errors } of failures?.values() ?? []) {
+  calledByScript(counts: ScriptCounts): void {
+    counts.addCallsTo(this.#scriptCalls)
+    if (counts.failures === undefined) return
+    for (const { name, code, outcome, count, errors } of counts.failures.values()) {
       if (name !== '') this.#tallyOf(name)[outcome] += count
       if (errors > 0) this.#failed({ code }, errors)
     }
@@ -175,7 +176,7 @@ export class Statistics implements Observer {
     this.samples.reset()
     this.#tallies.clear()
     this.#errors.clear()
-    this.#scriptCalls.clear()
+    this.#scriptCalls.fill(0)
     this.#counts = noCounts()
   }
 

@@ -21,6 +21,7 @@ import {
   type Values
 } from '../../../base/source.ts'
 import { keyEncodingOf, valueEncodingOf } from '../../../bytes/encodings.ts'
+import { systemSpace } from '../spaces/space-records.ts'
 import { isPaged } from '../../../collections/structures/head.ts'
 import type { Time } from '../../log/time.ts'
 import { type CountRequest, type KeyCount, type KeyCounter, noKeys } from '../../read/counted-ranges.ts'
@@ -124,25 +125,30 @@ export class StoredSource implements Source {
       kept.isTaken = true
       return entry && entryOf(isTaken ? { ...entry, value: Buffer.from(entry.value) } : entry)
     }
-    const bucket = cacheBucketOf(key)
-    const recent = this.#recent?.[bucket]
+    const bucket = id === systemSpace ? undefined : cacheBucketOf(key)
+    const recent = bucket === undefined ? undefined : this.#recent?.[bucket]
     if (recent?.id === id && (recent.key === key || compareKeys(recent.key, key) === 0)) return recent.entry
     const isShortOnly = this.#options.mode === 'short'
     const entry = this.#reader().get(id, key, this.#sequence, this.#timeMs, this.#tier, wantsValue, isShortOnly)
     if (typeof entry !== 'symbol') {
       const found = entry && entryOf(entry)
+      if (bucket === undefined) return found
       if (found === undefined ? this.#options.snapshot === undefined : wantsValue && found.isTyped === true) {
         this.#recent ??= new Array(cacheBuckets)
         this.#recent[bucket] = { id, key, entry: found }
       }
       return found
     }
-    throw new CacheMiss(async () => {
+    throw this.#missOf(id, key, wantsValue, entry === longValue)
+  }
+
+  #missOf(id: number, key: Uint8Array, wantsValue: boolean, isLong: boolean): CacheMiss {
+    return new CacheMiss(async () => {
       const fetched = await this.#reader().getFromDisk(id, key, this.#sequence, this.#timeMs, wantsValue)
       if (this.#options.snapshot === undefined) return
       this.#fetched ??= new Map()
       this.#fetched.set(entryNameOf(id, key, wantsValue), { entry: fetched, isTaken: false })
-    }, entry === longValue)
+    }, isLong)
   }
 
   getMany(space: number, keys: readonly Uint8Array[]): Values | undefined {
@@ -223,15 +229,16 @@ export class StoredSource implements Source {
   }
 
   #idOf(space: number): number | undefined {
-    const unapplied = this.#unapplied
-    if (unapplied !== undefined) {
-      throw new CacheMiss(async () => {
-        await unapplied
-        this.#unapplied = undefined
-      })
-    }
+    if (this.#unapplied !== undefined) throw this.#missOfUnapplied()
     this.#options.snapshot?.check()
     return this.#options.idOf(space)
+  }
+
+  #missOfUnapplied(): CacheMiss {
+    return new CacheMiss(async () => {
+      await this.#unapplied
+      this.#unapplied = undefined
+    })
   }
 
   #pageReader(id: number, range: PageRange, { entriesMax }: PageLimits): PageReader<[Buffer, Buffer | undefined]> {
