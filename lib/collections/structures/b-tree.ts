@@ -24,7 +24,6 @@ import {
   withGap,
   without,
   writeItem,
-  writeUint32,
   writeUint48
 } from './items.ts'
 import { allocatePage, viewOf } from './memory.ts'
@@ -555,15 +554,12 @@ export class BTree {
 
   /** Most changes leave the shape of the tree as it is. */
   #recount(path: Path, leaf: Buffer, added: number): void {
-    let bytes = leaf
-    for (let parent: Path | undefined = path; parent !== undefined; parent = parent.above) {
-      const { page, at } = parent
-      this.pages.set(pageAt(page, at), bytes)
-      if (added === 0) return
-      bytes = copyOf(page)
-      writeUint32(bytes, at, countAt(page, at) + added)
-    }
-    this.content = bytes
+    this.pages.set(pageAt(path.page, path.at), leaf)
+    if (added === 0) return
+    let child = path
+    for (; child.above !== undefined; child = child.above)
+      this.pages.recounted(pageAt(child.above.page, child.above.at), child.page, child.at, added)
+    this.content = this.pages.recounted(-1, child.page, child.at, added)
   }
 
   /** Replaces the page of a level that has the item of this rank. */

@@ -1,7 +1,7 @@
 // Pages: the numbered sub-entries of one opened collection. Changes stay here until `write`, so a page that many
-// steps change is written once. Bytes are never changed in place, so views of them stay valid.
+// steps change is written once. Leaves are never changed in place, so views of their items stay valid.
 import { damaged } from './head.ts'
-import { numberBytes, writeUint48 } from './items.ts'
+import { copyOf, numberBytes, uint32At, writeUint32, writeUint48 } from './items.ts'
 import type { CollectionStore } from './store.ts'
 import { subEntryKey, subEntryKinds, subEntryPrefixBytes } from './sub-entries.ts'
 
@@ -10,6 +10,8 @@ export interface PageOwner {
   readonly key: Uint8Array
   /** Undefined only while no page is stored. */
   readonly id: Uint8Array | undefined
+  /** If it is set, the save follows after little work. @see Collection.postpone */
+  readonly isPostponed?: boolean
 }
 
 interface Page {
@@ -18,6 +20,13 @@ interface Page {
   readonly bytes: Buffer | undefined
   /** If it is known from a read or write. */
   key: Buffer | undefined
+}
+
+interface Recount {
+  readonly page: Buffer
+  readonly at: number
+  readonly count: number
+  readonly earlier: Recount | undefined
 }
 
 const keptBuckets = 32
@@ -43,6 +52,10 @@ export class Pages {
   /** The changes of the last step, in order. Most commands have one step, and so need no map. */
   #step: Page[] = []
   #changed: Map<number, Buffer | undefined> | undefined
+  /** The copies that `recounted` has made since the last `write`. Nothing else refers to their bytes. */
+  #copies: Map<number, Buffer> | undefined
+  /** The counts that the last step has changed in place, the latest first. */
+  #recounts: Recount | undefined
   /** Stored pages that were read or written lately, each in the bucket of its number. */
   #kept: (Page | undefined)[] | undefined
 
@@ -75,12 +88,30 @@ export class Pages {
     step[index] = { number, bytes, key: this.#keptOf(number)?.key }
   }
 
+  /**
+   * Adds to the count of a child (nodes.ts), and returns the bytes of its page. While the save is postponed, they are
+   * copied only once. `number` is that of an inner page, or negative for a root, which the caller keeps.
+   */
+  recounted(number: number, given: Buffer, at: number, added: number): Buffer {
+    const count = uint32At(given, at)
+    let page = given
+    if (this.#copies?.get(number) === page) this.#recounts = { page, at, count, earlier: this.#recounts }
+    else {
+      page = copyOf(given)
+      if (number >= 0) this.set(number, page)
+      if (this.#owner.isPostponed === true) this.#copies = (this.#copies ?? new Map()).set(number, page)
+    }
+    writeUint32(page, at, count + added)
+    return page
+  }
+
   /** Keeps the changes so far, whatever becomes of the following ones. */
   beginStep(): void {
+    this.#recounts = undefined
     if (this.#step.length === 0) return
     this.#owner.store.spend(this.#step.length)
     this.#changed ??= new Map()
-    const isMany = this.#changed.size > inSlabsMax
+    const isMany = this.#changed.size > inSlabsMax && this.#owner.isPostponed !== true
     for (const { number, bytes } of this.#step) {
       if (bytes === undefined && number >= this.#firstNew) this.#changed.delete(number)
       else
@@ -93,11 +124,14 @@ export class Pages {
   }
 
   undoStep(): void {
+    for (let one = this.#recounts; one !== undefined; one = one.earlier) writeUint32(one.page, one.at, one.count)
+    this.#recounts = undefined
     this.#step = []
   }
 
   /** Passes up to `countMax` changes to the store. Returns whether there are more. */
   write(flags: number, countMax = Number.POSITIVE_INFINITY): boolean {
+    this.#copies = undefined
     if (this.#changed === undefined) for (const page of this.#step) this.#put(page, flags)
     else {
       this.beginStep()
