@@ -17,11 +17,10 @@
 //
 // The requests of a short attempt change their collections in memory, and these are saved to the workspace once
 // (open-collections.ts). So the requests since the last save share a savepoint. If one of them throws, the others run
-// again without it.
+// again without it. A job also runs the requests of similar jobs that follow it in its batch (joining.ts).
 
 import { setImmediate } from 'node:timers/promises'
 import { CacheMiss, type Source } from '../../lib/internal/base.ts'
-import { fetchesMax } from '../../lib/internal/store.ts'
 import { compareKeys, Workspace } from '../../lib/internal/workspace.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import { type AdmittedRequest, isHeavy } from '../commands/base/command.ts'
@@ -33,9 +32,11 @@ import { stepOf } from '../services/sessions/request-id.ts'
 import { type Decision, type DecisionView, type Key, StoreError } from '../store/store.ts'
 import { errorReplyTo } from './errors.ts'
 import { DatabaseView, Execution, execute, tooLong, wantsWrite } from './execution.ts'
+import { areAlike, isJoinable, joinedMax } from './joining.ts'
 import { needsOwnSaves } from './open-collections.ts'
 import { runScript } from './scripts.ts'
 import { checkConnected, executeInSlices, type Output, type SlicedJob } from './sliced-execution.ts'
+import { WriteFetches } from './write-fetches.ts'
 
 /** The keys of up to this many requests are prefetched when the first of them needs the disk. */
 const prefetchedRequests = 32
@@ -47,27 +48,8 @@ const readAheadMax = 31
  */
 const scriptFetchesMax = 8
 
-/**
- * A write starts again after each fetch. Once its attempts have wasted this much work, it becomes a sliced execution.
- * Each fetch adds `fetchUnits`, which limits their number to a few hundred.
- */
-const repeatedUnitsMax = 100_000
-const fetchUnits = 200
-/** The first fetch of a write also loads up to this many of the keys of its job. */
-const prefetchedKeysMax = 1_000
-
 /** Thrown to the queue in place of a CacheMiss, for which the queue would make all other decisions wait. */
 const needsFetch = new Error('The request waits for the disk.')
-
-/** The fetches of one write. */
-interface Fetches {
-  /** The outcome of the last one. */
-  last: Promise<PromiseSettledResult<unknown>[]> | undefined
-  units: number
-  /** The most work that an attempt has done, and the number of attempts that got no further. */
-  furthest: number
-  stalls: number
-}
 
 /** Connects a job with waiting.ts, if its one request is a blocking command such as BLPOP. */
 export interface Waiting {
@@ -101,8 +83,10 @@ export class Job implements Decision<Reply[]>, SlicedJob {
   /** The number of requests that the last attempt has begun; 0 if there was none. */
   #begun = 0
   #bytes: number | undefined
-  #fetches: Fetches | undefined
+  #fetches: WriteFetches | undefined
   #isSpent = false
+  /** Set from the time when an earlier job has run its requests until the queue asks for them. */
+  #joinedReplies: Reply[] | undefined
   /**
    * Its writes may have woken blocked clients that it could not serve itself. Its replies wait until they are served.
    */
@@ -156,12 +140,57 @@ export class Job implements Decision<Reply[]>, SlicedJob {
     return this.output !== undefined && this.caller.repliesToDrop === 0
   }
 
-  decide({ workspace, share }: DecisionView): Reply[] {
+  get isDecided(): boolean {
+    return this.#joinedReplies !== undefined
+  }
+
+  decide({ workspace, share, following }: DecisionView): Reply[] {
     try {
-      return this.attempt(workspace, share)
+      if (!this.isDecided) this.#attemptJoined(this.#joinable(following), workspace, share)
+      const replies = this.#joinedReplies ?? this.attempt(workspace, share)
+      this.#joinedReplies = undefined
+      return replies
     } catch (error) {
       if (!(error instanceof CacheMiss)) throw error
-      throw !error.isLong && this.#beginFetch(error, workspace) ? needsFetch : tooLong
+      this.#fetches ??= new WriteFetches(this)
+      throw !error.isLong && this.#fetches.begin(error, workspace) ? needsFetch : tooLong
+    }
+  }
+
+  /** This job and those after it, as far as they can be joined. */
+  #joinable(following: DecisionView['following']): Job[] {
+    const jobs: Job[] = []
+    let [requests, bytes] = [0, 0]
+    for (let job: unknown = this; job instanceof Job && jobs.length < joinedMax.jobs; job = following(jobs.length)) {
+      requests += job.count
+      bytes += job.bytes
+      if (requests > joinedMax.requests || bytes > joinedMax.bytes || job.#fetches !== undefined) break
+      if (job.database !== this.caller.database || !job.#requests.every(isJoinable) || !areAlike(job, this)) break
+      jobs.push(job)
+    }
+    return jobs
+  }
+
+  /** Makes one attempt for several jobs, and divides its replies among them. Those that get none run by themselves. */
+  #attemptJoined(jobs: readonly Job[], workspace: Workspace, share: number): void {
+    if (jobs.length < 2) return
+    const requests: AdmittedRequest[] = []
+    for (const job of jobs) for (const request of job.#requests) requests.push(request)
+    const joined = new Job(requests, this.caller)
+    // Only the first request can make the attempt throw.
+    this.#begun = 1
+    try {
+      const replies = joined.attempt(workspace, share * jobs.length)
+      for (let i = 0, start = 0; start < replies.length; i++) {
+        const job = jobs[i] as Job
+        job.#joinedReplies = replies.slice(start, start + job.#requests.length)
+        job.#begun = job.#joinedReplies.length
+        job.#leavesWaiters = joined.#leavesWaiters
+        job.units = 0
+        start += job.#begun
+      }
+    } finally {
+      this.units = joined.units
     }
   }
 
@@ -339,23 +368,6 @@ export class Job implements Decision<Reply[]>, SlicedJob {
       if (error === needsFetch) return this.#writeAfterFetch()
       return error === tooLong ? executeInSlices(this, []) : Promise.reject(error)
     })
-  }
-
-  /**
-   * Starts the fetch for a write. Returns false instead if the attempts cost too much, or get no further because the
-   * cache drops what was fetched. The write then needs a sliced execution, whose snapshot keeps the fetched entries.
-   */
-  #beginFetch({ fetch }: CacheMiss, source: Source): boolean {
-    this.#fetches ??= { last: undefined, units: 0, furthest: -1, stalls: 0 }
-    const fetches = this.#fetches
-    fetches.units += this.units + fetchUnits
-    if (this.units <= fetches.furthest) fetches.stalls++
-    fetches.furthest = Math.max(fetches.furthest, this.units)
-    if (fetches.stalls >= fetchesMax || fetches.units > repeatedUnitsMax) return false
-    const ahead = fetches.last === undefined ? this.keys.slice(0, prefetchedKeysMax) : []
-    const begin = async () => Promise.all([fetch(), ahead.length > 1 && source.prefetch(this.database, ahead)])
-    fetches.last = Promise.allSettled([begin()])
-    return true
   }
 
   async #writeAfterFetch(): Promise<Reply[]> {

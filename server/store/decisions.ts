@@ -15,14 +15,21 @@ import {
 
 export type DecisionOutcome = { readonly result: unknown } | { readonly error: unknown }
 
+const none: DecisionView['following'] = () => undefined
+
 /**
  * If the decision throws, its writes are rolled back. After a CacheMiss the caller has to fetch and run it again.
  * `share` is the work that it may do in this batch, in units of about a microsecond.
  */
-export function runDecision(workspace: Workspace, decision: Decision, share = 0): DecisionOutcome | CacheMiss {
+export function runDecision(
+  workspace: Workspace,
+  decision: Decision,
+  share = 0,
+  following = none
+): DecisionOutcome | CacheMiss {
   const savepoint = workspace.savepoint()
   try {
-    const result = decision.decide(new View(workspace, decision.database ?? 0, share))
+    const result = decision.decide(new View(workspace, decision.database ?? 0, share, following))
     // A sliced execution has made its writes beforehand. Its `decide` has only checked that they are still valid.
     if (decision.workspace !== undefined) workspace.absorb(decision.workspace)
     return { result }
@@ -36,11 +43,13 @@ export function runDecision(workspace: Workspace, decision: Decision, share = 0)
 export class View implements DecisionView {
   readonly workspace: Workspace
   readonly share: number
+  readonly following: DecisionView['following']
   readonly #database: number
 
-  constructor(workspace: Workspace, database: number, share = 0) {
+  constructor(workspace: Workspace, database: number, share = 0, following = none) {
     this.workspace = workspace
     this.share = share
+    this.following = following
     this.#database = database
   }
 

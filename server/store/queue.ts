@@ -367,10 +367,12 @@ export class DecisionQueue {
     const ends: number[] = []
     let fetched: Ran['fetched']
     let isSpent = false
+    const following = (distance: number) => waiting[outcomes.length + distance]?.decision
     this.#insertUrgent(waiting, 0)
     for (const { decision } of waiting) {
       const from = workspace.writes.length
-      const outcome = runDecision(workspace, decision, Math.floor(unitsLeft / (waiting.length - outcomes.length)))
+      const share = Math.floor(unitsLeft / (waiting.length - outcomes.length))
+      const outcome = runDecision(workspace, decision, share, following)
       if (outcome instanceof CacheMiss) {
         fetched = fetchFor(outcome, workspace, waiting.slice(outcomes.length))
         break
@@ -380,9 +382,10 @@ export class DecisionQueue {
         ends.push(workspace.writes.length)
         this.#show(workspace.writes, from, workspace.writes.length)
       }
+      unitsLeft -= decision.units ?? decision.count ?? 1
+      if (following(0)?.isDecided === true) continue
       if (decision.lock === undefined) this.#insertUrgent(waiting, outcomes.length)
       if (workspace.order !== undefined || workspace.bytes >= roomBytes) break
-      unitsLeft -= decision.units ?? decision.count ?? 1
       isSpent = unitsLeft <= 0
       if (isSpent) break
     }

@@ -65,6 +65,8 @@ export interface DecisionView {
   readonly workspace: Workspace
   /** The decision's share of the work that the batch may still do. @see Decision.units @internal */
   readonly share: number
+  /** The decision that is so many places behind this one in the batch. @see Decision.isDecided @internal */
+  readonly following: (distance: number) => Decision | undefined
   /** Undefined if the entry does not exist or has expired. */
   get(key: Key): Entry | undefined
   put(key: Key, value: Uint8Array, expiresAt?: number): void
@@ -87,6 +89,8 @@ export interface Decision<Result = unknown> extends InDatabase {
   readonly count?: number
   /** The work of its last run, in units of about a microsecond; `count` if it is missing. @internal */
   readonly units?: number
+  /** An earlier decision has made its writes, so it belongs to the same batch. `decide` only returns the result. @internal */
+  readonly isDecided?: boolean
   /** The keys that `decide` reads. Over a remote server it can read no others. */
   readonly keys: readonly Key[]
   /** Must be a pure function, because it may run again. An exception rejects this decision only and undoes its writes. */

@@ -86,6 +86,7 @@ function mixedLines(seed: number, count: number): string[] {
     () => `HDEL ${key('h')} ${member()}`,
     () => `HGET ${key('h')} ${member()}`,
     () => `LPUSH ${key('l')} ${some(member)}`,
+    () => `RPUSH ${key('l')} ${some(member)}`,
     () => `RPOPLPUSH ${key('l')} ${key('l')}`,
     () => `LREM ${key('l')} -1 ${member()}`,
     () => `LRANGE ${key('l')} 0 -1`,
