@@ -56,7 +56,7 @@ beforeAll(async () => {
     ({ type: 'put', key: Buffer.from(key), value: Buffer.from(key), database }) as const
   await local.store.write([...names.map((name) => put(name)), put('private'), put('other', 3)])
   const { view } = local.server
-  const request = { name: 'GET', args: [Buffer.from('private')], command: get, reply: undefined }
+  const request = { name: 'GET', args: [Buffer.from('private')], command: resolve(get), reply: undefined }
   view.slowLog.answered(request, Caller.detached(view, view.users.guest), ok, 1e6)
 })
 
