@@ -2,7 +2,7 @@
 // write. 64 connections send one request at a time, with values of 256 bytes. h2load sends gRPC requests to etcd,
 // redis-benchmark sends requests to varve. Both clusters are measured alternately, in three rounds; the median counts.
 //
-// varve gets 100,000 random keys. etcd always gets the same key, because h2load cannot vary it; this is no disadvantage
+// varve gets up to 100,000 random keys. etcd always gets the same key, because h2load cannot vary it; this is no disadvantage
 // for etcd. Reads are linearizable in both clusters. Reads at the leader of one cluster are
 // compared with reads at the leader of the other, and reads at a follower with reads at a follower.
 //
@@ -17,7 +17,7 @@ import { sized } from './support/trial.mjs'
 const rounds = sized(3, 1)
 const connections = 64
 const valueBytes = 256
-const keys = sized(100_000, 1000)
+const keysMax = 100_000
 
 const workloads = [
   { name: 'writes', test: 'set', method: 'put', place: 'leader', floor: 2.5, aim: 5 },
@@ -26,7 +26,7 @@ const workloads = [
 ]
 
 /** Runs redis-benchmark, and returns the requests per second. */
-function runVarveLoad(port, test, requests, pipeline = 1) {
+function runVarveLoad(port, keys, test, requests, pipeline = 1) {
   const load = ['-c', connections, '-d', valueBytes, '-r', keys, '-P', pipeline, '-n', requests]
   const args = ['-p', port, ...load, '-t', test, '--csv'].map(String)
   const { stdout, stderr } = spawnSync('redis-benchmark', args, { encoding: 'utf8' })
@@ -44,7 +44,7 @@ async function measure(varve, etcd, requestsOf, entries) {
       figures[name].etcd.push(runLoad(etcd[place], requestsOf[method], entries / 2, connections))
       const grown = (await revisionOf(etcd.leader)) - before
       if (method === 'put' && grown !== entries / 2) throw new Error(`etcd made ${grown} puts of ${entries / 2}.`)
-      figures[name].varve.push(runVarveLoad(varve[place], test, entries))
+      figures[name].varve.push(runVarveLoad(varve[place], varve.keys, test, entries))
     }
   }
   return figures
@@ -72,14 +72,15 @@ export async function run({ directory, entries }) {
   try {
     return await withNodes(directory, async (nodes) => {
       const leader = await nodes.leader()
-      const varve = { leader: nodes.port(leader), follower: nodes.port((leader % 3) + 1) }
+      const keys = Math.min(keysMax, entries)
+      const varve = { keys, leader: nodes.port(leader), follower: nodes.port((leader % 3) + 1) }
       const put = await makeRequest(directory, etcd.leader, 'put', 'key:000000000000', valueBytes)
       const range = await makeRequest(directory, etcd.leader, 'range', 'key:000000000000', valueBytes)
       // Warms both clusters up, and writes the keys that are read later.
-      runVarveLoad(varve.leader, 'set', 4 * keys, 16)
+      runVarveLoad(varve.leader, keys, 'set', 4 * keys, 16)
       runLoad(etcd.leader, put, entries / 4, connections)
       for (const place of ['leader', 'follower']) {
-        runVarveLoad(varve[place], 'get', keys)
+        runVarveLoad(varve[place], keys, 'get', keys)
         runLoad(etcd[place], range, keys / 2, connections)
       }
       const figures = await measure(varve, etcd, { put, range }, entries)

@@ -8,16 +8,18 @@ import { fileURLToPath } from 'node:url'
 import { comparison, medianOf, own } from './support/comparison.mjs'
 import { install } from './support/installed.mjs'
 import { printRows } from './support/report.mjs'
-import { isTrial, sized } from './support/trial.mjs'
+import { isTrial } from './support/trial.mjs'
 
 const beside = (file) => fileURLToPath(new URL(file, import.meta.url))
 const lmdb = `${beside('support/lmdb.mjs')}:lmdb`
+const sqlite = 'better-sqlite3'
 /** The benchmarks that can be compared, with the other stores that run if `--engine` names none. */
 const suites = {
   sizes: lmdb,
   registry: lmdb,
   memory: lmdb,
-  everyday: `${beside('everyday/stores.mjs')}:${sized('lmdb,better-sqlite3', 'lmdb')}`
+  everyday: `${beside('everyday/stores.mjs')}:lmdb,${sqlite}`,
+  structures: `${beside('structures/stores.mjs')}:${sqlite}`
 }
 /** A store repeats a workload only if it has reached this share of the best other store. */
 const closeShare = 0.75
@@ -37,17 +39,20 @@ function measure(store, args, directory, timeout) {
 }
 
 export function run({ names: [, suite], flags, directory, UsageError }) {
-  const { engine = suites[suite], out, profile, trial, rounds = '3', ...passed } = flags
+  const { engine = suites[suite], out, profile, trial, busy, rounds = '3', ...passed } = flags
   const [, file, list] = /^(.+):(.+)$/.exec(engine ?? '') ?? []
   if (!Object.hasOwn(suites, suite) || file === undefined || !/^[1-9]\d*$/.test(rounds)) {
     throw new UsageError(`Use: compare ${Object.keys(suites).join('|')} [--engine=FILE:NAME,NAME…] [--rounds=N]`)
   }
-  if (engine === suites.everyday && !isTrial()) install('better-sqlite3')
+  const needsSqlite = engine === suites[suite] && list.includes(sqlite)
+  if (needsSqlite && !isTrial()) install(sqlite)
+  // A trial installs nothing.
+  const others = list.split(',').filter((store) => !(needsSqlite && isTrial() && store === sqlite))
   const common = [suite, ...Object.entries(passed).map(([name, value]) => `--${name}=${value}`)]
   const [runs, failed, start] = [[], [], Date.now()]
   let timeoutMs
   for (let round = 1; round <= Number(rounds); round++) {
-    for (const store of [own, ...list.split(',')]) {
+    for (const store of [own, ...others]) {
       const args = store === own ? common : [...common, `--engine=${file}:${store}`]
       if (round > 1 && store !== own) {
         const close = comparison(runs).filter(({ name, other }) => medianOf(runs, store, name) >= closeShare * other)

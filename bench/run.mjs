@@ -7,6 +7,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { helpIfAsked } from '../scripts/support/help.mjs'
+import { whileBusy } from './support/busy.mjs'
 import { limitLines, machine, writeJson } from './support/report.mjs'
 import { requestOf, suites, UsageError } from './support/request.mjs'
 import { beginTrial, isTrial, sized } from './support/trial.mjs'
@@ -25,10 +26,12 @@ async function main() {
 
   const directory = mkdtempSync(join(tmpdir(), 'varve-bench-'))
   try {
-    const { limits = [], ...outcome } = await run({ ...request, entries, directory, UsageError })
+    const measure = () => run({ ...request, entries, directory, UsageError })
+    const { limits = [], ...outcome } = await (flags.busy ? whileBusy(measure) : measure())
     for (const line of limitLines(limits)) console.log(line)
     if (flags.out !== undefined) writeJson(flags.out, { bench: suite, machine: machine(), entries, limits, ...outcome })
     if (isTrial()) console.log('This was a trial: its figures mean nothing, and its limits do not count.')
+    else if (flags.busy) console.log('The limits are those for a quiet machine, and do not count.')
     else if (!limits.every(({ met }) => met)) process.exitCode = 1
   } finally {
     rmSync(directory, { recursive: true, force: true })

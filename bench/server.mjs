@@ -1,12 +1,12 @@
 // Compares the server with Redis, and with a minimal Node.js server that always answers +OK. redis-benchmark uses 50
 // connections, values of 100 bytes, and 500,000 random keys. The servers are measured in turn, in five rounds; the
-// median counts.
+// median counts. `--only` chooses among these parts:
 //
-//   everysec   varve with its default durability, Redis with an append-only file that is synced every second
+//   everysec   varve with its default durability, Redis with an append-only file that is synced every second; also 64
+//              clients that INCR the same key, compared with 64 clients that SET random keys
 //   always     varve with durability "sync", Redis with "appendfsync always"
-//   counter    64 clients that INCR the same key, compared with 64 clients that SET random keys
-//   console    latencies with the console open and closed; `--only console` measures nothing else
-//   million    pipelined GETs among a million keys; `--only million` measures nothing else
+//   console    latencies with the console open and closed
+//   million    pipelined GETs among a million keys
 //
 // Needs Debian's redis-server and redis-tools.
 
@@ -126,7 +126,8 @@ async function measureConsole(directory, entries) {
   mkdirSync(own)
   const server = await varve(own, 'interval', '--http-port', String(httpPort))
   fill(server, entries)
-  return consoleEffect({ ...server, httpPort }, entries / 4).finally(server.stop)
+  const { limits, rows } = await consoleEffect({ ...server, httpPort }, entries / 4).finally(server.stop)
+  return { limits, figures: { console: rows } }
 }
 
 async function measureMillion(directory) {
@@ -145,16 +146,10 @@ async function measureMillion(directory) {
     runLoad(server, { ...gets, test: 'set', pipeline: 64 }, 3 * gets.keys)
   const figures = measure(servers, [gets], gets.keys)
   for (const server of Object.values(servers)) await server.stop()
-  return { limits: print(figures, [gets]), figures }
+  return { limits: print(figures, [gets]), figures: { million: figures } }
 }
 
-export async function run({ directory, entries, only, UsageError }) {
-  if (spawnSync('redis-server', ['--version']).status !== 0) {
-    throw new UsageError('This bench needs redis-server and redis-tools.')
-  }
-  if (only?.includes('million')) return measureMillion(directory)
-  const effect = await measureConsole(directory, entries)
-  if (only?.includes('console')) return { limits: effect.limits, figures: { console: effect.rows } }
+async function measureEverysec(directory, entries) {
   const quick = {
     varve: await varve(directory, 'interval'),
     redis: await redis(directory, 'everysec'),
@@ -172,17 +167,31 @@ export async function run({ directory, entries, only, UsageError }) {
   )
   limits.push(atLeast('INCR of one key, share of SET', share, 0.5))
   for (const server of Object.values(quick)) await server.stop()
+  return { limits, figures: { everysec: figures, counted } }
+}
 
+async function measureAlways(directory, entries) {
   const safe = { varve: await varve(directory, 'sync'), redis: await redis(directory, 'always') }
   for (const server of Object.values(safe)) fill(server, entries)
   console.log('')
   const synced = measure(safe, durable, entries)
-  limits.push(...print(synced, durable), ...effect.limits)
   for (const server of Object.values(safe)) await server.stop()
-  const million = await measureMillion(directory)
-  limits.push(...million.limits)
-  return {
-    limits,
-    figures: { everysec: figures, million: million.figures, counted, always: synced, console: effect.rows }
+  return { limits: print(synced, durable), figures: { always: synced } }
+}
+
+const parts = { console: measureConsole, everysec: measureEverysec, always: measureAlways, million: measureMillion }
+
+export async function run({ directory, entries, only = Object.keys(parts), UsageError }) {
+  if (spawnSync('redis-server', ['--version']).status !== 0) {
+    throw new UsageError('This bench needs redis-server and redis-tools.')
   }
+  const unknown = only.find((name) => !Object.hasOwn(parts, name))
+  if (unknown !== undefined) throw new UsageError(`--only takes ${Object.keys(parts).join(', ')}, not ${unknown}.`)
+  const all = { limits: [], figures: {} }
+  for (const name of only) {
+    const { limits, figures } = await parts[name](directory, entries)
+    all.limits.push(...limits)
+    Object.assign(all.figures, figures)
+  }
+  return all
 }

@@ -2,27 +2,12 @@
 // waiter, and the longest gap of the event loop while one push serves them all. `entries` is the number of waiters.
 
 import { once } from 'node:events'
-import { connect } from 'node:net'
 import { join } from 'node:path'
-import { setTimeout } from 'node:timers/promises'
 import { hundredths, limit, median, printRows, thousandths } from './support/report.mjs'
 import { sized } from './support/trial.mjs'
-import { withServer } from './support/watched-server.mjs'
+import { encode, withServer } from './support/watched-server.mjs'
 
 const value = 'v'.repeat(100)
-const connectingMax = 200
-
-const requestOf = (...words) => `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`
-
-async function connected({ redis }) {
-  const socket = connect({ port: redis.options.port, host: '127.0.0.1', noDelay: true })
-  await once(socket, 'connect')
-  return socket.on('error', () => {})
-}
-
-async function untilBlocked({ redis }, count) {
-  while (!(await redis.info('clients')).includes(`blocked_clients:${count}\r`)) await setTimeout(1)
-}
 
 /** The two servers are measured in turn, and the median of the ratios counts. */
 async function setCost(name, quiet, busy) {
@@ -40,13 +25,13 @@ async function setCost(name, quiet, busy) {
 }
 
 async function pushToReplyMs(server, others) {
-  const [waiter, pusher] = [await connected(server), await connected(server)]
+  const [waiter, pusher] = await server.newSockets(2)
   const times = []
   for (let i = 0; i < sized(2_000, 10); i++) {
-    waiter.write(requestOf('BLPOP', 'one', '0'))
-    await untilBlocked(server, others + 1)
+    waiter.write(encode(['BLPOP', 'one', '0']))
+    await server.untilBlocked(others + 1)
     const [pushed, startMs] = [once(pusher, 'data'), performance.now()]
-    pusher.write(requestOf('RPUSH', 'one', value))
+    pusher.write(encode(['RPUSH', 'one', value]))
     await once(waiter, 'data')
     times.push(performance.now() - startMs)
     await pushed
@@ -58,8 +43,8 @@ async function pushToReplyMs(server, others) {
 async function measure(quiet, busy, sockets) {
   const { length } = sockets
   const block = (wordsOf) => {
-    for (const [i, socket] of sockets.entries()) socket.write(requestOf(...wordsOf(i)))
-    return untilBlocked(busy, length)
+    for (const [i, socket] of sockets.entries()) socket.write(encode(wordsOf(i)))
+    return busy.untilBlocked(length)
   }
   await block((i) => ['BLPOP', `queue:${i}`, 'all', '0'])
   const sets = [await setCost('BLPOP', quiet, busy)]
@@ -90,18 +75,6 @@ async function measure(quiet, busy, sockets) {
 
 export function run({ entries, directory }) {
   return withServer(join(directory, 'quiet'), (quiet) =>
-    withServer(join(directory, 'busy'), async (busy) => {
-      const sockets = []
-      try {
-        await busy.redis.config('SET', 'maxclients', entries + 100)
-        while (sockets.length < entries) {
-          const length = Math.min(connectingMax, entries - sockets.length)
-          sockets.push(...(await Promise.all(Array.from({ length }, () => connected(busy)))))
-        }
-        return await measure(quiet, busy, sockets)
-      } finally {
-        for (const socket of sockets) socket.destroy()
-      }
-    })
+    withServer(join(directory, 'busy'), async (busy) => measure(quiet, busy, await busy.newSockets(entries)))
   )
 }

@@ -57,11 +57,16 @@ async function lmdb(path) {
   }
 }
 
-async function sqlite(path) {
+export function openSqlite(path) {
   // `compare` has installed it there.
   const Database = createRequire(`${import.meta.dirname}/../../.cache/sqlite/`)('better-sqlite3')
   const db = new Database(`${path}.sqlite`)
   db.pragma('journal_mode = WAL')
+  return db
+}
+
+async function sqlite(path) {
+  const db = openSqlite(path)
   db.exec('CREATE TABLE IF NOT EXISTS entries (key TEXT PRIMARY KEY, json TEXT)')
   const select = (rest) => db.prepare(`SELECT json FROM ${rest}`).pluck()
   const parseAll = (texts) => texts.map((text) => JSON.parse(text))

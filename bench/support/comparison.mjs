@@ -35,7 +35,20 @@ const titles = {
   'index.put': 'puts with two indexes, 64 in flight',
   'index.unique': 'one object by a unique index',
   'index.ten': 'ten objects by an index',
-  process: 'a process starts, reads and ends'
+  process: 'a process starts, reads and ends',
+  'queue.push.c1': 'pushes, one at a time',
+  'queue.push.c64': 'pushes, 64 in flight',
+  'queue.shift.c1': 'pops, one at a time',
+  'queue.shift.c64': 'pops, 64 in flight',
+  'board.add': 'new players, 64 in flight',
+  'board.update.c1': 'new scores, one at a time',
+  'board.update.c64': 'new scores, 64 in flight',
+  'board.rank': 'the rank of a player',
+  'board.top': 'the ten best players',
+  'hash.set.c1': 'new fields, one at a time',
+  'hash.set.c64': 'new fields, 64 in flight',
+  'hash.get': 'one field',
+  'hash.all': 'a hash of ten fields'
 }
 const order = Object.keys(titles)
 const placeOf = (name) => (order.includes(name) ? order.indexOf(name) : order.length)

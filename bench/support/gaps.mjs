@@ -10,8 +10,7 @@
 //            did not run the processor
 //   stolen   the time for which the host did not run any of the processors (/proc/stat). If it is about as long as
 //            `blocked`, the thread did not sleep.
-// The kernel updates cpu and waiting every 1 to 4 ms, and stolen every 10 ms, so these figures are not more precise
-// than that; gc is exact. Each tick costs about 20 microseconds.
+// The kernel updates stolen every 10 ms, so it is not more precise than that. Each tick costs about 20 microseconds.
 
 import { closeSync, openSync, readSync } from 'node:fs'
 import { createHistogram, PerformanceObserver } from 'node:perf_hooks'
@@ -78,6 +77,8 @@ function openSchedule() {
     const bytes = Buffer.alloc(256)
     const text = (file) => bytes.latin1Slice(0, readSync(file, bytes, 0, bytes.length, 0))
     const read = () => {
+      // This call makes the kernel update the time of the running thread, which is otherwise up to 4 ms old.
+      process.cpuUsage()
       const [ran, waited] = text(thread).split(' ')
       return [Number(ran) / 1e6, Number(waited) / 1e6, stolenIn(text(processors))]
     }
@@ -94,6 +95,8 @@ export class GapWatch {
   #histogram = createHistogram()
   #buckets = new Array(bucketsMs.length).fill(0)
   #longest
+  /** The gap in which the thread has run longest. Other processes hardly change it. */
+  #busiest
   #collections = []
   #observer = new PerformanceObserver((list) => this.#note(list.getEntries()))
   #timer
@@ -133,6 +136,7 @@ export class GapWatch {
       gap.stolenMs = now.schedule[2] - last.schedule[2]
     }
     this.#longest.add(gap)
+    if (gap.cpuMs > (this.#busiest?.cpuMs ?? 0)) this.#busiest = gap
   }
 
   /**
@@ -156,7 +160,8 @@ export class GapWatch {
       ticks: this.#histogram.count,
       histogram: bucketsMs.map((most, i) => ({ toMs: Number.isFinite(most) ? most : null, gaps: this.#buckets[i] })),
       gc: this.#collected(),
-      longest
+      longest,
+      busiest: this.#analyse(this.#busiest ?? this.#longest.kept[0])
     }
   }
 

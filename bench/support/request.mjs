@@ -31,6 +31,7 @@ export const suites = {
   archive: { file: './archive.mjs', names: ['archive'], entries: 2_000_000 },
   gaps: { file: './gaps.mjs', names: ['gaps'], entries: 500_000 },
   calls: { file: './calls.mjs', names: ['calls'], entries: 2_000_000 },
+  turns: { file: './turns.mjs', names: ['turns'] },
   indexes: { file: './indexes.mjs', names: ['indexes'], entries: 1_000_000 },
   feeds: { file: './feeds.mjs', names: ['feeds'], entries: 4_000 },
   scripts: { file: './scripts.mjs', names: ['scripts'], entries: 4_000 },
@@ -58,6 +59,7 @@ export const suites = {
   redis_aof: { file: './redis-aof.mjs', names: ['redis_aof'] },
   redis_export: { file: './redis-export.mjs', names: ['redis_export'] },
   everyday: { file: './everyday.mjs', names: ['everyday'], entries: 200_000 },
+  structures: { file: './structures.mjs', names: ['structures'], entries: 100_000 },
   registry: { file: './registry.mjs', names: ['registry'], entries: 4_500_000 },
   sizes: { file: './sizes.mjs', names: ['sizes'], entries: 200_000 },
   churn: { file: './churn.mjs', names: ['churn'], entries: 250_000 },
@@ -114,6 +116,7 @@ export function requestOf(args) {
       out: { type: 'string' },
       only: { type: 'string' },
       profile: { type: 'boolean', default: false },
+      busy: { type: 'boolean', default: false },
       trial: { type: 'boolean', default: false },
       engine: { type: 'string' }
     }
@@ -125,6 +128,7 @@ export function requestOf(args) {
     flags,
     entries: entriesOf(flags.entries, suites[suite].entries),
     count: numberOf(flags, 'count'),
+    rounds: numberOf(flags, 'rounds'),
     only: flags.only?.split(','),
     seconds: flags.seconds === undefined ? undefined : Number(flags.seconds),
     valueBytes: numberOf(flags, 'value-bytes'),

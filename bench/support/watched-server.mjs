@@ -1,47 +1,42 @@
 // A server in a process of its own, with a client for single commands and one for load.
 
-import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { connect } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
+import { each } from './data.mjs'
 import { fileBytes } from './report.mjs'
+import { withWatched } from './watched.mjs'
 
 const program = new URL('./watched-process.mjs', import.meta.url)
 const endMark = 'end of the requests'
 const requestsAtOnce = 500
+const connectingMax = 200
 
 /** Words are latin1 text. */
-const encode = (words) =>
+export const encode = (words) =>
   words.reduce((text, word) => `${text}$${String(word).length}\r\n${word}\r\n`, `*${words.length}\r\n`)
 
 /** Runs the work with a new server, and ends it afterwards. */
-export async function withServer(directory, work) {
-  const child = fork(program, [directory], {
-    execArgv: (process.env.VARVE_BENCH_NODE ?? '').split(' ').filter(Boolean)
+export const withServer = (directory, work, config) =>
+  withWatched(program, { path: directory, config }, async ({ ask, port }) => {
+    const server = new WatchedServer(ask, port, directory)
+    try {
+      return await work(server)
+    } finally {
+      server.close()
+    }
   })
-  const ended = once(child, 'exit')
-  const [{ port }] = await Promise.race([
-    once(child, 'message'),
-    ended.then(() => Promise.reject(new Error('The server has ended.')))
-  ])
-  const server = new WatchedServer(child, port, directory)
-  try {
-    return await work(server)
-  } finally {
-    server.close()
-    if (child.connected) child.disconnect()
-    await ended
-  }
-}
 
 class WatchedServer {
-  #child
   #port
   #directory
   #clients = []
+  #sockets = []
 
-  constructor(child, port, directory) {
-    this.#child = child
+  constructor(ask, port, directory) {
+    /** @see watched-process.mjs */
+    this.ask = ask
     this.#port = port
     this.#directory = directory
     this.redis = this.newClient()
@@ -68,10 +63,20 @@ class WatchedServer {
     }
   }
 
-  /** @see watched-process.mjs */
-  async ask(question) {
-    this.#child.send(question)
-    return (await once(this.#child, 'message'))[0]
+  /** Opens plain connections, and raises the server's limit for them. */
+  async newSockets(count) {
+    const first = this.#sockets.length
+    await this.redis.config('SET', 'maxclients', first + count + 100)
+    await each(count, connectingMax, () => {
+      const socket = connect({ port: this.#port, host: '127.0.0.1', noDelay: true }).on('error', () => {})
+      this.#sockets.push(socket)
+      return once(socket, 'connect')
+    })
+    return this.#sockets.slice(first)
+  }
+
+  async untilBlocked(count) {
+    while (!(await this.redis.info('clients')).includes(`blocked_clients:${count}\r`)) await sleep(1)
   }
 
   /**
@@ -102,6 +107,7 @@ class WatchedServer {
 
   close() {
     for (const client of this.#clients) client.disconnect()
+    for (const socket of this.#sockets) socket.destroy()
   }
 }
 

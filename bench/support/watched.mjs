@@ -1,0 +1,45 @@
+// A child process that tells its parent the gaps of its event loop, and answers other questions. Both sides are here.
+
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
+import { GapWatch } from './gaps.mjs'
+import { Profile } from './profile.mjs'
+
+/** Starts a program that calls `answerParent`, runs the work with its greeting and `ask`, and ends it afterwards. */
+export async function withWatched(program, options, work) {
+  const execArgv = (process.env.VARVE_BENCH_NODE ?? '').split(' ').filter(Boolean)
+  const child = fork(program, [JSON.stringify(options)], { execArgv })
+  const ended = once(child, 'exit')
+  const failed = ended.then(() => Promise.reject(new Error(`The process of ${program} has ended.`)))
+  const next = async () => (await Promise.race([once(child, 'message'), failed]))[0]
+  const ask = (question, argument) => {
+    child.send({ question, argument })
+    return next()
+  }
+  try {
+    return await work({ ...(await next()), ask })
+  } finally {
+    if (child.connected) child.disconnect()
+    await ended
+  }
+}
+
+/** Answers each question with the function of its name. `gaps` reports on the time since `watch`. */
+export function answerParent(answers, greeting = {}) {
+  let [watch, profile] = []
+  const all = {
+    ...answers,
+    watch(isProfiled) {
+      profile = isProfiled ? new Profile() : undefined
+      watch = new GapWatch()
+    },
+    async gaps() {
+      const gaps = await watch.stop()
+      gaps.busiest.functions = profile?.stop()(gaps.busiest.startMs, gaps.busiest.endMs)
+      return gaps
+    }
+  }
+  process.on('message', async ({ question, argument }) => process.send((await all[question](argument)) ?? null))
+  process.on('disconnect', () => process.exit())
+  process.send(greeting)
+}

@@ -1,0 +1,58 @@
+// The longest turn of the main thread during very large calls and commands. Each group of cases has new processes.
+
+import { mkdtempSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { hundredths, limit, median, printRows } from './support/report.mjs'
+import { sized } from './support/trial.mjs'
+import * as library from './turns/library.mjs'
+import * as server from './turns/server.mjs'
+
+const groups = { ...library, ...server }
+const limitMs = 10
+const functionsShown = 6
+
+/** Returns a sample for each of the watched processes, which are given by the names of their rows. */
+async function watch(processes, work, isProfiled) {
+  const all = Object.entries(processes)
+  for (const [, watched] of all) await watched.ask('watch', isProfiled)
+  const startMs = performance.now()
+  await work()
+  const totalMs = performance.now() - startMs
+  return Promise.all(all.map(async ([name, watched]) => ({ name, totalMs, ...(await watched.ask('gaps')) })))
+}
+
+function printProfile({ name, busiest }) {
+  console.log(`${name}: ${busiest.ms} ms at ${busiest.atMs}`)
+  for (const { name: called, ms, under } of busiest.functions.slice(0, functionsShown))
+    console.log(`${String(ms).padStart(9)} ${called} < ${under}`)
+}
+
+function rowOf(name, samples) {
+  const medianOf = (figureOf) => hundredths(median(samples.filter((one) => one.name === name).map(figureOf)))
+  return {
+    name,
+    clockMs: medianOf(({ maxMs }) => maxMs),
+    processorMs: medianOf(({ busiest }) => busiest.cpuMs ?? busiest.ms),
+    garbageMs: medianOf(({ busiest }) => busiest.gcMs),
+    totalMs: Math.round(medianOf(({ totalMs }) => totalMs))
+  }
+}
+
+export async function run({ directory, only = Object.keys(groups), rounds = sized(3, 1), profile, UsageError }) {
+  const unknown = only.find((name) => !Object.hasOwn(groups, name))
+  if (unknown !== undefined) throw new UsageError(`--only takes ${Object.keys(groups).join(', ')}, not ${unknown}.`)
+  const samples = []
+  const measure = async (processes, work) => samples.push(...(await watch(processes, work, profile)))
+  for (let round = 0; round < rounds; round++) {
+    for (const name of only) {
+      const own = mkdtempSync(join(directory, `${name}-`))
+      await groups[name](join(own, 'db'), measure)
+      rmSync(own, { recursive: true })
+    }
+  }
+  if (profile) samples.forEach(printProfile)
+  const results = [...new Set(samples.map(({ name }) => name))].map((name) => rowOf(name, samples))
+  printRows(results)
+  const judged = results.filter(({ name }) => !name.startsWith('without varve'))
+  return { results, limits: judged.map(({ name, processorMs }) => limit(name, processorMs, limitMs, 'ms')) }
+}
