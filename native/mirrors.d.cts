@@ -1,5 +1,5 @@
 // The functions with which a process follows the files of another one (lib/sharing/processes/mirror.ts).
-// All of them block.
+// All but the job block.
 
 import './index.cjs'
 
@@ -25,7 +25,12 @@ declare module './index.cjs' {
   /**
    * Applies the next entries up to `index` to the memtable and makes them visible, but stops after `bytesMax`. If there
    * are any, `facts` get the index and the time of the last one. Returns flags: 1 if they change spaces or indexes, 2 if
-   * the segment lacks the next entry.
+   * the segment lacks the next entry, 4 if it has stopped before a long record.
    */
   function applyTail(engine: Engine, tail: Tail, index: number, bytesMax: number, facts: Float64Array): number
+  /**
+   * Applies that long record on a thread. The next `applyTail` makes it visible or throws its error. That call may come
+   * before the job has ended, and then blocks.
+   */
+  function applyLongRecordJob(engine: Engine, tail: Tail): Job<undefined>
 }

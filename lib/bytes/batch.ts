@@ -126,6 +126,17 @@ export class Batch {
     this.#operations++
   }
 
+  /** `put` that leaves the bytes of the value to the caller. It has to fill the returned view before its next call. */
+  putUnfilled(space: number, key: Uint8Array, valueBytes: number, expiresAtMs = 0, flags = 0): Buffer {
+    this.put(space, key, '', expiresAtMs, flags)
+    // The last byte is the length of the empty value.
+    this.#end--
+    this.#varint(valueBytes)
+    this.reserve(valueBytes)
+    this.#end += valueBytes
+    return this.#bytes.subarray(this.#end - valueBytes, this.#end)
+  }
+
   /** Adds puts whose keys and values are spans of one buffer. */
   putZeroCopy(space: number, { source, spans, from, count }: Spans): void {
     if (this.#batchStart < 0) this.#openBatch()

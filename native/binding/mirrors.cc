@@ -6,6 +6,7 @@
 #include "binding/convert.h"
 #include "binding/exports.h"
 #include "binding/give.h"
+#include "binding/jobs.h"
 #include "core/util/coding.h"
 #include "core/util/crc32c.h"
 
@@ -104,14 +105,35 @@ napi_value ApplyTail(napi_env env, napi_callback_info info) {
   if (arguments.failed()) return nullptr;
   if (!engine->view()) return ThrowInvalid(env, "engine", "must have a view");
   SegmentTail::Progress progress;
-  const Status status = tail->Apply(index, bytes_max, engine->view()->memtable().get(), &progress);
+  const Status status = tail->Apply(index, bytes_max, engine->view()->memtable(), &progress);
   if (progress.last.index != 0) {
     engine->Follow(nullptr, progress.last.sequence);
     facts[0] = static_cast<double>(progress.last.index);
     facts[1] = static_cast<double>(progress.last.time_ms);
   }
   if (!status.ok()) return Throw(env, status);
-  return MakeInteger(env, (progress.writes_system_space ? 1 : 0) | (progress.has_ended ? 2 : 0));
+  return MakeInteger(env, (progress.writes_system_space ? 1 : 0) | (progress.has_ended ? 2 : 0) |
+                              (progress.is_before_long ? 4 : 0));
+}
+
+struct LongRecordWork {
+  std::shared_ptr<Engine> engine;
+  std::shared_ptr<SegmentTail> tail;
+
+  Status Run(JobProgress*) {
+    tail->ApplyLong();
+    return Status::Ok();
+  }
+  napi_value Result(Environment* environment) { return Undefined(environment); }
+};
+
+napi_value ApplyLongRecordJob(napi_env env, napi_callback_info info) {
+  Arguments<2> arguments(env, info);
+  const auto engine = arguments.Share<Engine>(0, "engine");
+  const auto tail = arguments.Share<SegmentTail>(1, "tail");
+  if (arguments.failed()) return nullptr;
+  return StartJob(&arguments.environment(), engine->executor(), Lane::kWrite,
+                  LongRecordWork{engine, tail});
 }
 
 constexpr Export kMirrorExports[] = {
@@ -122,6 +144,7 @@ constexpr Export kMirrorExports[] = {
     {"readPositionFile", ReadPositionFile},
     {"openTail", OpenTail},
     {"applyTail", ApplyTail},
+    {"applyLongRecordJob", ApplyLongRecordJob},
 };
 
 }  // namespace

@@ -6,6 +6,7 @@ import type { Socket } from 'node:net'
 import { noBytes } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { timers } from '../../base/timers.ts'
+import { copiedBytesMax } from '../rpc/messages.ts'
 
 const headBytes = 8
 /** The largest batch, and the longest string of Node.js. */
@@ -95,7 +96,7 @@ export class Channel {
     })
   }
 
-  /** Copies the bytes. Does nothing if the channel is closed. */
+  /** Copies up to `copiedBytesMax` bytes; longer ones must not change. Does nothing if the channel is closed. */
   send(text: string, bytes: Uint8Array): void {
     if (!this.isWritable) return
     const textBytes = Buffer.byteLength(text)
@@ -106,12 +107,14 @@ export class Channel {
         `A message to another process may have ${frameBytesMax} bytes, not ${size}.`
       )
     }
-    const frame = Buffer.allocUnsafe(size)
+    const isCopied = bytes.length <= copiedBytesMax
+    const frame = Buffer.allocUnsafe(isCopied ? size : headBytes + textBytes)
     frame.writeUInt32LE(textBytes, 0)
     frame.writeUInt32LE(bytes.length, 4)
     frame.write(text, headBytes)
-    frame.set(bytes, headBytes + textBytes)
+    if (isCopied) frame.set(bytes, headBytes + textBytes)
     this.#socket.write(frame)
+    if (!isCopied) this.#socket.write(bytes)
   }
 
   /** The sent bytes that the operating system has not taken yet. Windows reports that only in a later turn. */

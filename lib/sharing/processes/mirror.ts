@@ -14,6 +14,7 @@ import { noBytes, noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { currentName, join, parseName, tableName, walName } from '../../disk/files.ts'
 import { attempt, type Disk } from '../../disk/fs.ts'
+import { outcome } from '../../disk/jobs.ts'
 import type { Time } from '../../engine/log/time.ts'
 import { KeptView } from '../../engine/read/kept-view.ts'
 import type { Pins } from '../../engine/read/pins.ts'
@@ -37,7 +38,7 @@ export interface MirrorContext {
 type Steps = Generator<void, void>
 
 /** The bits of `native.applyTail`. */
-const [newSystem, ended] = [1, 2]
+const [newSystem, ended, beforeLong] = [1, 2, 4]
 const stepBytes = 64 << 10
 const sameErrorsMax = 3
 
@@ -53,6 +54,7 @@ export class Mirror {
   readonly #applied = new Float64Array(2)
   #position: PositionFile | undefined
   #tail: native.Tail | undefined
+  #isBeforeLong = false
   /** The stamp for which the manifest was read. */
   #stamp: number | undefined
   /** The name and length of the manifest that was read last. */
@@ -99,6 +101,12 @@ export class Mirror {
     while (this.hasGoneBack)
     this.#steps = steps
     return true
+  }
+
+  /** If the next step would apply a long record, a thread does that work. The step blocks unless this has resolved. */
+  prepareStep(): Promise<void> | undefined {
+    if (!this.#isBeforeLong || this.#tail === undefined) return undefined
+    return outcome(native.applyLongRecordJob(this.#context.engine, this.#tail))
   }
 
   #readPosition(): PositionFile {
@@ -214,6 +222,7 @@ export class Mirror {
       const news = attempt(() => native.applyTail(engine, tail, index, stepBytes, this.#applied))
       time.reach(this.#applied[1] as number)
       if (news & newSystem) this.hasNewSystem = true
+      this.#isBeforeLong = (news & beforeLong) !== 0
       if (news & ended) this.#closeTail()
       if (this.#index < index) yield
     }

@@ -14,7 +14,7 @@ import type { VarveError } from '../../base/errors.ts'
 import { timers } from '../../base/timers.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
 import type { Carrier } from '../rpc/link.ts'
-import type { Answer, Question, Replies, Requests, SentError } from '../rpc/messages.ts'
+import { type Answer, keptBytes, type Question, type Replies, type Requests, type SentError } from '../rpc/messages.ts'
 import type { FromOwner, News, NoticeToOwner } from './messages.ts'
 import type { Wire } from './wire.ts'
 
@@ -140,7 +140,7 @@ export class Outbox implements Carrier {
   }
 
   post(message: Unanswered['message'], bytes: Uint8Array, outlastsPause?: () => boolean): void {
-    const unanswered = { message, bytes: Buffer.from(bytes), ticks: 0, outlastsPause }
+    const unanswered = { message, bytes: keptBytes(bytes), ticks: 0, outlastsPause }
     this.posts++
     this.#unanswered.set(keyOf(message), unanswered)
     if (this.#state === 'open') this.#send(unanswered)

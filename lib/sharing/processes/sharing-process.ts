@@ -173,8 +173,9 @@ class SharingProcess implements AccessRules {
   async #followInSlices(): Promise<boolean> {
     if (!this.#mirror.begin()) return false
     for (let sinceMs = timers.monotonicMs(); this.#mirror.step(); ) {
-      if (timers.monotonicMs() - sinceMs < sliceMs) continue
-      await new Promise<void>((resolve) => timers.nextTurn(resolve))
+      const prepared = this.#mirror.prepareStep()
+      if (prepared === undefined && timers.monotonicMs() - sinceMs < sliceMs) continue
+      await (prepared ?? new Promise<void>((resolve) => timers.nextTurn(resolve)))
       sinceMs = timers.monotonicMs()
     }
     if (this.#hasMirror && !this.#mirror.hasGoneBack) this.#followSystem()

@@ -8,6 +8,8 @@ import { frameStartBytes } from '../../bytes/frame.ts'
 import { limits } from '../../options/options.ts'
 import {
   type Call,
+  copiedBytesMax,
+  keptBytes,
   type Question,
   type Replies,
   type Requests,
@@ -24,7 +26,7 @@ export interface Carrier {
   readonly isOwnerPaused?: boolean
   /** Calls back once, when `isOwnerPaused` has become false. */
   afterPause?(call: () => void): Cancel
-  /** The bytes are only valid during the call. While `outlastsPause` is true, a paused owner causes no timeout. */
+  /** Only `keptBytes` outlast the call. While `outlastsPause` is true, a paused owner causes no timeout. */
   post(message: Requests | Question<unknown>, bytes: Uint8Array, outlastsPause?: () => boolean): void
   /** While on, the thread does not end. */
   keepAlive(isOn: boolean): void
@@ -181,7 +183,8 @@ export class Link {
     this.#sent.set(requests.id, waiters)
     const payload = batch.frame.subarray(frameStartBytes, frameStartBytes + batch.payloadBytes)
     this.#post(requests, payload)
-    batch.reset()
+    if (payload.length > copiedBytesMax) this.#batch = new Batch()
+    else batch.reset()
   }
 
   #post(message: Requests | Question<unknown>, bytes: Uint8Array, outlastsPause?: () => boolean): void {
@@ -191,13 +194,13 @@ export class Link {
       carrier.post(message, bytes, outlastsPause)
       return
     }
-    const copy = Buffer.from(bytes)
+    const kept = keptBytes(bytes)
     const held: Promise<void> = Promise.resolve(this.#held).then(async () => {
       // Beside a paused owner, the timeouts of the held messages would add up.
       if (carrier.isOwnerPaused !== true) await reading
       if (this.#held === held) this.#held = undefined
       const isAwaited = 'id' in message ? this.#sent.has(message.id) : this.#asked.has(message.question)
-      if (isAwaited) carrier.post(message, copy, outlastsPause)
+      if (isAwaited) carrier.post(message, kept, outlastsPause)
     })
     this.#held = held
   }

@@ -158,3 +158,9 @@ export function receivedCheck(check: SentCheck, space: number): Check {
 }
 
 const boundOf = (text: string | null): Buffer | null => (text === null ? null : bytesOf(text))
+
+/** The sender never changes the bytes of a longer message, so they need no copy on their way. */
+export const copiedBytesMax: number = 1 << 20
+
+/** The bytes of a message, in memory that does not change. */
+export const keptBytes = (bytes: Uint8Array): Uint8Array => (bytes.length > copiedBytesMax ? bytes : Buffer.from(bytes))

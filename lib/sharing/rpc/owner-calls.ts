@@ -9,6 +9,7 @@ import { msgpackCounterCodec } from '../../bytes/encodings.ts'
 import type { CollectionRequest } from '../../collections/api/backend.ts'
 import type { ConditionalWrites } from '../../components/open-mode.ts'
 import type { Time } from '../../engine/log/time.ts'
+import { weightOf } from '../../engine/read/turn.ts'
 import type { SpaceKey } from '../../engine/write/conditional.ts'
 import type { Decisions } from '../../engine/write/decisions.ts'
 import { never } from '../../engine/write/expiry.ts'
@@ -60,6 +61,10 @@ interface Copied {
 
 type Put = Extract<LoggedOperation, { type: 'put' }> & { readonly value: Uint8Array }
 type Del = Extract<LoggedOperation, { type: 'del' }>
+
+const sliceBytes = 256 << 10
+/** Room for the frame of a batch and for what the owner adds: the names of new spaces, and a few index entries. */
+const spareBytes = 16 << 10
 
 export class OwnerCalls {
   readonly #context: OwnerCallsContext
@@ -147,17 +152,28 @@ export class OwnerCalls {
 
   /** Prepares a long batch without holding the event loop. */
   async copy(request: ReceivedRequest): Promise<Copied> {
-    const copied = { batch: new Batch(), spaces: new Set<KnownSpace>() }
+    // A batch that grows would be copied at once.
+    const copied = { batch: new Batch(request.payload.length + spareBytes), spaces: new Set<KnownSpace>() }
     copied.batch.beginBatch()
     for (const operation of operationsOf(request.payload, true)) {
       const space = this.#spaceOf(operation.space, request)
       copied.spaces.add(space)
       notePut(request.indexed, space, operation.type === 'put')
-      addOperation(copied.batch, space.id, operation, request.isShrinking)
-      const pause = this.#context.turn.spend(1)
+      const valueBytes = operation.type === 'put' ? (operation as Put).value.length : 0
+      if (valueBytes > sliceBytes) await this.#copyLong(copied.batch, space.id, operation as Put, request.isShrinking)
+      else addOperation(copied.batch, space.id, operation, request.isShrinking)
+      const pause = this.#context.turn.spend(1 + weightOf(valueBytes))
       if (pause !== undefined) await pause
     }
     return copied
+  }
+
+  async #copyLong(batch: Batch, space: number, put: Put, isShrinking: boolean): Promise<void> {
+    const target = batch.putUnfilled(space, put.key, put.value.length, put.expiresAt, flagsOf(put, isShrinking))
+    for (let at = 0; at < target.length; at += sliceBytes) {
+      target.set(put.value.subarray(at, at + sliceBytes), at)
+      await this.#context.turn.spend(weightOf(sliceBytes))
+    }
   }
 
   #write(request: ReceivedRequest, copied: Copied | undefined): Promise<void> {
@@ -232,9 +248,12 @@ function notePut(indexed: Set<KnownSpace>, space: KnownSpace, isPut: boolean): v
   if (isPut && space.derived !== undefined) indexed.add(space)
 }
 
+const flagsOf = ({ isTyped }: Pick<Put, 'isTyped'>, isShrinking: boolean): number =>
+  (isTyped ? putFlags.typed : 0) | (isShrinking ? putFlags.shrinking : 0)
+
 export function addOperation(batch: Batch, space: number, operation: LoggedOperation, isShrinking = false): void {
   if (operation.type === 'put') {
-    const flags = (operation.isTyped ? putFlags.typed : 0) | (isShrinking ? putFlags.shrinking : 0)
+    const flags = flagsOf(operation, isShrinking)
     batch.put(space, operation.key, operation.value as Uint8Array, operation.expiresAt, flags)
   }
   // Only feeds get an expiry in this way, and they do not read its time.

@@ -6,6 +6,7 @@ import type { Batch } from '../../bytes/batch.ts'
 import { firstProvisionalId } from '../../engine/write/spaces/space-records.ts'
 import { checkNotDropped, type KnownSpace, Spaces, type SpacesContext } from '../../engine/write/spaces/spaces.ts'
 import { Writer, type WriterContext } from '../../engine/write/writer.ts'
+import { limits } from '../../options/options.ts'
 import type { Link } from './link.ts'
 import type { Call } from './messages.ts'
 
@@ -28,7 +29,9 @@ export class RemoteWriter extends Writer {
   }
 
   override put(space: number, key: Bytes, value: Bytes, sync: boolean, expiresAtMs: number): Promise<void> {
-    return this.#link.single(sync, (batch) => batch.put(space, key, value, expiresAtMs))
+    const add = (batch: Batch): void => batch.put(space, key, value, expiresAtMs)
+    // The owner copies a batch in slices, but a single put at once.
+    return value.length > limits.slicedBytes ? this.#link.request(write, sync, add) : this.#link.single(sync, add)
   }
 
   override del(space: number, key: Bytes, sync: boolean): Promise<void> {

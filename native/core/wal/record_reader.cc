@@ -60,6 +60,12 @@ Status RecordReader::CrcInPieces(const RecordHeader& header, uint64_t offset, ui
   return Status::Ok();
 }
 
+uint64_t RecordReader::StatedBytesAt(uint64_t offset) {
+  Slice bytes;
+  if (!Load(offset, kRecordHeaderBytes, &bytes).ok() || bytes.size() < kRecordHeaderBytes) return 0;
+  return RecordBytes(DecodeRecordHeader(bytes.data()).payload_bytes);
+}
+
 Status RecordReader::At(uint64_t offset, bool whole, Found* found) {
   *found = Found();
   found->offset = offset;

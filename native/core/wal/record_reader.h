@@ -37,6 +37,8 @@ class RecordReader {
   // `whole` is true; otherwise it is checksummed in pieces. An error means that the record cannot
   // be read or is of an unknown kind.
   Status At(uint64_t offset, bool whole, Found* found);
+  // The size that the header at `offset` states, which is not verified; 0 if it cannot be read.
+  uint64_t StatedBytesAt(uint64_t offset);
   // Finds the first valid record at or after `offset`, at any multiple of 8. If there is none,
   // found->valid is false.
   Status FindFrom(uint64_t offset, Found* found);

@@ -28,14 +28,39 @@ SegmentTail::SegmentTail(ListedSegment&& segment, uint64_t index)
       passed_index_(segment.header.previous.index),
       applied_index_(index) {}
 
-Status SegmentTail::Apply(uint64_t index, uint64_t bytes_max, Memtable* memtable,
-                          Progress* progress) {
-  constexpr uint64_t kBytesPerEntry = 1 << 10, kWindowEntriesMax = 64;
+Status SegmentTail::Apply(uint64_t index, uint64_t bytes_max,
+                          const std::shared_ptr<Memtable>& memtable, Progress* progress) {
+  const std::lock_guard lock(mutex_);
+  FinishLong();
+  if (long_.status) {
+    *progress = long_.progress;
+    return *std::exchange(long_, LongRecord()).status;
+  }
+  VARVE_TRY(ApplyRecords(index, bytes_max, memtable.get(), progress));
+  if (progress->is_before_long) long_.memtable = memtable;
+  return Status::Ok();
+}
+
+void SegmentTail::ApplyLong() {
+  const std::lock_guard lock(mutex_);
+  FinishLong();
+}
+
+void SegmentTail::FinishLong() {
+  if (!long_.memtable || long_.status) return;
+  long_.status = ApplyRecords(applied_index_ + 1, 1, long_.memtable.get(), &long_.progress);
+}
+
+Status SegmentTail::ApplyRecords(uint64_t index, uint64_t bytes_max, Memtable* memtable,
+                                 Progress* progress) {
+  constexpr uint64_t kBytesPerEntry = 1 << 10, kWindowEntriesMax = 64, kShortBytesMax = 1 << 20;
   uint64_t size = 0;
   VARVE_TRY(file_->Size(&size));
   const uint64_t entries = std::min(index - passed_index_, kWindowEntriesMax);
   RecordReader reader(file_.get(), life_, size, static_cast<size_t>(entries * kBytesPerEntry));
   for (const uint64_t start = offset_; applied_index_ < index && offset_ - start < bytes_max;) {
+    progress->is_before_long = !long_.memtable && reader.StatedBytesAt(offset_) > kShortBytesMax;
+    if (progress->is_before_long) break;
     RecordReader::Found found;
     VARVE_TRY(reader.At(offset_, true, &found));
     const RecordHeader& header = found.header;

@@ -170,6 +170,7 @@ export const validArguments: Record<FunctionName, Make> = {
   writePositionFile: ({ position }) => [position, new Float64Array(3)],
   readPositionFile: ({ position }) => [position, new Float64Array(3)],
   openTail: ({ fs }) => [fs, '/d/1.wal', 1, 0],
+  applyLongRecordJob: ({ engine, tail }) => [engine, tail],
   applyTail: ({ engine, tail }) => [engine, tail, 2, 1000, new Float64Array(2)],
   memoryCrash: ({ fs }) => [fs, 1],
   memoryKill: ({ fs }) => [fs],
