@@ -4,23 +4,25 @@ import { hasRole } from '../../auth/command-rules.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { arrayReply, errorReply, integerReply, ok, type Reply, textValue, valueReply } from '../../protocol/reply.ts'
 import { requestSetting } from '../../protocol/request.ts'
+import { firstOverlapping, prefixesPerSlice, withPrefixes } from '../../services/tracking/prefixes.ts'
 import type { TrackingOptions } from '../../services/tracking/tracker.ts'
 import { Tracker } from '../../services/tracking/tracker.ts'
+import { inTurns } from '../../store/snapshot-collections.ts'
 import { keyBytesMax } from '../../store/store.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { outsideTransactions } from '../base/command.ts'
 import { notANumber, syntaxError } from '../base/expiry.ts'
+import type { Steps } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
 
 const tooManyPrefixes = 'the connection tracks too many prefixes; raise limits.tracking_prefixes'
 /** Up to this number, all pairs are compared, so that an error names the same overlap as in Redis. */
 const pairedMax = 100
+const optionsPerSlice = 500
 const overheadBytes = 64
 /** A connection may have so much in prefixes, whatever memory the others use. */
 const prefixBytesMin = 100 * (1_024 + overheadBytes)
-const memoryOf = (prefixes: readonly string[]): number =>
-  prefixes.reduce((sum, { length }) => sum + length + overheadBytes, 0)
 const prefixesMaxOf = ({ server }: Caller): number => server.limits.prefixesMax || Number.POSITIVE_INFINITY
 const switchesMode = (modes: string): string =>
   `You can't switch ${modes} before disabling tracking for this client, and then re-enabling it with a different mode.`
@@ -31,9 +33,10 @@ interface Parsed {
   redirect: number
 }
 
-function parse(args: Arguments, caller: Caller): Parsed | Reply {
+function* parse(args: Arguments, caller: Caller): Steps<Parsed | Reply> {
   const parsed: Parsed = { words: new Set(), prefixes: [], redirect: 0 }
-  for (let at = 1; at < args.length; at++) {
+  for (let at = 1, options = 1; at < args.length; at++, options++) {
+    if (options % optionsPerSlice === 0) yield
     const word = wordOf(argument(args, at))
     if (['BCAST', 'OPTIN', 'OPTOUT', 'NOLOOP'].includes(word)) parsed.words.add(word)
     else {
@@ -74,40 +77,63 @@ function modeFault({ words, prefixes }: Parsed, before: TrackingOptions['mode'] 
   return isSwitch ? switchesMode('OPTIN/OPTOUT mode') : undefined
 }
 
-/** A prefix counts once for each KiB that it begins. */
-function prefixFault(added: readonly string[], existing: readonly string[], countMax: number): string | undefined {
-  const all = [...existing, ...added]
-  if (all.reduce((sum, { length }) => sum + Math.ceil(length / 1_024), 0) > countMax) return tooManyPrefixes
-  if (added.length <= pairedMax) return overlapFault(added, existing)
-  const at = all.sort().findIndex((prefix, i) => all[i + 1]?.startsWith(prefix))
-  return at === -1 ? undefined : overlapFault(all.slice(at, at + 2), [])
+interface Survey {
+  /** A prefix counts once for each KiB that it begins. */
+  count: number
+  memoryBytes: number
+  /** The first two that overlap. */
+  overlap?: readonly string[]
+}
+
+/** REQUIRES: the prefixes are sorted. */
+function* surveyOf(prefixes: readonly string[]): Steps<Survey> {
+  const survey: Survey = { count: 0, memoryBytes: 0 }
+  for (let i = 0; i < prefixes.length; i++) {
+    const prefix = prefixes[i] as string
+    survey.count += Math.ceil(prefix.length / 1_024)
+    survey.memoryBytes += prefix.length + overheadBytes
+    if (prefixes[i + 1]?.startsWith(prefix)) survey.overlap ??= prefixes.slice(i, i + 2)
+    if ((i + 1) % prefixesPerSlice === 0) yield
+  }
+  return survey
 }
 
 function overlapFault(added: readonly string[], existing: readonly string[]): string | undefined {
   for (const [i, prefix] of added.entries()) {
-    const other = [...existing, ...added.slice(i + 1)].find(
-      (each) => each.startsWith(prefix) || prefix.startsWith(each)
-    )
+    const old = firstOverlapping(existing, prefix)
+    const other = old ?? added.slice(i + 1).find((each) => each.startsWith(prefix) || prefix.startsWith(each))
     if (other === undefined) continue
-    const which = existing.includes(other) ? 'an existing' : 'another provided'
+    const which = old === undefined ? 'another provided' : 'an existing'
     return `Prefix '${prefix}' overlaps with ${which} prefix '${other}'. Prefixes for a single client must not overlap.`
   }
   return undefined
 }
 
-function turnOn(parsed: Parsed, caller: Caller): Reply {
-  const { mode: before, prefixes: existing = [] } = caller.tracking?.options ?? {}
-  const fault = modeFault(parsed, before) ?? prefixFault(parsed.prefixes, existing, prefixesMaxOf(caller))
-  if (fault !== undefined) return errorReply(fault)
+/** The prefixes that the connection will have, or the text of an error. */
+function* prefixesAfter(
+  { words, prefixes: added }: Parsed,
+  caller: Caller
+): Steps<Pick<TrackingOptions, 'prefixes' | 'prefixBytes'> | string> {
+  const existing = caller.tracking?.prefixes ?? []
+  const addsEmpty = words.has('BCAST') && added.length === 0 && existing[0] !== ''
+  const prefixes = yield* withPrefixes(existing, addsEmpty ? [''] : added)
+  const { count, memoryBytes, overlap } = yield* surveyOf(prefixes)
+  if (count > prefixesMaxOf(caller)) return tooManyPrefixes
+  const fault = overlap && (added.length <= pairedMax ? overlapFault(added, existing) : overlapFault(overlap, []))
+  return fault ?? { prefixes, prefixBytes: memoryBytes }
+}
+
+function* turnOn(parsed: Parsed, caller: Caller): Steps<Reply> {
+  const { mode: before, prefixBytes: bytesBefore = 0 } = caller.tracking?.options ?? {}
+  const outcome = modeFault(parsed, before) ?? (yield* prefixesAfter(parsed, caller))
+  if (typeof outcome === 'string') return errorReply(outcome)
+  const { prefixes, prefixBytes } = outcome
   const { words, redirect } = parsed
   // Redis accepts this and sends no invalidations, so the client's cache would become stale.
   if (caller.version === 2 && redirect === 0)
     return errorReply('CLIENT TRACKING needs RESP3 (send HELLO 3) or REDIRECT')
   const mode = (['bcast', 'optin', 'optout'] as const).find((each) => words.has(each.toUpperCase())) ?? 'default'
-  const added = mode === 'bcast' && parsed.prefixes.length === 0 ? [''] : parsed.prefixes
-  const prefixes = [...new Set([...existing, ...added])].sort()
-  const prefixBytes = memoryOf(prefixes)
-  if (prefixBytes > prefixBytesMin && !caller.hasRoomFor(memoryOf(added)))
+  if (prefixBytes > prefixBytesMin && !caller.hasRoomFor(prefixBytes - bytesBefore))
     return errorReply(`too many prefixes are tracked; raise ${requestSetting}`)
   const options: TrackingOptions = { mode, redirect, isNoLoop: words.has('NOLOOP'), prefixes, prefixBytes }
   if (caller.tracking !== undefined) Object.assign(caller.tracking, { options, isCachingSet: false })
@@ -115,13 +141,19 @@ function turnOn(parsed: Parsed, caller: Caller): Reply {
   return ok
 }
 
-function setTracking(caller: Caller, args: Arguments): Reply {
-  const parsed = parse(args, caller)
+function* setTracking(caller: Caller, args: Arguments): Steps<Reply> {
+  const parsed = yield* parse(args, caller)
   if ('kind' in parsed) return parsed
   const word = wordOf(argument(args, 0))
-  if (word !== 'OFF') return word === 'ON' ? turnOn(parsed, caller) : syntaxError
+  if (word !== 'OFF') return word === 'ON' ? yield* turnOn(parsed, caller) : syntaxError
   caller.tracking?.stop()
   return ok
+}
+
+/** A request that needs only one slice is answered within the call. */
+function replyOf(steps: Steps<Reply>): Reply | Promise<Reply> {
+  const first = steps.next()
+  return first.done === true ? first.value : inTurns(steps)
 }
 
 function cachingReply({ tracking }: Caller, args: Arguments): Reply {
@@ -172,7 +204,7 @@ export const trackingCommands: readonly Command[] = [
     flags: ['no_multi'],
     usage: '(ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> ...] [OPTIN] [OPTOUT] [NOLOOP]',
     summary: 'Reports changes of the keys that this connection has read.',
-    serve: (caller, args) => outsideTransactions(caller) ?? setTracking(caller, args)
+    serve: (caller, args) => outsideTransactions(caller) ?? replyOf(setTracking(caller, args))
   },
   {
     ...common,

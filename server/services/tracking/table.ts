@@ -3,19 +3,7 @@
 import type { Change, Changes } from '../../store/changes.ts'
 import type { Key } from '../../store/store.ts'
 import type { Expiries } from '../notifications/expiries.ts'
-
-/** The prefixes with which the key begins. REQUIRES: they are sorted, and only the empty one overlaps with others. */
-export function matchingPrefixes(prefixes: readonly string[], key: string): string[] {
-  let [low, high] = [0, prefixes.length]
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if ((prefixes[middle] as string) <= key) low = middle + 1
-    else high = middle
-  }
-  const last = prefixes[low - 1]
-  const found = prefixes[0] === '' ? [''] : []
-  return last && key.startsWith(last) ? [...found, last] : found
-}
+import { matchingPrefixes } from './prefixes.ts'
 
 /** Keys and prefixes are latin1 text. */
 export interface Tracked {
@@ -30,6 +18,8 @@ export const latin1Key = (key: Key): string => Buffer.from(key.buffer, key.byteO
 const keyBytes = 250
 const readerBytes = 30
 const reportedAtOnceMax = 2_000
+/** Among more prefixes, `sizes` does not look for those that several members share. */
+const comparedPrefixesMax = 10_000
 
 export class TrackingTable {
   readonly #listen: () => (() => void)[]
@@ -63,8 +53,10 @@ export class TrackingTable {
 
   /** `items` counts a key once for each of its readers. */
   get sizes(): { readonly keys: number; readonly items: number; readonly prefixes: number } {
-    const prefixes = new Set([...this.#broadcasts.values()].flatMap((member) => member.prefixes))
-    return { keys: this.#readers.size, items: this.#items, prefixes: prefixes.size }
+    const lists = [...this.#broadcasts.values()].map((member) => member.prefixes)
+    const sum = lists.reduce((count, { length }) => count + length, 0)
+    const prefixes = sum > comparedPrefixesMax ? sum : new Set(lists.flat()).size
+    return { keys: this.#readers.size, items: this.#items, prefixes }
   }
 
   /** A limit beside that of the memory; 0 means none. */

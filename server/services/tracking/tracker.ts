@@ -11,7 +11,8 @@ import { systemDatabase } from '../../store/store.ts'
 import type { Executed, ObservedClient, ObservedRequest, Observer } from '../observers.ts'
 import type { Subscriber } from '../pubsub/broker.ts'
 import { subscriptionsOf } from '../pubsub/broker.ts'
-import { latin1Key, matchingPrefixes, type Tracked, type TrackingTable } from './table.ts'
+import { matchingPrefixes } from './prefixes.ts'
+import { latin1Key, type Tracked, type TrackingTable } from './table.ts'
 
 export interface TrackingOptions {
   readonly mode: 'default' | 'bcast' | 'optin' | 'optout'

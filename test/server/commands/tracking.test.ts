@@ -1,6 +1,7 @@
 // CLIENT TRACKING with several connections. scripts/like-redis.test.ts compares its options and replies with Redis.
 import { expect, test } from 'vitest'
 import type { ServerOptions } from '../../../server/server.ts'
+import { prefixesPerSlice, withPrefixes } from '../../../server/services/tracking/prefixes.ts'
 import { TrackingTable } from '../../../server/services/tracking/table.ts'
 import { stopClock } from '../../support/clock.ts'
 import { connectTo } from '../support/ask.ts'
@@ -40,6 +41,29 @@ test('a key is invalidated when it expires', async () => {
   expect(await reader.next()).toBe(invalidation('k'))
   pass(50)
   expect(await reader.next()).toBe(invalidation('k'))
+})
+
+const manyPrefixes = Array.from({ length: 10_007 }, (_, i) => `${(7919 * i) % 10_007}:`)
+
+test('many prefixes are sorted in slices', () => {
+  const steps = withPrefixes(['', 'a'], manyPrefixes)
+  let [step, slices] = [steps.next(), 1]
+  for (; step.done !== true; step = steps.next()) slices++
+  expect(step.value).toEqual(['', 'a', ...manyPrefixes].sort())
+  expect(slices).toBeGreaterThan((2 * manyPrefixes.length) / prefixesPerSlice)
+})
+
+test('a connection with many prefixes gets more, unless they overlap', async () => {
+  const { reader, writer } = await start()
+  const track = (all: string[]) => reader('CLIENT TRACKING on BCAST', ...all.flatMap((one) => ['PREFIX', one]))
+  expect(await track(manyPrefixes)).toBe('+OK')
+  expect(await track(['a', '77:x'])).toContain("'77:x' overlaps with an existing prefix '77:'")
+  expect(await track(['777'])).toContain("'777' overlaps with an existing prefix '7770:'")
+  expect(await track(['ab', 'a'])).toContain("'ab' overlaps with another provided prefix 'a'")
+  expect(await track(['a'])).toBe('+OK')
+  expect(await writer('INFO stats')).toContain('tracking_total_prefixes:10008')
+  await writer('MSET b 1 ab 1')
+  expect(await reader.next()).toBe(invalidation('ab'))
 })
 
 test('an invalidation never precedes the reply that it concerns', async () => {
