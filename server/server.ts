@@ -106,6 +106,8 @@ export interface ServerOptions extends Listening {
  * further ones without a reply.
  */
 const connectionsBeyondMax = 100
+/** The time limits of so many connections are checked in about a millisecond. */
+const connectionsPerTurn = 250
 
 export class Server {
   #listener: Listener | undefined
@@ -275,14 +277,24 @@ export class Server {
 
   /** Checks the time limits of all connections; cheaper than a timer for each. */
   #tick(): void {
-    const nowMs = this.#clock.monotonicMs()
-    for (const connection of this.#connections.values()) connection.tick(nowMs)
+    this.#tickConnections([...this.#connections.keys()], 0)
     this.#clusterClients?.tick()
     this.#activity.tick()
     this.#view.waits.plan()
     this.#memory.tick()
     this.#statistics.expiring.countDue()
     this.#statistics.samples.take(this.#view)
+  }
+
+  #tickConnections(ids: readonly number[], start: number): void {
+    const [nowMs, end] = [this.#clock.monotonicMs(), start + connectionsPerTurn]
+    for (const id of ids.slice(start, end)) {
+      const connection = this.#connections.get(id)
+      if (connection === undefined) continue
+      connection.tick(nowMs)
+      this.#statistics.samples.noteBuffers(connection)
+    }
+    if (end < ids.length) setImmediate(() => this.#tickConnections(ids, end))
   }
 
   async #stop(graceMs: number): Promise<void> {

@@ -103,7 +103,7 @@ interface Entry {
 }
 
 /** The work of an attempt besides its reads and writes, with the delivery of its answer. */
-const attemptUnits = 40
+const attemptUnits = 120
 
 export class Waiters {
   readonly #queues = new WaitQueues<Entry>()

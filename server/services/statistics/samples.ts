@@ -3,13 +3,18 @@
 import type { History } from './history.ts'
 import { type Recorded, Trends } from './trends.ts'
 
+interface Buffers {
+  readonly heldBytes: number
+  readonly unsentBytes: number
+}
+
 /** The part of ServerView that is sampled. */
 interface Sampled extends Recorded {
   monotonicMs(): number
   readonly statistics: Recorded['statistics'] & {
     readonly counts: { readonly bytesReceived: number; readonly bytesSent: number }
   }
-  readonly clients: ReadonlyMap<number, { readonly link: { readonly heldBytes: number; readonly unsentBytes: number } }>
+  readonly clients: ReadonlyMap<number, { readonly link: Buffers }>
   readonly activity: { readonly quota: { readonly isExceeded: boolean } }
 }
 
@@ -36,9 +41,18 @@ export class Samples {
   exceededNowMs = 0
   #recent: Sample[] = []
   #trends: Trends | undefined
+  #inputBytes = 0
+  #outputBytes = 0
+
+  /** Counts a connection for the peaks of the next sample. */
+  noteBuffers({ heldBytes, unsentBytes }: Buffers): void {
+    this.#inputBytes = Math.max(this.#inputBytes, heldBytes)
+    this.#outputBytes = Math.max(this.#outputBytes, unsentBytes)
+  }
 
   take(server: Sampled): void {
-    const sample = sampleOf(server)
+    const sample = sampleOf(server, this.#inputBytes, this.#outputBytes)
+    this.#inputBytes = this.#outputBytes = 0
     const passedMs = Math.max(0, sample.atMs - (this.#recent.at(-1) ?? sample).atMs)
     const { isExceeded } = server.activity.quota
     if (isExceeded) this.exceededMs += passedMs
@@ -72,7 +86,10 @@ export class Samples {
   }
 
   recentPeak(name: 'inputBytes' | 'outputBytes', server: Sampled): number {
-    return Math.max(...[...this.#recent, sampleOf(server)].map((sample) => sample[name]))
+    let peak = Math.max(0, ...this.#recent.map((sample) => sample[name]))
+    for (const { link } of server.clients.values())
+      peak = Math.max(peak, name === 'inputBytes' ? link.heldBytes : link.unsentBytes)
+    return peak
   }
 
   reset(): void {
@@ -82,13 +99,8 @@ export class Samples {
   }
 }
 
-function sampleOf(server: Sampled): Sample {
+function sampleOf(server: Sampled, inputBytes: number, outputBytes: number): Sample {
   const { commands, bytesReceived, bytesSent } = server.statistics.counts
-  let [inputBytes, outputBytes] = [0, 0]
-  for (const { link } of server.clients.values()) {
-    inputBytes = Math.max(inputBytes, link.heldBytes)
-    outputBytes = Math.max(outputBytes, link.unsentBytes)
-  }
   const { user, system } = process.cpuUsage()
   const cpuMicros = user + system
   return {

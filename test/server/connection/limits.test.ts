@@ -9,6 +9,7 @@ import { RespCodec } from '../../../server/protocol/resp.ts'
 import { MemoryStore } from '../support/memory-store.ts'
 import { respOf } from '../support/raw-client.ts'
 import { clientOf, databaseStore, FakeClock, served } from '../support/served.ts'
+import { turns } from '../support/turns.ts'
 
 const pong = '+PONG\r\n'
 const ping = respOf('PING').toString()
@@ -175,6 +176,22 @@ describe('time limits over sockets', () => {
     clock.pass(6)
     expect(await stranger.rest()).toBe('')
     expect(await known.exchange(ping, pong)).toBe(pong)
+  })
+
+  test('the time limits reach more connections than one turn checks', async () => {
+    const clock = new FakeClock()
+    const server = await served({ clock, limits: { idleMs: 1_000 } })
+    const ends: Promise<string>[] = []
+    while (ends.length < 260) {
+      const client = await clientOf(server)
+      await client.exchange(ping, pong)
+      ends.push(client.rest())
+    }
+    for (let second = 0; second < 3; second++) {
+      clock.pass(1)
+      await turns(1)
+    }
+    expect(new Set(await Promise.all(ends))).toEqual(new Set(['']))
   })
 
   test('by default a client may log in late, unless connections are scarce', async () => {
