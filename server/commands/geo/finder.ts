@@ -4,6 +4,7 @@
 // the size of the result, and hardly on that of the cells. For the nearest or farthest members, the best quarter comes
 // first, and the members that are found in it rule out most others.
 import {
+  announce,
   type CollectionStore,
   drain,
   fetched,
@@ -86,7 +87,10 @@ export class Finder {
       set.store.spend(3)
       if (ranks.end - ranks.start > undividedMax && this.#gainsByDividing(next))
         this.#push(quartersOf(next.cell).map((cell) => this.#pendingOf(cell, next.root)))
-      else if (ranks.end > ranks.start) this.#reader = set.reader(ranks)
+      else if (ranks.end > ranks.start) {
+        announce(set.store, Math.min(this.#left, ranks.end - ranks.start))
+        this.#reader = set.reader(ranks)
+      }
       this.#order = next.root * 2 ** 32 + ranks.start
       if (set.store.isSliceOver) yield
     }
@@ -130,7 +134,7 @@ export class Finder {
       matches.push({ member, score, distance, order })
       if (--this.#left === 0) break
     }
-    this.#set.store.spend(members.length >>> 2)
+    this.#set.store.spend(members.length)
     return matches
   }
 }

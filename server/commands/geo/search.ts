@@ -66,7 +66,7 @@ function* fill(search: Search, result: StoredSortedSet): Steps<void> {
     const elements: Scored[] = []
     yield* each(db.collections, some ?? [], ({ member, score }) => {
       elements.push({ member, score: distanceOf(area.center, pointOf(score), nearest) / unit })
-      db.collections.spend(1)
+      db.collections.spend(3)
     })
     return some && elements
   }

@@ -61,11 +61,14 @@ function* withFooter(chunks: readonly Uint8Array[]): Steps<Buffer> {
   const payload = Buffer.allocUnsafe(chunks.reduce((sum, { length }) => sum + length, footerBytes))
   let [at, pausedAt] = [0, 0]
   for (const chunk of chunks) {
-    payload.set(chunk, at)
-    at += chunk.length
-    if (at - pausedAt < 4 * bytesPerStep) continue
-    pausedAt = at
-    yield
+    for (let from = 0; from < chunk.length; from += bytesPerStep) {
+      const part = chunk.subarray(from, from + bytesPerStep)
+      payload.set(part, at)
+      at += part.length
+      if (at - pausedAt < 4 * bytesPerStep) continue
+      pausedAt = at
+      yield
+    }
   }
   payload.writeUInt16LE(writtenVersion, at)
   payload.set(yield* checksumOf(payload.subarray(0, -8)), payload.length - 8)

@@ -2,6 +2,7 @@
 // size that it would give them.
 import type { Steps } from '../../../lib/internal/base.ts'
 import {
+  announce,
   compareIds,
   damaged,
   drain,
@@ -22,6 +23,7 @@ const nodeMax = { entries: 100, bytes: 4_096 } as const
 
 export function* writeStream(output: RdbOutput, stream: StoredStream): Steps<void> {
   const { store, size } = stream
+  announce(store, size)
   // The number of nodes comes first, so the entries are read twice.
   let [nodes, bytes] = [0, 0]
   yield* eachNode(stream, (entries) => {
@@ -58,7 +60,7 @@ function* eachNode(stream: StoredStream, visit: (entries: readonly StreamEntry[]
     }
     entries.push(entry)
     bytes += entryBytes
-    stream.store.spend(entryBytes >>> 10)
+    stream.store.spend(1 + (entryBytes >>> 10))
   })
   if (entries.length > 0) visit(entries)
 }

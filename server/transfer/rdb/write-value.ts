@@ -1,7 +1,7 @@
 // Writes values of the RDB format, in the plain encodings and without compression. Redis chooses its own encoding when
 // it loads them.
 import type { Steps } from '../../../lib/internal/base.ts'
-import { type Collection, type PlainElement, StoredStream } from '../../../lib/internal/collections.ts'
+import { announce, type Collection, type PlainElement, StoredStream } from '../../../lib/internal/collections.ts'
 import { type Framing, RdbOutput } from './output.ts'
 import { opcodes } from './read-file.ts'
 import { streamTypes } from './read-stream.ts'
@@ -29,6 +29,7 @@ export function* writeValue(output: RdbOutput, value: Uint8Array | Collection<un
 }
 
 function* writeElements(output: RdbOutput, collection: Collection<unknown>): Steps<void> {
+  announce(collection.store, collection.size)
   output.length(collection.size)
   const reader = collection.reader()
   for (let all = yield* reader(); all !== undefined; all = yield* reader()) {
