@@ -2,9 +2,14 @@
 
 const entities: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
 
+/** By the names of the elements. A listing would otherwise compile thousands. */
+const openings = new Map<string, RegExp>()
+
 /** The raw contents of all complete elements of this name. */
 export function elementsOf(xml: string, name: string): string[] {
-  const opening = new RegExp(`<${name}(\\s[^<>]*)?(?<!/)>`, 'g')
+  const opening = openings.get(name) ?? new RegExp(`<${name}(\\s[^<>]*)?(?<!/)>`, 'g')
+  openings.set(name, opening)
+  opening.lastIndex = 0
   const contents: string[] = []
   while (opening.test(xml)) {
     const end = xml.indexOf(`</${name}>`, opening.lastIndex)
@@ -17,7 +22,9 @@ export function elementsOf(xml: string, name: string): string[] {
 
 /** The text of the first element of this name. */
 export function fieldOf(xml: string, name: string): string | undefined {
-  return elementsOf(xml, name)[0]?.replace(/&(?:(amp|lt|gt|quot|apos)|#(\d+|x[\da-fA-F]+));/g, (all, named, number) => {
+  const text = elementsOf(xml, name)[0]
+  if (text?.includes('&') !== true) return text
+  return text.replace(/&(?:(amp|lt|gt|quot|apos)|#(\d+|x[\da-fA-F]+));/g, (all, named, number) => {
     const code = Number(`0${number}`)
     return entities[named] ?? (code <= 0x10ffff ? String.fromCodePoint(code) : all)
   })
