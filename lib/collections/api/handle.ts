@@ -9,6 +9,7 @@ import type {
   CollectionType,
   CollectionWaitOptions,
   CollectionWriteOptions,
+  Cursor,
   Elements,
   Flags,
   Item,
@@ -126,15 +127,7 @@ export class Handle {
     const { backend } = this.place
     if (options !== undefined) this.checkOptions(options, backend.readOptions, others)
     const cursor = backend.iterate({ name: 'range', type: this.#type, keys: this.#keys, items, flags }, options)
-    const width = this.#width
-    const generator = (async function* () {
-      try {
-        for (let page = await cursor.next(); page !== undefined; page = await cursor.next())
-          for (let at = 0; at < page.length; at += width) yield decode(page, at)
-      } finally {
-        cursor.close()
-      }
-    })()
+    const generator = elementsAt(cursor, decode, this.#width)
     return {
       next: () => generator.next(),
       // A generator that has not begun does not run its `finally`.
@@ -190,7 +183,10 @@ export class Handle {
     const all = Array.isArray(given) ? given.slice() : Array.from(given)
     const at = (index: number): Item => encode(all[Math.floor(index / width)], index % width)
     const length = all.length * width
-    return all.length > sliceElements ? { length, at } : Array.from({ length }, (_, index) => at(index))
+    if (all.length > sliceElements) return { length, at }
+    const items: Item[] = []
+    while (items.length < length) items.push(at(items.length))
+    return items
   }
 
   /** The items of `[first, second]` pairs. */
@@ -245,6 +241,20 @@ export class Handle {
   invalid(text: string): Error {
     const name = this.#type === 'sortedSet' ? 'sorted set' : this.#type
     return this.place.backend.invalid(`This call of the ${name} ${this.place.shownKey()} ${text}.`)
+  }
+}
+
+/** It is no closure, because V8 makes a prototype and a hidden class for each one of a generator function. */
+async function* elementsAt<Element>(
+  cursor: Cursor,
+  decode: Decode<Element>,
+  width: number
+): AsyncGenerator<Element, void> {
+  try {
+    for (let page = await cursor.next(); page !== undefined; page = await cursor.next())
+      for (let at = 0; at < page.length; at += width) yield decode(page, at)
+  } finally {
+    cursor.close()
   }
 }
 

@@ -28,6 +28,7 @@ import { MemberSet } from '../api/set.ts'
 import { SortedSet } from '../api/sorted-set.ts'
 import { Stream } from '../api/streams/stream.ts'
 import type { TypedHash } from '../api/typed-hash.ts'
+import { allocateKey } from '../structures/memory.ts'
 
 /** The encoding of fields or members: any encoding of keys or values. */
 export type MemberEncoding = KeyEncoding | ValueEncoding
@@ -208,6 +209,22 @@ function coderOf(place: BoundKey, what: string, given: Encoding, hasCounters = f
 
 /** Copies the bytes, because the caller may change its buffer before the call runs. */
 function ownBytes(what: string, encoded: string | Uint8Array): Buffer {
+  const short = typeof encoded === 'string' && shortAsciiOf(encoded)
+  if (short) return short
   if (typeof encoded !== 'string' || isWellFormed(encoded)) return Buffer.from(encoded)
   throw invalid(`A ${what} has a lone surrogate, which utf8 cannot hold.`)
+}
+
+/** Up to this length a loop is faster than the calls into the runtime that check and encode a text. */
+const shortTextMax = 32
+
+function shortAsciiOf(text: string): Buffer | undefined {
+  if (text.length > shortTextMax) return undefined
+  const bytes = allocateKey(text.length)
+  for (let i = 0; i < text.length; i++) {
+    const unit = text.charCodeAt(i)
+    if (unit > 127) return undefined
+    bytes[i] = unit
+  }
+  return bytes
 }

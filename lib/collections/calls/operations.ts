@@ -39,13 +39,15 @@ export const begin = (store: TimedStore, request: CollectionRequest): unknown =>
 /** For an iteration: each call of the result reads the next page of a `range` request, or undefined at its end. */
 export function readerFor(store: CollectionStore, request: CollectionRequest): () => Steps<Elements | undefined> {
   const reader = rangeReader(store, request)
-  return function* () {
-    const page: (Item | Row)[] = []
-    const elements = yield* reader()
-    for (const element of elements ?? []) append(page, element)
-    store.spend(page.length)
-    return elements && page
-  }
+  return () => nextPage(store, reader)
+}
+
+function* nextPage(store: CollectionStore, reader: Reader<Element>): Steps<Elements | undefined> {
+  const page: (Item | Row)[] = []
+  const elements = yield* reader()
+  for (const element of elements ?? []) append(page, element)
+  store.spend(page.length)
+  return elements && page
 }
 
 const fewItemsMax = 128
@@ -118,12 +120,17 @@ function lookUp<Found>(
   request: CollectionRequest,
   read: (item: Buffer) => Found
 ): Outcome<Found[]> {
-  if (request.items.length === 1) return [read(bytesAt(request, 0))]
-  return (function* () {
-    const found: Found[] = []
-    yield* each(store, { length: request.items.length }, (_, i) => found.push(read(bytesAt(request, i))))
-    return found
-  })()
+  return request.items.length === 1 ? [read(bytesAt(request, 0))] : lookUpEach(store, request, read)
+}
+
+function* lookUpEach<Found>(
+  store: CollectionStore,
+  request: CollectionRequest,
+  read: (item: Buffer) => Found
+): Steps<Found[]> {
+  const found: Found[] = []
+  yield* each(store, { length: request.items.length }, (_, i) => found.push(read(bytesAt(request, i))))
+  return found
 }
 
 /** Completes a change and saves. The answer is what the change has counted, or the size of a list. */
@@ -156,6 +163,8 @@ function ranksOf(sequence: StoredList | StoredSortedSet, request: CollectionRequ
   const [min, max] = [request.items.at(0) as Item, request.items.at(1) as Item]
   if (by === 'rank' || sequence instanceof StoredList)
     return sequence.ranksBetween(min as number, max as number, isLast)
+  const isAll = min === Number.NEGATIVE_INFINITY && max === Number.POSITIVE_INFINITY && !excludesMin && !excludesMax
+  if (isAll) return limitedRanks({ start: 0, end: sequence.size }, numberAt(request, 2), numberAt(request, 3), isLast)
   const { start, end } =
     by === 'member'
       ? sequence.ranksByMember(memberBound(min, excludesMin), memberBound(max, excludesMax))
