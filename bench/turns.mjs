@@ -34,6 +34,7 @@ function rowOf(name, samples) {
     clockMs: medianOf(({ maxMs }) => maxMs),
     processorMs: medianOf(({ busiest }) => busiest.cpuMs ?? busiest.ms),
     garbageMs: medianOf(({ busiest }) => busiest.gcMs),
+    blockedMs: medianOf(({ longest: [{ blockedMs = 0, stolenMs = 0 }] }) => Math.max(0, blockedMs - stolenMs)),
     totalMs: Math.round(medianOf(({ totalMs }) => totalMs))
   }
 }
@@ -54,5 +55,8 @@ export async function run({ directory, only = Object.keys(groups), rounds = size
   const results = [...new Set(samples.map(({ name }) => name))].map((name) => rowOf(name, samples))
   printRows(results)
   const judged = results.filter(({ name }) => !name.startsWith('without varve'))
-  return { results, limits: judged.map(({ name, processorMs }) => limit(name, processorMs, limitMs, 'ms')) }
+  return {
+    results,
+    limits: judged.map((row) => limit(row.name, Math.max(row.processorMs, row.blockedMs), limitMs, 'ms'))
+  }
 }

@@ -1,6 +1,7 @@
 // The groups of `turns` that call the library. `measure` takes the processes to watch by the names of their rows.
 
 import { ok } from 'node:assert'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { startSink } from '../archive/servers.mjs'
 import { sized } from '../support/trial.mjs'
 import { withWatched } from '../support/watched.mjs'
@@ -30,8 +31,10 @@ export const shared = (path, measure) =>
     withProgram({ path, shared: true }, async (caller) => {
       await caller.ask('prepare', { count: 1, bytes: 100 * MB })
       const both = { 'a shared put of 100 MB: the caller': caller, 'a shared put of 100 MB: the owner': owner }
-      await measure(both, () => caller.ask('put'))
-      await measure({ 'a shared put of 100 MB: the next read': caller }, async () => ok(await caller.ask('has')))
+      // Each process applies the put to its own view afterwards.
+      await measure(both, () => caller.ask('put').then(() => sleep(sized(1000, 0))))
+      await caller.ask('put')
+      await measure({ 'a shared put of 100 MB: a read at once': caller }, async () => ok(await caller.ask('has')))
     })
   )
 

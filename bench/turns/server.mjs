@@ -59,6 +59,8 @@ export const bits = (path, measure) =>
     const value = longValue()
     await measure({ 'SET of 50 MB': server }, () => server.redis.set('bits', value))
     await measureEach(server, measure, {
+      'GET of 50 MB': 'GET bits',
+      'DUMP of 50 MB': 'DUMP bits',
       'the first GETBIT of 50 MB': 'GETBIT bits 1000',
       'the first SETBIT of 50 MB': 'SETBIT bits 1000 1'
     })

@@ -28,6 +28,7 @@ const withOwnTest = [
   'workloads',
   'micro',
   'gaps',
+  'turns',
   'compare',
   'picture',
   'server',
@@ -97,6 +98,15 @@ test('compare, with varve as the other store', async () => {
   writeFileSync(at('engines.mjs'), engines)
   const results = await trial('compare', 'sizes', `--engine=${at('engines.mjs')}:twin`, '--rounds=1', '--only=get.c1')
   expect(results).toMatchObject({ failed: [], results: [{ name: 'get.c1', best: 'twin' }] })
+})
+
+test('compare structures, beside a busy process', async () => {
+  const results = await trial('compare', 'structures', '--busy', '--rounds=1', '--only=hash.get')
+  expect(results).toMatchObject({ busyProcesses: 1, failed: [], results: [{ name: 'hash.get' }] })
+})
+
+test('turns', async () => {
+  expect((await trial('turns', ...(isWhole ? [] : ['--only=shared,waiters']))).stdout).toContain('processorMs')
 })
 
 const hasRedis = hasCommand('redis-server') && hasCommand('redis-benchmark')
