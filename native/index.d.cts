@@ -431,6 +431,8 @@ declare namespace native {
     nowMs: number,
     wantsValue: boolean
   ): Job<{ value?: Buffer; sequence: number; expiresAt: number; isTyped?: true } | undefined>
+  /** `getEntryJob` that also copies the value on the lane. Its buffer cannot be transferred to another thread. */
+  function getLongEntryJob(...args: Parameters<typeof getEntryJob>): ReturnType<typeof getEntryJob>
   /**
    * Looks up the keys with numbers `from` to `count - 1`. `keys` has all keys one after another, `keySizes` their
    * sizes. Values are copied into the slabs in order. Each value is in one slab: the first one, from the current one

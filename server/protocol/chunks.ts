@@ -29,13 +29,16 @@ export function* encodeInChunks(
 
 /**
  * Splits replies into parts that are encoded separately: the header of an array, then its items. The result is valid in
- * RESP2 and RESP3.
+ * RESP2 and RESP3. A long value is copied into several parts, after which `onCopied` gets it.
  */
-export function* splitReplies(replies: Reply[]): Generator<Reply, void> {
+export function* splitReplies(replies: Reply[], onCopied?: (value: Reply) => void): Generator<Reply, void> {
   for (const reply of consume(replies)) {
     if (reply.kind === 'array') {
       yield headOf(reply.items.length)
-      yield* consume(reply.items)
+      for (const item of consume(reply.items)) {
+        if (isLongValue(item)) yield* splitValue(item, onCopied)
+        else yield item
+      }
     } else if (reply.kind === 'entries') {
       yield headOf(2 * reply.entries.length)
       for (const [key, value] of consume(reply.entries)) {
@@ -45,9 +48,26 @@ export function* splitReplies(replies: Reply[]): Generator<Reply, void> {
     } else if (reply.kind === 'bulk-strings') {
       yield headOf(reply.values.count)
       for (const bytes of consume(reply.values.chunks)) yield { kind: 'encoded', bytes, count: 0 }
-    } else if (reply.kind === 'many') yield* splitReplies([...reply.replies])
+    } else if (reply.kind === 'many') yield* splitReplies([...reply.replies], onCopied)
+    else if (isLongValue(reply)) yield* splitValue(reply, onCopied)
     else yield reply
   }
+}
+
+type Value = Extract<Reply, { kind: 'value' }>
+
+const wholeValueBytesMax = 2 ** 20
+const valuePartBytes = 256 * 2 ** 10
+
+const isLongValue = (reply: Reply): reply is Value => reply.kind === 'value' && reply.value.length > wholeValueBytesMax
+
+function* splitValue(reply: Value, onCopied: ((value: Reply) => void) | undefined): Generator<Reply, void> {
+  const { value } = reply
+  const partOf = (content: string | Uint8Array): Reply => ({ kind: 'encoded', bytes: Buffer.from(content), count: 0 })
+  yield partOf(`$${value.length}\r\n`)
+  for (let at = 0; at < value.length; at += valuePartBytes) yield partOf(value.subarray(at, at + valuePartBytes))
+  onCopied?.(reply)
+  yield partOf('\r\n')
 }
 
 /**

@@ -170,8 +170,8 @@ const readsOf = (databases: Databases): Reads => ({
   isCurrent: true,
   barrier: () => undefined,
   getRespEncoded: (keys, respOutput) => databases.spaceOf(0).getRespEncoded(keys, respOutput),
-  latest: (isShortOnly) => databases.source(false, isShortOnly === true ? 'short' : undefined),
-  snapshot: () => databases.source(true),
+  latest: (isShortOnly) => databases.source(false, isShortOnly === true ? 'short' : 'bounded'),
+  snapshot: () => databases.source(true, 'bounded'),
   pin: async () => databases.source(true),
   recover: async () => false
 })

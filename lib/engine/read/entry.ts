@@ -24,7 +24,7 @@ export interface StoredEntry {
   readonly isTyped?: true | undefined
 }
 
-/** The value is too long for a slab. */
+/** The value is longer than the caller wants to copy on its thread. */
 export const longValue: unique symbol = Symbol('long value')
 
 type Found = StoredEntry | undefined | typeof diskNeeded
@@ -49,6 +49,8 @@ function slabsOf(space: number): Slabs {
 }
 
 export class EntryReader {
+  /** The number of calls of `getLong` that are running. */
+  longReads = 0
   readonly #engine: native.Engine
 
   constructor(engine: native.Engine) {
@@ -56,11 +58,11 @@ export class EntryReader {
   }
 
   /**
-   * Returns the entry, undefined if there is none, or `diskNeeded` if the tier does not allow the necessary reads. With
-   * `isShortOnly`, a value that is too long for a slab is `longValue`.
+   * Returns the entry, undefined if there is none, or `diskNeeded` if the tier does not allow the necessary reads. A
+   * value that exceeds both a slab and `bytesMax` is `longValue`.
    */
   get(...request: Request): Found
-  get(...request: [...Request, isShortOnly: boolean]): Found | typeof longValue
+  get(...request: [...Request, bytesMax: number]): Found | typeof longValue
   get(
     space: number,
     key: string | Uint8Array,
@@ -68,7 +70,7 @@ export class EntryReader {
     nowMs: number,
     tier: Tier,
     wantsValue: boolean,
-    isShortOnly = false
+    bytesMax = Number.POSITIVE_INFINITY
   ): Found | typeof longValue {
     const slabs = slabsOf(space)
     slabs.reserve(slabValueBytesMax / 4)
@@ -98,7 +100,7 @@ export class EntryReader {
         }
       }
       const isShort = left - size <= slabValueBytesMax
-      if (!isShort && isShortOnly) return longValue
+      if (!isShort && left - size > bytesMax) return longValue
       if (isShort) slabs.reserve(left - size)
       room = isShort ? slabs.slab : Buffer.allocUnsafeSlow(left - size)
     }
@@ -195,5 +197,12 @@ export class EntryReader {
     const job = attempt(() => native.getEntryJob(this.#engine, space, key, sequence, nowMs, wantsValue))
     const entry = await outcome(job)
     return entry === undefined ? undefined : { ...entry, value: entry.value ?? noBytes }
+  }
+
+  /** `getFromDisk` that also copies the value on that thread. @see native.getLongEntryJob */
+  async getLong(space: number, key: Uint8Array, sequence: number, nowMs: number): Promise<StoredEntry | undefined> {
+    const job = attempt(() => native.getLongEntryJob(this.#engine, space, key, sequence, nowMs, true))
+    this.longReads++
+    return (await outcome(job).finally(() => this.longReads--)) as StoredEntry | undefined
   }
 }

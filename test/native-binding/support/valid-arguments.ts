@@ -249,6 +249,7 @@ export const validArguments: Record<FunctionName, Make> = {
   has: lookup,
   getJob: ({ engine }) => [engine, 0, 'key', -1, 1],
   getEntry: (objects) => [...lookup(objects), new Float64Array(3), bytes(100), 0],
+  getLongEntryJob: ({ engine }) => [engine, 0, 'key', -1, 1, true],
   getEntryJob: ({ engine }) => [engine, 0, 'key', -1, 1, true],
   getMany: ({ engine }) => {
     const keys = Buffer.from('keykeykey')

@@ -70,6 +70,19 @@ test('bulk strings are encoded like an array of values and released as they are 
   expect(new Set(all.chunks)).toEqual(new Set([undefined]))
 })
 
+test('a long value is divided, and its chunks do not need its memory', () => {
+  const long = () => value('varve'.repeat(250_000))
+  const replies = () => [long(), arrayReply([ok, long()])]
+  let freed = 0
+  const free = (part: Reply): void => {
+    if (part.kind === 'value') freed += part.value.fill(0).length
+  }
+  const chunks = collected(new RespCodec(limits).chunks(replies(), 1_000, free))
+  expect(Buffer.concat(chunks).equals(encodeResp(replies(), 2))).toBe(true)
+  expect(Math.max(...chunks.map(({ length }) => length))).toBeLessThan(300_000)
+  expect(freed).toBe(2_500_000)
+})
+
 test('a chunk is encoded when it is requested', () => {
   let made = 0
   const chunks = encodeInChunks(splitReplies([arrayReply(new Array<Reply>(1_000).fill(value('v')))]), 100, (parts) => {

@@ -55,10 +55,10 @@ export interface SourceOptions {
   /** Without a snapshot, the source shows the latest state. Closing the source closes the snapshot. */
   readonly snapshot?: Snapshot | undefined
   /**
-   * By default, a read that needs the disk throws a CacheMiss. With `blocking` it waits instead. With `short`, a long
-   * value causes a CacheMiss too.
+   * By default, a read that needs the disk throws a CacheMiss. With `blocking` it waits instead. With `short`, a value
+   * that exceeds a slab causes a CacheMiss too, and with `bounded` one whose copy would hold the event loop.
    */
-  readonly mode?: 'blocking' | 'short' | undefined
+  readonly mode?: 'blocking' | 'short' | 'bounded' | undefined
   /** Pages leave out the entries that expire up to this time, although `get` returns them. */
   readonly dueMs?: number | undefined
   /**
@@ -86,6 +86,7 @@ const encodings = { key: keyEncodingOf('buffer'), value: valueEncodingOf('buffer
 const keysOnly = { key: encodings.key, value: undefined }
 /** A page of up to this many entries needs only a few blocks, so its CacheMiss does not count as long. */
 const shortPageEntriesMax = 64
+const boundedBytesMax = 4 << 20
 const lastPage: Page = { entries: [], rest: undefined }
 
 export class StoredSource implements Source {
@@ -98,6 +99,8 @@ export class StoredSource implements Source {
   /** Earlier writes that a thread has not applied yet. */
   #unapplied: Promise<unknown> | undefined
   #fetched: Map<string, Fetched> | undefined
+  /** A long value causes only one CacheMiss. A caller that reads it again after `forget` might otherwise never finish. */
+  #fetchedLong: Set<string> | undefined
   /** Heads and missing keys that were read lately. Scripts and pipelines ask for the same few again and again. */
   #recent: (Recent | undefined)[] | undefined
 
@@ -127,8 +130,8 @@ export class StoredSource implements Source {
     const bucket = cacheBucketOf(key)
     const recent = this.#recent?.[bucket]
     if (recent?.id === id && (recent.key === key || compareKeys(recent.key, key) === 0)) return recent.entry
-    const isShortOnly = this.#options.mode === 'short'
-    const entry = this.#reader().get(id, key, this.#sequence, this.#timeMs, this.#tier, wantsValue, isShortOnly)
+    const bytesMax = this.#copiedBytesMax(id, key)
+    const entry = this.#reader().get(id, key, this.#sequence, this.#timeMs, this.#tier, wantsValue, bytesMax)
     if (typeof entry !== 'symbol') {
       const found = entry && entryOf(entry)
       if (found === undefined ? this.#options.snapshot === undefined : wantsValue && found.isTyped === true) {
@@ -137,12 +140,31 @@ export class StoredSource implements Source {
       }
       return found
     }
-    throw new CacheMiss(async () => {
-      const fetched = await this.#reader().getFromDisk(id, key, this.#sequence, this.#timeMs, wantsValue)
+    throw this.#missOf(id, key, wantsValue, entry === longValue)
+  }
+
+  #copiedBytesMax(id: number, key: Uint8Array): number {
+    const { mode } = this.#options
+    if (mode === 'short') return 0
+    // A server counts the memory of a value only when it has arrived, so threads copy one at a time.
+    const isBounded =
+      mode === 'bounded' &&
+      this.#context.entries.longReads === 0 &&
+      this.#fetchedLong?.has(entryNameOf(id, key, true)) !== true
+    return isBounded ? boundedBytesMax : Number.POSITIVE_INFINITY
+  }
+
+  #missOf(id: number, key: Uint8Array, wantsValue: boolean, isLong: boolean): CacheMiss {
+    const isOverBound = isLong && this.#options.mode === 'bounded'
+    return new CacheMiss(async () => {
+      const fetched = await (isOverBound
+        ? this.#reader().getLong(id, key, this.#sequence, this.#timeMs)
+        : this.#reader().getFromDisk(id, key, this.#sequence, this.#timeMs, wantsValue))
+      if (isOverBound) this.#fetchedLong = (this.#fetchedLong ?? new Set<string>()).add(entryNameOf(id, key, true))
       if (this.#options.snapshot === undefined) return
       this.#fetched ??= new Map()
       this.#fetched.set(entryNameOf(id, key, wantsValue), { entry: fetched, isTaken: false })
-    }, entry === longValue)
+    }, isLong)
   }
 
   getMany(space: number, keys: readonly Uint8Array[]): Values | undefined {

@@ -81,7 +81,7 @@ export class MemberReads implements Reads {
   latest(isShortOnly = false): Source {
     const { member, databases, time } = this.#context
     const dueMs = time.dueMs()
-    const open = () => this.#whole(databases).source(false, isShortOnly ? 'short' : undefined)
+    const open = () => this.#whole(databases).source(false, isShortOnly ? 'short' : 'bounded')
     return new TimedSource(open, time, { dueMs, mayBeDue: () => member.mayExpireBy(dueMs), onDue: refuseDue })
   }
 
@@ -89,7 +89,7 @@ export class MemberReads implements Reads {
     const { member, databases, time } = this.#context
     const dueMs = time.dueMs()
     const mayBeDue = member.mayExpireBy(dueMs)
-    const source = this.#whole(databases).source(true)
+    const source = this.#whole(databases).source(true, 'bounded')
     return new TimedSource(() => source, time, { dueMs, mayBeDue: () => mayBeDue, onDue: refuseDue })
   }
 
