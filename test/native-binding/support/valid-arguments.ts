@@ -170,6 +170,7 @@ export const validArguments: Record<FunctionName, Make> = {
   writePositionFile: ({ position }) => [position, new Float64Array(3)],
   readPositionFile: ({ position }) => [position, new Float64Array(3)],
   openTail: ({ fs }) => [fs, '/d/1.wal', 1, 0],
+  applyLongRecordJob: ({ engine, tail }) => [engine, tail],
   applyTail: ({ engine, tail }) => [engine, tail, 2, 1000, new Float64Array(2)],
   memoryCrash: ({ fs }) => [fs, 1],
   memoryKill: ({ fs }) => [fs],
@@ -248,6 +249,7 @@ export const validArguments: Record<FunctionName, Make> = {
   has: lookup,
   getJob: ({ engine }) => [engine, 0, 'key', -1, 1],
   getEntry: (objects) => [...lookup(objects), new Float64Array(3), bytes(100), 0],
+  getLongEntryJob: ({ engine }) => [engine, 0, 'key', -1, 1, true],
   getEntryJob: ({ engine }) => [engine, 0, 'key', -1, 1, true],
   getMany: ({ engine }) => {
     const keys = Buffer.from('keykeykey')
