@@ -19,8 +19,9 @@ Status RecordReader::Load(uint64_t offset, size_t size, Slice* bytes) {
   const uint64_t left = offset < limit_ ? limit_ - offset : 0;
   size = static_cast<size_t>(std::min<uint64_t>(size, left));
   if (offset < window_offset_ || offset + size > window_offset_ + window_filled_) {
-    if (window_.empty()) window_.resize(window_bytes_);
-    const auto wanted = static_cast<size_t>(std::min<uint64_t>(window_.size(), left));
+    // Growing the window fills it with zeros, and most readers want only the last few records.
+    const auto wanted = static_cast<size_t>(std::min<uint64_t>(window_bytes_, left));
+    if (window_.size() < wanted) window_.resize(wanted);
     window_filled_ = 0;
     window_offset_ = offset;
     if (Status status = file_->ReadAt(offset, wanted, window_.data(), &window_filled_);
