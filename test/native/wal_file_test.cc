@@ -225,6 +225,45 @@ TEST(WalFile, ASyncOnAFullDiskIsTriedAgain) {
   EXPECT_EQ(Contents(fs, "/file").substr(0, 12), "first second");
 }
 
+// Makes synced writes, and returns how many of them reach a block that none before has written.
+int CountFirstWrites(size_t record_bytes, int records, uint64_t recycled) {
+  MemoryFileSystem fs;
+  std::unique_ptr<File> created = Create(&fs, "/file");
+  File* const plain = created.get();
+  WalFile file(std::make_unique<Refusing>(std::move(created)), 0, recycled);
+  EXPECT_TRUE(file.HoldWrites(0));
+  std::string written;
+  uint64_t reached = 0;
+  int count = 0;
+  for (int i = 0; i < records; ++i) {
+    const std::string record(record_bytes, static_cast<char>('a' + i % 26));
+    EXPECT_OK(file.WriteAt(written.size(), record));
+    written += record;
+    DirectWrite write;
+    EXPECT_TRUE(file.BeginDirect(1 << 20, &write));
+    EXPECT_OK(plain->File::WriteDirect(write));
+    file.EndDirect(true);
+    uint64_t end = write.offset;
+    for (const Slice part : write.parts) end += part.size();
+    EXPECT_LE(end, file.reserved());
+    EXPECT_LE(end, 2 * written.size() + DirectWrite::kBlockBytes);
+    if (end <= reached) continue;
+    reached = end;
+    ++count;
+  }
+  EXPECT_OK(file.WriteAt(written.size(), "held"));
+  EXPECT_OK(file.ReleaseWrites());
+  written.append("held").resize(file.reserved());
+  EXPECT_TRUE(Contents(fs, "/file") == written);
+  return count;
+}
+
+TEST(WalFile, ShortDirectWritesFillNewBlocksAhead) {
+  EXPECT_LE(CountFirstWrites(5000, 240, 0), 12);
+  EXPECT_EQ(CountFirstWrites(50'000, 20, 0), 20);
+  EXPECT_EQ(CountFirstWrites(5000, 20, 1 << 20), 20);
+}
+
 TEST(DirectQueue, WritesAreOnDiskWhenTheyAreTaken) {
   std::unique_ptr<DirectQueue> queue;
   const TemporaryDirectory directory;

@@ -16,6 +16,12 @@ constexpr uint64_t kChunkBytes = uint64_t{64} << 10;
 constexpr uint64_t kGrowthBytes = uint64_t{1} << 20;
 // The first step of an elastic file.
 constexpr uint64_t kStepBytesMin = uint64_t{32} << 10;
+// For longer writes, writing each block twice costs more than the metadata does.
+constexpr uint64_t kShortWriteBytesMax = uint64_t{32} << 10;
+constexpr uint64_t kZeroBytesMax = uint64_t{256} << 10;
+
+// It is never written. As a constant it would take space in the binary.
+alignas(kBlock) char zero_blocks[kZeroBytesMax];
 
 constexpr uint64_t BlockStart(uint64_t offset) { return offset / kBlock * kBlock; }
 constexpr uint64_t BlockEnd(uint64_t offset) { return BlockStart(offset + kBlock - 1); }
@@ -62,8 +68,8 @@ class WalFile::ChunkPool {
   std::vector<std::unique_ptr<Chunk>> chunks_;
 };
 
-WalFile::WalFile(std::unique_ptr<File> file, uint64_t reserved)
-    : File(file->path()), file_(std::move(file)), reserved_(reserved) {}
+WalFile::WalFile(std::unique_ptr<File> file, uint64_t reserved, uint64_t recycled)
+    : File(file->path()), file_(std::move(file)), reserved_(reserved), recycled_(recycled) {}
 WalFile::~WalFile() { ReleaseChunks(); }
 
 void WalFile::MakeElastic(std::shared_ptr<FileSystem> fs, uint64_t reserved_max) {
@@ -124,7 +130,8 @@ bool WalFile::HoldWrites(uint64_t end) {
   chunks_.push_back(std::move(first));
   if (!last_block_copy_) last_block_copy_ = std::make_unique<Chunk>();
   start_ = start;
-  end_ = synced_ = end;
+  end_ = synced_ = held_from_ = end;
+  zeroed_ = 0;
   holds_writes_ = true;
   return true;
 }
@@ -176,6 +183,16 @@ std::vector<Slice> WalFile::BlocksFrom(uint64_t offset) {
   return blocks;
 }
 
+// There are never more zeros than held bytes so far, so that a few synced writes waste little.
+void WalFile::ZeroAhead(DirectWrite* write) {
+  const uint64_t end = BlockEnd(end_);
+  const bool has_new_block = end > std::max({BlockEnd(synced_), zeroed_, recycled_});
+  if (descriptor_ < 0 || !has_new_block || end_ - synced_ > kShortWriteBytesMax) return;
+  const uint64_t bytes = BlockStart(std::min({end_ - held_from_, kZeroBytesMax, reserved_ - end}));
+  if (bytes > 0) write->parts.emplace_back(zero_blocks, bytes);
+  zeroed_ = end + bytes;
+}
+
 bool WalFile::BeginDirect(uint64_t bytes_max, DirectWrite* write) {
   std::lock_guard<std::mutex> lock(mutex_);
   if (!holds_writes_ || is_writing_ || end_ == synced_ || end_ - synced_ > bytes_max) return false;
@@ -184,6 +201,7 @@ bool WalFile::BeginDirect(uint64_t bytes_max, DirectWrite* write) {
   write->descriptor = descriptor_;
   write->offset = BlockStart(synced_);
   write->parts = BlocksFrom(synced_);
+  ZeroAhead(write);
   return true;
 }
 
@@ -208,12 +226,13 @@ Status WalFile::ReleaseLocked() {
   if (!holds_writes_) return Status::Ok();
   if (is_writing_) return Status::WouldBlock();
   // The last block is written even if it is on disk. Otherwise the next write to a part of it would
-  // have to read the rest from the disk.
+  // have to read the rest from the disk. The same holds for the zeros after it.
   uint64_t offset = BlockStart(synced_);
   for (const Slice part : BlocksFrom(synced_)) {
     VARVE_TRY(file_->WriteAt(offset, part));
     offset += part.size();
   }
+  if (zeroed_ > offset) VARVE_TRY(file_->WriteAt(offset, Slice(zero_blocks, zeroed_ - offset)));
   holds_writes_ = false;
   ReleaseChunks();
   return Status::Ok();
@@ -305,6 +324,7 @@ Status WalFile::Truncate(uint64_t size) {
   VARVE_TRY(file_->Truncate(size));
   std::lock_guard<std::mutex> lock(mutex_);
   reserved_ = size;
+  recycled_ = std::min(recycled_, size);
   step_ = 0;
   return Status::Ok();
 }

@@ -31,13 +31,17 @@ namespace varve {
 //    is applied soon and the page cache may not contain it.
 // 4. Copy-on-write file systems need free space to overwrite a block. Without it a sync fails but
 //    loses no data, because everything that is not synced is still held.
+// 5. The first write to a reserved block changes the metadata of the file, which its sync has to
+//    write too. So a short direct write that reaches such a block also fills the following ones with
+//    zeros, and the next syncs only overwrite. The zeros stay within the reserved blocks.
 class WalFile final : public File {
  public:
   // How much of the synced data stays in memory.
   static constexpr uint64_t kKeptBytes = uint64_t{1} << 20;
 
-  // `reserved`: the file has blocks up to this offset.
-  explicit WalFile(std::unique_ptr<File> file, uint64_t reserved = 0);
+  // `reserved`: the file has blocks up to this offset. `recycled`: an earlier use has written them
+  // up to this one.
+  explicit WalFile(std::unique_ptr<File> file, uint64_t reserved = 0, uint64_t recycled = 0);
   ~WalFile() override;
 
   // Lets the file follow its use: writes reserve further blocks in doubling steps up to
@@ -81,10 +85,11 @@ class WalFile final : public File {
  private:
   struct Chunk;
   class ChunkPool;
-  // REQUIRES, for the next six functions: the mutex is held.
+  // REQUIRES, for the next seven functions: the mutex is held.
   Status Reserve(uint64_t end);
   Status AppendHeld(uint64_t offset, Slice bytes);
   std::vector<Slice> BlocksFrom(uint64_t offset);
+  void ZeroAhead(DirectWrite* write);
   char* AddressOf(uint64_t offset) const;
   void ReleaseChunks();
   Status ReleaseLocked();
@@ -102,6 +107,9 @@ class WalFile final : public File {
   uint64_t end_ = 0;         // file offset after the last written byte
   uint64_t synced_ = 0;      // everything below is on disk
   uint64_t reserved_ = 0;    // blocks are reserved below this offset
+  uint64_t recycled_ = 0;
+  uint64_t held_from_ = 0;  // file offset of the first held write
+  uint64_t zeroed_ = 0;     // file offset after the last zeros that were written ahead
   uint64_t reserved_max_ = 0;
   uint64_t step_ = 0;  // what the last reservation has added
   std::deque<std::unique_ptr<Chunk>> chunks_;

@@ -25,7 +25,8 @@ Status WalSegment::Recycle(FileSystem* fs, const std::string& path, uint64_t res
     VARVE_TRY(file->Allocate(reserve_bytes));
     VARVE_TRY(file->Sync());
   }
-  *segment = std::make_shared<WalSegment>(Key{}, std::move(file), std::max(size, reserve_bytes));
+  *segment =
+      std::make_shared<WalSegment>(Key{}, std::move(file), std::max(size, reserve_bytes), size);
   return Status::Ok();
 }
 

@@ -18,8 +18,8 @@ class WalSegment {
   struct Key {};  // only static functions of this class construct segments
 
  public:
-  WalSegment(Key, std::unique_ptr<File> file, uint64_t reserved)
-      : file_(std::make_unique<WalFile>(std::move(file), reserved)) {}
+  WalSegment(Key, std::unique_ptr<File> file, uint64_t reserved, uint64_t recycled = 0)
+      : file_(std::make_unique<WalFile>(std::move(file), reserved, recycled)) {}
   // Creates the file, which must not exist, reserves `reserve_bytes` and syncs it. The caller has
   // to sync the directory before it rotates to the segment.
   static Status Create(FileSystem* fs, const std::string& path, uint64_t reserve_bytes,
