@@ -37,6 +37,8 @@ export class GroupWriter {
   /** Whether a thread is using the log and the memtable. */
   readonly #isThreadWriting: () => boolean
   readonly #pending = new Set<Promise<unknown>>()
+  /** Resolves when the last group that waits for a sync has got it. Syncs end in order, so it covers earlier groups. */
+  #lastSynced: Promise<void> | undefined
   readonly backpressure: Backpressure
   readonly observers: WriteObservers
   readonly counts = { operations: 0, records: 0, payloadBytes: 0 }
@@ -134,7 +136,7 @@ export class GroupWriter {
     const isHeld = log.isHeld && !group.isDurable
     if (group.durable !== undefined || isHeld) {
       scheduler.yieldTo('syncs')
-      const synced = log.sync(this.#writesAlone(group)).then(
+      this.#lastSynced = log.sync(this.#writesAlone(group)).then(
         () => {
           this.backpressure.admitDurable(group)
           if (isHeld) this.backpressure.admit(group)
@@ -147,7 +149,6 @@ export class GroupWriter {
           if (isHeld) group.reject(shown)
         }
       )
-      this.track(synced)
     }
     if (!isHeld) this.backpressure.admit(group)
   }
@@ -192,6 +193,9 @@ export class GroupWriter {
 
   /** Resolves when all groups have been written and answered. */
   async idle(): Promise<void> {
-    while (this.#pending.size > 0) await Promise.allSettled([...this.#pending])
+    for (let synced: Promise<void> | undefined; this.#pending.size > 0 || synced !== this.#lastSynced; ) {
+      synced = this.#lastSynced
+      await Promise.allSettled([...this.#pending, synced])
+    }
   }
 }

@@ -38,7 +38,8 @@ export function newGroup(): WriteGroup {
 }
 
 export function durablePart(group: WriteGroup): Promise<void> {
-  group.durable ??= new Promise<void>((accept, refuse) => {
+  if (group.durable !== undefined) return group.durable
+  group.durable = new Promise<void>((accept, refuse) => {
     group.resolveDurable = accept
     group.rejectDurable = refuse
   })
