@@ -110,6 +110,24 @@ TEST(BlockHeap, GivesEmptyRegionsBack) {
   }
 }
 
+TEST(BlockHeap, PreparesOneSpareRegionForALargeHeap) {
+  BlockHeap heap;
+  Filled filled(&heap);
+  heap.PrepareSpare();
+  EXPECT_EQ(heap.region_bytes(), 0u);
+  while (filled.bytes() < 3 * kMiB) filled.Add(4000);
+  const size_t before = heap.region_bytes();
+  heap.PrepareSpare();
+  const size_t prepared = heap.region_bytes();
+  EXPECT_GT(prepared, before);
+  heap.PrepareSpare();
+  while (filled.bytes() <= before) filled.Add(4000);
+  EXPECT_EQ(heap.region_bytes(), prepared);
+  heap.PrepareSpare();
+  while (filled.count() > 0) filled.Free(0);
+  EXPECT_LE(heap.region_bytes(), kMiB / 4);
+}
+
 TEST(BlockHeap, ManyThreads) {
   BlockHeap heap;
   std::vector<std::thread> threads;

@@ -112,6 +112,8 @@ BlockMemory AllocateBlock(size_t size, BlockLife life) {
   return BlockMemory(bytes);
 }
 
+void PrepareBlockMemory() { SharedBlockHeap()->PrepareSpare(); }
+
 void FreeBlockMemory::operator()(char* bytes) const {
   if (HeaderOf(bytes)->size != 0) return SharedBlockHeap()->Free(bytes);
   ::operator delete(HeaderOf(bytes));
@@ -146,6 +148,19 @@ void BlockHeap::Free(char* bytes) {
   lock.unlock();
   DeleteRegion(old_spare);
   if (is_too_large) DeleteRegion(chunk);
+}
+
+void BlockHeap::PrepareSpare() {
+  std::unique_lock lock(mutex_);
+  const size_t heap_bytes = used_region_bytes_;
+  if (spare_ != nullptr || heap_bytes < kHugePageBytes) return;
+  lock.unlock();
+  Chunk* region = NewRegion(heap_bytes);
+  PopulatePages(region, region->size);
+  lock.lock();
+  if (used_region_bytes_ > 0) std::swap(spare_, region);
+  lock.unlock();
+  DeleteRegion(region);
 }
 
 size_t BlockHeap::region_bytes() const {

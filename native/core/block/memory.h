@@ -24,6 +24,8 @@ enum class BlockLife : uint8_t {
 
 // The memory is not initialized, and is aligned to 16 bytes.
 BlockMemory AllocateBlock(size_t size, BlockLife life);
+// BlockHeap::PrepareSpare for the heap of cached blocks.
+void PrepareBlockMemory();
 
 // A best-fit allocator within large regions. Free neighbours are joined. An empty region is given
 // back to the system, except for one spare.
@@ -38,6 +40,9 @@ class BlockHeap {
 
   char* Allocate(size_t size);  // REQUIRES: size <= kBytesMax
   void Free(char* bytes);
+  // Provides the next region of a large heap, so that the calling thread waits for its pages and
+  // not the one that allocates.
+  void PrepareSpare();
   size_t region_bytes() const;
 
  private:

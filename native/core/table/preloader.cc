@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/block/memory.h"
 #include "core/table/reader.h"
 
 namespace varve {
@@ -46,6 +47,7 @@ bool Preloader::Step() {
     reading_ = table;
     lock.unlock();
     if (!buffer_) buffer_ = std::make_unique_for_overwrite<char[]>(kStepBytes);
+    PrepareBlockMemory();
     const bool goes_on = table->Preload(&block, buffer_.get(), kStepBytes);
     lock.lock();
     reading_ = nullptr;
