@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "core/util/ascii.h"
+#include "core/util/cold_copy.h"
 
 namespace varve::binding {
 
@@ -25,8 +26,9 @@ napi_value MakeText(napi_env env, Slice text) {
 napi_value MakeBuffer(napi_env env, Slice bytes) {
   napi_value value = nullptr;
   void* data = nullptr;
+  const ColdCopy copy(bytes);
   if (napi_create_buffer(env, bytes.size(), &data, &value) != napi_ok) return nullptr;
-  if (!bytes.empty()) std::memcpy(data, bytes.data(), bytes.size());
+  copy.To(static_cast<char*>(data));
   return value;
 }
 
