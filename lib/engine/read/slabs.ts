@@ -1,6 +1,8 @@
 // Slabs: blocks of 8 KiB from which short values get their memory. A slab is written once and never reused. So a value
 // never changes, and keeps at most one slab alive.
 
+import { noBytes } from '../../base/empty.ts'
+
 export const slabBytes = 8192
 /** Longer values have memory of their own. */
 export const slabValueBytesMax = 4096
@@ -18,21 +20,20 @@ export function newSlab(bytes = slabBytes): Buffer {
 
 /** The slab that point reads share, and the offset of its free part. */
 export class Slabs {
-  slab: Buffer
+  /** It is empty until the first `reserve`, because the first slab loads several modules of Node.js. */
+  slab: Buffer = noBytes
   /** `slab.buffer`, which is a call into the runtime. */
-  buffer: ArrayBufferLike
+  buffer: ArrayBufferLike = noBytes.buffer
   offset = 0
   readonly #bytes: number
 
   constructor(bytes = slabBytes) {
     this.#bytes = bytes
-    this.slab = newSlab(bytes)
-    this.buffer = this.slab.buffer
   }
 
   /** Starts a new slab if less than `room` bytes are free. */
   reserve(room: number): void {
-    if (this.#bytes - this.offset >= room) return
+    if (this.slab.length - this.offset >= room && this.slab !== noBytes) return
     this.slab = newSlab(this.#bytes)
     this.buffer = this.slab.buffer
     this.offset = 0
