@@ -12,7 +12,9 @@ const require = createRequire(import.meta.url)
 
 /** Runs the body of an async function in a new process. Returns the files and the built-in modules that it adds. */
 async function loadedBy(body: string): Promise<{ files: string[]; builtIns: string[] }> {
-  const program = `const before = new Set(process.moduleLoadList)
+  // A bundle with a code cache is not in `require.cache`.
+  const program = `process.env.NODE_DISABLE_COMPILE_CACHE = '1'
+    const before = new Set(process.moduleLoadList)
     ;(async () => { ${body} })().then(() => {
       const added = process.moduleLoadList.filter((name) => !before.has(name))
       const builtIns = added.flatMap((name) => /^NativeModule (.*)/.exec(name)?.[1] ?? [])
@@ -41,7 +43,7 @@ test('open, put, get and close load no other features, and no heavy module of No
     await db.get('a')
     await db.close()`)
   // The two files named index.cjs are the entry point and native/index.cjs.
-  expect(files).toEqual(['base.cjs', 'database.cjs', 'index.cjs', 'index.cjs', 'loader.cjs'])
+  expect(files).toEqual(['base.cjs', 'code-cache.cjs', 'database.cjs', 'index.cjs', 'index.cjs', 'loader.cjs'])
   // On Windows, random bytes come from `crypto`.
   if (process.platform !== 'win32') expect(builtIns.filter((name) => heavy.test(name))).toEqual([])
 })

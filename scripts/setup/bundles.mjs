@@ -85,8 +85,10 @@ function withLazyImports(code) {
     const isLazy = isSource(id) || isBuiltin(id) || lazyPackages.includes(id)
     return isLazy ? `let ${name} = $lazily(() => ${name} = require("${id}"));` : line
   }
+  // Node.js takes over a millisecond to resolve the first name that begins with '#'.
   return code
     .replace(staticImport, deferred)
+    .replace('require("#native")', 'require("../../native/index.cjs")')
     .replace(/__toESM\((require\("[^"]+"\))(, 1)?\)/g, '$1')
     .replace(/\brequire\("([^"]+)"\)/g, (call, id) => (isSource(id) ? `$${loadCall(id)}` : call))
 }

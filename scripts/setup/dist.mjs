@@ -13,6 +13,7 @@ import { runQuietly, SetupError } from './run.mjs'
 import { uplotFiles } from './uplot.mjs'
 
 const relativeSpecifier = /(?<=["'])(\.{1,2}\/[^"'\n]+)\.ts(?=["'])/g
+const codeCache = 'scripts/setup/code-cache.cjs'
 const hashesFile = join(scratch, 'dist.json')
 /** tsc writes the declarations of all sources here. dist/ gets those that the entry points refer to. */
 const allDeclarations = join(scratch, 'types')
@@ -22,7 +23,7 @@ const declarationsList = join(scratch, 'types.json')
 export const compilerFiles = [
   'package-lock.json',
   'tsconfig.json',
-  ...['bundle-table.mjs', 'bundles.mjs', 'dist.mjs', 'loader.cjs', 'lua.mjs', 'uplot.mjs'].map(
+  ...['bundle-table.mjs', 'bundles.mjs', 'code-cache.cjs', 'dist.mjs', 'loader.cjs', 'lua.mjs', 'uplot.mjs'].map(
     (name) => `scripts/setup/${name}`
   )
 ]
@@ -62,6 +63,7 @@ function units() {
       make: (hash) => bundleFiles(bundle, inputs, hash)
     })),
     ...programs.map((source) => ({ inputs: [source], outputs: outputsOf(source), make: () => programFiles(source) })),
+    single([codeCache], bundleFile('code-cache'), () => read(codeCache)),
     ...pageFiles().map((file) => single([file], `dist/${file}`, () => readFileSync(inRoot(file)))),
     ...Object.entries({ ...luaFiles, ...uplotFiles }).map(([built, content]) => single([], built, content))
   ]

@@ -7,7 +7,7 @@
 
 /** The build fills in the hash and a function that requires the file, for each bundle. */
 const files = {}
-/** For each bundle that has run, the functions that return the exports of its modules. */
+/** For each bundle that has run, its imports and the functions that return the exports of its modules. */
 const bundles = new Map()
 const running = new Set()
 const completed = new Set()
@@ -17,7 +17,9 @@ function fileOf(name) {
   const [hash, read] = files[name]
   let file
   try {
-    file = read()
+    // Only the bundles that every open needs have a code cache. It needs the addon, which a client does not load.
+    if (name === 'database' || running.has('database')) file = require('./code-cache.cjs')(name)
+    file ??= read()
   } catch (cause) {
     const advice = 'The package must stay installed while the process runs, and a file descriptor must be free.'
     throw new Error(`varve could not load its bundle '${name}' from ${__dirname}. ${advice}`, { cause })
@@ -32,7 +34,7 @@ function run(name) {
   const file = fileOf(name)
   running.add(name)
   try {
-    bundles.set(name, file.run(load, lazily))
+    bundles.set(name, { imports: file.imports, modules: file.run(load, lazily) })
   } finally {
     running.delete(name)
   }
@@ -45,13 +47,13 @@ function complete(name) {
   if (completed.has(name)) return
   run(name)
   completed.add(name)
-  for (const imported of fileOf(name).imports) complete(imported)
+  for (const imported of bundles.get(name).imports) complete(imported)
 }
 
 /** The exports of the module that was built from `source`. */
 function load(name, source) {
   run(name)
-  return bundles.get(name)[source]()
+  return bundles.get(name).modules[source]()
 }
 
 /** Stands in for a module until its first use. `replace` loads the module, and puts it in the place of the result. */

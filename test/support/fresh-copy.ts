@@ -17,8 +17,8 @@ export function freshCopy<Entry extends keyof Entries>(entry: Entry): Entries[En
   return require(join(dist, `${entry}.cjs`))
 }
 
-/** Copies the library into a directory, without an addon and without other packages. */
+/** Copies the library into a directory, without an addon, other packages and cached bytecode. */
 export function copyLibrary(directory: string): void {
   for (const name of ['package.json', 'native/index.cjs', 'dist/bundles', 'dist/lib/index.js', 'dist/lib/index.cjs'])
-    cpSync(join(root, name), join(directory, name), { recursive: true })
+    cpSync(join(root, name), join(directory, name), { recursive: true, filter: (path) => !path.endsWith('.bytecode') })
 }

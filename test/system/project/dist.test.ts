@@ -20,9 +20,10 @@ test.each(['.js', '.cjs', '.d.ts', '.d.cts'])('every reference of the %s files r
   expect(paths.flatMap((path) => varve.faultsOf(path, textOf(path)))).toEqual([])
 })
 
-test('the package has all files of dist/ except those that export single modules to tests', () => {
-  const isForTests = (path: string): boolean => textOf(path).startsWith('// Only for tests and benchmarks')
-  expect(built.filter((path) => varve.isPacked(path) === isForTests(path))).toEqual([])
+test('the package has all files of dist/ except cached bytecode, and those that export single modules to tests', () => {
+  const isLeftOut = (path: string): boolean =>
+    path.endsWith('.bytecode') || textOf(path).startsWith('// Only for tests and benchmarks')
+  expect(built.filter((path) => varve.isPacked(path) === isLeftOut(path))).toEqual([])
 })
 
 test.each([

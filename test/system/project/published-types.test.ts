@@ -22,7 +22,7 @@ function project(name: string, nodeTypes: string | undefined): string {
   for (const part of ['package.json', 'native/index.d.cts']) cpSync(join(root, part), join(installed, 'varve', part))
   cpSync(join(root, 'dist'), join(installed, 'varve', 'dist'), {
     recursive: true,
-    filter: (path) => !/\.c?js$/.test(path)
+    filter: (path) => !/\.(c?js|bytecode)$/.test(path)
   })
   if (nodeTypes !== undefined) {
     symlinkSync(nodeTypes, join(installed, '@types', 'node'), 'junction')

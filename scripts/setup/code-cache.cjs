@@ -1,0 +1,81 @@
+// Keeps V8's bytecode of a bundle in a file beside it, because compiling takes most of the time of a short process.
+// Bytecode fits only one version of V8 and its flags, so the package cannot contain it. A short process that finds
+// none writes it when it exits, with all functions that it has called. The file needs the same trust as the bundle, so
+// it is never kept in a shared place such as the temporary directory.
+//
+// File: CRC-32C (4 bytes) of the bundle, the runtime's version and the bytecode · bytecode. V8 checks neither the bytecode
+// nor the text of its source, and would crash on a damaged file.
+'use strict'
+const fs = require('node:fs')
+const { join } = require('node:path')
+const { Script } = require('node:vm')
+const native = require('../../native/index.cjs')
+
+const checksumBytes = 4
+/** In a longer process, V8 may have discarded the bytecode of the functions that only the start needs. */
+const shortSecondsMax = 3
+/** It is added to the bytes, because joining long strings causes a garbage collection. Bundles are ASCII. */
+const wrapper = { start: Buffer.from('(function (exports, require, __filename) {'), end: Buffer.from('\n})') }
+
+/** False in other runtimes, after a bundler, in the sandbox of a test runner, and while coverage is recorded. */
+function isUsable() {
+  const { env, versions } = process
+  if (env.NODE_DISABLE_COMPILE_CACHE || env.NODE_V8_COVERAGE || versions.bun || versions.deno || versions.electron)
+    return false
+  return module.filename?.endsWith('code-cache.cjs') && new Script('globalThis').runInThisContext() === globalThis
+}
+
+function readBytecode(path, seed) {
+  try {
+    const bytes = fs.readFileSync(path)
+    const bytecode = bytes.subarray(checksumBytes)
+    return bytes.readUInt32LE(0) === native.crc32c(bytecode, seed) ? bytecode : undefined
+  } catch {
+    return undefined
+  }
+}
+
+// The file is replaced and never changed, because a package manager may have linked it into other projects.
+function writeBytecode(path, seed, script) {
+  try {
+    fs.accessSync(module.path, fs.constants.W_OK)
+    if (fs.existsSync(path)) fs.unlinkSync(path)
+    const bytes = Buffer.concat([Buffer.alloc(checksumBytes), script.createCachedData()])
+    bytes.writeUInt32LE(native.crc32c(bytes.subarray(checksumBytes), seed))
+    fs.writeFileSync(path, bytes, { flag: 'wx', mode: 0o644 })
+  } catch {
+    // The directory is read-only or full, or another process is writing the file.
+  }
+}
+
+// Copies of this module share one listener for each bundle.
+function writeAtExit(path, seed, script) {
+  if (process.listeners('exit').some((listener) => listener.bytecodePath === path)) return
+  const loadedSeconds = process.uptime()
+  const write = () => {
+    if (process.uptime() - loadedSeconds <= shortSecondsMax) writeBytecode(path, seed, script)
+  }
+  process.on('exit', Object.assign(write, { bytecodePath: path }))
+}
+
+/** Returns the exports of a bundle's file, or undefined if it has to be loaded by `require`. */
+module.exports = function requireCached(name) {
+  try {
+    if (!isUsable()) return undefined
+    const [filename, path] = ['cjs', 'bytecode'].map((extension) => join(module.path, `${name}.${extension}`))
+    const source = Buffer.concat([wrapper.start, fs.readFileSync(filename), wrapper.end])
+    const seed = native.crc32c(
+      Buffer.from(`${process.version} ${process.versions.v8} ${process.arch}`),
+      native.crc32c(source)
+    )
+    const cachedData = readBytecode(path, seed)
+    const script = new Script(source.toString('latin1'), { filename, cachedData })
+    if (cachedData === undefined || script.cachedDataRejected) writeAtExit(path, seed, script)
+    const exported = {}
+    script.runInThisContext()(exported, (id) => module.require(id), filename)
+    return exported
+  } catch {
+    // The bundle or the addon is missing, which the ordinary way reports.
+    return undefined
+  }
+}
