@@ -82,6 +82,8 @@ export type {
   Decided,
   Entry,
   FirstOptions,
+  LoadEntries,
+  LoadOptions,
   PutOptions,
   ReadIntoOptions,
   ReadOptions,

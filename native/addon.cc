@@ -22,13 +22,13 @@ bool Define(Environment* environment, napi_value target, Exports exports) {
 }
 
 constexpr Exports (*kFiles[])() = {
-    EnvironmentExports, JobExports,        TimerExports,      ExecutorExports, DiskExports,
-    AppendFileExports,  MemoryDiskExports, EngineExports,     MemtableExports, TableExports,
-    WalExports,         SegmentExports,    RecordExports,     WriteExports,    ReplayExports,
-    ReadExports,        ReadManyExports,   EntryExports,      ScanExports,     ScanPageExports,
-    CountExports,       MergeExports,      CopyExports,       SalvageExports,  RespReadExports,
-    ZeroCopyPutExports, ReactorExports,    ConnectionExports, PortExports,     IndexReadExports,
-    MirrorExports,      ArchiveExports,
+    EnvironmentExports, JobExports,         TimerExports,   ExecutorExports,   DiskExports,
+    AppendFileExports,  MemoryDiskExports,  EngineExports,  MemtableExports,   TableExports,
+    WalExports,         SegmentExports,     RecordExports,  WriteExports,      ReplayExports,
+    ReadExports,        ReadManyExports,    EntryExports,   ScanExports,       ScanPageExports,
+    CountExports,       MergeExports,       SorterExports,  CopyExports,       SalvageExports,
+    RespReadExports,    ZeroCopyPutExports, ReactorExports, ConnectionExports, PortExports,
+    IndexReadExports,   MirrorExports,      ArchiveExports,
 };
 
 }  // namespace

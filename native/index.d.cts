@@ -32,6 +32,7 @@ declare namespace native {
   type Executor = number & { readonly brand: 'Executor' }
   type Cache = number & { readonly brand: 'Cache' }
   type Engine = number & { readonly brand: 'Engine' }
+  type Sorter = number & { readonly brand: 'Sorter' }
   type Memtable = number & { readonly brand: 'Memtable' }
   type Table = number & { readonly brand: 'Table' }
   type Segment = number & { readonly brand: 'Segment' }
@@ -44,7 +45,7 @@ declare namespace native {
   type Receiver = number & { readonly brand: 'Receiver' }
   type Timer = number & { readonly brand: 'Timer' }
   type StoreHandle = FileSystem | Executor | Engine | Memtable | Table | Segment | Scan | AppendFile | Lock
-  type Handle = StoreHandle | Cache | Reactor | Port | PositionFile | Tail
+  type Handle = StoreHandle | Cache | Reactor | Port | PositionFile | Tail | Sorter
   /** A job is a number. `Result` only tells the type checker what its outcome is. */
   type Job<Result> = number & { readonly result?: Result }
 
@@ -114,6 +115,11 @@ declare namespace native {
    * if it was still waiting for its lane.
    */
   function cancel(job: number): boolean
+  /**
+   * Blocks until a job of `append` has ended, and throws its error. The outcome is delivered as usual. REQUIRES: it was
+   * not delivered yet, and the file has no other job.
+   */
+  function finishJob(job: number): void
   /**
    * Makes a flush or compaction pause for `restUs` after each half millisecond of work; 0: full speed. Has no effect on
    * other jobs.
@@ -582,6 +588,17 @@ declare namespace native {
   function flushJob(engine: Engine, request: structures.FlushRequest): Job<JobResult>
   function compactJob(engine: Engine, request: structures.CompactionRequest): Job<JobResult>
   function valueGcJob(engine: Engine, request: structures.ValueGcRequest): Job<JobResult>
+
+  // ── bulk loads (core/load/sorter.h) ─────────────────────────────────────────────────────────────────────────
+  type SorterSizes = structures.SorterSizes
+  function createSorter(engine: Engine, path: string): Sorter
+  /** Lane `flush`. The batches of the payload must stay unchanged until the job has ended. */
+  function sortRun(engine: Engine, sorter: Sorter, payload: Uint8Array): Job<SorterSizes>
+  /** Lane `read`. The result is the number of partitions. */
+  function divideRuns(engine: Engine, sorter: Sorter, partitionBytes: number): Job<number>
+  /** Lane `read`. The result is a payload with one batch. */
+  function readRunBlock(engine: Engine, sorter: Sorter, block: number): Job<Buffer>
+  function loadJob(engine: Engine, request: structures.LoadRequest): Job<JobResult>
 
   // ── salvage of damaged files, lane `compact` ────────────────────────────────────────────────────────────────
   /** Lane `disk`. Reads the identity from a table's header or footer. */

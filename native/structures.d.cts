@@ -138,6 +138,21 @@ declare namespace structures {
     /** Values of at least `bytesMin` bytes go to this value file, which is file 1 of the result. */
     values?: { bytesMin: number; output: OutputFile; table: TableOptions } | undefined
   }
+  interface LoadRequest extends Omit<FlushRequest, 'memtables'> {
+    sorter: native.Sorter
+    partition: number
+    /** Of all entries. */
+    sequence: number
+    /** false: lane `compact`. */
+    usesFlushLane: boolean
+  }
+  interface SorterSizes {
+    blocks: number
+    entries: number
+    /** What a merge of the runs needs. */
+    memoryBytes: number
+    valueBytesMax: number
+  }
   interface CompactionRequest {
     /** Each table of level 0 is a run of its own. The tables of a deeper level are one run, in key order. */
     runs: readonly (readonly native.Table[])[]

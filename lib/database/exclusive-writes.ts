@@ -1,12 +1,14 @@
 // Changes entries and collections that nothing else writes meanwhile, for a repair or an import. The writes
 // go straight into a batch. A workspace holds those that may be read before the batch is stored.
 import native from '#native'
+import { bytesOf, textOf } from '../base/key-text.ts'
 import { CacheMiss, type Range, type Source, type Steps } from '../base/source.ts'
 import { Batch } from '../bytes/batch.ts'
 import type { CollectionsContext } from '../collections/calls/context.ts'
 import { finish } from '../collections/calls/running.ts'
 import { LocalStore, sourceOf } from '../collections/calls/store.ts'
 import { isMemberKey } from '../collections/structures/sub-entries.ts'
+import { Loader } from '../engine/load/loader.ts'
 import { systemSpace } from '../engine/write/spaces/space-records.ts'
 import type { KnownSpace } from '../engine/write/spaces/spaces.ts'
 import type { StoredSource } from '../engine/write/workspace/stored-source.ts'
@@ -39,16 +41,26 @@ class FlushingStore extends LocalStore {
 
   override putSubEntry(key: Uint8Array, value: Uint8Array, flags: number): void {
     this.#writer.batch.put(systemSpace, key, value, 0, flags)
-    if (this.#writer.readsMembers || !isMemberKey(key)) super.putSubEntry(key, value, flags)
+    if (!isMemberKey(key)) this.#writer.notePage(key, value)
+    else if (!this.#writer.readsMembers) return
+    super.putSubEntry(key, value, flags)
+  }
+
+  override getSubEntry(key: Uint8Array, wantsValue: boolean): Buffer | undefined {
+    const value = super.getSubEntry(key, wantsValue)
+    if (wantsValue && value !== undefined && !isMemberKey(key)) this.#writer.notePage(key, value)
+    return value
   }
 
   override delSubEntry(key: Uint8Array): void {
     this.#writer.batch.del(systemSpace, key)
+    this.#writer.notePage(key, undefined)
     super.delSubEntry(key)
   }
 
   override deleteSubEntries(range: Range): void {
     addWrite(this.#writer.batch, systemSpace, { type: 'deleteRange', space: systemSpace, range })
+    this.#writer.deletesRange = true
     super.deleteSubEntries(range)
   }
 
@@ -64,6 +76,15 @@ export class ExclusiveWriter {
   readsMembers = true
   /** The writes since the last commit. */
   batch: Batch = begunBatch(0)
+  /** Whether the batch has a range tombstone, which a bulk load does not take. */
+  deletesRange = false
+  /** The pages that were used since the workspace has reached its limit. */
+  readonly #usedPages = new Map<string, Uint8Array>()
+  readonly #loader: Loader
+  /** The size of the batches of the bulk load since the workspace was emptied. */
+  #loadedBytes = 0
+  /** The bulk load has writes that may be read, and that the workspace does not have. */
+  #lacksLoaded = false
   readonly #components: ReturnType<typeof Database.componentsOf>
   readonly #checkGoesOn: (() => void) | undefined
   readonly #workspace: Workspace
@@ -79,9 +100,11 @@ export class ExclusiveWriter {
   /** `checkGoesOn` throws to end the work. */
   constructor(database: Database<unknown, unknown>, checkGoesOn?: () => void) {
     this.#components = Database.componentsOf(database)
+    this.#loader = new Loader(this.#components)
     this.#checkGoesOn = checkGoesOn
     const stored = (): StoredSource => {
       if (this.#storing !== undefined) throw this.#storing
+      if (this.#lacksLoaded) throw new CacheMiss(() => this.finishLoad())
       this.#stored ??= sourceOf(this.#components, this.#components.snapshot(writeExclusively))
       return this.#stored
     }
@@ -119,21 +142,73 @@ export class ExclusiveWriter {
     return step.done === true ? step.value : (finish(store, this.#components.turn, steps, step) as Promise<Result>)
   }
 
-  /** Stores the writes so far as one batch. Further ones may be made meanwhile. REQUIRES: the last commit has resolved. */
+  /**
+   * Stores the writes since the last `commit` or `load` as one batch, after all earlier ones. Further writes may be made
+   * meanwhile. REQUIRES: the last of these calls has resolved.
+   */
   async commit(): Promise<void> {
     this.#checkGoesOn?.()
-    const [batch, spaces] = [this.batch, this.#spaces]
-    if (batch.operations === 0) return
+    if (this.batch.operations === 0) return this.finishLoad()
+    const [batch, spaces] = this.#takeBatch()
     const bytes = batch.payloadBytes
-    this.batch = begunBatch(bytes)
+    this.forgetWrites()
+    await this.#store(this.#loader.write(batch, spaces))
+    await this.#limitMemory(bytes)
+  }
+
+  /** Like `commit`, but the writes may become part of a bulk load, which `finishLoad` stores. */
+  async load(): Promise<void> {
+    if (this.deletesRange || !this.#loader.keeps(this.#spaces)) return this.commit()
+    const [batch, spaces] = this.#takeBatch()
+    const bytes = batch.payloadBytes
+    if (this.#loadedBytes > readableBytesMax) this.#keepUsedPages()
+    else this.#loadedBytes += bytes
+    await this.#store(this.#loader.add(batch, spaces))
+    batch.free()
+    await this.#limitMemory(bytes)
+  }
+
+  finishLoad(): Promise<void> {
+    this.#lacksLoaded = false
+    return this.#store(this.#loader.flush())
+  }
+
+  /** Empties the workspace. REQUIRES: the writes so far are not read before they are stored. */
+  forgetWrites(): void {
+    if (this.#workspace.writes.length > 0) this.#workspace.rollback({ writes: 0, calls: 0, bytes: 0, order: undefined })
+    if (this.#usedPages.size > 0) this.#usedPages.clear()
+    this.#loadedBytes = 0
+    this.#lacksLoaded = false
+  }
+
+  /** A sub-entry other than a member was read, written or deleted. */
+  notePage(key: Uint8Array, value: Uint8Array | undefined): void {
+    if (this.#loadedBytes <= readableBytesMax) return
+    if (value === undefined) this.#usedPages.delete(textOf(key))
+    else this.#usedPages.set(textOf(key), value)
+  }
+
+  // A collection that grows at one end needs only these. Any other read has to wait until the load is stored.
+  #keepUsedPages(): void {
+    const pages = [...this.#usedPages]
+    this.forgetWrites()
+    for (const [key, value] of pages) this.#workspace.put(systemSpace, bytesOf(key), value, undefined, 0)
+    this.#lacksLoaded = true
+  }
+
+  #takeBatch(): [Batch, KnownSpace[]] {
+    const [batch, spaces] = [this.batch, this.#spaces]
+    this.batch = begunBatch(batch.payloadBytes)
     this.#spaces = []
-    this.#workspace.rollback({ writes: 0, calls: 0, bytes: 0, order: undefined })
+    this.deletesRange = false
+    return [batch, spaces]
+  }
+
+  async #store(written: Promise<unknown>): Promise<void> {
     this.close()
-    const written = this.#components.spaces.write((_, into) => spaces.forEach(into), false, batch)
     this.#storing = new CacheMiss(() => written)
     await written
     this.#storing = undefined
-    await this.#limitMemory(bytes)
   }
 
   /** Releases the snapshot. A later read takes another. */
@@ -156,6 +231,8 @@ export class ExclusiveWriter {
   }
 }
 
+/** The workspace keeps about this much of a collection that is being loaded. */
+const readableBytesMax = 8 * 2 ** 20
 const returnEveryBytes = 16 * 2 ** 20
 
 /** The next batch will be about as large as the last. */

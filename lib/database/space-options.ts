@@ -29,6 +29,17 @@ export interface PutOptions<AskedKey extends KeyEncoding = never, AskedValue ext
   extends WriteOptions<AskedKey, AskedValue>,
     ExpiryOptions {}
 
+/** Options of `load`. The expiry applies to all entries, and `ttl` counts from the call. */
+export interface LoadOptions<AskedKey extends KeyEncoding = never, AskedValue extends ValueEncoding = never>
+  extends CallEncodings<AskedKey, AskedValue>,
+    ExpiryOptions {
+  /** Ends the load with VARVE_ABORTED. */
+  readonly signal?: AbortSignal
+}
+
+/** What `load` takes: an array, a Map, a generator, a stream of objects, or an iterator of a database. */
+export type LoadEntries<Key, Value> = Iterable<readonly [Key, Value]> | AsyncIterable<readonly [Key, Value]>
+
 /** Options of a read of given keys. */
 export interface ReadOptions<AskedKey extends KeyEncoding = never, AskedValue extends ValueEncoding = never>
   extends CallEncodings<AskedKey, AskedValue> {

@@ -46,6 +46,7 @@ import { Index } from '../indexes/secondary-index.ts'
 import type { AnyQuery } from '../indexes/selection.ts'
 import type { AnyIndexes, Explanation, IndexFields, IndexKeys, IndexOptions, QueryPage } from '../indexes/types.ts'
 import { limits } from '../options/options.ts'
+import { EntryLoad } from './load.ts'
 import { PointReads, toEntry } from './point-reads.ts'
 import { RangeReads } from './range-reads.ts'
 import {
@@ -57,6 +58,8 @@ import {
   type Decided,
   type Entry,
   type FirstOptions,
+  type LoadEntries,
+  type LoadOptions,
   operationOptions,
   type PutOptions,
   putOptions,
@@ -557,6 +560,21 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
   #ownSpace(space: unknown): Space<unknown, unknown, Indexes> {
     if (space instanceof Space && space.components === this.components) return space
     throw foreignSpaceError()
+  }
+
+  /**
+   * Stores any number of entries in any order, with bounded memory, and faster than batches. The last entry of a key
+   * counts. Resolves to the number of given entries when they are on disk. It is not atomic: until then, and after a
+   * failure, any part of them may be stored.
+   *
+   * @example
+   * await db.load(new Map([['ada', '1815'], ['alan', '1912']]))
+   */
+  async load<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
+    entries: LoadEntries<Input<KeyOf<AskedKey, Key>>, Input<ValueOf<AskedValue, Value>>>,
+    options: LoadOptions<AskedKey, AskedValue> = {}
+  ): Promise<number> {
+    return new EntryLoad(this.components, this.knownSpace, this.encodings, options).run(entries)
   }
 
   /** Removes all keys of a range with one small write, however many keys there are. At least one bound is required. */

@@ -26,6 +26,8 @@ export const clusterFileName = 'cluster.json'
 export const restoringName = 'RESTORE.tmp'
 export const walName = (number: number): string => `${digits(number)}.wal`
 export const tableName = (number: number): string => `${digits(number)}.sst`
+/** The sorted runs of a bulk load, or one of its tables before that is installed. */
+export const loadName = (number: number): string => `LOAD-${digits(number)}.tmp`
 export const manifestName = (number: number): string => `MANIFEST-${digits(number)}`
 export const temporaryName = (name: string): string => `${name}.tmp`
 
@@ -40,7 +42,7 @@ const fixed: Readonly<Record<string, FileKind>> = { CURRENT: 'current', LOCK: 'l
 export function parseName(name: string): FileName {
   const kind = Object.hasOwn(fixed, name) ? fixed[name] : undefined
   if (kind !== undefined) return { kind, number: 0 }
-  if (/^(CURRENT|IDENTITY|RESTORE)\.tmp$/.test(name)) return { kind: 'temporary', number: 0 }
+  if (/^(CURRENT|IDENTITY|RESTORE|LOAD-\d{6,15})\.tmp$/.test(name)) return { kind: 'temporary', number: 0 }
   const numbered = /^(?:(MANIFEST)-)?(\d{6,15})(?:\.(wal|sst))?$/.exec(name)
   if (numbered === null) return { kind: 'foreign', number: 0 }
   const number = Number(numbered[2])

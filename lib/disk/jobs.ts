@@ -27,13 +27,17 @@ function takeOutcomes(outcomes: readonly unknown[]): void {
   if (waiters.size === 0 && receiver !== undefined) native.keepAlive(receiver, false)
 }
 
+function expectOutcome(): void {
+  receiver ??= native.addReceiver(takeOutcomes)
+  if (waiters.size === 0) native.keepAlive(receiver, true)
+}
+
 /**
  * Resolves with the result of a job; errors are converted to VarveError. Aborting the signal cancels the job if it can
  * still be stopped.
  */
 export function outcome<Result>(job: native.Job<Result>, signal?: AbortSignal): Promise<Result> {
-  receiver ??= native.addReceiver(takeOutcomes)
-  if (waiters.size === 0) native.keepAlive(receiver, true)
+  expectOutcome()
   const promise = new Promise<Result>((resolve, reject) => {
     waiters.set(job, { resolve: resolve as (result: never) => void, reject })
   })
@@ -48,6 +52,28 @@ function cancelling<Result>(job: number, promise: Promise<Result>, signal: Abort
   if (signal.aborted) cancel()
   signal.addEventListener('abort', cancel, { once: true })
   return promise.finally(() => signal.removeEventListener('abort', cancel))
+}
+
+/** For a job of `append`. `ended` never rejects. `finish` blocks if the job has not ended, and returns its error. */
+export function finishable(job: native.Job<void>): { ended: Promise<void>; finish(): Error | undefined } {
+  let failure: Error | undefined
+  expectOutcome()
+  const ended = new Promise<void>((resolve) => {
+    const reject = (error: Error): void => {
+      failure = error
+      resolve()
+    }
+    waiters.set(job, { resolve, reject })
+  })
+  const finish = (): Error | undefined => {
+    try {
+      if (waiters.has(job)) native.finishJob(job)
+      return failure
+    } catch (error) {
+      return toVarveError(error)
+    }
+  }
+  return { ended, finish }
 }
 
 /** Delivers the outcomes that are ready. Simulations with stepped executors call this. */

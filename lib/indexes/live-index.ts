@@ -46,6 +46,8 @@ export class LiveIndex implements Target {
   readonly #steps: Steps
   #ready: Promise<void> | undefined
   #hasReported = false
+  /** The number of calls of `apply`. */
+  #writes = 0
   /** Is set while the index is suspended. */
   #retry: Retry | undefined
   /** Only for an index that another thread or process maintains. */
@@ -144,6 +146,7 @@ export class LiveIndex implements Target {
   /** Adds the operations that follow from a write. If it must not refuse the write, it sets `failure` instead. */
   apply(effect: Effect, batch: Batch): void {
     const { context } = this.store
+    this.#writes++
     try {
       derive(this, effect, batch)
     } catch (error) {
@@ -195,7 +198,7 @@ export class LiveIndex implements Target {
 
   async #build(): Promise<void> {
     const { store, record } = this
-    const build = new Build(this, this.#steps)
+    const build = new Build(this, this.#steps, () => this.#writes)
     await build.run()
     this.refusal = build.refusal
     if (this.refusal === undefined) {

@@ -3,7 +3,8 @@
 
 import { toVarveError, VarveError } from '../base/errors.ts'
 import { timers } from '../base/timers.ts'
-import type { Batch } from '../bytes/batch.ts'
+import { Batch } from '../bytes/batch.ts'
+import type { TableLoad } from '../engine/load/table-load.ts'
 import { beyond } from './spans.ts'
 import { type IndexContext, IndexStore, type Pair, type Scan } from './store.ts'
 
@@ -24,11 +25,20 @@ export class Steps {
     this.store = new IndexStore(context, this.#check)
   }
 
+  get mayContinue(): boolean {
+    try {
+      this.#check()
+      return true
+    } catch {
+      return false
+    }
+  }
+
   /**
    * Passes all entries of a scan to `step`, and yields their number after each write. The cost of an entry depends on
    * its value and on the function of the index, so the number of entries follows the time that the last step took.
    */
-  async *over(scan: Scan, step: (page: Pair[], batch: Batch) => void): AsyncGenerator<number, void> {
+  async *over(scan: Scan, step: (page: Pair[], batch: Batch) => void, load?: TableLoad): AsyncGenerator<number, void> {
     let { span } = scan
     for (let limit = 1; ; ) {
       const page = await this.store.page({ ...scan, span }, limit)
@@ -38,19 +48,26 @@ export class Steps {
         const startMs = timers.monotonicMs()
         step(page, batch)
         limit = timers.monotonicMs() - startMs > stepMs ? Math.ceil(limit / 2) : Math.min(limit * 2, stepKeysMax)
-      })
+      }, load)
       await this.store.context.turn.spend(stepKeysMax)
       yield page.length
       span = beyond(span, last[0], false)
     }
   }
 
-  async write(each: (batch: Batch) => void): Promise<void> {
+  /** With a `load`, the operations are added to that instead. */
+  async write(each: (batch: Batch) => void, load?: TableLoad): Promise<void> {
     const { writer } = this.store.context
     await writer.drain()
     this.#check()
     writer.drainSync()
-    await writer.batch(each, false)
+    if (load === undefined) {
+      await writer.batch(each, false)
+      return
+    }
+    const batch = new Batch()
+    each(batch)
+    await load.add(batch)
   }
 }
 

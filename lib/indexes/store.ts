@@ -9,6 +9,7 @@ import type { Batch } from '../bytes/batch.ts'
 import type { Encoding } from '../bytes/codec.ts'
 import { keyEncodingOf, valueEncodingOf } from '../bytes/encodings.ts'
 import { attempt } from '../disk/fs.ts'
+import type { LoadContext } from '../engine/load/context.ts'
 import type { Time } from '../engine/log/time.ts'
 import { type CountedRange, countEntries, countIn, countInFromDisk } from '../engine/read/counting.ts'
 import type { EntryReader, StoredEntry } from '../engine/read/entry.ts'
@@ -19,14 +20,10 @@ import type { Slabs } from '../engine/read/slabs.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
 import type { Turn } from '../engine/read/turn.ts'
 import type { Fetches } from '../engine/write/derived.ts'
-import type { KnownSpace, Spaces } from '../engine/write/spaces/spaces.ts'
-import type { Writer } from '../engine/write/writer.ts'
+import type { KnownSpace } from '../engine/write/spaces/spaces.ts'
 import { beyond, type Span } from './spans.ts'
 
-export interface IndexContext {
-  readonly engine: native.Engine
-  readonly writer: Writer
-  readonly spaces: Spaces
+export interface IndexContext extends LoadContext {
   readonly entries: EntryReader
   readonly time: Time
   readonly turn: Turn
@@ -34,14 +31,8 @@ export interface IndexContext {
   readonly pins: Pins
   /** The running passes of the orphan GC, for which closing waits. */
   readonly orphanGcPasses: Set<Promise<void>>
-  readonly isClosed: boolean
   readonly acceptsAllWrites: boolean
   readonly emit: Emit
-  readonly settings: {
-    readonly readOnly: boolean
-    readonly attach: boolean
-    readonly logger?: { warn(message: string): void } | undefined
-  }
   checkOpen(): void
   checkWritable(): void
   snapshot(opened: (...options: never[]) => unknown): Snapshot

@@ -37,6 +37,7 @@ Exports ScanExports();
 Exports ScanPageExports();
 Exports CountExports();
 Exports MergeExports();
+Exports SorterExports();
 Exports CopyExports();
 Exports SalvageExports();
 Exports ArchiveExports();

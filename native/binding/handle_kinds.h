@@ -8,6 +8,7 @@
 #include "binding/handles.h"
 #include "core/engine.h"
 #include "core/file/file.h"
+#include "core/load/sorter.h"
 #include "core/memtable/memtable.h"
 #include "core/read/scan.h"
 #include "core/table/reader.h"
@@ -69,6 +70,7 @@ VARVE_HANDLE(ExecutorHandle, kExecutor, "Executor handle");
 VARVE_HANDLE(BlockCache, kCache, "Cache handle");
 VARVE_HANDLE(Engine, kEngine, "Engine handle");
 VARVE_HANDLE(Memtable, kMemtable, "Memtable handle");
+VARVE_HANDLE(Sorter, kSorter, "Sorter handle");
 VARVE_HANDLE(TableHandle, kTable, "Table handle");
 VARVE_HANDLE(WalSegment, kSegment, "Segment handle");
 VARVE_HANDLE(ScanHandle, kScan, "Scan handle");

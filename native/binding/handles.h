@@ -21,6 +21,7 @@ enum class HandleKind : uint8_t {
   kExecutor,
   kEngine,
   kMemtable,
+  kSorter,
   kTable,
   kSegment,
   kScan,

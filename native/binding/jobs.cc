@@ -83,6 +83,15 @@ napi_value Cancel(napi_env env, napi_callback_info info) {
   return was_queued;
 }
 
+napi_value FinishJob(napi_env env, napi_callback_info info) {
+  Arguments<1> arguments(env, info);
+  const double id = arguments.Number(0, "job");
+  if (arguments.failed()) return nullptr;
+  Job* job = arguments.environment().FindJob(id);
+  const Status status = job ? job->Finish() : Status::InvalidArgument("job must be pending");
+  return status.ok() ? nullptr : Throw(env, status);
+}
+
 napi_value Throttle(napi_env env, napi_callback_info info) {
   Arguments<2> arguments(env, info);
   const double id = arguments.Number(0, "job");
@@ -110,8 +119,11 @@ napi_value Progress(napi_env env, napi_callback_info info) {
   return array;
 }
 
-constexpr Export kJobExports[] = {
-    {"drain", Drain}, {"cancel", Cancel}, {"throttle", Throttle}, {"progress", Progress}};
+constexpr Export kJobExports[] = {{"drain", Drain},
+                                  {"cancel", Cancel},
+                                  {"finishJob", FinishJob},
+                                  {"throttle", Throttle},
+                                  {"progress", Progress}};
 
 }  // namespace
 

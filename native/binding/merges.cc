@@ -1,10 +1,11 @@
-// Jobs that flush memtables to a table, compact tables, and collect the garbage of value files.
+// Jobs that write tables from memtables, loads and other tables, or collect the garbage of value files.
 #include "binding/arguments.h"
 #include "binding/convert.h"
 #include "binding/exports.h"
 #include "binding/jobs.h"
 #include "binding/object_reader.h"
 #include "binding/table_options.h"
+#include "core/load/load_job.h"
 
 namespace varve::binding {
 
@@ -124,6 +125,22 @@ napi_value Flush(napi_env env, napi_callback_info info) {
   return Start(&request, Lane::kFlush, std::move(work));
 }
 
+napi_value LoadPartition(napi_env env, napi_callback_info info) {
+  Arguments<2> arguments(env, info);
+  MergeWork<LoadJob, RunLoad> work;
+  work.engine = arguments.Share<Engine>(0, "engine");
+  if (arguments.failed()) return nullptr;
+  ObjectReader request(&arguments.environment(), arguments[1], "request");
+  work.request.sorter = request.Share<Sorter>("sorter");
+  work.request.partition = request.Integer("partition", UINT32_MAX);
+  work.request.sequence = request.Integer("sequence");
+  work.request.output = ReadOutput(&request, request.Get("output"));
+  if (request.Has("values")) work.request.values = ReadValueOutput(&request);
+  work.request.facts = ReadFacts(&request);
+  const Lane lane = request.Boolean("usesFlushLane") ? Lane::kFlush : Lane::kCompact;
+  return Start(&request, lane, std::move(work));
+}
+
 std::vector<View::Tables> ReadRuns(ObjectReader* request) {
   std::vector<View::Tables> runs;
   for (const napi_value run : request->Elements("runs")) {
@@ -165,8 +182,10 @@ napi_value ValueGc(napi_env env, napi_callback_info info) {
   return Start(&request, Lane::kCompact, std::move(work));
 }
 
-constexpr Export kMergeExports[] = {
-    {"flushJob", Flush}, {"compactJob", Compact}, {"valueGcJob", ValueGc}};
+constexpr Export kMergeExports[] = {{"flushJob", Flush},
+                                    {"loadJob", LoadPartition},
+                                    {"compactJob", Compact},
+                                    {"valueGcJob", ValueGc}};
 
 }  // namespace
 

@@ -103,6 +103,7 @@ Status Engine::Reset(const LogPosition& position, std::string membership) {
   wal_->Reset(position, std::move(membership));
   UpdateTerm();
   empty_spans_->Renew();
+  if (shared_) shared_->NoteWrite(Slice(), position.sequence);
   visible_.store(position.sequence, std::memory_order_release);
   return Status::Ok();
 }

@@ -92,7 +92,7 @@ class Engine {
   // Null until OpenWal.
   const std::shared_ptr<Wal>& wal() const { return wal_; }
   Status Rotate(std::shared_ptr<WalSegment> segment, const SegmentIdentity& identity);
-  // A snapshot has replaced the log and the tables. The log continues after `position`, and
+  // A snapshot or a load has brought new tables. The log continues after `position`, and
   // everything up to it is visible.
   Status Reset(const LogPosition& position, std::string membership);
 

@@ -50,6 +50,7 @@ const rules = [
   ['collections', /^lib\/(collections\/|repair\/collections\/|database\/exclusive-writes$)/],
   ['collections', /^lib\/sharing\/rpc\/remote-collections$/],
   ['transactions', /^lib\/(database\/transaction|engine\/write\/transactions\/(attempt|read-set|iterator))$/],
+  ['load', /^lib\/(engine\/load\/|database\/load$)/],
   ['indexes', /^lib\/indexes\//],
   ['sources', /^lib\/(changes\/key-counts|database\/shared-handle)$/],
   ['sources', /^lib\/engine\/(write\/workspace\/stored-source|read\/(bitmap-scan|counted-ranges))$/],

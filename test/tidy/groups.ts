@@ -39,7 +39,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/engine/write': lib(
     'base bytes disk options collections/structures engine/log engine/tree engine/compaction engine/read'
   ),
-  'lib/indexes': lib('base bytes disk engine/log engine/read engine/write'),
+  'lib/engine/load': lib('base bytes disk options engine/log engine/tree engine/compaction engine/write'),
+  'lib/indexes': lib('base bytes disk engine/log engine/read engine/write engine/load'),
   'lib/changes': lib('base bytes disk engine/log engine/tree engine/read engine/write indexes'),
   'lib/collections/waits': lib('base engine/write'),
   'lib/collections/calls':
@@ -67,7 +68,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     sharing/rpc`),
   'lib/database':
     lib(`base bytes disk options collections/structures engine/log engine/tree engine/compaction engine/read
-    engine/write indexes changes collections/waits collections/calls backup/copies components
+    engine/write engine/load indexes changes collections/waits collections/calls backup/copies components
     sharing/readers sharing/rpc sharing/threads sharing/processes`),
   'lib/repair': lib(`base disk options collections/structures engine/log engine/tree engine/read engine/write
     collections/calls backup/copies repair/files components database`),
@@ -243,13 +244,27 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'native/core/read': core('util', 'entry', 'block', 'memtable', 'table'),
   'native/core/compaction': core('util', 'entry', 'memtable', 'table', 'read'),
   'native/core/archive': core('util', 'block', 'memtable', 'wal'),
+  'native/core/load': core('util', 'entry', 'file', 'memtable', 'compaction'),
   'native/core/salvage': core('util', 'entry', 'file', 'block', 'memtable', 'table', 'wal', 'compaction'),
   // The engine, which connects the parts, and the ports through which threads share it.
   'native/core': core('util', 'file', 'block', 'memtable', 'table', 'wal', 'read'),
   'native/testing': core('util', 'file'),
   'native/net': core('util'),
   'native/binding': [
-    ...core('util', 'entry', 'file', 'block', 'memtable', 'table', 'wal', 'read', 'compaction', 'salvage', 'archive'),
+    ...core(
+      'util',
+      'entry',
+      'file',
+      'block',
+      'memtable',
+      'table',
+      'wal',
+      'read',
+      'compaction',
+      'load',
+      'salvage',
+      'archive'
+    ),
     'native/core',
     'native/testing',
     'native/net'

@@ -93,6 +93,8 @@ export class Log {
   onFlush: (() => void) | undefined = undefined
   /** Set while other processes read the files. It is called after each record, and no record is held in memory. */
   publish: (() => void) | undefined = undefined
+  /** While this is set, the next segment is neither begun nor removed, because a restart needs it. */
+  keepsNext = false
 
   constructor(options: LogOptions) {
     this.#options = options
@@ -128,6 +130,11 @@ export class Log {
   /** Whether other members, or change feeds after a restart, may ask for flushed entries. */
   get isKeptForOthers(): boolean {
     return this.#options.isMember || this.#retention.hasHistory
+  }
+
+  /** Whether a member, a process, an archive, or a present or later change feed needs each write in the log. */
+  get hasReaders(): boolean {
+    return this.#options.isMember || this.#retention.isOn || this.publish !== undefined
   }
 
   /** The bytes that can be appended to the reserved space. `usesNext`: the prepared segment may be begun afterwards. */
@@ -216,6 +223,7 @@ export class Log {
 
   /** Switches to the next segment. Returns false, and starts to create one, if it does not exist yet. */
   rotate(): boolean {
+    if (this.keepsNext) return false
     const next = this.#next
     if (next === undefined) {
       void this.prepare().catch(() => undefined)
@@ -437,7 +445,7 @@ export class Log {
     this.#recentBytes = 0
     this.#reservesAhead = false
     await this.#preparing?.catch(() => undefined)
-    if (!this.#reservesAhead) await this.#removePrepared()
+    if (!this.#reservesAhead && !this.keepsNext) await this.#removePrepared()
   }
 
   /** Frees the space that the active segment has reserved, unless it is little and the log may still use it. */

@@ -26,6 +26,11 @@ export interface InstallerContext {
 }
 
 export interface AroundInstall {
+  /**
+   * Is called in the turn in which the write of the edit begins; false withdraws an edit without new tables.
+   * `finishNow` blocks until the edit is installed or has failed.
+   */
+  readonly confirm?: (finishNow: () => void) => boolean
   readonly before?: () => void
   readonly after?: () => void
 }
@@ -45,7 +50,7 @@ export class Installer {
   }
 
   /**
-   * `tables` are the new tables of the edit, and `flushed` the memtables that they contain. The functions of `around`
+   * `tables` are the new tables of the edit, and `flushed` the memtables that they contain. `before` and `after`
    * are called in the same event-loop turn in which the view changes. If they throw, all further writes are refused.
    */
   async install(
@@ -77,7 +82,8 @@ export class Installer {
     const { tree, manifest, currentNumber, provableIndex } = this.#context
     try {
       await manifest.append(
-        () => {
+        (finishNow) => {
+          if (around.confirm?.(() => this.#finishNow(finishNow)) === false) return undefined
           // Applying the edit first throws if it is inconsistent. Such an edit must not reach the manifest.
           applyEdit(tree.version, edit)
           return { ...edit, syncedIndex: provableIndex(), nextNumber: currentNumber() }
@@ -94,6 +100,15 @@ export class Installer {
       // An incomplete line is ignored when the manifest is read.
       await this.#discard(tables)
       throw error
+    }
+  }
+
+  // Writes follow at once, so they have to be refused here if the edit may have reached the manifest.
+  #finishNow(finish: () => void): void {
+    try {
+      finish()
+    } catch (error) {
+      if (!isFull(error)) this.#poison(error)
     }
   }
 

@@ -192,6 +192,15 @@ export class LsmTree {
     this.#publish()
   }
 
+  /**
+   * Replaces the empty memtable after a load. A scan of an earlier view then knows that it may lack entries, and records
+   * no empty spans (native/core/memtable/empty_spans.h).
+   */
+  renewMemtable(): void {
+    const { engine, memtableSize } = this.#options
+    this.follow(this.#version, this.#tables, this.#frozen, native.createMemtable(engine, memtableSize.bytes))
+  }
+
   /** Applies an edit that is in the manifest. `flushed` are the frozen memtables that its tables contain. */
   install(edit: VersionEdit, flushed: readonly FrozenMemtable[]): void {
     const removed = new Map(this.#version.levels.flat().map((file) => [file.number, file]))

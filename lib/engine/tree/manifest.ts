@@ -13,10 +13,12 @@
 // and `renew` continues in a new file. It also does so if CURRENT or the manifest was removed while the database is
 // open. The file is open only during an append, so that it takes no descriptor.
 
+import native from '#native'
 import { VarveError } from '../../base/errors.ts'
 import { checkedLine, contentOf, contentOfFile } from '../../disk/checked-line.ts'
 import { currentName, join, manifestName, temporaryName } from '../../disk/files.ts'
 import { type Disk, isFull, isOutOfDescriptors } from '../../disk/fs.ts'
+import { finishable, outcome } from '../../disk/jobs.ts'
 import {
   applyEdit,
   emptyVersion,
@@ -290,23 +292,48 @@ export class Manifest {
     return this.#format
   }
 
-  /** Appends the edit that `make` returns, and then calls `install` with it. Both happen in the order of the calls. */
-  append(make: () => VersionEdit, install: (edit: VersionEdit) => void): Promise<void> {
+  /**
+   * Appends the edit that `make` returns, if any, and then calls `install` with it. Both happen in the order of the
+   * calls. After `make` has returned an edit, `finishNow` blocks until that is installed, or throws.
+   */
+  append(
+    make: (finishNow: () => void) => VersionEdit | undefined,
+    install: (edit: VersionEdit) => void
+  ): Promise<void> {
     return this.#queued(async () => {
-      const edit = make()
-      if (this.#failure !== undefined) throw this.#failure
-      const { disk, directory } = this.#place
+      const file = await this.#open()
       try {
+        const edit = make(() => finish())
+        if (edit === undefined) return
         const line = encodeEdit(edit)
-        await disk.append(join(directory, this.#name), true, line)
-        this.#editBytes += line.length
-      } catch (error) {
-        if (!isOutOfDescriptors(error)) this.#failure = error
-        throw error
+        const job = finishable(native.append(this.#place.disk.executor, file, line))
+        let isInstalled = false
+        const finish = (): void => {
+          this.#failure ??= job.finish()
+          if (this.#failure !== undefined) throw this.#failure
+          if (isInstalled) return
+          isInstalled = true
+          this.#editBytes += line.length
+          this.#version = applyEdit(this.#version, edit)
+          install(edit)
+        }
+        await job.ended
+        finish()
+      } finally {
+        native.release(file)
       }
-      this.#version = applyEdit(this.#version, edit)
-      install(edit)
     })
+  }
+
+  async #open(): Promise<native.AppendFile> {
+    if (this.#failure !== undefined) throw this.#failure
+    const { disk, directory } = this.#place
+    try {
+      return await outcome(native.openAppend(disk.executor, disk.fs, join(directory, this.#name), 0))
+    } catch (error) {
+      if (!isOutOfDescriptors(error)) this.#failure = error
+      throw error
+    }
   }
 
   /**

@@ -56,6 +56,8 @@ export class GroupWriter {
   write(group: WriteGroup, batch: Batch): void {
     const { engine, log, clock } = this.#context
     try {
+      // The database may have been poisoned while the group was in the write queue.
+      if (this.failure !== undefined) throw this.failure
       const { frame, payloadBytes, operations } = batch
       log.expect(group.isDurable)
       let memtableBytes: number
@@ -84,6 +86,7 @@ export class GroupWriter {
     const { engine, log, clock } = this.#context
     const { frame, payloadBytes, operations } = batch
     try {
+      if (this.failure !== undefined) throw this.failure
       log.expect(group.isDurable)
       this.observers.expect(batch, group.isOwn)
       const memtableBytes = await outcome(native.writeJob(engine, frame, payloadBytes, operations, clock()))

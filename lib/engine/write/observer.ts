@@ -20,7 +20,7 @@ export interface WriteListener {
 
 /** It does not see what is written within `Writer.own`. */
 export interface KeyWatcher {
-  wants(batch: Batch): boolean
+  wants(batch: Pick<Batch, 'mayHaveHeads'>): boolean
   readonly mayWant: KeyFilter
   /** It must not throw or use the database. */
   written(operations: Iterable<LoggedOperation>): void
@@ -47,6 +47,11 @@ export class WriteObservers {
 
   constructor(turn: Turn) {
     this.#turn = turn
+  }
+
+  /** Whether an observer may need to see puts of plain values. */
+  get wantsPuts(): boolean {
+    return this.listener !== undefined || this.watcher?.wants({ mayHaveHeads: false }) === true
   }
 
   /** Shows a group that was written on the event loop. */

@@ -240,6 +240,12 @@ export class Writer {
     this.#groups.track(this.#queue.add({ weight: 1, prepare: () => this.#atFront(() => work(false)), writeNow }))
   }
 
+  /** Deferred work has installed loaded tables, which took this many sequences. They count as one record. */
+  noteLoaded(sequences: number): void {
+    this.#queuedSequence += sequences
+    this.#groups.counts.records++
+  }
+
   /** Runs deferred work. The open group belongs to later calls, so it is set aside, and the work gets a new one. */
   #atFront<Result>(work: () => Result): Result {
     const [batch, group, { beforeNext }] = [this.#batch, this.#group, this]

@@ -121,7 +121,7 @@ class Merge {
   Status Finish() {
     result_->entries_in = pace_.entries();
     result_->bytes_in = pace_.bytes();
-    if (result_->entries_in != input_.entries) {
+    if (input_.knows_entries && result_->entries_in != input_.entries) {
       return Status::Corruption("the number of entries that a job read does not match its inputs");
     }
     // The value file comes first, so that a repair finds no complete table without it.

@@ -12,6 +12,7 @@ struct MergeInput {
   std::unique_ptr<Cursor> cursor;
   std::vector<RangeSpan> ranges;       // of all inputs, which own the keys
   uint64_t entries = 0;                // number of entries that the inputs report
+  bool knows_entries = true;           // false: the caller checks that number
   ValueOutput separated;               // of a flush
   const ValueFiles* values = nullptr;  // of a compaction
   bool inlines_values = false;

@@ -11,6 +11,7 @@ export interface NativeObjects {
   readonly fs: native.FileSystem
   readonly engine: native.Engine
   readonly memtable: native.Memtable
+  readonly sorter: native.Sorter
   readonly table: native.Table
   readonly segment: native.Segment
   readonly scan: native.Scan
@@ -40,6 +41,7 @@ export function createObjects(): NativeObjects {
     executor,
     fs,
     engine,
+    sorter: native.createSorter(engine, '/d/runs'),
     memtable,
     table: stepped(executor, native.openTable(engine, '/d/1.sst', 1, idOf(1))).table,
     segment: stepped(executor, native.createSegment(engine, '/d/2.wal', 4096)),
@@ -54,7 +56,7 @@ export function createObjects(): NativeObjects {
 
 export function releaseObjects(objects: NativeObjects): void {
   const { position, tail, port, reactor, scan, file, segment, table, memtable, engine, fs, executor } = objects
-  for (const handle of [position, tail, port, reactor, scan, file, segment, table, memtable, engine, fs, executor]) {
+  for (const handle of [objects.sorter, position, tail, port, reactor, scan, file, segment, table, memtable, engine, fs, executor]) {
     try {
       native.release(handle)
     } catch {
@@ -109,6 +111,7 @@ export const validArguments: Record<FunctionName, Make> = {
   steppedExecutor: () => [1],
   step: ({ executor }) => [executor],
   cancel: () => [1],
+  finishJob: ({ executor, file }) => [native.append(executor, file, bytes(1))],
   throttle: () => [1, 1],
   progress: () => [1],
   posixFileSystem: () => [],
@@ -269,6 +272,14 @@ export const validArguments: Record<FunctionName, Make> = {
   checkRangeJob: ({ engine }) => [engine, 0, bytes(1), bytes(2), -1, 1, 10],
   scanSeek: ({ scan }) => [scan, bytes(3)],
   scanRefresh: ({ scan }) => [scan],
+  createSorter: ({ engine }) => [engine, '/d/runs'],
+  sortRun: ({ engine, sorter }) => [engine, sorter, bytes(0)],
+  divideRuns: ({ engine, sorter }) => [engine, sorter, 1000],
+  readRunBlock: ({ engine, sorter }) => [engine, sorter, 0],
+  loadJob: ({ engine, sorter }) => {
+    const output = { path: '/d/2.sst', id: idOf(2) }
+    return [engine, { sorter, partition: 0, sequence: 1, usesFlushLane: true, output, table: tableOptions, facts }]
+  },
   flushJob: ({ engine, memtable }) => {
     const output = { path: '/d/2.sst', id: idOf(2) }
     return [engine, { memtables: [memtable], output, table: tableOptions, facts }]

@@ -1,4 +1,4 @@
-// DirectoryTarget: an import writes batches into a database that is open only here, or shared. It reads the next entries
+// DirectoryTarget: an import loads batches into a database that is open only here, or shared. It reads the next entries
 // while a batch is stored. Like SET, it does not read what a key held, and leaves the sub-entries of a collection to
 // the orphan GC.
 import { setImmediate } from 'node:timers/promises'
@@ -45,6 +45,8 @@ export class DirectoryTarget implements Target {
   /** The first entry of the open batch, and the number of keys that the batch completes. */
   #first: FileEntry | undefined
   #keys = 0
+  /** If the bulk load fails, no entry is certain to be stored. */
+  #firstOfAll: FileEntry | undefined
   #isStopped = false
   #commit: Promise<void> = Promise.resolve()
   /** While a part waits for a read. */
@@ -102,6 +104,7 @@ export class DirectoryTarget implements Target {
     await this.#adding
     await this.#write()
     await this.#commit
+    await this.#writer.finishLoad().catch((error: unknown) => this.#stop(this.#firstOfAll as FileEntry, error))
     this.#writer.close()
   }
 
@@ -123,9 +126,10 @@ export class DirectoryTarget implements Target {
     if (this.#libraries.length > 0) await this.#loadLibraries()
     const [first, keys] = [this.#first, this.#keys]
     if (first === undefined || this.#isStopped) return
+    this.#firstOfAll ??= first
     this.#first = undefined
     this.#keys = 0
-    this.#commit = this.#writer.commit().then(
+    this.#commit = this.#writer.load().then(
       () => {
         this.stored += keys
       },
@@ -141,8 +145,11 @@ export class DirectoryTarget implements Target {
    * sets the expiry.
    */
   *#addPart(store: LocalStore, entry: FileEntry, { type, offset, elements }: Part): Steps<undefined> {
-    if (offset === 0)
+    if (offset === 0) {
+      // A new collection reads only its own sub-entries.
+      this.#writer.forgetWrites()
       this.#open = new classes[type === 'zset' ? 'sortedSet' : type](store, bufferOf(entry.key), undefined)
+    }
     const collection = this.#open as Collection<unknown>
     if (type === 'stream') yield* fetched(store, () => (collection as StoredStream).create())
     const count = entry.isChecked !== true ? 0 : type === 'stream' ? entryCountIn(elements) : elements.length

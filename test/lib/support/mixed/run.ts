@@ -8,7 +8,7 @@ import { type Stored, spaceIn } from './model.ts'
 import { check, Violation } from './promises.ts'
 import { overlapReleases, shareProcesses } from './sharing.ts'
 import { type Crash, historyBytes, World } from './world.ts'
-import { burst, changeExpiry, clear, compressSpace, deleteLargeRange, dropSpace, write } from './writes.ts'
+import { burst, changeExpiry, clear, compressSpace, deleteLargeRange, dropSpace, load, write } from './writes.ts'
 
 type Work = (world: World) => Promise<unknown>
 type Step = readonly [
@@ -54,6 +54,8 @@ const interrupted: typeof works = [
 const steps: readonly Step[] = [
   ...works.map(([weight, name, work]): Step => [weight, name, (world) => world.host.run(work(world))]),
   [10, 'transaction', (world) => world.host.run(transact(world))],
+  [2, 'load', load],
+  [1, 'load without history', loadWithoutHistory],
   [2, 'compress a space', compressSpace],
   [9, 'let entries expire', passTime],
   [1, 'be idle', ({ host }) => host.sleep(7000)],
@@ -178,6 +180,18 @@ async function restart(world: World): Promise<void> {
     return world.open({ historyBytes, logExpiries: world.below(2) === 0 })
   }
   await world.open(oneOf([{}, {}, ...changes]))
+}
+
+/** Only a database without history lets a load bypass the log. */
+async function loadWithoutHistory(world: World): Promise<void> {
+  if (world.logsAllExpiries) return
+  await world.close()
+  await world.open({ historyBytes: 0 })
+  await load(world)
+  await world.host.run(burst(world))
+  await world.crash(world.oneOf(['kill', 'power cut'] as const))
+  world.excuseAll('a start without history')
+  await world.open({ historyBytes })
 }
 
 async function crash(world: World, kind: Crash): Promise<void> {

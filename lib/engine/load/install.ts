@@ -1,0 +1,115 @@
+// Adds loaded tables to the tree, as one atomic write that the log does not have.
+//
+//   hold later writes → flush the memtable → one manifest edit → restart the log after the sequences of the tables
+//
+// After a crash before the edit, recovery removes the tables. After a later one it finds a log that ends before the
+// tables do, and restarts it. View, sequence and log change in one turn, and snapshots have lower sequences.
+//
+// A synchronous read does not wait for the write queue, but applies it. If that lets a write through before the edit,
+// the attempt is repeated. During the edit, such a read blocks until the manifest is synced.
+
+import native from '#native'
+import { noop } from '../../base/empty.ts'
+import { LeveledPicker } from '../compaction/leveled.ts'
+import type { Writer } from '../write/writer.ts'
+import type { LoadContext } from './context.ts'
+import type { LoadedTables } from './loaded-tables.ts'
+import { meetsLevel0, placementOf } from './placement.ts'
+
+const attemptsMax = 3
+/** Records that only advance the time bypass the write queue. They must not reach the index of the restart. */
+const indexesAhead = 2 ** 16
+
+/** Keeps later calls in the write queue. */
+class Hold {
+  /** Resolves when all earlier writes are applied. */
+  readonly reached: Promise<void>
+  isOver = false
+  /** Is called before the next write, also if a synchronous read ends the hold. */
+  beforeEnd: () => void = noop
+  #resume: () => void = noop
+
+  constructor(writer: Writer) {
+    const released = new Promise<void>((resolve) => {
+      this.#resume = resolve
+    })
+    this.reached = new Promise((resolve) => {
+      writer.defer((isForced) => {
+        resolve()
+        if (isForced && !this.isOver) {
+          this.release()
+          this.beforeEnd()
+        }
+        return this.isOver ? undefined : released
+      })
+    })
+  }
+
+  release(): void {
+    this.isOver = true
+    this.#resume()
+  }
+}
+
+/** Sets `tables.isInstalled` if it succeeds. `isAllowed` is asked for the last time when no write can come between. */
+export async function installTables(
+  context: LoadContext,
+  tables: LoadedTables,
+  isAllowed: () => boolean
+): Promise<void> {
+  const { tree, scheduler, log, health, settings } = context
+  // These two steps keep the hold short, and level 0 small.
+  await flush(context)
+  await scheduler.runExclusive(() => {
+    if (!meetsLevel0(tree.version, tables.files)) return undefined
+    const picked = new LeveledPicker(settings).deepen(tree.version, tree.busy, health.spaceBytes)
+    return picked && { ...picked, reason: 'level0' }
+  })
+  await scheduler.exclusively(async () => {
+    await tables.open()
+    for (let left = attemptsMax; left > 0 && !tables.isInstalled && isAllowed(); left--)
+      await attemptInstall(context, tables, isAllowed)
+  })
+  if (tables.isInstalled) await log.dropAll(tree.version.flushed.index)
+}
+
+async function flush(context: LoadContext): Promise<void> {
+  await context.writer.whenFree(() => context.rotate())
+  const [newest] = context.tree.frozen
+  if (newest !== undefined) await context.scheduler.drainFlushes(newest.upTo.index)
+}
+
+async function attemptInstall(context: LoadContext, tables: LoadedTables, isAllowed: () => boolean): Promise<void> {
+  const { engine, tree, log, writer, installer } = context
+  await log.prepare()
+  let hold = new Hold(writer)
+  try {
+    await hold.reached
+    const visible = native.visibleSequence(engine)
+    await flush(context)
+    const { index, term, timeMs, sequence } = log.state()
+    const edit = placementOf(tree.version, tables.files)
+    if (edit === undefined || sequence >= tables.sequenceFirst) return
+    const flushed = { index: index + indexesAhead, term: Math.max(1, term), timeMs, sequence: tables.sequenceLast }
+    log.keepsNext = true
+    const restart = await log.prepareRestart(flushed)
+    await installer.install({ ...edit, flushed }, [], [], {
+      confirm: (finishNow) => {
+        if (hold.isOver && writer.drain() === undefined) hold = new Hold(writer)
+        if (hold.isOver || native.visibleSequence(engine) !== visible || !isAllowed()) return false
+        hold.beforeEnd = finishNow
+        return true
+      },
+      after: () => {
+        tables.isInstalled = true
+        tree.renewMemtable()
+        log.keepsNext = false
+        restart()
+        writer.noteLoaded(flushed.sequence - visible)
+      }
+    })
+  } finally {
+    log.keepsNext = false
+    hold.release()
+  }
+}

@@ -1,0 +1,80 @@
+// Loader: stores a stream of batches in spaces. They bypass the log (table-load.ts) unless there are few of them, or
+// something has to see each write. That is checked again at the end, because a feed or an index may appear at any time.
+
+import type { Batch } from '../../bytes/batch.ts'
+import type { KnownSpace } from '../write/spaces/spaces.ts'
+import { type LoadContext, mayBypassLog } from './context.ts'
+import { TableLoad } from './table-load.ts'
+
+const takesTables = ({ state, derived, blocked }: KnownSpace): boolean =>
+  state !== 'dropped' && derived === undefined && blocked === undefined
+
+/** Each call has to settle before the next one. */
+export class Loader {
+  readonly #context: LoadContext
+  readonly #check: (() => void) | undefined
+  #load: TableLoad | undefined
+  /** The spaces of the batches in `#load`. */
+  readonly #spaces = new Set<KnownSpace>()
+
+  /** `check` throws to end the work. */
+  constructor(context: LoadContext, check?: () => void) {
+    this.#context = context
+    this.#check = check
+  }
+
+  /** Whether `add` would keep a batch for these spaces, instead of writing it. */
+  keeps(spaces: readonly KnownSpace[]): boolean {
+    return spaces.every(takesTables) && mayBypassLog(this.#context)
+  }
+
+  /**
+   * Takes a begun batch of puts and deletes. Reads may not see them before `flush`. Resolves to whether the batch was
+   * copied, so that the caller may use it again.
+   */
+  async add(batch: Batch, spaces: readonly KnownSpace[]): Promise<boolean> {
+    if (!this.keeps(spaces)) {
+      await this.write(batch, spaces)
+      return false
+    }
+    this.#load ??= new TableLoad(this.#context, this.#check)
+    for (const space of spaces) this.#spaces.add(space)
+    await this.#load.add(batch)
+    if (this.#load.isFull) await this.flush()
+    return true
+  }
+
+  /** Writes any batch in the ordinary way, after the earlier ones. */
+  async write(batch: Batch, spaces: readonly KnownSpace[]): Promise<void> {
+    if (this.#load !== undefined) await this.flush()
+    await this.#write(spaces, batch)
+  }
+
+  /** Resolves when all batches are stored. */
+  async flush(): Promise<void> {
+    const [load, spaces] = [this.#load, [...this.#spaces]]
+    if (load === undefined) return
+    try {
+      if (!load.isSmall) {
+        // The name of a new space has to be stored before its entries.
+        await this.#write(spaces)
+        if (await load.install(() => spaces.every(takesTables))) return
+      }
+      for await (const batch of load.batches()) await this.#write(spaces, batch)
+    } finally {
+      await this.discard()
+    }
+  }
+
+  /** Drops the batches that are not stored yet. */
+  async discard(): Promise<void> {
+    const load = this.#load
+    this.#load = undefined
+    this.#spaces.clear()
+    await load?.close()
+  }
+
+  #write(spaces: readonly KnownSpace[], batch?: Batch): Promise<void> {
+    return this.#context.spaces.write((_, into) => spaces.forEach(into), false, batch)
+  }
+}
