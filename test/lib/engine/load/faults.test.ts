@@ -101,7 +101,7 @@ test('a feed gets the load, or begins after it', () =>
     const feed = db.changes({ prefix: 'k399' })
     const isAfter = db.getSync('k1') !== undefined
     await machine.run(ended.then(() => db.del('k399')))
-    expect((await machine.run(feed.next())).value).toMatchObject({ type: isAfter ? 'del' : 'put' })
+    expect(await machine.run(feed.next())).toMatchObject({ type: isAfter ? 'del' : 'put' })
     await machine.run(db.close())
   }))
 

@@ -87,7 +87,7 @@ test('a feed that waits at the end of the log gets the entries', async () => {
   await db.put('other', '', { sync: true })
   await db.flush()
   await db.load(entries)
-  expect((await next).value).toMatchObject({ key: 'k0' })
+  expect(await next).toMatchObject({ key: 'k0' })
 })
 
 test.each([0, 1 << 20])('a later feed never skips a load, with historyBytes %i', async (historyBytes) => {
