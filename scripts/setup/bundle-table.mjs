@@ -37,7 +37,6 @@ export const eagerImports = {
   structures: ['base', 'write-sets'],
   sources: ['base'],
   collections: ['base', 'structures', 'write-sets'],
-  rdb: ['base', 'structures'],
   protocol: ['base'],
   lua: ['base', 'protocol'],
   server: ['auth', 'base', 'common', 'protocol', 'structures', 'write-sets']

@@ -104,7 +104,12 @@ async function attemptInstall(context: LoadContext, tables: LoadedTables, isAllo
         tables.isInstalled = true
         tree.renewMemtable()
         log.keepsNext = false
-        restart()
+        try {
+          restart()
+        } catch (error) {
+          // Even after a full disk, only a recovery can begin the log again.
+          throw writer.poison(error as Error)
+        }
         writer.noteLoaded(flushed.sequence - visible)
       }
     })

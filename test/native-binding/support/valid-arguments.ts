@@ -56,7 +56,21 @@ export function createObjects(): NativeObjects {
 
 export function releaseObjects(objects: NativeObjects): void {
   const { position, tail, port, reactor, scan, file, segment, table, memtable, engine, fs, executor } = objects
-  for (const handle of [objects.sorter, position, tail, port, reactor, scan, file, segment, table, memtable, engine, fs, executor]) {
+  for (const handle of [
+    objects.sorter,
+    position,
+    tail,
+    port,
+    reactor,
+    scan,
+    file,
+    segment,
+    table,
+    memtable,
+    engine,
+    fs,
+    executor
+  ]) {
     try {
       native.release(handle)
     } catch {

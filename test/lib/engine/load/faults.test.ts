@@ -30,7 +30,10 @@ async function atEachStep(
     const db = await machine.run(machine.open(small))
     await machine.run(db.put('k0', 'old', { sync: true }))
     let isOver = false
-    const ended = work(db).then(() => (isOver = true), () => false)
+    const ended = work(db).then(
+      () => (isOver = true),
+      () => false
+    )
     for (let left = steps; left > 0; left--) await machine.advance()
     expect(steps).toBeLessThan(500)
     isLast = isOver
@@ -73,9 +76,14 @@ test.each([
   atEachStep(async (scene) => {
     const { machine, db, ended } = scene
     native.memoryFaults(machine.fs, { atCall: reads ? 1 : 2, errno: constants.errno[name] })
-    const put = db.put('other', 'value', { sync: true }).then(() => true, () => false)
+    const put = db.put('other', 'value', { sync: true }).then(
+      () => true,
+      () => false
+    )
     if (reads) db.snapshot().close()
     const [isAcknowledged, isPut] = await machine.run(Promise.all([ended, put]))
+    native.memoryFaults(machine.fs, null)
+    if (db.stats().health !== 'poisoned') await machine.run(db.resume().then(() => db.put('next', '')))
     const { isLoaded, content } = await crash(scene, 'kill')
     expect([isLoaded || !isAcknowledged, content.has('other') || !isPut]).toEqual([true, true])
   })

@@ -76,7 +76,8 @@ test('a feed that is opened during a load gets its entries', async () => {
   let feed: ReturnType<typeof db.changes> | undefined
   await db.load(followedBy(() => (feed = db.changes())))
   const keys = new Set<unknown>()
-  for await (const change of feed ?? []) if (change.type === 'put' && keys.add(change.key).size === entries.length) break
+  for await (const change of feed ?? [])
+    if (change.type === 'put' && keys.add(change.key).size === entries.length) break
   expect(await contentOf(db)).toEqual(new Map(entries))
 })
 
@@ -153,7 +154,14 @@ test('bad input, a signal, a dropped space and closing end a load, and leave no 
     ['VARVE_INVALID_ARGUMENT', () => db.load([], { ttls: 1 } as never)],
     ['VARVE_INVALID_ARGUMENT', () => db.load([...entries, 'ab' as never])],
     ['VARVE_TOO_LARGE', () => db.load([...entries, ['k'.repeat(70_000), '']])],
-    ['VARVE_ABORTED', () => db.load(followedBy(() => controller.abort()), { signal: controller.signal })],
+    [
+      'VARVE_ABORTED',
+      () =>
+        db.load(
+          followedBy(() => controller.abort()),
+          { signal: controller.signal }
+        )
+    ],
     ['VARVE_CLOSED', () => db.space('s').load(followedBy(() => db.dropSpace('s')))],
     ['VARVE_CLOSED', () => db.load(followedBy(() => db.close()))]
   ] as const
@@ -167,6 +175,12 @@ test('a large index is built without the log, unless it has duplicates', async (
   await index.ready
   expect(await index.iterator().all()).toHaveLength(entries.length)
   expect(loggedBy(db)).toBeLessThan(10)
+  expect(
+    await db
+      .index('empty', () => undefined)
+      .iterator()
+      .all()
+  ).toEqual([])
   const twice = db.index('twice', (_, key) => (key === 'k99' ? 'k0' : key), { unique: true })
   expect((await failureOf(() => twice.ready)).code).toBe('VARVE_DUPLICATE_KEY')
 })

@@ -95,15 +95,24 @@ export async function deleteLargeRange(world: World): Promise<void> {
 /** Loads more than a small memtable holds. A refused load may be stored in part, so no unique key is repeated. */
 export async function load(world: World): Promise<void> {
   const { db } = world
-  const space = spaceNames.find((name) => world.below(4) > 0 && spaceOf(db, name).indexes().length === 0) ?? someSpace(world)
+  const space =
+    spaceNames.find((name) => world.below(4) > 0 && spaceOf(db, name).indexes().length === 0) ?? someSpace(world)
   const puts = Array.from({ length: 40 }, () => {
     const key = someKey(world)
-    const person = { ...somePerson(world), email: `of ${key}`, nick: `of ${key}`, text: `${world.below(1e6)} `.repeat(250) }
+    const person = {
+      ...somePerson(world),
+      email: `of ${key}`,
+      nick: `of ${key}`,
+      text: `${world.below(1e6)} `.repeat(250)
+    }
     return { type: 'put', space, key, entry: entryOf(JSON.stringify(person), undefined) } as const
   })
   world.tell(`load into '${space}'`)
   const logged = db.stats().writes.operations
-  const loaded = spaceOf(db, space).load(puts.map(({ key, entry }) => [key, entry.text] as const), asText)
+  const loaded = spaceOf(db, space).load(
+    puts.map(({ key, entry }) => [key, entry.text] as const),
+    asText
+  )
   await world.host.run(world.change(applied(world.state, puts), loaded, true))
   if (db.stats().writes.operations - logged < puts.length / 2) world.count('a load bypasses the log')
 }

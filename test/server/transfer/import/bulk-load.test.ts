@@ -27,7 +27,7 @@ test.each([
   await target.drain()
   expect([target.failure, target.stored]).toEqual([undefined, 3])
   if (isChecked) expect(db.stats().writes.records).toBe(3)
-  for (const i of [0, 501, size - 1]) expect(await db.sortedSet(Buffer.from('z')).rank(memberOf(i))).toBe(i)
+  for (const i of [0, 501, size - 1]) expect(await db.sortedSet(Buffer.from('z')).rank(String(memberOf(i)))).toBe(i)
   expect([await db.has(Buffer.from('expired')), await db.space('other').count()]).toEqual([false, 1])
   await db.close()
   expect((await verify(path)).ok).toBe(true)
