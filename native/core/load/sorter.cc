@@ -91,7 +91,7 @@ Status Sorter::AddRun(Slice payload, JobProgress* progress, Sizes* sizes) {
   const std::unique_lock lock(mutex_);
   std::vector<SortItem> items;
   VARVE_TRY(ListItems(payload, &items, &sizes_.value_bytes_max));
-  if (!file_) VARVE_TRY(fs_->Open(path_, OpenMode::kCreateTruncate, &file_));
+  if (!file_) VARVE_TRY(fs_->Open(path_, OpenMode::kCreateExclusive, &file_));
   const size_t first = blocks_.size();
   size_t at = 0, block_bytes_max = 0;
   std::string unwritten;
@@ -105,6 +105,8 @@ Status Sorter::AddRun(Slice payload, JobProgress* progress, Sizes* sizes) {
       block_bytes_max = std::max(block_bytes_max, unwritten.size() - start);
     }
     VARVE_TRY(file_->WriteAt(file_bytes_, unwritten));
+    // Otherwise the system writes gigabytes at once, and syncs have to wait for that.
+    file_->StartWriteback(file_bytes_, unwritten.size());
     file_bytes_ += unwritten.size();
     *is_last = at == items.size();
     return Status::Ok();
