@@ -281,7 +281,6 @@ export class Server {
     this.#clusterClients?.tick()
     this.#activity.tick()
     this.#view.waits.plan()
-    this.#memory.tick()
     this.#statistics.expiring.countDue()
     this.#statistics.samples.take(this.#view)
   }
@@ -295,6 +294,7 @@ export class Server {
       this.#statistics.samples.noteBuffers(connection)
     }
     if (end < ids.length) setImmediate(() => this.#tickConnections(ids, end))
+    else this.#memory.tick()
   }
 
   async #stop(graceMs: number): Promise<void> {

@@ -43,6 +43,8 @@ export class Outbox implements HeldOutput {
   /** Long values among the replies whose memory has no other user. They are freed once they are encoded. */
   #owned: Uint8Array[] = []
   #bytes = 0
+  /** The encoded beginning of a long value, which can only be freed as a whole. */
+  #keptBytes = 0
   /** The size of the messages that the client has not taken, at most. */
   #pushedBytes = 0
   #isFlushPlanned = false
@@ -65,14 +67,14 @@ export class Outbox implements HeldOutput {
     return this.#bytes
   }
 
-  /** The bytes that the system has not taken yet. */
+  /** The bytes that the system has not taken yet. A long value counts in full until all of it is encoded. */
   get unsentBytes(): number {
-    return this.#bytes + this.#backlog.bytes + (this.#held?.length ?? 0) + this.#socket.writableLength
+    return this.#bytes + this.#keptBytes + this.encodedBytes
   }
 
   /** The part of `unsentBytes` that is encoded. */
   get encodedBytes(): number {
-    return this.unsentBytes - this.#bytes
+    return this.#backlog.bytes + (this.#held?.length ?? 0) + this.#socket.writableLength
   }
 
   /** `isOwned`: the memory of the values has no other user. */
@@ -127,6 +129,7 @@ export class Outbox implements HeldOutput {
       const owned = new Set(this.#owned)
       this.#owned = []
       this.#chunks = codec.chunks(replies, chunkBytes, (part) => {
+        this.#keptBytes = part.kind === 'encoded' ? (part.keptBytes ?? 0) : 0
         if (part.kind === 'value' && owned.delete(part.value)) this.#owner.store.discard(part.value)
       })
       return this.#sendChunks()

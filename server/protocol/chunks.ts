@@ -63,11 +63,13 @@ const isLongValue = (reply: Reply): reply is Value => reply.kind === 'value' && 
 
 function* splitValue(reply: Value, onCopied: ((value: Reply) => void) | undefined): Generator<Reply, void> {
   const { value } = reply
-  const partOf = (content: string | Uint8Array): Reply => ({ kind: 'encoded', bytes: Buffer.from(content), count: 0 })
-  yield partOf(`$${value.length}\r\n`)
-  for (let at = 0; at < value.length; at += valuePartBytes) yield partOf(value.subarray(at, at + valuePartBytes))
+  yield { kind: 'encoded', bytes: Buffer.from(`$${value.length}\r\n`), count: 0 }
+  for (let at = 0; at < value.length; at += valuePartBytes) {
+    const bytes = Buffer.from(value.subarray(at, at + valuePartBytes))
+    yield { kind: 'encoded', bytes, count: 0, keptBytes: at + bytes.length }
+  }
   onCopied?.(reply)
-  yield partOf('\r\n')
+  yield { kind: 'encoded', bytes: Buffer.from('\r\n'), count: 0 }
 }
 
 /**

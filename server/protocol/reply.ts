@@ -43,8 +43,11 @@ export type Reply =
    * closes. RESP only.
    */
   | { readonly kind: 'unanswered' }
-  /** `count` replies that are encoded already in the protocol of the connection. */
-  | { readonly kind: 'encoded'; readonly bytes: Buffer; readonly count: number }
+  /**
+   * `count` replies that are encoded already in the protocol of the connection. A part of a long value has `keptBytes`:
+   * so much of the value is encoded, but stays in memory until the rest is.
+   */
+  | { readonly kind: 'encoded'; readonly bytes: Buffer; readonly count: number; readonly keptBytes?: number }
   /** Several replies to one request (SUBSCRIBE a b), or none. */
   | { readonly kind: 'many'; readonly replies: readonly Reply[] }
 

@@ -244,7 +244,7 @@ export class Handle {
   }
 }
 
-/** It is no closure, because V8 makes a prototype and a hidden class for each one of a generator function. */
+/** As a closure it would be slow, because V8 makes a prototype and a hidden class for each new generator function. */
 async function* elementsAt<Element>(
   cursor: Cursor,
   decode: Decode<Element>,

@@ -26,7 +26,10 @@ export interface Carrier {
   readonly isOwnerPaused?: boolean
   /** Calls back once, when `isOwnerPaused` has become false. */
   afterPause?(call: () => void): Cancel
-  /** Only `keptBytes` outlast the call. While `outlastsPause` is true, a paused owner causes no timeout. */
+  /**
+   * The bytes may change after the call, so a carrier that needs them later calls `keptBytes`. While `outlastsPause` is
+   * true, a paused owner causes no timeout.
+   */
   post(message: Requests | Question<unknown>, bytes: Uint8Array, outlastsPause?: () => boolean): void
   /** While on, the thread does not end. */
   keepAlive(isOn: boolean): void

@@ -1,11 +1,13 @@
 // Tests the limits for clients: time, memory and length. The parts are tested alone, and the server over sockets with a
 // fake clock.
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { Users } from '../../../server/auth/users.ts'
+import { ClientConnection } from '../../../server/connection/client-connection.ts'
 import { defaultLimits } from '../../../server/connection/limits.ts'
 import { type Holder, Memory } from '../../../server/connection/memory.ts'
 import { type Progress, Timeouts } from '../../../server/connection/timeouts.ts'
 import { RespCodec } from '../../../server/protocol/resp.ts'
+import { atEnd } from '../../support/cleanup.ts'
 import { MemoryStore } from '../support/memory-store.ts'
 import { respOf } from '../support/raw-client.ts'
 import { clientOf, databaseStore, FakeClock, served } from '../support/served.ts'
@@ -178,7 +180,7 @@ describe('time limits over sockets', () => {
     expect(await known.exchange(ping, pong)).toBe(pong)
   })
 
-  test('the time limits reach more connections than one turn checks', async () => {
+  test('the time limits reach more connections than one turn checks, before their memory is judged', async () => {
     const clock = new FakeClock()
     const server = await served({ clock, limits: { idleMs: 1_000 } })
     const ends: Promise<string>[] = []
@@ -187,10 +189,13 @@ describe('time limits over sockets', () => {
       await client.exchange(ping, pong)
       ends.push(client.rest())
     }
+    const [ticks, judged] = [vi.spyOn(ClientConnection.prototype, 'tick'), vi.spyOn(Memory.prototype, 'tick')]
+    for (const spy of [ticks, judged]) atEnd(() => spy.mockRestore())
     for (let second = 0; second < 3; second++) {
       clock.pass(1)
       await turns(1)
     }
+    expect(judged.mock.invocationCallOrder[0]).toBeGreaterThan(ticks.mock.invocationCallOrder[259] as number)
     expect(new Set(await Promise.all(ends))).toEqual(new Set(['']))
   })
 

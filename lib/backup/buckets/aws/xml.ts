@@ -2,7 +2,7 @@
 
 const entities: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
 
-/** By the names of the elements. A listing would otherwise compile thousands. */
+/** The patterns of opening tags, by their names. A listing would otherwise compile thousands. */
 const openings = new Map<string, RegExp>()
 
 /** The raw contents of all complete elements of this name. */
