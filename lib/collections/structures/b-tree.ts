@@ -324,7 +324,7 @@ export class BTree {
       const added = allocatePage(bytes)
       items.reduce((at, item) => writeItem(added, at, item), 0)
       this.content = joined(this.content, added)
-    } else if (this.#height() > 0 && bytes < leafBytesMax) {
+    } else if (this.#height() > 0 && this.#bytesInLeaves(items) < leafBytesMax) {
       // Leaves of their own would be too small.
       const place = this.seek(edge === 'front' ? 0 : this.size)
       this.#merge(place, items, new Array(items.length).fill(place.at))
@@ -510,6 +510,12 @@ export class BTree {
       children.push(this.#put(this.pages.next++, leaf, 0, end - start))
     }
     return concatenated(children)
+  }
+
+  /** Of a long item, a leaf has only the reference. */
+  #bytesInLeaves(items: readonly Uint8Array[]): number {
+    const referenceBytes = Math.min(this.keyBytes, prefixBytes) + numberBytes
+    return items.reduce((sum, { length }) => sum + sizeOfItem(length > inlineBytesMax ? referenceBytes : length), 0)
   }
 
   #referenceTo(item: Uint8Array): Buffer {

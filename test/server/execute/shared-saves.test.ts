@@ -263,3 +263,15 @@ test('a waiter is served between the requests of a pipeline', async () => {
   await pipelined(ask, ['XADD x 2 f v', 'XADD x 3 f v'])
   expect((await delivery).match(/\d-0/g)).toEqual(['2-0'])
 })
+
+test.each(['RPUSH k', 'LPUSH k', 'XADD k * f'])(
+  'long values of short pipelines share their leaves: %s',
+  async (push) => {
+    const ask = await (await start())()
+    using puts = vi.spyOn(CommandCollections.prototype, 'putSubEntry')
+    const line = `${push} ${'x'.repeat(1_100)}`
+    for (let i = 0; i < 20; i++) await pipelined(ask, [line, line])
+    // Each value has a sub-entry of its own.
+    expect(new Set(puts.mock.calls.map(([key]) => key.join())).size).toBeLessThan(40 + 5)
+  }
+)
