@@ -21,10 +21,10 @@ useFakeConnections()
 async function start(storage: DatabaseStoreOptions = {}, options: Partial<ServerOptions> = {}, path = scratch()) {
   const store = await DatabaseStore.open(path, storage)
   atEnd(() => store.close())
-  const { address } = await served({ store, ...options })
+  const { address, view } = await served({ store, ...options })
   const client = await Client.connect({ ...address, ...(options.users && { password: 'secret' }) })
   atEnd(() => client.close())
-  return { store, address, client, ask: await connectTo(address) }
+  return { store, address, view, client, ask: await connectTo(address) }
 }
 
 async function all(feed: AsyncIterable<Change>): Promise<Change[]> {
@@ -214,18 +214,19 @@ test('a feed sends its token, so another server refuses it at the same sequence'
 })
 
 test('a feed continues at a server of version 0.2.0, which knows no tokens', async () => {
-  const { client } = await start()
+  const { client, view } = await start()
   await client.batch(puts(3))
   using first = client.changes({ since: 0 })
   await first.next()
-  const command = changesCommand as Required<typeof changesCommand>
+  const command = view.commands.get(changesCommand.name) as Required<typeof changesCommand>
   const { serve } = command
-  using _ = vi.spyOn(command, 'serve').mockImplementation((caller, args, ...rest) => {
+  using asOld = vi.spyOn(command, 'serve').mockImplementation((caller, args, ...rest) => {
     const words = args.map((word) => (String(word) === 'WITHTOKENS' ? Buffer.from('UNKNOWN') : word))
     return serve(caller, words, ...rest)
   })
   const feed = client.changes({ since: first.token, follow: false })
   expect([(await all(feed)).length, feed.token]).toEqual([2, first.token?.replace(/\d+$/, String(feed.position))])
+  expect(asOld).toHaveBeenCalled()
 })
 
 test('a feed takes encodings, names a value that it cannot decode, and passes it with the next call', async () => {
