@@ -85,7 +85,7 @@ export class Job implements Decision<Reply[]>, SlicedJob {
   #bytes: number | undefined
   #fetches: WriteFetches | undefined
   #isSpent = false
-  /** Set from the time when an earlier job has run its requests until the queue asks for them. */
+  /** Its part of the replies of a joined attempt, until `decide` returns it. */
   #joinedReplies: Reply[] | undefined
   /**
    * Its writes may have woken blocked clients that it could not serve itself. Its replies wait until they are served.

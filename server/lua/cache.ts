@@ -45,7 +45,7 @@ const cacheBytesMax = 64 * 2 ** 20
 /** V8 hashes only the length of a longer string. */
 const textKeyBytesMax = 16_000
 
-/** Digests that were asked for lately. To compare the bytes is several times faster than to make and hash a string. */
+/** Digests that were asked for lately. Comparing bytes is several times faster than creating and hashing a string. */
 const recentDigests: string[] = new Array(256).fill('')
 
 function digestText(sha: Buffer | string): string {

@@ -65,7 +65,7 @@ export interface DecisionView {
   readonly workspace: Workspace
   /** The decision's share of the work that the batch may still do. @see Decision.units @internal */
   readonly share: number
-  /** The decision that is so many places behind this one in the batch. @see Decision.isDecided @internal */
+  /** The decision that comes `distance` places after this one in the batch. @see Decision.isDecided @internal */
   readonly following: (distance: number) => Decision | undefined
   /** Undefined if the entry does not exist or has expired. */
   get(key: Key): Entry | undefined

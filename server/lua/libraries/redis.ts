@@ -85,7 +85,7 @@ export class RedisLibrary {
     else if (read < count) pushError(stack, 'Lua redis lib command arguments must be strings or integers')
     else {
       const reply = this.#host({ type, words, version: this.version })
-      // The table of an OK takes longer to make than many a command.
+      // Creating the table for an OK reply takes longer than running a simple command.
       return pushReply(stack, reply === ok && stack.dropsResults === true ? missing : reply, this.version)
     }
     return true

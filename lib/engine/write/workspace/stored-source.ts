@@ -21,7 +21,6 @@ import {
   type Values
 } from '../../../base/source.ts'
 import { keyEncodingOf, valueEncodingOf } from '../../../bytes/encodings.ts'
-import { systemSpace } from '../spaces/space-records.ts'
 import { isPaged } from '../../../collections/structures/head.ts'
 import type { Time } from '../../log/time.ts'
 import { type CountRequest, type KeyCount, type KeyCounter, noKeys } from '../../read/counted-ranges.ts'
@@ -34,6 +33,7 @@ import type { FileGc } from '../../tree/file-gc.ts'
 import type { LsmTree } from '../../tree/lsm-tree.ts'
 import type { Applier } from '../applier.ts'
 import { never } from '../expiry.ts'
+import { systemSpace } from '../spaces/space-records.ts'
 import type { Writer } from '../writer.ts'
 import { compareKeys } from './key-index.ts'
 
