@@ -24,7 +24,7 @@ export {
 export { availableMemoryBytes, freedBytesMin } from '../base/memory.ts'
 export { nearest } from '../base/nearest.ts'
 export { barePoint, encodeToken, type ResumePoint, resumePointOf, unnamed } from '../base/resume-token.ts'
-export { SlabBuffer } from '../base/slab-buffer.ts'
+export { allocateKey, SlabBuffer } from '../base/slab-buffer.ts'
 export {
   atOnce,
   CacheMiss,
@@ -41,4 +41,3 @@ export {
 } from '../base/source.ts'
 export type { Spans } from '../base/spans.ts'
 export { isUrl, urlFault } from '../base/urls.ts'
-export { allocateKey } from '../collections/structures/memory.ts'

@@ -1,25 +1,10 @@
 // Buffers for collections. A command needs about ten, and Buffer.allocUnsafe and subarray would take a third of its time.
-import { SlabBuffer } from '../../base/slab-buffer.ts'
+import { allocatorOf, SlabBuffer } from '../../base/slab-buffer.ts'
 
-/** Uninitialised bytes from slabs, each of which stays in memory as long as any of its buffers. */
-export function allocatorOf(slabBytes: number): (size: number) => Buffer {
-  let slab = new ArrayBuffer(0)
-  let used = slabBytes
-  return (size) => {
-    if (size > slabBytes / 8) return Buffer.allocUnsafe(size)
-    if (used + size >= slabBytes) {
-      slab = Buffer.allocUnsafeSlow(slabBytes).buffer
-      used = 0
-    }
-    used += size
-    return new SlabBuffer(slab, used - size, size)
-  }
-}
+export { allocateKey } from '../../base/slab-buffer.ts'
 
 /** Most pages are replaced by the next step. */
 export const allocatePage: (size: number) => Buffer = allocatorOf(64 * 2 ** 10)
-/** Keys and scores are kept until their batch is stored, and must not keep replaced pages in memory. */
-export const allocateKey: (size: number) => Buffer = allocatorOf(16 * 2 ** 10)
 
 export const viewOf = (bytes: Uint8Array, start: number, end: number = bytes.length): Buffer =>
   new SlabBuffer(bytes.buffer, bytes.byteOffset + start, end - start)
