@@ -16,6 +16,8 @@ export class Loader {
   #load: TableLoad | undefined
   /** The spaces of the batches in `#load`. */
   readonly #spaces = new Set<KnownSpace>()
+  /** Why batches were lost. Later ones are refused, because they may continue a collection of the lost ones. */
+  #failure: unknown
 
   /** `check` throws to end the work. */
   constructor(context: LoadContext, check?: () => void) {
@@ -37,6 +39,7 @@ export class Loader {
       await this.write(batch, spaces)
       return false
     }
+    if (this.#failure !== undefined) throw this.#failure
     this.#load ??= new TableLoad(this.#context, this.#check)
     for (const space of spaces) this.#spaces.add(space)
     await this.#load.add(batch)
@@ -46,6 +49,7 @@ export class Loader {
 
   /** Writes any batch in the ordinary way, after the earlier ones. */
   async write(batch: Batch, spaces: readonly KnownSpace[]): Promise<void> {
+    if (this.#failure !== undefined) throw this.#failure
     if (this.#load !== undefined) await this.flush()
     await this.#write(spaces, batch)
   }
@@ -61,6 +65,9 @@ export class Loader {
         if (await load.install(() => spaces.every(takesTables))) return
       }
       for await (const batch of load.batches()) await this.#write(spaces, batch)
+    } catch (error) {
+      this.#failure = error
+      throw error
     } finally {
       await this.discard()
     }

@@ -25,6 +25,9 @@ export class SortedRuns {
   #filledBytes = 0
   #other = Buffer.allocUnsafeSlow(0)
   #sorting: Promise<void> | undefined
+  /** The last block of each run. */
+  readonly #lastBlocks = new Set<number>()
+  #mayHaveHeads = false
 
   constructor(context: LoadContext) {
     this.#context = context
@@ -47,6 +50,7 @@ export class SortedRuns {
       this.#filling = grown
     }
     this.#filledBytes += frame.copy(this.#filling, this.#filledBytes, frameStartBytes, frameStartBytes + payloadBytes)
+    this.#mayHaveHeads ||= batch.mayHaveHeads
     this.added.operations += operations
     this.added.bytes += payloadBytes
     return this.#filledBytes >= this.runBytes
@@ -59,6 +63,7 @@ export class SortedRuns {
     const job = native.sortRun(this.#context.engine, this.sorter, filled.subarray(0, this.#filledBytes))
     this.#sorting = outcome(job).then((sizes) => {
       this.sizes = sizes
+      this.#lastBlocks.add(sizes.blocks - 1)
     })
     this.#sorting.catch(noop)
     this.#filling = this.#other
@@ -73,12 +78,23 @@ export class SortedRuns {
     this.#freeBuffers()
   }
 
-  /** Yields all operations in begun batches. Those on the same key keep their order. */
+  /**
+   * Yields all operations in begun batches. Those on the same key keep their order. Sorting separates the head of a
+   * collection from its sub-entries, which have to be stored with it. So with collections, each run is one batch.
+   */
   async *batches(): AsyncGenerator<Batch, void> {
     await this.#sorting
-    for (let block = 0; block < this.sizes.blocks; block++)
-      yield* batchesIn(await outcome(native.readRunBlock(this.#context.engine, this.sorter, block)))
-    yield* batchesIn(this.#filling.subarray(0, this.#filledBytes))
+    for (let block = 0, batch = new Batch(); block < this.sizes.blocks; block++) {
+      addFirstBatch(batch, await outcome(native.readRunBlock(this.#context.engine, this.sorter, block)))
+      if (this.#mayHaveHeads && !this.#lastBlocks.has(block)) continue
+      yield batch
+      batch = new Batch()
+    }
+    for (let at = 0; at < this.#filledBytes; ) {
+      const batch = new Batch()
+      at += addFirstBatch(batch, this.#filling.subarray(at))
+      yield batch
+    }
   }
 
   async close(): Promise<void> {
@@ -96,12 +112,9 @@ export class SortedRuns {
   }
 }
 
-function* batchesIn(payload: Buffer): Generator<Batch, void> {
-  for (let at = 0; at < payload.length; ) {
-    const [bytes, count] = [payload.readUInt32LE(at), payload.readUInt32LE(at + 4)]
-    at += batchHeaderBytes + bytes
-    const batch = new Batch()
-    batch.addEncoded({ encoded: payload.subarray(at - bytes, at), count, growingPuts: count })
-    yield batch
-  }
+/** Copies the operations of the first batch of a payload, and returns the offset of the next. */
+function addFirstBatch(target: Batch, payload: Buffer): number {
+  const [end, count] = [batchHeaderBytes + payload.readUInt32LE(0), payload.readUInt32LE(4)]
+  target.addEncoded({ encoded: payload.subarray(batchHeaderBytes, end), count, growingPuts: count })
+  return end
 }

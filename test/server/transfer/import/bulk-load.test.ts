@@ -1,5 +1,6 @@
 // An import into a directory bypasses the log, also with collections that it has to read while it builds them.
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { Database } from '../../../../lib/database/database.ts'
 import { open, verify } from '../../../../lib/index.ts'
 import { DirectoryTarget } from '../../../../server/transfer/import/targets/directory.ts'
 import { scratch } from '../../../support/directory.ts'
@@ -31,4 +32,51 @@ test.each([
   expect([await db.has(Buffer.from('expired')), await db.space('other').count()]).toEqual([false, 1])
   await db.close()
   expect((await verify(path)).ok).toBe(true)
+})
+
+async function beginImport() {
+  const path = scratch()
+  const db = await open(path, { keyEncoding: 'buffer', valueEncoding: 'buffer', memtableBytes: 1 << 20 })
+  const target = new DirectoryTarget(db, {})
+  const send = async (size: number, isChecked: (offset: number) => boolean): Promise<void> => {
+    for (let offset = 0; offset < size; offset += partSize) {
+      const elements = Array.from({ length: partSize }, (_, i) => ({ member: memberOf(offset + i), score: offset + i }))
+      await target.room()
+      if (target.failure !== undefined) return
+      const part = { type: 'zset', offset, size, elements } as const
+      target.send({ line: offset, key: 'z', value: '', part, isChecked: isChecked(offset) })
+    }
+  }
+  return { path, db, target, send, components: Database.componentsOf(db as Database<unknown, unknown>) }
+}
+
+test('a load that falls back to batches never shows the orphan GC a collection without its head', async () => {
+  const { path, db, target, send, components } = await beginImport()
+  const { spaces, orphanGc } = components
+  orphanGc.end()
+  // These keys lie between the sub-entries and the head.
+  for (let line = 0; line < 300; line++) target.send({ line, key: `a${line}`, value: '' })
+  await send(4000, () => true)
+  db.changes()
+  const write = spaces.write.bind(spaces)
+  vi.spyOn(spaces, 'write').mockImplementation(async (each, sync, batch) => {
+    await write(each, sync, batch)
+    if (batch !== undefined) await orphanGc.runWholePass()
+  })
+  await target.drain()
+  expect([target.failure, target.stored]).toEqual([undefined, 301])
+  await db.close()
+  expect(await verify(path)).toMatchObject({ ok: true })
+})
+
+test('the rest of a collection is not stored after the load of its beginning has failed', async () => {
+  const { path, db, target, send, components } = await beginImport()
+  const error = new Error('no room')
+  vi.spyOn(components.tree, 'open').mockRejectedValueOnce(error)
+  // The last part reads members, and so needs the load to be stored.
+  await send(size + partSize, (offset) => offset < size)
+  await target.drain()
+  expect(target.failure?.error).toBe(error)
+  await db.close()
+  expect(await verify(path)).toMatchObject({ ok: true })
 })
