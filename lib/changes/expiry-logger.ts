@@ -88,6 +88,8 @@ export class ExpiryLogger {
   async #noteEntries(position: number, start: number): Promise<void> {
     const store = this.#store
     const { spaces, turn } = store.context
+    // The schedule needs a different sequence for each put, but the entries of a bulk load share theirs.
+    let assigned = position
     for (const { id: space } of [spaces.default, ...spaces.some(spaces.count)]) {
       const scan = { space, span: everything, values: false, collections: true, timeMs: earliestMs }
       for await (const page of store.pages(scan)) {
@@ -95,7 +97,8 @@ export class ExpiryLogger {
           (one) => one.expiresAt > 0 && one.sequence > position
         )
         const noteAll = (batch: Batch): void => {
-          for (const { stored, expiresAt, sequence } of missed) notePut(stored, expiresAt, sequence, writerOf(batch))
+          for (const { stored, expiresAt, sequence } of missed)
+            notePut(stored, expiresAt, sequence > start ? sequence : ++assigned, writerOf(batch))
         }
         if (missed.length > 0) await store.writeNow(noteAll).done
         await turn.spend(page.length)

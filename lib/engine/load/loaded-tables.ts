@@ -37,8 +37,9 @@ export class LoadedTables {
     this.sequenceFirst = native.visibleSequence(context.engine) + sequencesAheadMin + runs.added.bytes
   }
 
+  /** That of the last table. A repair without a manifest would report any further one as a lost write. */
   get sequenceLast(): number {
-    return this.sequenceFirst + this.#partitions
+    return this.sequenceFirst + Math.max(0, this.#partitions - 1)
   }
 
   /** Writes two tables at a time. `check` throws to end the work. */

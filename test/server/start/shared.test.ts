@@ -7,6 +7,7 @@ import { expect, test, vi } from 'vitest'
 import { open } from '../../../lib/index.ts'
 import { serve } from '../../../server/start/index.ts'
 import { Isolation } from '../../../server/store/isolation.ts'
+import { entriesOf, loggedBy, small } from '../../lib/support/loads.ts'
 import { root } from '../../support/varve.ts'
 import { messagesOf, opened, redisOf, served } from './support.ts'
 
@@ -221,4 +222,14 @@ test('indexes follow the writes of clients, and refuse only the request that vio
   await expect(db.put('f', { email: 'c@' })).rejects.toMatchObject({ code: 'VARVE_DUPLICATE_KEY' })
   await redis.del('a')
   expect((await db.query({ orderBy: 'email' })).map(([key]) => key)).toEqual(['c', 'e'])
+})
+
+test('a bulk load of the program is logged, and WATCH and DBSIZE see it', async () => {
+  const db = await opened(small)
+  const [redis, entries] = [redisOf(await served({ db })), entriesOf('new')]
+  expect(await redis.dbsize()).toBe(0)
+  await redis.watch('k1')
+  await db.load(entries)
+  expect(loggedBy(db)).toBeGreaterThanOrEqual(entries.length)
+  expect([await redis.multi().del('k1').exec(), await redis.dbsize()]).toEqual([null, entries.length])
 })

@@ -1,8 +1,8 @@
 // db.load, alone and beside the other features.
-import { readdirSync } from 'node:fs'
+import { readdirSync, rmSync } from 'node:fs'
 import { Readable } from 'node:stream'
 import { expect, test } from 'vitest'
-import { open, verify } from '../../../../lib/index.ts'
+import { open, repair, verify } from '../../../../lib/index.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { scratch } from '../../../support/directory.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
@@ -183,4 +183,29 @@ test('a large index is built without the log, unless it has duplicates', async (
   ).toEqual([])
   const twice = db.index('twice', (_, key) => (key === 'k99' ? 'k0' : key), { unique: true })
   expect((await failureOf(() => twice.ready)).code).toBe('VARVE_DUPLICATE_KEY')
+})
+
+test('a copy logs the expiry of each loaded entry, although they share their sequence and time', async () => {
+  let nowMs = 1000
+  const [copy, clock] = [`${scratch()}/copy`, () => nowMs]
+  await using original = await open(scratch(), { ...small, clock })
+  await original.load(entries, { expiresAt: 2000 })
+  await original.put('last', '', { expiresAt: 2001 })
+  await original.checkpoint(copy)
+  await using db = await open(copy, { clock, logExpiries: true, historyBytes: 1 << 20 })
+  await using feed = db.changes()
+  nowMs = 3000
+  const keys = new Set<unknown>()
+  for await (const change of feed) if ('key' in change && keys.add(change.key).has('last')) break
+  expect(keys.size).toBe(entries.length + 1)
+})
+
+test('a repair without the manifest misses no write after a load', async () => {
+  const path = scratch()
+  const db = await open(path, small)
+  await db.load(entries)
+  await db.put('after', '')
+  await db.close()
+  for (const name of readdirSync(path)) if (name.startsWith('MANIFEST')) rmSync(`${path}/${name}`)
+  expect((await repair(path)).files.flatMap(({ lost }) => lost)).toEqual([])
 })
