@@ -4,7 +4,6 @@
 #include <cstring>
 
 #include "core/util/ascii.h"
-#include "core/util/cold_copy.h"
 
 namespace varve::binding {
 
@@ -26,9 +25,8 @@ napi_value MakeText(napi_env env, Slice text) {
 napi_value MakeBuffer(napi_env env, Slice bytes) {
   napi_value value = nullptr;
   void* data = nullptr;
-  const ColdCopy copy(bytes);
   if (napi_create_buffer(env, bytes.size(), &data, &value) != napi_ok) return nullptr;
-  copy.To(static_cast<char*>(data));
+  if (!bytes.empty()) std::memcpy(data, bytes.data(), bytes.size());
   return value;
 }
 

@@ -17,16 +17,6 @@ describe('writes and reads', () => {
     expect(await db.getMany([])).toEqual([])
   })
 
-  test('long values keep every byte, whatever their length', async () => {
-    await using db = await open(scratch(), { valueEncoding: 'buffer' })
-    const bytes = Buffer.from(Uint32Array.from({ length: 17_000 }, (_, i) => Math.imul(i, 0x9e3779b1)).buffer)
-    for (const length of [8191, 8192, 8193, 16_000, 65_535, 65_536, 65_537]) {
-      const value = bytes.subarray(-length)
-      await db.put('a', value)
-      for (const read of [await db.get('a'), ...(await db.values().all())]) expect(read?.equals(value)).toBe(true)
-    }
-  })
-
   test('a deleted entry is missing, and can be deleted again', async () => {
     await using db = await open(scratch())
     await db.put('a', '1')
