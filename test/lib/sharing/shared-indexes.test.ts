@@ -78,7 +78,9 @@ test('a function that no owner can maintain is refused', async () => {
   await db.put('a', 'Ada')
   await owner.index('prefix', prefix(1)).ready
   expect(await codeOf(() => db.index('lower', lower).ready)).toBe('VARVE_OWNER_ONLY')
-  expect(await codeOf(() => db.index('prefix', prefix(2)).ready)).toBe('VARVE_INVALID_ARGUMENT')
-  await db.put('b', 'Bo')
+  // A process that declared both functions would become the owner.
+  const variant = await join(owner.path)
+  expect(await codeOf(() => variant.index('prefix', prefix(2)).ready)).toBe('VARVE_INVALID_ARGUMENT')
+  await Promise.all([db.put('c', 'Cy'), variant.put('b', 'Bo')])
   expect(await owner.index('prefix').get('B')).toBe('Bo')
 })
