@@ -18,7 +18,7 @@ import type { Opener } from './collections.ts'
 import { syntaxError } from './expiry.ts'
 import type { ArrayReply, Keyspace, ReplyOrSteps, Steps } from './keyspace.ts'
 import { wholeNumberOf } from './number.ts'
-import { cursorOf, invalidCursor, scanOptionsOf } from './scan-options.ts'
+import { cursorOf, invalidCursor, type OwnScanOption, scanOptionsOf } from './scan-options.ts'
 
 /** How elements appear in a reply. */
 export interface Form<Element> {
@@ -165,16 +165,17 @@ export function* scanReply<Element>(
   db: Keyspace,
   args: Arguments,
   opener: Opener<Collection<Element> & Pick<Sampled<Element>, 'memberOf'>>,
-  formOf: (isCompact: boolean) => Form<Element>
+  formOf: (isCompact: boolean) => Form<Element>,
+  own?: OwnScanOption
 ): Steps<Reply> {
   let cursor = Math.abs(Number(cursorOf(argument(args, 1)) ?? refuse(invalidCursor)))
   const from = yield* fetched(db.collections, () => opener.read(db, argument(args, 0)))
   if (from.size === 0) return arrayReply([textValue('0'), arrayReply([])])
-  const options = scanOptionsOf(args, 2, false)
+  const options = scanOptionsOf(args, 2, own)
   if ('kind' in options) return options
   const items: Reply[] = []
   const array = { add: (item: Reply): void => void items.push(item) }
-  const form = formOf(from.isCompact)
+  const form = options.isMembersOnly ? singles((one: Element) => valueReply(from.memberOf(one))) : formOf(from.isCompact)
   let [left, bytes] = [options.count, 0]
   const add = (element: Element): boolean => {
     bytes += from.bytesOf(element)

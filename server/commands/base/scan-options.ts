@@ -10,6 +10,8 @@ export interface ScanOptions {
   glob: Glob | undefined
   /** In lower case. */
   type: string | undefined
+  /** NOVALUES or NOSCORES. */
+  isMembersOnly: boolean
 }
 
 /** The maximum number of keys or members that one call examines, whatever COUNT says. */
@@ -29,12 +31,20 @@ export function cursorOf(bytes: Buffer): string | undefined {
   return number > greatest || number < -greatest ? undefined : String(number)
 }
 
-/** The options begin at `from`. Only SCAN itself has TYPE. */
-export function scanOptionsOf(args: Arguments, from: number, hasType: boolean): ScanOptions | Reply {
-  const options: ScanOptions = { count: countByDefault, glob: undefined, type: undefined }
-  for (let i = from; i < args.length; i += 2) {
+/** An option that only one of the commands has. */
+export type OwnScanOption = 'TYPE' | 'NOVALUES' | 'NOSCORES'
+
+/** The options begin at `from`. */
+export function scanOptionsOf(args: Arguments, from: number, own?: OwnScanOption): ScanOptions | Reply {
+  const options: ScanOptions = { count: countByDefault, glob: undefined, type: undefined, isMembersOnly: false }
+  for (let i = from; i < args.length; i++) {
     const word = wordOf(argument(args, i))
-    const value = args[i + 1]
+    if (word === 'NOVALUES' || word === 'NOSCORES') {
+      if (word !== own) return errorReply(`${word} option can only be used in ${word === 'NOVALUES' ? 'H' : 'Z'}SCAN`)
+      options.isMembersOnly = true
+      continue
+    }
+    const value = args[++i]
     if (value === undefined) return syntaxError
     if (word === 'COUNT') {
       const count = wholeNumberOf(value)
@@ -42,7 +52,7 @@ export function scanOptionsOf(args: Arguments, from: number, hasType: boolean): 
       if (count < 1n) return syntaxError
       options.count = count > BigInt(countMax) ? countMax : Number(count)
     } else if (word === 'MATCH') options.glob = isAll(value) ? undefined : globOf(value)
-    else if (word === 'TYPE' && hasType) options.type = wordOf(value).toLowerCase()
+    else if (word === 'TYPE' && word === own) options.type = wordOf(value).toLowerCase()
     else return syntaxError
   }
   return options

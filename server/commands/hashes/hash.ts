@@ -217,8 +217,8 @@ const hscan: Command = {
   keys: oneKey,
   group: 'hash',
   summary: 'The next fields and values of a hash, and the cursor at which to continue.',
-  usage: 'key cursor [MATCH pattern] [COUNT count]',
-  run: (db, args) => scanReply(db, args, hashes, () => flatPairs(two))
+  usage: 'key cursor [MATCH pattern] [COUNT count] [NOVALUES]',
+  run: (db, args) => scanReply(db, args, hashes, () => flatPairs(two), 'NOVALUES')
 }
 
 export const hashCommands: readonly Command[] = [

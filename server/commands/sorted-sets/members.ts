@@ -3,10 +3,12 @@ import { type AddOptions, each, type Scored } from '../../../lib/internal/collec
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { numberText } from '../../protocol/number-text.ts'
 import {
+  arrayReply,
   doubleReply,
   errorReply,
   integerReply,
   missing,
+  missingArray,
   type Reply,
   textValue,
   valueReply
@@ -165,17 +167,22 @@ const zmscore: Command = {
 
 const rankCommand = (name: string, isReverse: boolean): Command => ({
   name,
-  arity: 3,
+  arity: -3,
   flags: ['read', 'fast'],
   keyFlags: ['RO access'],
   keys: oneKey,
   group: 'sorted-set',
   summary: `The rank of a member of a sorted set, counted from the ${isReverse ? 'highest' : 'lowest'} score.`,
-  usage: 'key member',
+  usage: 'key member [WITHSCORE]',
   run: (db, args) => {
+    if (args.length > 3) refuse(`wrong number of arguments for '${name.toLowerCase()}' command`)
+    const withScore = args.length === 3
+    if (withScore && wordOf(argument(args, 2)) !== 'WITHSCORE') return syntaxError
     const set = sortedSets.lookUp(db, args)
     const rank = set.rankOf(argument(args, 1))
-    return rank === undefined ? missing : integerReply(isReverse ? set.size - 1 - rank : rank)
+    if (rank === undefined) return withScore ? missingArray : missing
+    const reply = integerReply(isReverse ? set.size - 1 - rank : rank)
+    return withScore ? arrayReply([reply, scoreReply(set.scoreOf(argument(args, 1)))]) : reply
   }
 })
 
@@ -206,8 +213,8 @@ const zscan: Command = {
   keys: oneKey,
   group: 'sorted-set',
   summary: 'The next members and scores of a sorted set, and the cursor at which to continue.',
-  usage: 'key cursor [MATCH pattern] [COUNT count]',
-  run: (db, args) => scanReply(db, args, sortedSets, scanned)
+  usage: 'key cursor [MATCH pattern] [COUNT count] [NOSCORES]',
+  run: (db, args) => scanReply(db, args, sortedSets, scanned, 'NOSCORES')
 }
 
 export const sortedSetMembers: readonly Command[] = [
