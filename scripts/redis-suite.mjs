@@ -1,10 +1,10 @@
-// Runs the Tcl tests of Redis 7.0.15 against varve as it is built in this checkout. Each unit gets a new server on a free
+// Runs the Tcl tests of Redis 8.6.3 against varve as it is built in this checkout. Each unit gets a new server on a free
 // loopback port and a new directory. The checkout of Redis is only read, and need not be compiled.
 //
 //   node scripts/redis-suite.mjs <checkout of Redis>                      the units in docs/internals/redis-suite.md
 //   node scripts/redis-suite.mjs <checkout of Redis> type/hash expire     these files of its tests/unit/
 //
-//   --redis               tests redis-server instead, for comparison
+//   --redis               tests the redis-server in PATH instead, for comparison
 //   --timeout <seconds>   a test fails after this time, and the server is restarted (default: 600)
 //   --json                prints the results as JSON, with the skipped tests
 //
@@ -12,7 +12,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { judge, page, readKnown } from './redis-suite/known.mjs'
+import { columns, judge, page, readKnown } from './redis-suite/known.mjs'
 import { runUnit } from './redis-suite/unit.mjs'
 import { helpIfAsked } from './support/help.mjs'
 import { exitNotThere, hasCommand, inRoot } from './support/project.mjs'
@@ -40,7 +40,7 @@ const units = named.length > 0 ? named.map((unit) => unit.replace(/^unit\//, '')
 const timeoutMs = Number(values.timeout) * 1000
 
 if (checkout === undefined || !existsSync(join(checkout, 'tests', 'test_helper.tcl')))
-  refuse('The first argument must be a checkout of Redis 7.0.15, which has the file tests/test_helper.tcl. See --help.')
+  refuse('The first argument must be a checkout of Redis 8.6.3, which has the file tests/test_helper.tcl. See --help.')
 for (const unit of units)
   if (!existsSync(join(checkout, 'tests', 'unit', `${unit}.tcl`))) refuse(`${checkout} has no tests/unit/${unit}.tcl.`)
 if (!(timeoutMs >= 1000 && timeoutMs < 2 ** 31)) refuse('--timeout must be a number of seconds, at least 1.')
@@ -52,8 +52,8 @@ if (!values.redis && !existsSync(inRoot('dist', 'server', 'cli.js')))
 // The listeners of 'exit' stop the server.
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(130))
 
-const countsLine = (name, { passed, failed, skipped }) =>
-  `${name.padEnd(16)} ${String(passed).padStart(4)} passed ${String(failed).padStart(4)} failed ${String(skipped).padStart(4)} skipped`
+const countsLine = (name, counts) =>
+  `${name.padEnd(22)} ${columns.map((column) => `${String(counts[column]).padStart(4)} ${column}`).join(' ')}`
 
 function print(result) {
   console.log(countsLine(result.unit, result))
@@ -71,7 +71,7 @@ for (const unit of units) {
 }
 const sum = (name) => results.reduce((total, result) => total + result[name], 0)
 const unexplained = results.flatMap(({ failures }) => failures).filter(({ reason }) => reason === undefined).length
-const totals = { passed: sum('passed'), failed: sum('failed'), skipped: sum('skipped'), unexplained }
+const totals = { ...Object.fromEntries(columns.map((column) => [column, sum(column)])), unexplained }
 if (values.json) console.log(JSON.stringify({ server: kind, ...totals, units: results }, null, 2))
 else console.log(`${countsLine('all', totals)}\nFailures that ${page} does not explain: ${unexplained}`)
 process.exitCode = unexplained === 0 ? 0 : 1

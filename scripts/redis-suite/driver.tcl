@@ -14,10 +14,16 @@ namespace eval suite {
   # The command at which the running test was skipped.
   variable cut {}
   variable outcome {}
+  # The encoding that the running test has expected under its newer name.
+  variable renamed {}
   # For each connection, the version of RESP that it has chosen, and whether it reads replies line by line.
   variable modes {}
   # Each block of these units gets a server of its own, so that their tests with the tag external:skip can run.
-  variable ownsServers [expr {$unit in {dump pubsubshard limits info auth acl acl-v2}}]
+  variable ownsServers [expr {$unit in {type/hash-field-expire dump pubsubshard limits info auth acl acl-v2}}]
+  # The subcommands of DEBUG that varve needs no counterpart for.
+  variable ignored {LOG QUICKLIST-PACKED-THRESHOLD}
+  # Many tests of field expiry turn the background removal off, and most of them also hold while it runs.
+  if {$unit in {type/hash-field-expire pubsub}} { lappend ignored SET-ACTIVE-EXPIRE }
 }
 
 proc suite::emit {kind args} {
@@ -163,6 +169,9 @@ proc suite::clientVariables {} {
 rename test suite::test
 proc test {name code {pattern undefined} {tags {}}} {
   if {[string match *get_child_pid* $code]} { return [suite::emit skipped $name "needs a child process of Redis"] }
+  if {[string match *aof_path* $code]} { return [suite::emit skipped $name "reads the append-only file of Redis"] }
+  # In these units, the tag of a single test stands for a restart or a parameter.
+  if {[string match type/stream* $suite::unit]} { set tags [lsearch -all -inline -not -exact $tags external:skip] }
   suite::emit begin $name
   incr suite::depth
   set before [suite::state]
@@ -171,10 +180,13 @@ proc test {name code {pattern undefined} {tags {}}} {
   set variables [suite::clientVariables]
   set modes $suite::modes
   set suite::cut {}
+  set suite::renamed {}
   uplevel 1 [list suite::test $name $code $pattern $tags]
   lassign $suite::outcome status text
   if {$suite::cut ne {}} {
     suite::emit skipped $name $suite::cut
+  } elseif {$status eq "ok" && $suite::renamed ne {}} {
+    suite::emit renamed $name $suite::renamed
   } else {
     switch $status {
       ok { suite::emit passed $name }
@@ -226,6 +238,18 @@ proc suite::cutShort {command} {
 }
 
 proc attach_to_replication_stream {} { suite::cutShort SYNC }
+proc attach_to_replication_stream_on_connection {connection} { suite::cutShort SYNC }
+proc restart_server {args} { r debug reload }
+
+# varve names encodings as Redis 7.0 does. A test that expects the newer name goes on, so that its other checks count.
+proc assert_encoding {expected key} {
+  set actual [r object encoding $key]
+  if {[string match $expected $actual]} return
+  if {[list [r type $key] $expected $actual] ni {{list listpack quicklist} {set listpack hashtable} {hash listpackex listpack}}} {
+    assert_match $expected $actual
+  }
+  set suite::renamed "$actual instead of $expected"
+}
 
 # The content of a key, in an order that does not depend on how it is stored.
 proc suite::contentOf {client key} {
@@ -243,14 +267,14 @@ proc suite::contentOf {client key} {
 # Redis skips the same tests as varve, so that their totals can be compared.
 proc suite::checkDebug {subcommand args} {
   set name [string toupper $subcommand]
-  if {$name ni {LOG QUICKLIST-PACKED-THRESHOLD DIGEST-VALUE DIGEST RELOAD LOADAOF}} { cutShort "DEBUG $name" }
+  if {$name ni $suite::ignored && $name ni {DIGEST-VALUE DIGEST RELOAD LOADAOF}} { cutShort "DEBUG $name" }
   if {$name eq "RELOAD" && $args ne {}} { cutShort "DEBUG RELOAD $args" }
 }
 
 # varve has no DEBUG. This does the counterpart of a subcommand outside of the server.
 proc suite::debug {client subcommand args} {
+  if {[string toupper $subcommand] in $suite::ignored} { return OK }
   switch [string tolower $subcommand] {
-    log - quicklist-packed-threshold { return OK }
     digest-value { return [lmap key $args {contentOf $client $key}] }
     digest { return [lmap key [lsort [$client keys *]] {list $key [contentOf $client $key]}] }
     reload - loadaof {
@@ -263,9 +287,9 @@ proc suite::debug {client subcommand args} {
   }
 }
 
-# Whether the request only prepares the append-only file of Redis for DEBUG LOADAOF. varve's log needs none of that.
-proc suite::preparesAof {name words} {
-  if {$name eq "BGREWRITEAOF"} { return 1 }
+# Whether the request only prepares the files of Redis for a restart. varve's log needs none of that.
+proc suite::preparesRestart {name words} {
+  if {$name eq "BGREWRITEAOF" || ($name eq "SAVE" && [string match type/* $suite::unit])} { return 1 }
   expr {$name eq "CONFIG" && [string equal -nocase [lindex $words 0] set] && [lindex $words 1] in {aof-use-rdb-preamble appendfsync appendonly}}
 }
 
@@ -281,7 +305,7 @@ proc ::redis::__dispatch__ {id method args} {
     if {$name eq "DEBUG"} { suite::checkDebug {*}$args }
     if {$name eq "DEBUG" && $suite::server eq "varve"} {
       suite::debug ::redis::redisHandle$id {*}$args
-    } elseif {$suite::server eq "varve" && [suite::preparesAof $name $args]} {
+    } elseif {$suite::server eq "varve" && [suite::preparesRestart $name $args]} {
       string cat OK
     } else {
       ::redis::dispatch $id $method {*}$args

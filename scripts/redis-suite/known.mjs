@@ -14,13 +14,19 @@ function rowsOf(text, heading) {
 /** In the name of a test, "…" stands for any text. */
 const patternOf = (name) => new RegExp(`^${name.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&').replaceAll('…', '.*')}$`, 's')
 
-/** The counts of a unit are those that pass, fail and are skipped: three of varve, then three of Redis. */
+/** The counts of a unit, in the order of the page. The three in the middle are the kinds of failures. */
+export const columns = ['passed', 'spelling', 'refused', 'failed', 'skipped']
+
+const headings = { spelling: 'Differences in spelling', refused: 'Refused features', failed: 'Other failures' }
+
 export function readKnown(text = readFileSync(inRoot(page), 'utf8')) {
   const units = rowsOf(text, 'Results')
     .filter(([unit]) => unit !== 'all')
     .map(([unit, ...counts]) => ({ unit, counts: counts.map(Number) }))
-  const failures = rowsOf(text, 'Known failures').flatMap(([unit, names, reason]) =>
-    [...names.matchAll(/`([^`]+)`/g)].map(([, name]) => ({ unit, name, pattern: patternOf(name), reason }))
+  const failures = Object.entries(headings).flatMap(([column, heading]) =>
+    rowsOf(text, heading).flatMap(([unit, names, reason]) =>
+      [...names.matchAll(/`([^`]+)`/g)].map(([, name]) => ({ unit, name, pattern: patternOf(name), column, reason }))
+    )
   )
   return { units, failures }
 }
@@ -38,15 +44,19 @@ export function judge(unit, results, known, kind = 'varve') {
   const listed = known.failures.filter((failure) => kind === 'varve' && failure.unit === unit)
   const having = (wanted) => results.filter(({ outcome }) => outcome === wanted)
   const failures = having('failed').map(({ name, detail }) => {
-    return { name, error: detail, reason: listed.find(({ pattern }) => pattern.test(name))?.reason }
+    const { column = 'failed', reason } = listed.find(({ pattern }) => pattern.test(name)) ?? {}
+    return { name, error: detail, column, reason }
   })
   const outdated = listed
     .filter(({ pattern }) => !failures.some(({ name }) => pattern.test(name)))
     .map(({ name }) => `"${name}" does not fail`)
-  const counts = ['passed', 'failed', 'skipped'].map((outcome) => having(outcome).length)
-  const first = kind === 'varve' ? 0 : 3
-  const stated = known.units.find((row) => row.unit === unit)?.counts.slice(first, first + 3) ?? counts
-  if (String(stated) !== String(counts)) outdated.push(`the counts of ${unit} should be | ${counts.join(' | ')} |`)
+  const renamed = having('renamed').map(({ name, detail }) => ({ name, encoding: detail }))
   const skips = having('skipped').map(({ name, detail }) => ({ name, reason: detail }))
-  return { unit, passed: counts[0], failed: failures.length, skipped: skips.length, failures, skips, outdated }
+  const counts = { passed: having('passed').length, spelling: renamed.length, refused: 0, failed: 0 }
+  for (const { column } of failures) counts[column]++
+  const result = { unit, ...counts, skipped: skips.length, failures, renamed, skips, outdated }
+  const row = columns.map((column) => result[column]).join(' | ')
+  const stated = known.units.find((each) => each.unit === unit)?.counts.join(' | ') ?? row
+  if (kind === 'varve' && stated !== row) outdated.push(`the counts of ${unit} should be | ${row} |`)
+  return result
 }

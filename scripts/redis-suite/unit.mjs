@@ -11,7 +11,7 @@ import { TestedServer } from './server.mjs'
 /**
  * @typedef {object} Result
  * @property {string} name
- * @property {'passed' | 'failed' | 'skipped'} outcome
+ * @property {'passed' | 'renamed' | 'failed' | 'skipped'} outcome `renamed`: only the name of an encoding differs.
  * @property {string} [detail] The error, or the reason for the skip.
  */
 
