@@ -14,7 +14,12 @@ export interface DenialEvent extends Denial {
   readonly atMs: number
 }
 
-export type DenialEntry = DenialEvent & { readonly count: number }
+/** `atMs` is the time of the last repetition. */
+export interface DenialEntry extends DenialEvent {
+  readonly id: number
+  readonly count: number
+  readonly firstAtMs: number
+}
 
 const entriesMax = 128
 const groupingMs = 60_000
@@ -29,12 +34,14 @@ const isSame = (one: DenialEvent, other: DenialEvent): boolean =>
 export class Denials {
   /** The newest first. */
   readonly #entries: DenialEntry[] = []
+  #nextId = 0
 
   add(event: DenialEvent): void {
     const entry = { ...event, object: cut(event.object), user: cut(event.user), client: cut(event.client) }
     const at = this.#entries.findIndex((each) => isSame(each, entry) && entry.atMs - each.atMs <= groupingMs)
     const [repeated] = at === -1 ? [] : this.#entries.splice(at, 1)
-    if (this.#entries.unshift({ ...entry, count: (repeated?.count ?? 0) + 1 }) > entriesMax) this.#entries.pop()
+    const { id, count, firstAtMs } = repeated ?? { id: this.#nextId++, count: 0, firstAtMs: entry.atMs }
+    if (this.#entries.unshift({ ...entry, id, count: count + 1, firstAtMs }) > entriesMax) this.#entries.pop()
   }
 
   newest(count: number): readonly DenialEntry[] {

@@ -1,6 +1,7 @@
 // The Lua code that prepares the environment of scripts. Its arguments are a table of the libraries that are written in
 // JavaScript, and two functions: `share` has the writes to tables reported, and
 // `force` sets a global without a check. It returns the values of `places` (wasm-stack.ts).
+import { redisVersion, redisVersionNumber } from '../protocol/redis-version.ts'
 import { knownFlags } from './cache.ts'
 
 export const prelude = `
@@ -18,7 +19,7 @@ local redis = redis
 cjson.null, cjson._NAME, cjson._VERSION = cjson.decode('null'), 'cjson', '2.1.0'
 redis.LOG_DEBUG, redis.LOG_VERBOSE, redis.LOG_NOTICE, redis.LOG_WARNING = 0, 1, 2, 3
 redis.REPL_NONE, redis.REPL_AOF, redis.REPL_SLAVE, redis.REPL_REPLICA, redis.REPL_ALL = 0, 1, 2, 2, 3
-redis.REDIS_VERSION, redis.REDIS_VERSION_NUM = '7.0.0', 0x070000
+redis.REDIS_VERSION, redis.REDIS_VERSION_NUM = '${redisVersion}', ${redisVersionNumber}
 
 -- Lua does not verify bytecode, so scripts may load only source text.
 function loadstring(text, name)

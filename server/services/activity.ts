@@ -29,8 +29,8 @@ export class Activity {
   thresholds: Thresholds = defaultThresholds
   /** A HyperLogLog turns dense instead of growing beyond this size. */
   sparseSketchBytesMax = 3_000
-  /** CONFIG keeps them for programs that tune the lists of Redis. No reply depends on them, neither here nor there. */
-  readonly listTuning = { size: -2, compressDepth: 0 }
+  /** CONFIG keeps them for programs that tune the lists and sets of Redis. No reply depends on them. */
+  readonly tuning = { listSize: -2, listCompressDepth: 0, setEntries: 128, setValueBytes: 64 }
   readonly #store: Store
   #summaries: readonly DatabaseSummary[] = []
 

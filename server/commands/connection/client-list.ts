@@ -45,7 +45,8 @@ export function lineOf(caller: Caller, server: ServerView): string {
     ['resp', caller.link.language === 'resp' ? caller.version : 0],
     ['lib-name', caller.libraryName],
     ['lib-ver', caller.libraryVersion],
-    ['watch', caller.watched.size]
+    ['watch', caller.watched.size],
+    ['io-thread', 0]
   ]
   return fields.map(([name, value]) => `${name}=${value}`).join(' ')
 }

@@ -2,12 +2,13 @@
 // server, as in Redis.
 
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
+import { redisVersion } from '../../protocol/redis-version.ts'
 import { arrayReply, errorReply, integerReply, type Reply, textValue } from '../../protocol/reply.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { notInTransaction } from '../base/command.ts'
 import { wholeNumberOf } from '../base/number.ts'
-import { modeOf, redisVersion } from '../server/info.ts'
+import { modeOf } from '../server/info.ts'
 import { logIn } from './authentication.ts'
 import { nameFault } from './client.ts'
 

@@ -151,7 +151,10 @@ const log: Command = {
   }
 }
 
-const entryReply = ({ count, reason, context, object, user, atMs, client }: DenialEntry, nowMs: number): Reply =>
+const entryReply = (
+  { id, count, reason, context, object, user, firstAtMs, atMs, client }: DenialEntry,
+  nowMs: number
+): Reply =>
   mapReply({
     count: integerReply(count),
     reason: textValue(reason),
@@ -159,7 +162,10 @@ const entryReply = ({ count, reason, context, object, user, atMs, client }: Deni
     object: latin1(object),
     username: latin1(user),
     'age-seconds': { kind: 'double', value: Math.max(0, nowMs - atMs) / 1_000 },
-    'client-info': latin1(client)
+    'client-info': latin1(client),
+    'entry-id': integerReply(id),
+    'timestamp-created': integerReply(firstAtMs),
+    'timestamp-last-updated': integerReply(atMs)
   })
 
 const list: Command = {

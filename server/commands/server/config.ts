@@ -1,5 +1,5 @@
 // CONFIG: varve's parameters under their names in Redis. Parameters without an effect are left out, except for a few
-// that tools read to learn that a feature is off, or set to tune lists.
+// that tools read to learn that a feature is off, or set to tune lists and sets.
 
 import type { Thresholds } from '../../../lib/internal/collections.ts'
 import { redisParameters } from '../../config/redis-parameters.ts'
@@ -110,13 +110,13 @@ function threshold(name: string, field: keyof Thresholds): [string, Parameter][]
   return [...new Set([name, name.replace('listpack', 'ziplist')])].map((each) => [each, parameter])
 }
 
-const listTuning = (field: 'size' | 'compressDepth', min: number): Parameter => ({
-  get: ({ activity }) => activity.listTuning[field],
+const tuning = (field: keyof ServerView['activity']['tuning'], min: number): Parameter => ({
+  get: ({ activity }) => activity.tuning[field],
   set: {
     min,
     max: countMax,
     assign: ({ activity }, value) => {
-      activity.listTuning[field] = value
+      activity.tuning[field] = value
     }
   }
 })
@@ -149,9 +149,9 @@ const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
   ],
   ['latency-tracking', latencyTracking],
   ['latency-tracking-info-percentiles', latencyPercentiles],
-  ['list-compress-depth', listTuning('compressDepth', 0)],
-  ['list-max-listpack-size', listTuning('size', -countMax - 1)],
-  ['list-max-ziplist-size', listTuning('size', -countMax - 1)],
+  ['list-compress-depth', tuning('listCompressDepth', 0)],
+  ['list-max-listpack-size', tuning('listSize', -countMax - 1)],
+  ['list-max-ziplist-size', tuning('listSize', -countMax - 1)],
   ['lua-time-limit', scriptTime('busyAfterMs')],
   [
     'maxclients',
@@ -168,9 +168,12 @@ const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
   ['port', { get: ({ port }) => port }],
   ['proto-max-bulk-len', bulkLimit],
   ['replicaof', leaderAddress],
+  ['sanitize-dump-payload', fixed('yes')],
   ['save', fixed('')],
   ['script-timeout', scriptTime('timeoutMs')],
   ...threshold('set-max-intset-entries', 'setEntries'),
+  ['set-max-listpack-entries', tuning('setEntries', 0)],
+  ['set-max-listpack-value', tuning('setValueBytes', 0)],
   ['slaveof', leaderAddress],
   [
     'slowlog-log-slower-than',

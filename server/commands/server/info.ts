@@ -6,6 +6,7 @@ import { totalmem } from 'node:os'
 import { canAccessRange } from '../../auth/access.ts'
 import { hasRole } from '../../auth/command-rules.ts'
 import type { Arguments } from '../../protocol/description.ts'
+import { redisVersion } from '../../protocol/redis-version.ts'
 import type { Caller, ServerView } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { backupFields } from './backup.ts'
@@ -14,9 +15,6 @@ import { commandStatistics, errorStatistics, latencyStatistics, statistics } fro
 import { engine } from './info-engine.ts'
 import { shardFields } from './info-shards.ts'
 import { type Fields, type Section, textOfSections } from './info-text.ts'
-
-/** The Redis version whose commands varve implements. Clients choose features by it. */
-export const redisVersion = '7.0.15'
 
 /**
  * A member plays all three roles of Redis, and reports the one in which this connection uses it. StackExchange.Redis, for

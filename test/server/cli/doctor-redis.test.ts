@@ -90,7 +90,7 @@ test.each<[MockOptions, number, RegExp]>([
   [{ info: { module: 'name=search,ver=1\r\nmodule:name=vectorset,ver=1' } }, 0, /^warning modules: .* has search\./],
   [{ info: { maxmemory: 100, maxmemory_policy: 'allkeys-lru' } }, 0, /^warning eviction: the policy is allkeys-lru/],
   [{ info: { evicted_keys: 12 } }, 1, /^bad eviction: .* 12 keys/],
-  [{ version: 9 }, 0, /^warning server: Valkey 9\.1\.0; varve has the commands of Redis 7\.0/],
+  [{ version: 9 }, 0, /^warning server: Valkey 9\.1\.0; varve has the commands of Redis 8\.2/],
   [{ info: { role: 'slave' } }, 0, /^warning replication: this is a replica/],
   [{ info: { connected_slaves: 2 } }, 0, /^warning replication: 2 replicas/],
   [{ info: { connected_clients: 2_000 } }, 0, /^warning clients: .*limits\.connections/],

@@ -141,7 +141,7 @@ describe.each(versions)('%s', (_, Redis) => {
     const { client } = await connect()
     await client.client('SETNAME', 'me')
     expect(await client.client('GETNAME')).toBe('me')
-    expect(await client.info()).toMatch(/redis_version:7\.0\.\d+\r\n[\s\S]*\r\nrole:master\r\n/)
+    expect(await client.info()).toMatch(/redis_version:8\.2\.\d+\r\n[\s\S]*\r\nrole:master\r\n/)
     expect(String(await client.client('LIST'))).toMatch(/ name=me .* lib-name=ioredis/)
     expect(await client.command('COUNT')).toBeGreaterThan(80)
   })

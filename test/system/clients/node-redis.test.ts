@@ -134,7 +134,7 @@ describe.each(versions)('%s', (_, createClient, RESP) => {
     const { client } = await connect({}, { name: 'me' })
     expect(await client.clientGetName()).toBe('me')
     expect(await client.clientInfo()).toMatchObject({ name: 'me', db: 0 })
-    expect(await client.info('server')).toMatch(/redis_version:7\.0\.\d+\r\n/)
+    expect(await client.info('server')).toMatch(/redis_version:8\.2\.\d+\r\n/)
     expect(await client.configGet('maxmemory-policy')).toEqual({ 'maxmemory-policy': 'noeviction' })
     expect(await client.memoryUsage('x')).toBeNull()
     const [get] = await client.commandInfo(['get'])

@@ -1,7 +1,9 @@
 // The checks of `varve doctor <url>`: what a server of Redis uses that varve does not offer. A finding is bad if data
 // cannot be imported or a program would fail, and a warning if something has to be set up or looked at.
+
 import { supportOf } from '../../../commands/support.ts'
 import { valueBytesForMemory } from '../../../protocol/long-arguments.ts'
+import { redisRelease, redisVersionNumber } from '../../../protocol/redis-version.ts'
 import { redisTypes } from '../../../protocol/type-names.ts'
 import { databaseIndexes, keyBytesMax } from '../../../store/store.ts'
 import { nodesOf, partOf, productOf } from '../../../transfer/import/redis/live/nodes.ts'
@@ -25,10 +27,11 @@ function version({ nodes: [node] }: Survey): Finding[] {
   if (node === undefined || node.info.size === 0) return []
   const { info } = node
   const [major = 0, minor = 0] = (info.get('redis_version') ?? '').split('.').map(Number)
-  if (major < 7 || (major === 7 && minor === 0)) return [well('server', productOf(info))]
-  const advice =
-    'Statistics do not show newer options, such as ZRANK WITHSCORE or SET IFEQ: run your tests against varve'
-  return [warning('server', `${productOf(info)}; varve has the commands of Redis 7.0. ${advice}`)]
+  // Every Valkey reports Redis 7.2, but has options of its own since its version 8.
+  const isLaterValkey = Number.parseInt(info.get('valkey_version') ?? '', 10) >= 8
+  if (!isLaterValkey && (major << 16) + (minor << 8) <= redisVersionNumber) return [well('server', productOf(info))]
+  const advice = 'Statistics do not show newer options, such as XADD IDMP or SET IFDEQ: run your tests against varve'
+  return [warning('server', `${productOf(info)}; varve has the commands of ${redisRelease}. ${advice}`)]
 }
 
 /** Operators, replicas and monitors send these, and applications do not. */
