@@ -4,6 +4,7 @@
 import { EventEmitter } from 'node:events'
 import native from '#native'
 import type { Archiver } from '../backup/archive/writer/archiver.ts'
+import type { DataFormat } from '../base/data-format.ts'
 import { VarveError } from '../base/errors.ts'
 import { type Emit, logEvent } from '../base/events.ts'
 import { Dispatcher } from '../changes/dispatcher.ts'
@@ -403,12 +404,12 @@ export class Components {
     return this.mode.declarations
   }
 
-  get allowsCollections(): boolean {
-    return this.access.allowsCollections
+  get dataFormat(): DataFormat {
+    return this.access.dataFormat
   }
 
-  prepareCollections(): Promise<void> {
-    return this.access.prepareCollections()
+  prepareFormat(format: DataFormat): Promise<void> {
+    return this.access.prepareFormat(format)
   }
 
   now(): Point {

@@ -1,5 +1,6 @@
 // The open mode of a database that holds the lock of its directory, and so needs no other thread or process.
 
+import type { DataFormat } from '../base/data-format.ts'
 import { History } from '../changes/history.ts'
 import { LocalSource } from '../changes/source.ts'
 import { CollectionCalls } from '../collections/calls/calls.ts'
@@ -67,17 +68,17 @@ class LocalAccess implements AccessRules {
     return this.#components.tree.viewNumber
   }
 
-  get allowsCollections(): boolean {
-    return this.#components.tree.version.allowsCollections === true
+  get dataFormat(): DataFormat {
+    return this.#components.tree.version.dataFormat ?? 1
   }
 
-  async prepareCollections(): Promise<void> {
-    if (this.allowsCollections) return
+  async prepareFormat(format: DataFormat): Promise<void> {
+    if (this.dataFormat >= format) return
     const components = this.#components
     components.checkOwner()
     if (components.writer.failure !== undefined) throw components.writer.failure
     // Closing waits for it, so that no manifest is written after the lock is released.
-    const raising = components.installer.requireFormat3()
+    const raising = components.installer.requireDataFormat(format)
     components.copies.add(raising)
     await raising.finally(() => components.copies.delete(raising))
     components.orphanGc.start()

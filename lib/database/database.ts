@@ -4,6 +4,7 @@ import native from '#native'
 import { type Backup, type BackupOptions, backup } from '../backup/copies/backup.ts'
 import type { CopyOptions } from '../backup/copies/cancellation.ts'
 import { type Checkpoint, checkpoint } from '../backup/copies/checkpoint.ts'
+import type { DataFormat } from '../base/data-format.ts'
 import { invalid } from '../base/errors.ts'
 import { checkListener, type EventName, type Events, type HealthState } from '../base/events.ts'
 import { checkOptions, warnOfIgnored } from '../base/known-options.ts'
@@ -153,14 +154,14 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     }
   }
 
-  /** Whether the manifest durably states format 3, which the first head of a collection needs. @internal */
-  get allowsCollections(): boolean {
-    return this.components.allowsCollections
+  /** What the manifest durably states. @internal */
+  get dataFormat(): DataFormat {
+    return this.components.dataFormat
   }
 
-  /** Resolves when `allowsCollections` is true. Older versions refuse the directory from then on. @internal */
-  prepareCollections(): Promise<void> {
-    return this.components.prepareCollections()
+  /** Resolves when `dataFormat` is at least this. Older versions refuse the directory from then on. @internal */
+  prepareFormat(format: DataFormat): Promise<void> {
+    return this.components.prepareFormat(format)
   }
 
   /** While `isBuilding` returns true, sub-entries without a head stay. A later call replaces the function. @internal */

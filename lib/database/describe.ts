@@ -33,7 +33,8 @@ export function describeVersion(version: Version): string[] {
   })
   const { index, term, sequence } = version.flushed
   lines.push(`flushed: index ${index}, term ${term}, sequence ${sequence}`)
-  if (version.allowsCollections) lines.push('format: 3, for collections')
+  if (version.dataFormat === 3) lines.push('format: 3, for collections')
+  if (version.dataFormat === 4) lines.push('format: 4, for hash fields with an expiry')
   const { member } = version
   if (member !== undefined)
     lines.push(`member: ${member.memberId} of cluster ${member.clusterId}, since index ${member.sinceIndex}`)

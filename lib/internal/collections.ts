@@ -62,6 +62,7 @@ export {
   typeNames,
   typeOf
 } from '../collections/structures/head.ts'
+export { formatOfHead } from '../collections/structures/head-format.ts'
 export { copy, uint32At } from '../collections/structures/items.ts'
 export { StoredList } from '../collections/structures/list.ts'
 export { allocateKey, allocatePage, viewOf } from '../collections/structures/memory.ts'

@@ -11,7 +11,7 @@ export {
   emptyBody,
   encodeVersion,
   type FlushedState,
-  holdsHeads,
+  formatOfEntry,
   type IncomingSnapshot,
   type IncomingTable,
   type LogEntry,

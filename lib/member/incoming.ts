@@ -9,6 +9,7 @@
 
 import native from '#native'
 import { assert } from '../base/assert.ts'
+import type { DataFormat } from '../base/data-format.ts'
 import type { Components } from '../components/components.ts'
 import { join, tableName } from '../disk/files.ts'
 import type { EntryLog } from '../engine/log/entry-log.ts'
@@ -29,8 +30,8 @@ export interface IncomingSnapshot {
   /** Includes the membership of the group. */
   readonly flushed: FlushedState
   readonly tables: readonly IncomingTable[]
-  /** The sender has format 3. */
-  readonly allowsCollections?: true | undefined
+  /** That of the sender. */
+  readonly dataFormat?: DataFormat | undefined
   /** That of the sender's directory, which tells where the data of the cluster has come from. */
   readonly lineage?: Lineage | undefined
 }
@@ -81,11 +82,11 @@ export async function replaceTables(components: Components, log: EntryLog, incom
 async function switchTo(
   components: Components,
   log: EntryLog,
-  { flushed, tables, allowsCollections, lineage: ofSender }: IncomingSnapshot,
+  { flushed, tables, dataFormat = 1, lineage: ofSender }: IncomingSnapshot,
   keepsLog = false
 ): Promise<void> {
   const { tree, installer, applier } = components
-  if (allowsCollections) await components.prepareCollections()
+  await components.prepareFormat(dataFormat)
   const moved: { level: number; table: TableFile }[] = []
   for (const { level, table, path } of tables) moved.push({ level, table: await moveIn(components, table, path) })
   const restart = keepsLog ? undefined : await components.log.prepareRestart(flushed)

@@ -19,8 +19,10 @@ import native from '#native'
 import type { Archiver } from '../backup/archive/writer/archiver.ts'
 import { checkTableOpens, verifyTableFile } from '../backup/copies/tables.ts'
 import { assert } from '../base/assert.ts'
+import type { DataFormat } from '../base/data-format.ts'
 import { invalid, VarveError } from '../base/errors.ts'
 import { Batch } from '../bytes/batch.ts'
+import { formatOfHeads } from '../collections/structures/head-format.ts'
 import { closeComponents } from '../components/closing.ts'
 import type { Components } from '../components/components.ts'
 import { Database } from '../database/database.ts'
@@ -395,8 +397,9 @@ export const encodeVersion = (version: Version): Buffer => encodeState(version, 
 /** @throws VarveError VARVE_CORRUPTION or VARVE_UNSUPPORTED if the bytes are not a version */
 export const decodeVersion = (bytes: Buffer): Version => readManifest('a snapshot', bytes).version
 
-/** Whether the entry puts the head of a collection. It may be appended only after `prepareCollections`. */
-export const holdsHeads = ({ kind, payload }: EntryBody): boolean => kind === 'batches' && native.holdsHeads(payload)
+/** The entry may be appended only after `prepareFormat` with this format. */
+export const formatOfEntry = ({ kind, payload }: EntryBody): DataFormat =>
+  kind === 'batches' && native.holdsHeads(payload) ? formatOfHeads(payload) : 1
 
 /** The body of a log entry with the batches that `each` writes. The entry is atomic if there is one batch. */
 export function batchesOf(each: (batch: Batch) => void, timeMs: number): EntryBody {

@@ -67,12 +67,12 @@ export async function repairIn(
     throw invalid('onCollectionProgress must be a function.')
   const cancellation = new Cancellation('The repair', options.signal)
   cancellation.check()
-  const { path, allowsCollections, ...report } = await repairFiles(
+  const { path, dataFormat, ...report } = await repairFiles(
     directory,
     { ...options, isDryRun, cancellation },
     environmentOf
   )
-  if (!allowsCollections || (isDryRun && !report.ok)) return report
+  if (dataFormat < 3 || (isDryRun && !report.ok)) return report
   const collections = await repairCollections({
     open: (readOnly) => openAlone(path, readOnly, environmentOf),
     lost: report.files.flatMap((file) => file.lost.flatMap((one) => (one.kind === 'keys' ? one : []))),

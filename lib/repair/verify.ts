@@ -76,7 +76,7 @@ export function verifyIn(
       try {
         const loaded = await loadVersion(disk, path)
         const files = await verifyFiles(disk, path, loaded, options)
-        if (loaded.version.allowsCollections !== true) return files
+        if ((loaded.version.dataFormat ?? 1) < 3) return files
         return await withCollections(files, options, () => openAlone(path, true, environmentOf))
       } finally {
         native.release(lock)
@@ -122,7 +122,7 @@ async function verifyShared(
       options,
       components
     )
-    return version.allowsCollections === true ? await withCollections(files, options, async () => database) : files
+    return (version.dataFormat ?? 1) >= 3 ? await withCollections(files, options, async () => database) : files
   } finally {
     await database.close()
   }

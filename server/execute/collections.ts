@@ -1,11 +1,11 @@
 // CommandCollections: the store of the collections in one database, for the commands of one client. Grants and observers
 // concern only heads. Sub-entries can be reached only through a head, and each change of them writes it.
-import { CacheMiss, type Entry, type Steps } from '../../lib/internal/base.ts'
+import { CacheMiss, type DataFormat, type Entry, type Steps } from '../../lib/internal/base.ts'
 import { type CollectionStore, type Thresholds, WorkspaceStore } from '../../lib/internal/collections.ts'
 import type { Workspace } from '../../lib/internal/workspace.ts'
 import { CommandRefusal, type Keyspace } from '../commands/base/keyspace.ts'
 import { errorReply, type Reply } from '../protocol/reply.ts'
-import { type Key, systemDatabase } from '../store/store.ts'
+import { allowedFormat, type Key, systemDatabase } from '../store/store.ts'
 
 /** @see DatabaseView */
 interface View extends Omit<Keyspace, 'collections'> {
@@ -15,9 +15,12 @@ interface View extends Omit<Keyspace, 'collections'> {
   countWrite(isGranted: boolean, bytes: number): void
 }
 
-export const notFinalized = errorReply(
-  'hashes, lists, sets, sorted sets and streams need cluster version 3: upgrade all members, then run `varve cluster upgrade finalize`'
-)
+/** `subject` ends with its verb, as in "eviction needs". */
+export const needsClusterVersion = (subject: string, version: number): ReturnType<typeof errorReply> =>
+  errorReply(`${subject} cluster version ${version}: upgrade all members, then run \`varve cluster upgrade finalize\``)
+
+export const notFinalized = needsClusterVersion('hashes, lists, sets, sorted sets and streams need', 3)
+const noFieldExpiry = needsClusterVersion('the expiry of hash fields needs', 5)
 
 /** A leader of varve 0.2.0 does not know the commands of collections. Its refusal gets the advice of this version. */
 export const withUpgradeAdvice = (reply: Reply): Reply =>
@@ -68,11 +71,11 @@ export class CommandCollections extends WorkspaceStore implements CollectionStor
     return this.#db.caller.server.store.databases.randomBytes(count)
   }
 
-  checkCreatable(): void {
+  requireFormat(format: DataFormat): void {
     const { databases, cluster } = this.#db.caller.server.store
-    if (databases.allowsCollections) return
-    if ((cluster?.version ?? 3) < 3) throw new CommandRefusal(notFinalized)
-    throw new CacheMiss(() => databases.prepareCollections())
+    if (databases.dataFormat >= format) return
+    if (allowedFormat(cluster?.version) < format) throw new CommandRefusal(format === 3 ? notFinalized : noFieldExpiry)
+    throw new CacheMiss(() => databases.prepareFormat(format))
   }
 
   expectWrites(): void {

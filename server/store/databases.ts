@@ -8,7 +8,7 @@
 //   swapped:<n>  true; the sequence of this entry tells change feeds when database n was last swapped
 
 import { type Database, type Space, VarveError } from '../../lib/index.ts'
-import type { Spans } from '../../lib/internal/base.ts'
+import type { DataFormat, Spans } from '../../lib/internal/base.ts'
 import { Batch, type SourceOptions, type StoredSource } from '../../lib/internal/store.ts'
 import { addWrite, type Workspace, type Write } from '../../lib/internal/workspace.ts'
 import { isRecordWrite } from './shard-state.ts'
@@ -85,12 +85,12 @@ export class Databases {
     return this.#engine.path
   }
 
-  get allowsCollections(): boolean {
-    return this.#engine.allowsCollections
+  get dataFormat(): DataFormat {
+    return this.#engine.dataFormat
   }
 
-  prepareCollections(): Promise<void> {
-    return this.#engine.prepareCollections()
+  prepareFormat(format: DataFormat): Promise<void> {
+    return this.#engine.prepareFormat(format)
   }
 
   nameOf(database: number): string {

@@ -44,7 +44,7 @@ export function collectionsIn(source: Source, database: number): SnapshotStore {
     },
     random: refuse,
     randomBytes: refuse,
-    checkCreatable: refuse,
+    requireFormat: refuse,
     putHead: refuse,
     delHead: refuse,
     putSubEntry: refuse,

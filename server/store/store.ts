@@ -9,7 +9,7 @@
 // 4. Writes and decisions take effect in the order of their calls. One that fails does not affect the others.
 
 import type { Stats } from '../../lib/index.ts'
-import type { Entry, PageLimits, PageRange, Pair, Range, Source, Spans } from '../../lib/internal/base.ts'
+import type { DataFormat, Entry, PageLimits, PageRange, Pair, Range, Source, Spans } from '../../lib/internal/base.ts'
 import type { Waiters } from '../../lib/internal/collections.ts'
 import type { Workspace, Write } from '../../lib/internal/workspace.ts'
 import type { Ownership } from '../topology/shards/ownership.ts'
@@ -224,9 +224,9 @@ export interface BasicStore {
 /** @see Databases @internal */
 export interface StoredDatabases {
   readonly directory: string
-  /** Whether the directory has the format for collections. `prepareCollections` gives it that format. */
-  readonly allowsCollections: boolean
-  prepareCollections(): Promise<void>
+  /** That of the directory. `prepareFormat` raises it. */
+  readonly dataFormat: DataFormat
+  prepareFormat(format: DataFormat): Promise<void>
   /** The name of a database's key space in the library. */
   nameOf(database: number): string
   randomBytes(count: number): Uint8Array
@@ -362,3 +362,6 @@ const nothingWritten = new Set([
  */
 export const writtenNothing = (error: unknown): boolean =>
   error instanceof Error && 'code' in error && nothingWritten.has(String(error.code))
+
+/** The latest data format that all members of a cluster of this version read. A single server has no version. */
+export const allowedFormat = (clusterVersion = 5): DataFormat => (clusterVersion >= 5 ? 4 : clusterVersion >= 3 ? 3 : 1)

@@ -74,7 +74,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     collections/calls backup/copies repair/files components database`),
   // The storage of a cluster member. Its write-ahead log is the log of the Raft group.
   'lib/member':
-    lib(`base bytes disk options engine/log engine/tree engine/read engine/write backup/copies backup/archive
+    lib(`base bytes disk options collections/structures engine/log engine/tree engine/read engine/write backup/copies backup/archive
     components database`),
   // lib/index.ts, the public API.
   lib: lib(`base bytes options collections/api engine/read engine/write indexes changes collections/calls

@@ -114,8 +114,8 @@ class BackupRun {
       await base.beforeCatalogue?.(version)
       const database = await readIdentity(disk, directory)
       this.#cancellation.check()
-      const { flushed, options, lineage, allowsCollections } = versionOfCopy(version)
-      const described = { createdMs: clock(), database, flushed, options, lineage, allowsCollections, tables }
+      const { flushed, options, lineage, dataFormat } = versionOfCopy(version)
+      const described = { createdMs: clock(), database, flushed, options, lineage, dataFormat, tables }
       const location = this.#source.isTemporary ? undefined : locationOf(this.#source)
       for (; !(await this.#repository.add({ id, location, timeline: base.timeline, ...described })); id++) {
         if (base.id !== undefined)

@@ -6,6 +6,7 @@
 // Each table has the fields of a manifest line (level, number, id, bounds, counts) and `checksum`, the crc32c of its
 // file.
 
+import { dataFormatOf, newestFormat } from '../../base/data-format.ts'
 import { VarveError } from '../../base/errors.ts'
 import { checkedLine, contentOfFile } from '../../disk/checked-line.ts'
 import { formatOf, isKnownFormat, lineOfTable, type TableLine, tableOfLine } from '../../engine/tree/manifest.ts'
@@ -24,7 +25,7 @@ export interface CataloguedTable {
   readonly checksum: number
 }
 
-export interface Catalogue extends Pick<Version, 'options' | 'lineage' | 'allowsCollections'> {
+export interface Catalogue extends Pick<Version, 'options' | 'lineage' | 'dataFormat'> {
   readonly id: number
   readonly createdMs: number
   /** The id of the database, from its file IDENTITY. */
@@ -37,16 +38,16 @@ export interface Catalogue extends Pick<Version, 'options' | 'lineage' | 'allows
   readonly tables: readonly CataloguedTable[]
 }
 
-interface CatalogueLine extends Omit<Catalogue, 'tables' | 'allowsCollections'> {
+interface CatalogueLine extends Omit<Catalogue, 'tables' | 'dataFormat'> {
   readonly format: number
   readonly tables: readonly (TableLine & { readonly checksum: number })[]
 }
 
-export function encodeCatalogue({ tables, allowsCollections, ...rest }: Catalogue): Buffer {
+export function encodeCatalogue({ tables, dataFormat, ...rest }: Catalogue): Buffer {
   const line: CatalogueLine = {
     format: formatOf(
       tables.map(({ table }) => table),
-      allowsCollections
+      dataFormat
     ),
     ...rest,
     tables: tables.map(({ checksum, ...placed }) => ({ ...lineOfTable(placed), checksum }))
@@ -65,14 +66,18 @@ export function decodeCatalogue(path: string, bytes: Buffer): Catalogue {
   }
   const { format, tables, ...rest } = JSON.parse(content.toString('utf8')) as CatalogueLine
   if (!isKnownFormat(format)) {
-    throw new VarveError('VARVE_UNSUPPORTED', `The backup has format ${format}; this varve reads 1 to 3 (${path}).`, {
-      file: path,
-      offset: 0
-    })
+    throw new VarveError(
+      'VARVE_UNSUPPORTED',
+      `The backup has format ${format}; this varve reads 1 to ${newestFormat} (${path}).`,
+      {
+        file: path,
+        offset: 0
+      }
+    )
   }
   return {
     ...rest,
-    ...(format === 3 && { allowsCollections: true }),
+    ...(format > 2 && { dataFormat: dataFormatOf(format) }),
     tables: tables.map(({ checksum, ...line }) => ({ ...tableOfLine(line), checksum }))
   }
 }
@@ -84,7 +89,7 @@ export const narrowed = (catalogue: Catalogue, key: Buffer | undefined): Catalog
     : { ...catalogue, tables: catalogue.tables.filter(({ table }) => overlaps(table, key, key)) }
 
 /** The version of the database that the backup contains. */
-export const versionOf = ({ tables, flushed, options, lineage, allowsCollections }: Catalogue): Version =>
+export const versionOf = ({ tables, flushed, options, lineage, dataFormat }: Catalogue): Version =>
   applyEdit(emptyVersion, {
     add: tables,
     remove: [],
@@ -92,7 +97,7 @@ export const versionOf = ({ tables, flushed, options, lineage, allowsCollections
     syncedIndex: flushed.index,
     options,
     lineage,
-    allowsCollections
+    dataFormat
   })
 
 /** The identity of a table as text. It names the table's file in the repository. */

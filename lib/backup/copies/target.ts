@@ -32,7 +32,7 @@ import { type TableFile, type Version, withoutMembership } from '../../engine/tr
  * record above the flushed ones can be missing.
  */
 export function versionOfCopy(version: Version): Version {
-  const { levels, flushed, options, allowsCollections } = version
+  const { levels, flushed, options, dataFormat } = version
   const lineage = lineageOfCopy(version)
   return {
     levels,
@@ -40,7 +40,7 @@ export function versionOfCopy(version: Version): Version {
     syncedIndex: flushed.index,
     options,
     lineage,
-    allowsCollections
+    dataFormat
   }
 }
 

@@ -143,7 +143,7 @@ export class CollectionCalls {
     const { context } = this
     const isWrite = call.kind === 'write'
     // The first collection of a database has to wait until the manifest states the format version for collections.
-    if (isWrite && !context.allowsCollections && creates(call.request)) return false
+    if (isWrite && context.dataFormat < 3 && creates(call.request)) return false
     const mayBeLong = isWrite && !isBounded(call.request)
     // Very many items are encoded on demand instead of being held in an array. Such a write is always long.
     if (mayBeLong && !Array.isArray(call.request.items)) return false
@@ -160,7 +160,7 @@ export class CollectionCalls {
   /** Runs a blocked write that `start` has refused. Resolves when later writes can no longer overtake it. */
   protected async startLong(call: Call): Promise<void> {
     const { context } = this
-    if (creates(call.request)) await context.prepareCollections()
+    if (creates(call.request)) await context.prepareFormat(3)
     await context.writer.drain()
     // The write may be short after all, if it only had to wait for the format or for earlier writes.
     if (this.start(call)) return
@@ -237,7 +237,7 @@ export class CollectionCalls {
     blocked.claim(call.space, call.request.keys.map(textOf))
     // The first collection raises the format version. That has to begin within the call, so that a `close` right after
     // it waits for the change. `startLong` reports its error.
-    if (call.kind === 'write' && creates(call.request)) this.context.prepareCollections().catch(() => undefined)
+    if (call.kind === 'write' && creates(call.request)) this.context.prepareFormat(3).catch(() => undefined)
   }
 
   async #startBlocked(calls: readonly Call[]): Promise<void> {

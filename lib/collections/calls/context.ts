@@ -1,4 +1,6 @@
 // The components of an open database that the calls of collections use.
+
+import type { DataFormat } from '../../base/data-format.ts'
 import type { Emit } from '../../base/events.ts'
 import type { Pins, Point } from '../../engine/read/pins.ts'
 import type { Turn } from '../../engine/read/turn.ts'
@@ -18,9 +20,9 @@ export interface CollectionsContext extends SourceContext {
   readonly orphanGcPasses: Set<Promise<void>>
   readonly emit: Emit
   readonly isClosed: boolean
-  /** Whether the manifest states the format version that collections need. `prepareCollections` makes it do so. */
-  readonly allowsCollections: boolean
-  prepareCollections(): Promise<void>
+  /** What the manifest states. `prepareFormat` raises it. */
+  readonly dataFormat: DataFormat
+  prepareFormat(format: DataFormat): Promise<void>
   /** The sequence and time for a snapshot of the latest state. */
   now(): Point
 }

@@ -39,7 +39,7 @@ export class OrphanGc {
 
   /** Does nothing before the database has the format for collections. In a cluster, the leader deletes orphans. */
   start(): void {
-    if (this.#isStarted || !this.#context.allowsCollections || this.#context.applier !== undefined) return
+    if (this.#isStarted || this.#context.dataFormat < 3 || this.#context.applier !== undefined) return
     this.#alarm.set(passMs)
     this.#isStarted = true
   }

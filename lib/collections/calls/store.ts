@@ -1,6 +1,8 @@
 // LocalStore: the CollectionStore of one call of the library. Through it the structures read and write heads in the
 // call's space, and sub-entries in the system space. The writes stay in a workspace, which the caller stores. It also
 // counts the work, so that a long operation knows when to yield.
+
+import type { DataFormat } from '../../base/data-format.ts'
 import { noBytes } from '../../base/empty.ts'
 import { CacheMiss, type Entry, type Steps } from '../../base/source.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
@@ -65,11 +67,9 @@ export class LocalStore extends WorkspaceStore implements CollectionStore {
     return this.#context.environment.random(count)
   }
 
-  /**
-   * The first collection needs a new format version in the manifest. The call waits for that as it does for the disk.
-   */
-  checkCreatable(): void {
-    if (!this.#context.allowsCollections) throw new CacheMiss(() => this.#context.prepareCollections())
+  /** The call waits for the manifest as it does for the disk. */
+  requireFormat(format: DataFormat): void {
+    if (this.#context.dataFormat < format) throw new CacheMiss(() => this.#context.prepareFormat(format))
   }
 
   get(key: Uint8Array, wantsValue = true): Entry | undefined {

@@ -368,7 +368,7 @@ export abstract class Collection<Element> {
       const text = `A field or member is limited to ${memberBytesMax >>> 20} MiB; this one has ${member.length} bytes.`
       throw new VarveError('VARVE_TOO_LARGE', text)
     }
-    if (!this.isStored && !this.#hasGrown) this.store.checkCreatable()
+    if (!this.isStored && !this.#hasGrown) this.store.requireFormat(3)
     this.#hasGrown = true
   }
 

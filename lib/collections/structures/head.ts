@@ -23,7 +23,9 @@ export const pagedType = 6
 export const headFlags = {
   large: 1,
   /** Redis would keep it as a listpack or an intset. */
-  compact: 2
+  compact: 2,
+  /** A hash with an expiry on at least one field. */
+  expiring: 4
 } as const
 
 export const idBytes = 12

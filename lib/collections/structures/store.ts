@@ -1,5 +1,7 @@
 // CollectionStore: what collections need of their host, which is a command of the server or a call of the library. All of
 // it is synchronous. A read that would have to wait throws a CacheMiss.
+
+import type { DataFormat } from '../../base/data-format.ts'
 import {
   CacheMiss,
   type Entry,
@@ -44,8 +46,8 @@ export interface CollectionStore {
   random(): number
   /** Bytes that no other call returns, in any database. */
   randomBytes(count: number): Uint8Array
-  /** Is called before a collection is created. It throws a CacheMiss until the directory has the format for that. */
-  checkCreatable(): void
+  /** Precedes the first write that needs this format. It throws a CacheMiss until the directory has it. */
+  requireFormat(format: DataFormat): void
   /** Is called before work that ends in writes. A host that begins again at the first write does so here, which is sooner. */
   expectWrites?(): void
   get(key: Uint8Array, wantsValue?: boolean): Entry | undefined

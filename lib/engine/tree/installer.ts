@@ -2,6 +2,7 @@
 // edit to the manifest, switches to the new view, and removes files that are no longer needed. If the edit fails, the
 // new tables are removed, unless the edit may have reached the manifest.
 
+import type { DataFormat } from '../../base/data-format.ts'
 import { poisoned, type VarveError } from '../../base/errors.ts'
 import { join, tableName } from '../../disk/files.ts'
 import { attempt, type Disk, isFull, isOutOfDescriptors } from '../../disk/fs.ts'
@@ -64,7 +65,7 @@ export class Installer {
       if (tables.length > 0) await disk.syncDirectory(directory)
       for (const table of tables) await tree.open(table)
       // The manifest must state the format before it names such a table.
-      await this.resumeAfterFullDisk(formatOf(tables, edit.allowsCollections))
+      await this.resumeAfterFullDisk(formatOf(tables, edit.dataFormat))
     } catch (error) {
       if (this.#failure === undefined) await this.#discard(tables)
       throw error
@@ -117,13 +118,14 @@ export class Installer {
     if (this.#context.manifest.format < 2) await this.resumeAfterFullDisk(2)
   }
 
-  /** Must precede the first head of a collection in the log, so that an older version never sees one. */
-  requireFormat3(): Promise<void> {
-    if (this.#context.tree.version.allowsCollections) return Promise.resolve()
-    this.#raising ??= this.install({ add: [], remove: [], allowsCollections: true }, [], []).finally(() => {
-      this.#raising = undefined
-    })
-    return this.#raising
+  /** Must precede the first entry of this format in the log, so that an older version never sees one. */
+  async requireDataFormat(dataFormat: DataFormat): Promise<void> {
+    while ((this.#context.tree.version.dataFormat ?? 1) < dataFormat) {
+      this.#raising ??= this.install({ add: [], remove: [], dataFormat }, [], []).finally(() => {
+        this.#raising = undefined
+      })
+      await this.#raising
+    }
   }
 
   /** Makes the manifest writable again after a full disk. Rejects if there is still no space. */

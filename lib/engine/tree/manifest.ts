@@ -14,6 +14,7 @@
 // open. The file is open only during an append, so that it takes no descriptor.
 
 import native from '#native'
+import { type DataFormat, dataFormatOf, newestFormat } from '../../base/data-format.ts'
 import { VarveError } from '../../base/errors.ts'
 import { checkedLine, contentOf, contentOfFile } from '../../disk/checked-line.ts'
 import { currentName, join, manifestName, temporaryName } from '../../disk/files.ts'
@@ -31,23 +32,24 @@ import {
   type VersionEdit
 } from './version.ts'
 
-export type Format = 1 | 2 | 3
+export type Format = DataFormat | 2
 
 /**
- * The format of a database with these tables. Format 2 adds compressed blocks and value files, and format 3
- * collections. Versions that cannot read them refuse the directory by the number.
+ * The format of a database with these tables. Format 2 adds compressed blocks and value files. Versions that
+ * cannot read them refuse the directory by the number.
  */
-export function formatOf(tables: readonly TableFile[], allowsCollections = false): Format {
-  if (allowsCollections || tables.some(hasHeads)) return 3
+export function formatOf(tables: readonly TableFile[], dataFormat: DataFormat = 1): Format {
+  if (dataFormat > 1) return dataFormat
+  if (tables.some(hasHeads)) return 3
   return tables.some((table) => (table.compressedBlocks ?? table.referredBytes) !== undefined || isValueFile(table))
     ? 2
     : 1
 }
 
-export const formatOfVersion = ({ levels, allowsCollections }: Version): Format =>
-  formatOf(levels.flat(), allowsCollections)
+export const formatOfVersion = ({ levels, dataFormat }: Version): Format => formatOf(levels.flat(), dataFormat)
 
-export const isKnownFormat = (format: unknown): boolean => format === 1 || format === 2 || format === 3
+export const isKnownFormat = (format: unknown): boolean =>
+  typeof format === 'number' && Number.isInteger(format) && format >= 1 && format <= newestFormat
 
 /** A table as it is written in the JSON. */
 export interface TableLine extends Omit<TableFile, 'id' | 'keyFirst' | 'keyLast'> {
@@ -125,7 +127,7 @@ function editOf(line: EditLine): VersionEdit {
     ...(line.member === undefined ? {} : { member: line.member }),
     options: line.options,
     lineage: line.lineage,
-    allowsCollections: line.format === 3 || undefined
+    dataFormat: dataFormatOf(line.format)
   }
 }
 
@@ -158,7 +160,7 @@ export function readManifest(path: string, bytes: Buffer): ManifestContents {
     if (edits === 0 && !isKnownFormat(line.format)) {
       throw new VarveError(
         'VARVE_UNSUPPORTED',
-        `The manifest has format ${line.format}; this varve reads 1 to 3 (${path}).`,
+        `The manifest has format ${line.format}; this varve reads 1 to ${newestFormat} (${path}).`,
         { file: path, offset: 0 }
       )
     }

@@ -6,6 +6,7 @@
 
 import type native from '#native'
 import { assert } from '../../base/assert.ts'
+import { type DataFormat, laterFormat } from '../../base/data-format.ts'
 import type { ResumePoint } from '../../base/resume-token.ts'
 import { limits } from '../../options/options.ts'
 import { changedOptions, type StoredOptions } from '../../options/stored-options.ts'
@@ -105,7 +106,7 @@ export interface VersionEdit {
   /** The options that change. */
   readonly options?: StoredOptions | undefined
   readonly lineage?: Lineage | undefined
-  readonly allowsCollections?: true | undefined
+  readonly dataFormat?: DataFormat | undefined
 }
 
 export interface Version {
@@ -115,8 +116,8 @@ export interface Version {
   readonly member?: MemberIdentity
   readonly options?: StoredOptions | undefined
   readonly lineage?: Lineage | undefined
-  /** The database has format 3, so its log and tables may have heads of collections. This is never taken back. */
-  readonly allowsCollections?: true | undefined
+  /** Missing means 1. */
+  readonly dataFormat?: DataFormat | undefined
 }
 
 export const valueLevel: number = limits.levels
@@ -186,11 +187,14 @@ export function applyEdit(version: Version, edit: VersionEdit): Version {
     ...(member === undefined ? {} : { member }),
     options: edit.options === undefined ? version.options : changedOptions(version.options, edit.options),
     lineage: edit.lineage ?? version.lineage,
-    allowsCollections:
-      version.allowsCollections ??
-      edit.allowsCollections ??
-      (edit.add.some(({ table }) => hasHeads(table)) || undefined)
+    dataFormat: dataFormatAfter(version, edit)
   }
+}
+
+function dataFormatAfter(version: Version, edit: VersionEdit): DataFormat | undefined {
+  const stated = laterFormat(version.dataFormat, edit.dataFormat)
+  if (stated > 1) return stated
+  return edit.add.some(({ table }) => hasHeads(table)) ? 3 : undefined
 }
 
 const withGarbage = (file: TableFile, bytes: number | undefined): TableFile =>

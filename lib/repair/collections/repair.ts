@@ -1,9 +1,12 @@
 // Repairs the collections of a database whose files are intact. It writes only if the check has found something.
+
+import type { DataFormat } from '../../base/data-format.ts'
 import type { Steps } from '../../base/source.ts'
 import type { LocalStore } from '../../collections/calls/store.ts'
 import { readableCollectionOf } from '../../collections/structures/any.ts'
 import { Bitmap } from '../../collections/structures/bitmaps/bitmap.ts'
 import { isPaged } from '../../collections/structures/head.ts'
+import { formatOfHead } from '../../collections/structures/head-format.ts'
 import { rebuild } from '../../collections/structures/rebuild.ts'
 import { fetched } from '../../collections/structures/store.ts'
 import { allSubEntriesOf, deleteAllSubEntries, ownsSubEntries } from '../../collections/structures/sub-entries.ts'
@@ -40,9 +43,14 @@ export async function repairCollections(repair: CollectionRepair): Promise<Repai
   const { open, lost, isDryRun, checkGoesOn } = repair
   const kept: RepairedCollection[] = []
   const ownerless: Buffer[] = []
+  // The files show only that there are collections, so a lost manifest may have stated a later format.
+  let missingFormat: DataFormat | undefined
   const { damaged } = await using(open(true), (database) =>
     checkCollections(database, {
       ...repair,
+      onHead: (head) => {
+        if (formatOfHead(head) > database.dataFormat) missingFormat = formatOfHead(head)
+      },
       onOwnerless: (id) => ownerless.push(id),
       onSound: (id, described) => {
         if (lost.some((range) => touches(range, id)))
@@ -50,13 +58,14 @@ export async function repairCollections(repair: CollectionRepair): Promise<Repai
       }
     })
   )
-  if (isDryRun || damaged.length + ownerless.length === 0)
+  if (isDryRun || (damaged.length + ownerless.length === 0 && missingFormat === undefined))
     return [...damaged.map((one) => ({ ...one, action: 'rebuilt' as const })), ...kept]
   return using(open(false), async (database) => {
     const components = Database.componentsOf(database)
     // It would delete the sub-entries of a head whose owner record names a former key.
     components.orphanGc.end()
     database.acceptAllWrites()
+    await database.prepareFormat(missingFormat ?? 1)
     const mending = new Mending(database, checkGoesOn)
     const repaired = await mending.rebuildAll(damaged)
     for (const id of ownerless) await mending.deleteSubEntries(id)

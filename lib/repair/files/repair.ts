@@ -15,6 +15,7 @@
 import native from '#native'
 import { type Cancellation, type CopyOptions, Progress } from '../../backup/copies/cancellation.ts'
 import { withDatabase } from '../../backup/copies/environment.ts'
+import { type DataFormat, laterFormat } from '../../base/data-format.ts'
 import { VarveError } from '../../base/errors.ts'
 import { lockDirectory, noDatabase } from '../../disk/directory.ts'
 import { clusterFileName, identityName, join, parseName, walName } from '../../disk/files.ts'
@@ -50,7 +51,7 @@ export interface RepairedFiles {
   readonly keptIn?: string
   /** The absolute path of the directory. */
   readonly path: string
-  readonly allowsCollections: boolean
+  readonly dataFormat: DataFormat
 }
 
 export function repairFiles(
@@ -156,7 +157,7 @@ class RepairRun {
       files,
       isLossy: files.some(({ lost }) => lost.length > 0),
       path: this.#context.directory,
-      allowsCollections: this.#state.version?.allowsCollections === true
+      dataFormat: this.#state.version?.dataFormat ?? 1
     }
     this.#cancellation.check()
     if (report.ok || this.#context.isDryRun) return report
@@ -175,7 +176,7 @@ class RepairRun {
         this.#isSwitching = true
       }
     })
-    return { ...report, keptIn, allowsCollections: next.allowsCollections === true }
+    return { ...report, keptIn, dataFormat: next.dataFormat ?? 1 }
   }
 
   async #examineIdentity(): Promise<DamagedFile[]> {
@@ -264,10 +265,10 @@ class RepairRun {
     const newest = saved?.table === undefined ? [] : [saved.table]
     // A log that stays proves that nothing is lost, so its sequences remain valid.
     const hasEnded = saved !== undefined || version?.lineage?.ended !== undefined
-    const allowsCollections = this.#state.allowsCollections || [...files, ...newest].some(showsCollections)
+    const dataFormat = laterFormat(this.#state.dataFormat, [...files, ...newest].some(showsCollections) ? 3 : 1)
     return {
       options,
-      allowsCollections: allowsCollections || undefined,
+      dataFormat,
       lineage: { ...newLineage(this.#context.random), ...(hasEnded && { ended: 'repaired' }) },
       levels: levels.map((tables, level) => (level === 0 ? [...newest, ...tables] : tables.map(withUncountedGarbage))),
       // A new write must not get the sequence of a value without a reference, because it would refer to that value.

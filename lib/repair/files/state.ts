@@ -3,6 +3,7 @@
 // A manifest is trusted if all of its lines are readable and its tables match the existing files. Without such a
 // manifest the levels are unknown. All tables are then considered live, except those that a readable line removes.
 
+import { type DataFormat, laterFormat } from '../../base/data-format.ts'
 import { VarveError } from '../../base/errors.ts'
 import { currentName, join, parseName, tableName } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
@@ -20,8 +21,8 @@ export interface FoundState {
   readonly flushedSequence: number
   /** The options that the readable lines have. */
   readonly options: StoredOptions | undefined
-  /** Whether a readable line states format 3. */
-  readonly allowsCollections: boolean
+  /** The latest that a readable line states. */
+  readonly dataFormat: DataFormat
   readonly nextNumber: number
   readonly damaged: readonly DamagedFile[]
   /** The last line of the manifest is unreadable, so the log may have been synced further than the manifest records. */
@@ -84,7 +85,7 @@ export async function findState(disk: Disk, directory: string, names: readonly s
         tables,
         flushedSequence: version.flushed.sequence,
         options: version.options,
-        allowsCollections: version.allowsCollections === true,
+        dataFormat: version.dataFormat ?? 1,
         nextNumber,
         damaged,
         isTorn,
@@ -153,12 +154,12 @@ const tablesOf = (names: readonly string[]): number[] =>
 function guessState(
   manifests: readonly ReadManifest[],
   names: readonly string[]
-): Pick<FoundState, 'tables' | 'flushedSequence' | 'options' | 'allowsCollections'> {
+): Pick<FoundState, 'tables' | 'flushedSequence' | 'options' | 'dataFormat'> {
   const live = new Map<number, TableFile | undefined>()
   const removed = new Set<number>()
   let flushedSequence = 0
   let options: StoredOptions | undefined
-  let allowsCollections = false
+  let dataFormat: DataFormat = 1
   for (const edit of [...manifests].reverse().flatMap(({ bytes }) => readableEdits(bytes))) {
     for (const { number } of edit.remove) {
       removed.add(number)
@@ -170,8 +171,8 @@ function guessState(
     }
     flushedSequence = Math.max(flushedSequence, edit.flushed?.sequence ?? 0)
     options = changedOptions(options, edit.options)
-    allowsCollections ||= edit.allowsCollections === true
+    dataFormat = laterFormat(dataFormat, edit.dataFormat)
   }
   for (const number of tablesOf(names)) if (!removed.has(number) && !live.has(number)) live.set(number, undefined)
-  return { tables: [...live].map(([number, file]) => ({ number, file })), flushedSequence, options, allowsCollections }
+  return { tables: [...live].map(([number, file]) => ({ number, file })), flushedSequence, options, dataFormat }
 }

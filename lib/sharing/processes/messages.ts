@@ -1,6 +1,7 @@
 // The messages between the processes of a shared database, besides those of rpc/messages.ts. A change needs another
 // `protocolVersion` (socket.ts).
 
+import type { DataFormat } from '../../base/data-format.ts'
 import type { EventName } from '../../base/events.ts'
 import type { IndexFields, IndexOptions } from '../../indexes/types.ts'
 import type { CompressionName, Durability } from '../../options/options.ts'
@@ -32,7 +33,9 @@ export interface IndexClaim extends IndexName {
  * or cannot be built. `takeTurn` and `endTurn` take and end a commit lease.
  */
 export type Task =
-  | { readonly type: 'flush' | 'flushArchive' | 'drain' | 'resume' | 'prepareCollections' | 'takeTurn' | 'endTurn' }
+  | { readonly type: 'flush' | 'flushArchive' | 'drain' | 'resume' | 'takeTurn' | 'endTurn' }
+  /** Version 0.3.0 neither sends nor reads `format`, and means 3. */
+  | { readonly type: 'prepareCollections'; readonly format?: DataFormat }
   | { readonly type: 'backupToArchive'; readonly incremental: boolean }
   | { readonly type: 'compact'; readonly first: string; readonly last: string }
   | { readonly type: 'compress'; readonly space: string; readonly compression: CompressionName }

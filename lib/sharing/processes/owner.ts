@@ -1,5 +1,6 @@
 // Owner: serves an ordinary open database to all processes that share its directory, its own process among them.
 
+import { dataFormatOf } from '../../base/data-format.ts'
 import { noBytes, noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { bytesOf } from '../../base/key-text.ts'
@@ -247,7 +248,7 @@ export class Owner {
       case 'backupToArchive':
         return Buffer.from(JSON.stringify(await components.admin.backupToArchive(task.incremental)))
       case 'prepareCollections':
-        return components.prepareCollections()
+        return components.prepareFormat(dataFormatOf(task.format ?? 3))
       case 'takeTurn':
         return this.#commitLeases.take(peer)
       case 'endTurn':

@@ -2,7 +2,9 @@
 // the owner, so the user's objects outlast a takeover. Reads use a mirror, which catches up at the start of each call.
 
 import native from '#native'
+import type { DataFormat } from '../../base/data-format.ts'
 import { noop } from '../../base/empty.ts'
+import { VarveError } from '../../base/errors.ts'
 import type { Ownership } from '../../base/events.ts'
 import { timers } from '../../base/timers.ts'
 import { closeComponents } from '../../components/closing.ts'
@@ -220,12 +222,17 @@ class SharingProcess implements AccessRules {
     return attempt().finally(() => void this.ask({ type: 'endTurn' }).catch(noop))
   }
 
-  async prepareCollections(): Promise<void> {
-    if (!this.allowsCollections) await this.ask({ type: 'prepareCollections' })
+  async prepareFormat(format: DataFormat): Promise<void> {
+    if (this.dataFormat < format) await this.ask({ type: 'prepareCollections', format })
+    if (format > 3 && this.dataFormat < format)
+      throw new VarveError(
+        'VARVE_UNSUPPORTED',
+        'The process that owns the database has no expiry of hash fields. Upgrade varve there.'
+      )
   }
 
-  get allowsCollections(): boolean {
-    return this.#components.tree.version.allowsCollections === true
+  get dataFormat(): DataFormat {
+    return this.#components.tree.version.dataFormat ?? 1
   }
 
   get viewNumber(): number {

@@ -1,6 +1,7 @@
 // The messages between an attached thread and the owner of its database. A message is a text of JSON and bytes. The
 // bytes are the batches of its requests, one after the other, in the format of the log.
 
+import type { DataFormat } from '../../base/data-format.ts'
 import { type ErrorCode, toVarveError, VarveError } from '../../base/errors.ts'
 import { bytesOf, textOf } from '../../base/key-text.ts'
 import { textOfKey } from '../../bytes/codec.ts'
@@ -38,7 +39,7 @@ export interface SentIncrement {
  */
 export type Call =
   | { readonly type: 'attach' }
-  | { readonly type: 'prepareCollections' }
+  | { readonly type: 'prepareFormat'; readonly format: DataFormat }
   | { readonly type: 'write'; readonly reportsExistence?: true }
   | { readonly type: 'singles'; count: number }
   | { readonly type: 'collection'; readonly request: SentRequest; readonly wait?: SentWait }

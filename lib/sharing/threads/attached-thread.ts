@@ -2,6 +2,7 @@
 // and tables of the owner, and moves to their latest state at the start of each call. Its writes go to the owner.
 
 import native from '#native'
+import { type DataFormat, laterFormat } from '../../base/data-format.ts'
 import { noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { closeComponents } from '../../components/closing.ts'
@@ -62,7 +63,7 @@ class AttachedThread implements AccessRules {
   #hasOwnerClosed = false
   #hasPort = true
   /** What the owner has answered last. */
-  #allowsCollections = false
+  #dataFormat: DataFormat = 1
   /** Why the engine could not move to the state after the last replies. */
   #lag: unknown
 
@@ -112,8 +113,11 @@ class AttachedThread implements AccessRules {
   /** Resolves when the owner has answered. */
   async #greet(): Promise<void> {
     this.#alarm.set(tickMs)
-    const [allows] = await Promise.all([this.#link.request<boolean>({ type: 'attach' }, false), this.#source.greet()])
-    this.#allowsCollections = allows
+    const [format] = await Promise.all([
+      this.#link.request<DataFormat>({ type: 'attach' }, false),
+      this.#source.greet()
+    ])
+    this.#dataFormat = format
     this.#isOutdated = true
     this.beforeRead()
   }
@@ -170,15 +174,15 @@ class AttachedThread implements AccessRules {
     return this.#viewNumber
   }
 
-  get allowsCollections(): boolean {
-    return this.#allowsCollections
+  get dataFormat(): DataFormat {
+    return this.#dataFormat
   }
 
-  async prepareCollections(): Promise<void> {
-    if (this.#allowsCollections) return
+  async prepareFormat(format: DataFormat): Promise<void> {
+    if (this.#dataFormat >= format) return
     this.#components.checkWritable()
-    await this.#link.request({ type: 'prepareCollections' }, false)
-    this.#allowsCollections = true
+    await this.#link.request({ type: 'prepareFormat', format }, false)
+    this.#dataFormat = laterFormat(this.#dataFormat, format)
   }
 
   beforeRead(): void {

@@ -72,7 +72,7 @@ export class Staging {
     // member. A damaged data block is repaired later, like that of any table.
     for (const { path, table } of tables) await this.#removeUnless(this.#member.checkTableOpens(path, table), path)
     this.#reusesTables = true
-    return { flushed: version.flushed, tables, allowsCollections: version.allowsCollections, lineage: version.lineage }
+    return { flushed: version.flushed, tables, dataFormat: version.dataFormat, lineage: version.lineage }
   }
 
   async #removeUnless(verified: Promise<void>, path: string): Promise<void> {

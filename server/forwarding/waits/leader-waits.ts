@@ -107,7 +107,7 @@ export class LeaderWaits {
       if (view.peerMessages?.isTransferring(link.member) === true) link.silentTicks = 0
       if (++link.silentTicks >= silentTicksMax || !this.#isReachable(link)) this.#end(link)
     }
-    if (++this.#ticks % ticksPerCleaning === 0 && this.#term !== undefined && store.databases.allowsCollections)
+    if (++this.#ticks % ticksPerCleaning === 0 && this.#term !== undefined && store.databases.dataFormat >= 3)
       deleteOldReplies(store).catch(() => undefined)
   }
 

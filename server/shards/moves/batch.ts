@@ -13,9 +13,10 @@
 // - Deleting an owner entry also deletes the sub-entries of its collection.
 // - Expiry times are those that clients see. A shard stores them in its *log time*, which never goes back and can
 //   therefore be ahead of its members' clocks. That difference is its *lead* (cluster/member/time/log-time.ts).
-import { type Entry, putFlags } from '../../../lib/internal/base.ts'
+import { type DataFormat, type Entry, laterFormat, putFlags } from '../../../lib/internal/base.ts'
 import {
   deleteOrphans,
+  formatOfHead,
   isOwnerKey,
   isSubEntryKey,
   ownerKey,
@@ -34,17 +35,14 @@ type Value = Partial<Pick<Entry, 'expiresAt' | 'isTyped'>> & { readonly value?: 
 export class BatchContent {
   readonly batch: Batch
   readonly leadMs: number
-  #hasOwners = false
+  /** What the target needs to store the batch. */
+  format: DataFormat = 1
   #deletedCollections = 0
 
   constructor(leadMs: number, expectedBytes: number) {
     this.batch = new Batch(expectedBytes + 16 * 2 ** 10)
     this.leadMs = leadMs
     this.batch.beginBatch()
-  }
-
-  get hasCollections(): boolean {
-    return this.#hasOwners || this.batch.mayHaveHeads
   }
 
   /** An estimate of the target's work, in entries. A deleted collection counts more, because of its sub-entries. */
@@ -54,6 +52,7 @@ export class BatchContent {
 
   /** `expiresAt` is in the source's log time. In a batch, 0 means that the entry does not expire. */
   put(database: number, key: Key, { value, expiresAt, isTyped }: Value): void {
+    if (isTyped) this.format = laterFormat(this.format, formatOfHead(value as Uint8Array))
     const atMs = expiresAt === undefined ? 0 : Math.max(1, expiresAt - this.leadMs)
     this.batch.put(database, key, value as Uint8Array, atMs, isTyped ? putFlags.typed : 0)
   }
@@ -66,7 +65,7 @@ export class BatchContent {
   }
 
   putOwner(id: Uint8Array, database: number, key: Key): void {
-    this.#hasOwners = true
+    this.format = laterFormat(this.format, 3)
     this.batch.put(systemDatabase, ownerKey(id), Buffer.concat([Buffer.of(database), key]))
   }
 

@@ -9,7 +9,7 @@
 //   target → source   move.ask       { name }                             SourceState
 //
 // These names and the fields below are sent as JSON, also to other releases. In them, `piece` means a batch.
-import { fieldsOf } from '../../../lib/internal/base.ts'
+import { type DataFormat, fieldsOf } from '../../../lib/internal/base.ts'
 import { countOf } from '../../peers/calls.ts'
 import type { Move, MoveOrder, MoveProgress } from '../../topology/shards/moves.ts'
 import { type SlotRange, unionOf } from '../../topology/shards/slot-set.ts'
@@ -79,7 +79,8 @@ export interface BatchHeader {
   readonly position: Position
   /** The source's lead, which it has subtracted from the expiry times in this batch (batch.ts). */
   readonly leadMs: number
-  /** The target has to prepare its database for collections before it writes such a batch. */
+  /** The target has to give its database this format first. Version 0.3.0 knows only `hasCollections`, for format 3. */
+  readonly format?: DataFormat
   readonly hasCollections: boolean
   /** The fragment in this message, which completes the batch. */
   readonly fragment: Fragment
@@ -103,6 +104,8 @@ export type Receiving = {
    * Set if the target has all data, but its time is behind that of the fence. The source calls again after this delay.
    */
   readonly waitMs?: number
+  /** The latest format that the target's cluster version allows. Version 0.3.0 leaves it out, and means 3. */
+  readonly formatMax?: DataFormat
 }
 
 /** The state of the move in the target. `done` means that the target has taken over the slots. */

@@ -40,6 +40,8 @@ const changesEveryMs = 50
  * batch, but at most this many times.
  */
 const delaysMax = 8
+const notFinalized =
+  'The slots have hash fields with an expiry, which need cluster version 5 in the target. Upgrade its members, run "varve cluster upgrade finalize" there, and repeat the move.'
 
 /**
  * Before the fence, this aborts the move and tells the target. After the fence, it only asks the target to abort, and
@@ -112,10 +114,11 @@ export class MoveSource {
    * Sends one batch. Before the fence, it then throttles the clients if logged changes are still unsent, pauses for the
    * rate if the scan is incomplete, and otherwise commits the fence.
    */
-  async #copy({ pieces: batchCount, position: from }: Receiving): Promise<void> {
+  async #copy({ pieces: batchCount, position: from, formatMax = 3 }: Receiving): Promise<void> {
     const task = this.#task
     this.#entries ??= await this.#estimateEntries()
     const read = await this.#stream.read(from)
+    if (read.content.format > formatMax) throw new BrokenStream(notFinalized)
     await this.#send(read, batchCount)
     const position = this.#target?.position
     if (position === undefined) return
@@ -158,7 +161,8 @@ export class MoveSource {
       number,
       position,
       leadMs: content.leadMs,
-      hasCollections: content.hasCollections,
+      format: content.format,
+      hasCollections: content.format >= 3,
       fragment
     }
     await this.#call(callNames.batch, { piece: header }, bytes.subarray(fragment.offset))

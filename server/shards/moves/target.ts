@@ -5,10 +5,10 @@
 // record, so whichever is committed first excludes the other, and later calls are answered with that outcome.
 
 import { VarveError } from '../../../lib/index.ts'
-import { type Fields, fieldsOf, noBytes } from '../../../lib/internal/base.ts'
+import { dataFormatOf, type Fields, fieldsOf, noBytes } from '../../../lib/internal/base.ts'
 import { countOf } from '../../peers/calls.ts'
 import { putMarker } from '../../store/shard-state.ts'
-import { type DecisionView, systemDatabase } from '../../store/store.ts'
+import { allowedFormat, type DecisionView, systemDatabase } from '../../store/store.ts'
 import type { ShardMessage } from '../../topology/shards/calls.ts'
 import { rangeOf, slotsIn, within } from '../../topology/shards/map.ts'
 import { abortedIn, completedIn } from '../../topology/shards/move-steps.ts'
@@ -67,7 +67,7 @@ export class MoveTarget {
     const lastEnded = JSON.stringify(store.shard.record?.ended.at(-1))
     const isConfirmed = isSame(move, name) && (await this.#ask(name)).step === 'copying'
     return decideOnRecord(store, (record, view): Decided<Answer> => {
-      if (isReceiving(record.move, name)) return { result: answerOf(receivedIn(view), view) }
+      if (isReceiving(record.move, name)) return { result: this.#answerOf(receivedIn(view), view) }
       if (record.ended.some((ended) => isSame(ended, name))) return { result: outcomeIn(record, name) }
       if (!isConfirmed || lastEnded !== JSON.stringify(record.ended.at(-1)))
         throw new Error('The source has not confirmed the move.')
@@ -80,7 +80,7 @@ export class MoveTarget {
         return { result: { state: 'aborted', reason: 'The target first deletes its old keys of these slots.' }, next }
       }
       view.workspace.del(systemDatabase, receivedKey)
-      return { result: answerOf({ pieces: 0 }, view), next: { ...record, move } }
+      return { result: this.#answerOf({ pieces: 0 }, view), next: { ...record, move } }
     })
   }
 
@@ -109,7 +109,7 @@ export class MoveTarget {
     const bytes = header && this.collect(name, header.fragment, message.bytes)
     if (isOverQuota?.() === true) return this.abort(name, overQuota)
     try {
-      if (header?.hasCollections === true) await store.databases.prepareCollections()
+      if (header?.hasCollections === true) await store.databases.prepareFormat(dataFormatOf(header.format ?? 3))
       return await decideOnRecord(store, (record, view): Decided<Answer> => {
         const { move } = record
         let received = receivedIn(view)
@@ -121,7 +121,7 @@ export class MoveTarget {
           workspace.put(systemDatabase, receivedKey, Buffer.from(JSON.stringify(received)))
         }
         if (!isReceiving(move, name)) return { result: outcomeIn(record, name) }
-        if (fence === undefined) return { result: answerOf(received, view) }
+        if (fence === undefined) return { result: this.#answerOf(received, view) }
         return this.#takeOver({ ...record, move }, view, received, fence)
       })
     } catch (error) {
@@ -139,12 +139,12 @@ export class MoveTarget {
   ): Decided<Answer> {
     const { position, shiftMs = 0 } = received
     const hasAll = position !== undefined && isScanned(position) && position.sequence >= fence.sequence
-    if (!hasAll) return { result: answerOf(received, view) }
+    if (!hasAll) return { result: this.#answerOf(received, view) }
     // A key that has expired in the source, such as a lock, would return if the target's log time were behind. So the
     // target waits until that has reached the time of the fence, shifted as the expiry times were.
     const waitMs = countOf(fence.timeMs) + shiftMs - (view.nowMs + this.#context.store.time.leadMs)
     if (waitMs > skewMsMax) return aborting(record, view, skewReason(waitMs))
-    if (waitMs > 0) return { result: { ...answerOf(received, view), waitMs } }
+    if (waitMs > 0) return { result: { ...this.#answerOf(received, view), waitMs } }
     const { id, slots, sourceId, targetId } = record.move
     view.workspace.del(systemDatabase, receivedKey)
     // The marker tells the readers of change feeds that the changes of these slots continue here.
@@ -179,6 +179,11 @@ export class MoveTarget {
     this.#partial = undefined
   }
 
+  #answerOf({ pieces, position }: Received, view: DecisionView): Receiving {
+    const formatMax = allowedFormat(this.#context.store.cluster?.version)
+    return { state: 'receiving', pieces, position, timeMs: view.nowMs, formatMax }
+  }
+
   async #ask(name: MoveName): Promise<SourceState> {
     return (await this.#context.calls.call(name.sourceId, callNames.ask, { fields: { name } })).fields
   }
@@ -196,13 +201,6 @@ function receivedWith({ pieces, shiftMs }: Received, header: BatchHeader, leadMs
   const ownMs = leadMs - countOf(header.leadMs)
   return { pieces: pieces + 1, position: header.position, shiftMs: Math.max(ownMs, shiftMs ?? ownMs) }
 }
-
-const answerOf = ({ pieces, position }: Received, view: DecisionView): Receiving => ({
-  state: 'receiving',
-  pieces,
-  position,
-  timeMs: view.nowMs
-})
 
 function aborting(record: ShardRecord, view: DecisionView, reason: string): Decided<Answer> {
   view.workspace.del(systemDatabase, receivedKey)

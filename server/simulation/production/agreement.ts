@@ -74,7 +74,7 @@ function checkReceipts(entries: readonly Found[]): void {
 
 /** Throws if a collection of the node is damaged. Returns their number. */
 export async function verifyCollectionsOf({ id, member, host }: ProductionNode): Promise<number> {
-  if (member?.database.allowsCollections !== true) return 0
+  if (member === undefined || member.database.dataFormat < 3) return 0
   const { count, damaged, error } = await host.drain(checkCollections(member.database))
   const fault = error ?? damaged[0]?.error
   if (fault !== undefined) throw new Violation('whole collections', `On node ${id}: ${fault}`)

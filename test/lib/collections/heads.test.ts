@@ -44,7 +44,7 @@ describe.each(['in memory', 'replayed', 'flushed', 'compacted'])('heads that are
     expect(pageOf(db, { reverse: true })).toEqual(['e', 'c', 'a'])
     expect(pageOf(db, { collections: true })).toEqual(['a', 'b*', 'c', 'd*', 'e'])
     expect(pageOf(db, { collections: true, reverse: true, values: false })).toEqual(['e', 'd*', 'c', 'b*', 'a'])
-    expect(db.allowsCollections).toBe(true)
+    expect(db.dataFormat).toBe(3)
     await db.close()
     // The files are intact, but these heads are not those of real collections.
     const { files, collections } = await verify(db.path)
@@ -143,14 +143,14 @@ test('scans that have passed many heads do not hide them from other scans', asyn
 test('an attached thread prepares the database, and writes heads and sub-entries', async () => {
   await using owner = await open(scratch())
   await using db = await open(owner.path, { attach: true })
-  expect([owner.allowsCollections, db.allowsCollections]).toEqual([false, false])
+  expect([owner.dataFormat, db.dataFormat]).toEqual([1, 1])
   await putHead(db, 'h')
   await putSubEntry(db, 'p')
-  expect([owner.allowsCollections, db.allowsCollections]).toEqual([true, true])
+  expect([owner.dataFormat, db.dataFormat]).toEqual([3, 3])
   expect([entryOf(owner, 'h')?.isTyped, entryOf(db, 'h')?.isTyped]).toEqual([true, true])
   expect(await owner.systemBytes.has(Buffer.from('\x01p'))).toBe(true)
   await using other = await open(owner.path, { attach: true })
-  expect(other.allowsCollections).toBe(true)
+  expect(other.dataFormat).toBe(3)
 })
 
 test('reads that need the disk recognise a head', async () => {
@@ -198,7 +198,7 @@ test.each([
 test('the removals of an attached thread are no puts for a full disk', async () => {
   await using owner = await open(scratch())
   await using db = await open(owner.path, { attach: true })
-  await db.prepareCollections()
+  await db.prepareFormat(3)
   const refusal = new VarveError('VARVE_DISK_FULL', 'The disk is full.')
   Object.defineProperty(Database.componentsOf(owner).health, 'refusal', { value: refusal })
   const write = (flags: number) => db.writeBatch((batch) => batch.put(1, 'h', '\x01', 0, putFlags.typed | flags), false)
@@ -247,7 +247,7 @@ describe('indexes', () => {
     const index = db.index('value', whole)
     await index.ready
     await db.batch(Array.from({ length: 300 }, (_, i) => ({ type: 'put', key: `k${i}`, value: 'v' }) as const))
-    await db.prepareCollections()
+    await db.prepareFormat(3)
     const written = db.writeBatch((batch, idOf) => {
       batch.deleteRange(idOf(''), 'k', 'l')
       batch.put(1, 'k99', 'v', 0, putFlags.typed)

@@ -85,7 +85,7 @@ export function ship(from: Member, source: Machine, to: Machine): IncomingSnapsh
   settleJobs()
   native.release(executor)
   unpin()
-  return { flushed: version.flushed, tables, allowsCollections: version.allowsCollections }
+  return { flushed: version.flushed, tables, dataFormat: version.dataFormat }
 }
 const incoming = `${directory}/incoming`
 let shipped = 0

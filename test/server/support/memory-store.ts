@@ -40,8 +40,8 @@ export class MemoryStore implements Store {
   readonly writeObservers = new Set<WriteObserver>()
   readonly databases = {
     directory: '',
-    allowsCollections: true,
-    prepareCollections: async () => {},
+    dataFormat: 4,
+    prepareFormat: async () => {},
     nameOf: String,
     randomBytes,
     summaries: async () => [],

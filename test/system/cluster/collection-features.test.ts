@@ -65,9 +65,7 @@ test.each([2, 3])(
     // The orphan GC has deleted the bitmap pages of the copy.
     for (const { member } of members.nodes) {
       const { database } = member as NonNullable<typeof member>
-      expect([database.allowsCollections, (await idsOfSubEntries(database)).length]).toEqual(
-        version === 3 ? [true, 1] : [false, 0]
-      )
+      expect([database.dataFormat, (await idsOfSubEntries(database)).length]).toEqual(version === 3 ? [3, 1] : [1, 0])
     }
   }
 )

@@ -6,7 +6,8 @@
 //   tables/<identity>.sst       the tables of all base backups
 //
 // A log object is a checked line (disk/checked-line.ts) with `"format":1` and the fields of LogObjectHeader as JSON. In
-// one of the kind 'records', packed records follow (native/core/archive/packed_records.h).
+// one of the kind 'records', packed records follow (native/core/archive/packed_records.h). In place of `dataFormat`
+// it has `allowsCollections`. With data format 4 it has `"format":2`, so that version 0.3.0 refuses to replay it.
 //
 // 1. A log object is only created if its name is free, and never changes. So only one writer can continue a log object.
 // 2. Each header has the checksum of the header before it, and that of its own records.
@@ -16,6 +17,7 @@
 
 import native from '#native'
 import { assert } from '../../../base/assert.ts'
+import type { DataFormat } from '../../../base/data-format.ts'
 import { VarveError } from '../../../base/errors.ts'
 import { isCount } from '../../../base/fields.ts'
 import { checkedLine, contentOf } from '../../../disk/checked-line.ts'
@@ -117,7 +119,7 @@ export interface LogObjectHeader {
   readonly logSize?: LogSize | undefined
   /** The latest 'seal' that expires. Version 0.3.0 writes its fence before the download, and without this field. */
   readonly expiring?: number
-  readonly allowsCollections: boolean
+  readonly dataFormat: DataFormat
   readonly last: Position
   readonly records?: PackedFacts | undefined
   readonly clock?: ClockNotes
@@ -178,7 +180,10 @@ export function encodeLogObject(
   header: LogObjectHeader,
   packed?: Buffer
 ): { readonly link: Link; readonly bytes: Buffer } {
-  const json = Buffer.from(JSON.stringify({ format: 1, ...header }))
+  const { dataFormat, ...rest } = header
+  const json = Buffer.from(
+    JSON.stringify({ format: dataFormat === 4 ? 2 : 1, ...rest, allowsCollections: dataFormat > 1 })
+  )
   const line = checkedLine(json)
   assert(line.length <= headerBytesMax, `the header of a log object has ${line.length} bytes`)
   const bytes = packed?.subarray(headerBytesMax - line.length) ?? line
@@ -194,20 +199,24 @@ export function decodeLogObject(url: string, number: number, bytes: Buffer): Log
   const end = bytes.subarray(0, headerBytesMax).indexOf(10)
   const json = end < 0 ? undefined : contentOf(bytes.subarray(0, end))
   if (json === undefined) throw damagedLogObject(url, 'does not match its checksum')
-  const { format, ...header } = parsed(json)
-  if (isCount(format) && format !== 1) {
-    const text = `The archive has format ${format}; this varve reads 1 (${url}).`
+  const { format, allowsCollections, ...rest } = parsed(json)
+  if (isCount(format) && format !== 1 && format !== 2) {
+    const text = `The archive has format ${format}; this varve reads 1 and 2 (${url}).`
     throw new VarveError('VARVE_UNSUPPORTED', text, { file: url })
   }
   const body = bytes.subarray(end + 1)
-  if (format !== 1 || !isHeader(header) || (header.kind === 'records') !== body.length > 0) {
+  const header: Partial<LogObjectHeader> = { ...rest, dataFormat: format === 2 ? 4 : allowsCollections ? 3 : 1 }
+  const statesFormat = isCount(format) && typeof allowsCollections === 'boolean'
+  if (!statesFormat || !isHeader(header) || (header.kind === 'records') !== body.length > 0) {
     throw damagedLogObject(url, 'is malformed')
   }
   if (header.number !== number) throw damagedLogObject(url, `is a copy of log object ${header.number}`)
   return { link: { ...header, checksum: native.crc32c(json) >>> 0 }, body }
 }
 
-function parsed(json: Buffer): Partial<LogObjectHeader> & { readonly format?: unknown } {
+function parsed(
+  json: Buffer
+): Partial<LogObjectHeader> & { readonly format?: unknown; readonly allowsCollections?: unknown } {
   try {
     return JSON.parse(json.toString('utf8')) ?? {}
   } catch {
@@ -264,7 +273,6 @@ function isHeader(header: Partial<LogObjectHeader>): header is LogObjectHeader {
     (logSize === undefined || (isUpTo(number, logSize?.first, logSize?.last) && isCount(logSize.bytes))) &&
     (header.clock === undefined || areClockNotes(header.clock, number)) &&
     (records?.dates === undefined || (Array.isArray(records.dates) && records.dates.every(Number.isSafeInteger))) &&
-    typeof header.allowsCollections === 'boolean' &&
     isId(header.database) &&
     (header.writer === undefined || areWriterNotes(header.writer)) &&
     isLineage(lineage)

@@ -2,6 +2,7 @@
 // level 0. So a restore needs no log of its own, and becomes valid with its manifest like any other copy.
 
 import native from '#native'
+import { laterFormat } from '../../../base/data-format.ts'
 import { outcome } from '../../../disk/jobs.ts'
 import { flushFacts } from '../../../engine/compaction/flusher.ts'
 import { Layout } from '../../../engine/compaction/layout.ts'
@@ -98,7 +99,7 @@ class ReplayedState {
       ...this.#version,
       flushed: last,
       lineage,
-      ...(link.allowsCollections && { allowsCollections: true })
+      dataFormat: laterFormat(this.#version.dataFormat, link.dataFormat)
     }
     if (native.memtableStats(this.#memtable).bytes >= memtableBytes) await this.flush()
     return isAtLimit || last.sequence === moment.sequence

@@ -128,10 +128,10 @@ export class LocalLog {
   }
 
   /** The fields of a log object that leads from the sequence `after` to `last`. */
-  describe(after: number, last: Position): Pick<LogObjectHeader, 'lineage' | 'last' | 'allowsCollections'> {
+  describe(after: number, last: Position): Pick<LogObjectHeader, 'lineage' | 'last' | 'dataFormat'> {
     const { line, sessions: all } = this.lineage
     const sessions = all.filter(([, begin], at) => begin < last.sequence && (all[at + 1]?.[1] ?? after) >= after)
-    return { lineage: { line, sessions }, last, allowsCollections: this.version.allowsCollections === true }
+    return { lineage: { line, sessions }, last, dataFormat: this.version.dataFormat ?? 1 }
   }
 
   /** Keeps the records from this index on, as far as engine/log/retention.ts allows. */

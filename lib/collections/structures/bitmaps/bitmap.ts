@@ -149,7 +149,7 @@ export class Bitmap {
     this.length = Math.max(this.length, length)
     if (plain === undefined) return
     if (inPages) {
-      yield* fetched(this.store, () => this.store.checkCreatable())
+      yield* fetched(this.store, () => this.store.requireFormat(3))
       announce(this.store, plain.length / bitmapPageBytes)
       this.id = this.store.randomBytes(idBytes)
       this.isChanged = true

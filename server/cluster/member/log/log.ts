@@ -2,14 +2,20 @@
 // and is the `LogStorage` of the core. The Raft log is the write-ahead log of the database (`lib/member/member.ts`).
 //
 // 1. `append` writes in the order of the calls and resolves once the write is durable. It writes at once unless a
-//    snapshot is being installed, or the directory has to get format 3 for the first head of a collection. Entries come
+//    snapshot is being installed, or the directory has to get the data format that an entry needs. Entries come
 //    before the hard state, so if a crash leaves only a part of the write, no commit index refers to missing entries.
 // 2. After a call has rejected, nothing may be acknowledged, and the node must stop.
 // 3. `apply` resolves once the entries are visible. After a restart, `applied` is the last flushed entry. The core
 //    hands out later entries again once it knows that they are committed.
 
 import { isDeepStrictEqual } from 'node:util'
-import { type FlushedState, holdsHeads, type IncomingSnapshot, type Member } from '../../../../lib/internal/member.ts'
+import { type DataFormat, laterFormat, newestFormat } from '../../../../lib/internal/base.ts'
+import {
+  type FlushedState,
+  formatOfEntry,
+  type IncomingSnapshot,
+  type Member
+} from '../../../../lib/internal/member.ts'
 import { limitEntries } from '../../raft/entry.ts'
 import { invariant } from '../../raft/invariant.ts'
 import { emptyMembership, membersOf } from '../../raft/membership.ts'
@@ -60,7 +66,7 @@ export class MemberLog implements LogStorage {
   #synced: Promise<void> = Promise.resolve()
   /** The core's latest hard state. The log may contain one with a lower commit index. */
   #latestState: HardState
-  /** Set while a snapshot or format 3 is being installed. Later writes wait for it. */
+  /** Set while a snapshot or a later format is being installed. Later writes wait for it. */
   #installing: Promise<void> | undefined
   /** `call` runs once, while the entry that names the system record `key` is the last applied one. */
   marker: { readonly key: string; readonly call: () => void } | undefined
@@ -80,7 +86,7 @@ export class MemberLog implements LogStorage {
     return storedMembershipOf(this.#member.applied)
   }
 
-  /** True while the files of a received snapshot, or a manifest of format 3, are not installed yet. */
+  /** True while the files of a received snapshot, or a manifest of a later format, are not installed yet. */
   get isInstalling(): boolean {
     return this.#installing !== undefined
   }
@@ -141,13 +147,18 @@ export class MemberLog implements LogStorage {
    * Resolves in the order of the calls, once `responses` may be sent; without any, the write need not be durable yet.
    */
   async append(append: StorageAppend): Promise<void> {
-    const waits = this.#installing !== undefined || append.snapshot !== undefined || this.#lacksFormatFor(append)
+    const waits =
+      this.#installing !== undefined || append.snapshot !== undefined || this.#missingFormat(append) !== undefined
     if (waits) await this.#appendAfterInstalling(append)
     else await this.#write(append)
   }
 
-  #lacksFormatFor({ entries }: StorageAppend): boolean {
-    return !this.#member.database.allowsCollections && entries.some((entry) => holdsHeads(toLogEntry(entry)))
+  #missingFormat({ entries }: StorageAppend): DataFormat | undefined {
+    const { dataFormat } = this.#member.database
+    if (dataFormat === newestFormat) return undefined
+    let needed: DataFormat = dataFormat
+    for (const entry of entries) needed = laterFormat(needed, formatOfEntry(toLogEntry(entry)))
+    return needed > dataFormat ? needed : undefined
   }
 
   // Writes that arrive during the installation wait for its end.
@@ -156,7 +167,8 @@ export class MemberLog implements LogStorage {
     const before = this.#installing ?? Promise.resolve()
     const installed = before.then(async () => {
       if (snapshot !== undefined) await this.#install(snapshot)
-      if (this.#lacksFormatFor(append)) await this.#member.database.prepareCollections()
+      const format = this.#missingFormat(append)
+      if (format !== undefined) await this.#member.database.prepareFormat(format)
     })
     // Continues before the write is durable, so that the next write can start.
     const written = installed.then(() => ({ synced: this.#write(append) }))

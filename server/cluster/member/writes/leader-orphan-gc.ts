@@ -48,7 +48,7 @@ export class LeaderOrphanGc {
     if (--this.#ticksLeft > 0) return
     const { databases, leadership, time } = this.#context
     this.#ticksLeft = passTicks
-    if (!databases.allowsCollections || !leadership.isReady || !time.isSet) this.#pass.restart()
+    if (databases.dataFormat < 3 || !leadership.isReady || !time.isSet) this.#pass.restart()
     else if (this.#pass.isDue) void this.#step()
   }
 

@@ -26,7 +26,7 @@ export class MemoryStore implements CollectionStore {
 
   spend(): void {}
   forget(): void {}
-  checkCreatable(): void {}
+  requireFormat(): void {}
 
   randomBytes(count: number): Uint8Array {
     return Uint8Array.from({ length: count }, () => this.random() * 256)

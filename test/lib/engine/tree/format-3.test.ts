@@ -30,11 +30,11 @@ async function withFormerHead(db: Database): Promise<void> {
   await db.compact()
 }
 
-test('the manifest states it when prepareCollections resolves, and not before the call', async () => {
+test('the manifest states it when prepareFormat resolves, and not before the call', async () => {
   await after(async (db) => {
-    expect([formatOf(db.path), db.allowsCollections]).toEqual([1, false])
-    await Promise.all([db.prepareCollections(), db.prepareCollections(), db.put('b', ''), db.flush()])
-    expect([formatOf(db.path), db.allowsCollections]).toEqual([3, true])
+    expect([formatOf(db.path), db.dataFormat]).toEqual([1, 1])
+    await Promise.all([db.prepareFormat(3), db.prepareFormat(3), db.put('b', ''), db.flush()])
+    expect([formatOf(db.path), db.dataFormat]).toEqual([3, 3])
   })
 })
 
@@ -44,7 +44,7 @@ test('it stays without a collection, through opens and files of format 2', async
     await using db = await open(path)
     await db.put('long', 'v'.repeat(100_000))
     await db.compact()
-    expect([formatOf(path), db.allowsCollections]).toEqual([3, true])
+    expect([formatOf(path), db.dataFormat]).toEqual([3, 3])
   }
 })
 
@@ -105,21 +105,21 @@ test.each<[string, RegExp, (db: Database) => Promise<unknown>, number]>([
 test('a reader follows a writer that changes the format', async () => {
   await using writer = await open(scratch())
   await using db = await open(writer.path, { readOnly: true })
-  expect((await failureOf(() => db.prepareCollections())).code).toBe('VARVE_READ_ONLY')
+  expect((await failureOf(() => db.prepareFormat(3))).code).toBe('VARVE_READ_ONLY')
   await putHead(writer, 'h')
   await db.refresh()
-  expect([db.allowsCollections, await db.keys({ collections: true }).all()]).toEqual([true, ['h']])
+  expect([db.dataFormat, await db.keys({ collections: true }).all()]).toEqual([3, ['h']])
 })
 
 test('a full disk refuses the change, which succeeds later', async () => {
   const fs = native.memoryFileSystem()
   await using db = await openMemory(fs)
   native.memoryCapacity(fs, 1)
-  expect((await failureOf(() => db.prepareCollections())).code).toBe('VARVE_DISK_FULL')
-  expect(db.allowsCollections).toBe(false)
+  expect((await failureOf(() => db.prepareFormat(3))).code).toBe('VARVE_DISK_FULL')
+  expect(db.dataFormat).toBe(1)
   native.memoryCapacity(fs, 2 ** 40)
-  await db.prepareCollections()
-  expect(db.allowsCollections).toBe(true)
+  await db.prepareFormat(3)
+  expect(db.dataFormat).toBe(3)
 })
 
 test('inspect shows the format and the heads', async () => {

@@ -12,7 +12,7 @@ async function digestAfter(each: (batch: Batch) => void): Promise<string> {
   const machine = await started()
   const member = await enter(machine)
   const entries = [at(1, 1, batchesOf(each, 1000))]
-  await machine.run(member.database.prepareCollections())
+  await machine.run(member.database.prepareFormat(3))
   member.log.append(entries)
   await machine.run(member.apply(entries))
   const digest = await machine.run(digestOf(member, member.database.snapshot(), { entries: 0, check: () => {} }))

@@ -67,28 +67,28 @@ describe('format 3', () => {
   test('is on disk before the first head is appended, and later writes keep their order', async () => {
     const { machine, member, log } = await fresh()
     await machine.run(log.append(write({ entries: [word(1, 1, 'a')], responses: done })))
-    expect(member.database.allowsCollections).toBe(false)
+    expect(member.database.dataFormat).toBe(1)
     const appends = [[word(2, 1, 'b'), head(3)], [word(4, 1, 'c')]].map((entries) =>
       log.append(write({ entries, responses: done }))
     )
     expect(log.lastIndex()).toBe(1)
     await machine.run(Promise.all(appends))
-    expect([log.lastIndex(), member.database.allowsCollections]).toEqual([4, true])
+    expect([log.lastIndex(), member.database.dataFormat]).toEqual([4, 3])
     await machine.run(member.close())
     const again = await enter(machine)
-    expect([again.log.lastIndex(), again.member.database.allowsCollections]).toEqual([4, true])
+    expect([again.log.lastIndex(), again.member.database.dataFormat]).toEqual([4, 3])
     await machine.run(again.member.close())
     machine.release()
   })
 
   test('comes with a snapshot, even with one that has no heads', async () => {
     const [from, to] = [await fresh(), await fresh()]
-    await from.machine.run(from.member.database.prepareCollections())
+    await from.machine.run(from.member.database.prepareFormat(3))
     await from.machine.run(from.log.append(write({ entries: [word(1, 1, 'a')], responses: done })))
     await from.machine.run(from.log.apply([word(1, 1, 'a')], (_, known) => known))
     await from.machine.run(from.member.flush())
     await to.machine.run(to.member.install(ship(from.member, from.machine, to.machine)))
-    expect(to.member.database.allowsCollections).toBe(true)
+    expect(to.member.database.dataFormat).toBe(3)
     for (const { machine, member } of [from, to]) {
       await machine.run(member.close())
       machine.release()
