@@ -32,7 +32,7 @@ export {
   wrapped,
   writeField
 } from '../collections/structures/bitmaps/bits.ts'
-export { BitOperation, operators } from '../collections/structures/bitmaps/logic.ts'
+export { BitOperation, comparesFirst, operators } from '../collections/structures/bitmaps/logic.ts'
 export {
   allBitmapPagesOf,
   BitmapPageCheck,
@@ -103,6 +103,7 @@ export {
   claimIdle,
   deliverAgain,
   deliverNew,
+  hasNew,
   visitPending
 } from '../collections/structures/streams/delivery.ts'
 export { elementAt, formOf, type StreamElement, wordsOfElement } from '../collections/structures/streams/elements.ts'
@@ -139,9 +140,17 @@ export {
   textOfId
 } from '../collections/structures/streams/ids.ts'
 export { addedUpTo, lagOf } from '../collections/structures/streams/lag.ts'
+export { deliverOverdue, findOverdue } from '../collections/structures/streams/overdue.ts'
+export {
+  acknowledgeEach,
+  type ReferencePolicy,
+  type Removal,
+  referencePolicies,
+  removeEach
+} from '../collections/structures/streams/references.ts'
 export { StoredStream } from '../collections/structures/streams/stream.ts'
 export { addElement, addToGroup, bytesOfElement, faultAfter } from '../collections/structures/streams/transfer.ts'
-export { addAndTrim, excessOf, removeOldest, type Trim, trimStepOf } from '../collections/structures/streams/trim.ts'
+export { addAndTrim, excessOf, removeExcess, type Trim, trimStepOf } from '../collections/structures/streams/trim.ts'
 export {
   allOwners,
   allSubEntries,

@@ -9,7 +9,7 @@ import { failover } from './cluster/failover.ts'
 import { sentinel } from './cluster/sentinel.ts'
 import { varveCluster } from './cluster/varve-cluster.ts'
 import { varveShards } from './cluster/varve-shards.ts'
-import { wait } from './cluster/wait.ts'
+import { wait, waitaof } from './cluster/wait.ts'
 import { auth, quit, reset } from './connection/authentication.ts'
 import { client } from './connection/client.ts'
 import { hello } from './connection/hello.ts'
@@ -21,6 +21,7 @@ import { hyperLogLogCommands } from './hyperloglog/commands.ts'
 import { changes } from './keys/changes.ts'
 import { copy, move, select, swapdb } from './keys/databases.ts'
 import { del, flushall, flushdb, unlink } from './keys/delete.ts'
+import { delex, delifeq } from './keys/delete-if.ts'
 import { dump, restore } from './keys/dump.ts'
 import { entries } from './keys/entries.ts'
 import { exists, touch, type } from './keys/exists.ts'
@@ -68,6 +69,7 @@ import { sortedSetAlgebra } from './sorted-sets/algebra.ts'
 import { sortedSetMembers } from './sorted-sets/members.ts'
 import { sortedSetPops } from './sorted-sets/pops.ts'
 import { sortedSetRanges } from './sorted-sets/ranges.ts'
+import { xackdel, xdelex } from './streams/delete.ts'
 import { streamEntries } from './streams/entries.ts'
 import { xgroup } from './streams/groups.ts'
 import { ximport } from './streams/import.ts'
@@ -80,20 +82,20 @@ import { getdel, getex, getset } from './strings/get-change.ts'
 import { decr, decrby, incr, incrby } from './strings/increment.ts'
 import { incrbyfloat } from './strings/increment-float.ts'
 import { lcs } from './strings/lcs.ts'
-import { mset, msetnx } from './strings/mset.ts'
+import { mset, msetex, msetnx } from './strings/mset.ts'
 import { psetex, set, setex, setnx } from './strings/set.ts'
 import { append, getrange, setrange, strlen, substr } from './strings/slice.ts'
 import { syncCommands } from './sync/sync.ts'
 import { apply } from './transactions/apply.ts'
 import { discard, exec, multi, unwatch, watch } from './transactions/transaction.ts'
 
-const strings = [get, mget, set, setnx, setex, psetex, mset, msetnx, getset, getdel, getex]
+const strings = [get, mget, set, setnx, setex, psetex, mset, msetnx, msetex, getset, getdel, getex, delex, delifeq]
 const numbers = [incr, decr, incrby, decrby, incrbyfloat]
 const slices = [strlen, getrange, substr, append, setrange, lcs]
 const lists = [...listEnds, ...listPositions]
 const sets = [...setMembers, ...setAlgebra]
 const sortedSets = [...sortedSetMembers, ...sortedSetPops, ...sortedSetRanges, ...sortedSetAlgebra]
-const streams = [...streamEntries, ...streamReads, ...pendingCommands, xgroup, xinfo, ximport]
+const streams = [...streamEntries, ...streamReads, ...pendingCommands, xdelex, xackdel, xgroup, xinfo, ximport]
 const generic = [del, unlink, exists, touch, type, rename, renamenx, scan, keys, randomkey, dbsize, flushdb, flushall]
 /** A node of Redis Cluster sends it for MIGRATE. */
 const restoreAsking: Command = { ...restore, name: 'RESTORE-ASKING' }
@@ -122,7 +124,7 @@ const memory = container({ name: 'MEMORY', group: 'server', summary: 'The sizes 
   ...memoryReports
 ])
 const objects = [memory, objectCommand]
-const nodes = [role, time, wait, moduleCommand, debug, lolwut]
+const nodes = [role, time, wait, waitaof, moduleCommand, debug, lolwut]
 const clusters = [cluster, readonly, readwrite, asking, sentinel, failover]
 const servers = [acl, commandCommand, info, config, slowlog, latency, monitor, shutdown]
 

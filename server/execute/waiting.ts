@@ -62,7 +62,7 @@ class WaitingRequest implements QueuedWait<Reply>, ClientWait {
   readonly #caller: Caller
   readonly #waiter: Waiter<Reply>
   readonly #unregister: () => void
-  /** The timer for the first expiry of its keys, which no write announces. */
+  /** The timer for what no write announces: the expiry of a key, or a pending entry that can be claimed. */
   #expiry: { readonly atMs: number; readonly cancel: () => void } | undefined
 
   constructor(request: AdmittedRequest, caller: Caller, wait: Wait, isInOrder: boolean) {

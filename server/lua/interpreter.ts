@@ -7,7 +7,7 @@ import { bit } from './libraries/bit.ts'
 import { Cjson } from './libraries/cjson.ts'
 import { cmsgpack } from './libraries/cmsgpack.ts'
 import { RedisLibrary } from './libraries/redis.ts'
-import { format, Random, tonumber } from './libraries/standard.ts'
+import { format, os, Random, tonumber } from './libraries/standard.ts'
 import { struct } from './libraries/struct.ts'
 import { prelude } from './prelude.ts'
 import { errorOf, pushList, ResultReader } from './replies.ts'
@@ -61,7 +61,7 @@ export class Interpreter {
     c.luaL_openlibs(this.#state)
     stack.load(prelude, '=prelude')
     const stateful = { redis: this.#redis.functions, cjson: this.#cjson.functions, math: this.#random.functions }
-    const libraries = { ...stateful, cmsgpack, struct, bit, string: { format }, _G: { tonumber } }
+    const libraries = { ...stateful, cmsgpack, struct, bit, os, string: { format }, _G: { tonumber } }
     const pointer = c.__indirect_function_table.grow(1, c.callLibrary)
     for (const argument of [libraries, share, force]) this.#pushFunctions(stack, argument, pointer)
     c.lua_call(this.#state, 3, firstFreePlace - 1)

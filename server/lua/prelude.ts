@@ -9,11 +9,11 @@ local libraries, share, force = ...
 local format, getinfo, rawload, byte = string.format, debug.getinfo, loadstring, string.byte
 local type, tostring, error, rawget, rawset, rawpcall, G = type, tostring, error, rawget, rawset, pcall, _G
 
+for name in ('io os debug package require module dofile loadfile print'):gmatch('%a+') do G[name] = nil end
 for name, functions in pairs(libraries) do
   G[name] = G[name] or {}
   for key, value in pairs(functions) do G[name][key] = value end
 end
-for name in ('io os debug package require module dofile loadfile print'):gmatch('%a+') do G[name] = nil end
 
 local redis = redis
 cjson.null, cjson._NAME, cjson._VERSION = cjson.decode('null'), 'cjson', '2.1.0'

@@ -37,6 +37,8 @@ export interface CommandDescription {
   readonly keysIn?: (args: Arguments) => readonly Uint8Array[]
   /** The position of an argument that counts the keys after it, of which there is at least one. */
   readonly keyCountAt?: number
+  /** The distance between those keys; 1 by default. */
+  readonly countedKeyStep?: number
   /** A word at the position `from` or later. The first half of the arguments after it are keys. */
   readonly keysAfter?: { readonly word: string; readonly from: number }
   /** Words at the position `from` or later, each of which is followed by one key. */

@@ -60,12 +60,8 @@ export const refusedOfOthers: readonly Refused[] = [
     reason: 'varve has no expiry of hash fields'
   },
   {
-    names: 'HGETDEL DELEX DELIFEQ DIGEST MSETEX INCREX XDELEX XACKDEL XNACK',
+    names: 'HGETDEL DIGEST INCREX XNACK',
     reason: 'it is newer than Redis 7.0. A transaction or a script can do the same'
-  },
-  {
-    names: 'WAITAOF',
-    reason: 'it is newer than Redis 7.0. With `storage.durability: sync`, every write waits for the disk'
   },
   {
     names: 'CLIENT|NO-TOUCH CLUSTER|SLOT-STATS SCRIPT|SHOW COMMANDLOG HOTKEYS CLUSTERSCAN XCFGSET',

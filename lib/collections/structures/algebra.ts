@@ -14,6 +14,8 @@ export interface Operand {
   readonly collection: StoredSet | StoredSortedSet
   /** The factor for its scores. */
   readonly weight: number
+  /** Each member counts with the score 1, as in a set. */
+  readonly ignoresScores?: boolean
 }
 
 export interface Combination {
@@ -95,6 +97,9 @@ function* sortFirst(
 const bySize = (operands: readonly Operand[]): Operand[] =>
   operands.toSorted((a, b) => a.collection.size - b.collection.size)
 
+const weigh = ({ weight, ignoresScores }: Operand, score: number): number =>
+  ignoresScores === true ? weight : score * weight
+
 function aggregated(aggregate: Aggregate, sum: number, score: number): number {
   if (aggregate === 'sum') return orZero(sum + score)
   return (aggregate === 'min' ? score < sum : score > sum) ? score : sum
@@ -102,13 +107,13 @@ function aggregated(aggregate: Aggregate, sum: number, score: number): number {
 
 const orZero = (score: number): number => (Number.isNaN(score) ? 0 : score)
 
-function weighted({ collection, weight }: Operand): Reader<Scored> {
+function weighted({ collection, weight, ignoresScores }: Operand): Reader<Scored> {
   announce(collection.store, collection.size)
   const reader: Reader<Buffer | Scored> = collection.reader()
   const scored = (element: Buffer | Scored): Scored =>
     element instanceof Uint8Array
       ? { member: element, score: weight }
-      : { member: element.member, score: orZero(element.score * weight) }
+      : { member: element.member, score: ignoresScores === true ? weight : orZero(element.score * weight) }
   return mapped(reader, scored)
 }
 
@@ -144,15 +149,15 @@ function filtered(first: Operand, others: readonly Operand[], without: readonly 
 }
 
 function intersection([first, ...others]: readonly Operand[], aggregate: Aggregate): Reader<Scored> {
-  return filtered(first as Operand, others, [], ({ weight }, score, found) =>
-    found === undefined ? undefined : aggregated(aggregate, score, found * weight)
+  return filtered(first as Operand, others, [], (operand, score, found) =>
+    found === undefined ? undefined : aggregated(aggregate, score, weigh(operand, found))
   )
 }
 
 /** A small union is merged in memory. In a large one, each member is looked up in the other operands. */
 function union(operands: readonly Operand[], aggregate: Aggregate): Reader<Scored> {
-  const rule: Rule = ({ weight }, score, found) =>
-    found === undefined ? score : aggregated(aggregate, score, orZero(found * weight))
+  const rule: Rule = (operand, score, found) =>
+    found === undefined ? score : aggregated(aggregate, score, orZero(weigh(operand, found)))
   const readers = operands.map((first, i) => () => filtered(first, operands.slice(i + 1), operands.slice(0, i), rule))
   let reader: Reader<Scored> | undefined
   return function* () {

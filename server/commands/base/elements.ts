@@ -175,7 +175,9 @@ export function* scanReply<Element>(
   if ('kind' in options) return options
   const items: Reply[] = []
   const array = { add: (item: Reply): void => void items.push(item) }
-  const form = options.isMembersOnly ? singles((one: Element) => valueReply(from.memberOf(one))) : formOf(from.isCompact)
+  const form = options.isMembersOnly
+    ? singles((one: Element) => valueReply(from.memberOf(one)))
+    : formOf(from.isCompact)
   let [left, bytes] = [options.count, 0]
   const add = (element: Element): boolean => {
     bytes += from.bytesOf(element)

@@ -119,8 +119,9 @@ export interface Keyspace {
    */
   flush(): Steps<void>
   /**
-   * Ends a command that has found nothing and written nothing. It runs again, with `readyKey`, when it is the first in
-   * wait queue for a key that was written. `reply` is nil; transactions and scripts get it at once. @see Blocking
+   * Ends a command that has found nothing. It runs again, with `readyKey`, when it is the first in the wait queue for a
+   * key that was written, and must then write nothing unless it finds something. `reply` is nil; transactions and
+   * scripts get it at once. @see Blocking
    */
   waitFor(wait: Wait, reply: Reply): Reply
   /** Whether the command has to treat the key as empty: earlier waiters are about to be served, or its client is leaving. */
@@ -136,7 +137,7 @@ export interface Wait {
   readonly queues: readonly string[]
   /** Whether it also runs when a key is deleted or gets a string. */
   readonly needsKey?: boolean
-  /** It also runs after this time, when one of the keys expires. Of a later `waitFor`, only this property counts. */
+  /** It also runs after this time, as when one of the keys expires. Of a later `waitFor`, only this property counts. */
   readonly expiresInMs?: number
   /** The arguments for its next executions, if they differ from those of the request. */
   readonly args?: Arguments

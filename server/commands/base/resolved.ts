@@ -42,6 +42,7 @@ export function resolve(command: Command): ResolvedCommand {
     shardChannels: command.shardChannels,
     keysIn: command.keysIn,
     keyCountAt: command.keyCountAt,
+    countedKeyStep: command.countedKeyStep,
     keysAfter: command.keysAfter,
     keyOptions: command.keyOptions,
     rangesIn: command.rangesIn,

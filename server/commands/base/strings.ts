@@ -34,6 +34,10 @@ export function lengthOf(entry: Entry | undefined): number {
   return isPaged(entry) ? sizeOf(entry.value) : refuse(wrongType)
 }
 
+/** Compares a string with these bytes. A paged one is read only if it has their length. */
+export const hasValue = (db: Keyspace, key: Buffer, entry: Entry | undefined, bytes: Buffer): boolean =>
+  entry !== undefined && lengthOf(entry) === bytes.length && db.whole(key, entry).value.equals(bytes)
+
 export const bitmapOf = (db: Keyspace, key: Buffer, entry: Entry | undefined): Bitmap =>
   isCollection(entry) ? refuse(wrongType) : new Bitmap(db.collections, key, entry)
 

@@ -4,6 +4,7 @@ import {
   BitOperation,
   bitmapBytesMax,
   byteOf,
+  comparesFirst,
   countOnes,
   deleteSubEntriesAt,
   fetched,
@@ -131,12 +132,14 @@ const bitop: Command = {
   keyFlags: ['OW update', 'RO access'],
   keys: { first: 2, last: -1, step: 1 },
   group: 'bitmap',
-  summary: 'Stores the bitwise AND, OR or XOR of values, or the NOT of one, and returns its length.',
+  summary: 'Stores the result of a bitwise operation on values, and returns its length.',
   usage: 'operation destkey key [key ...]',
   *run(db, args) {
     const [word, key, store] = [wordOf(argument(args, 0)), argument(args, 1), db.collections]
     const operator = operators.find((each) => each === word) ?? refuse(syntaxError)
     if (operator === 'NOT' && args.length !== 3) return errorReply('BITOP NOT must be called with a single source key.')
+    if (comparesFirst(operator) && args.length < 4)
+      return errorReply(`BITOP ${operator} must be called with at least two source keys.`)
     const combination = new BitOperation(operator)
     for (const source of args.slice(2)) {
       yield* combination.add(yield* fetched(store, () => bitmapOf(db, source, db.readAny(source))))

@@ -8,6 +8,7 @@ import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { syntaxError } from '../base/expiry.ts'
 import { wholeNumberOf } from '../base/number.ts'
+import { unknownOption } from '../base/refused-options.ts'
 import { clientTypeOf, typeOf } from './client-list.ts'
 
 type Filter = (caller: Caller) => boolean
@@ -22,7 +23,7 @@ export const clientKill: Command = {
   arity: -3,
   flags: ['admin', 'dangerous'],
   group: 'connection',
-  usage: '<ip:port> | <option> <value> [<option> <value> [...]], options ID ADDR LADDR TYPE USER SKIPME',
+  usage: '<ip:port> | <option> <value> [<option> <value> [...]], options ID ADDR LADDR TYPE USER SKIPME MAXAGE',
   summary: 'Ends connections.',
   serve: (caller, args) => {
     if (args.length === 1) return killAddress(caller, argument(args, 0).toString('latin1'))
@@ -88,7 +89,13 @@ function filterOf(word: string, value: Buffer, users: Users): Filter | Reply {
       const type = clientTypeOf(value)
       return typeof type === 'string' ? (caller) => typeOf(caller) === type : type
     }
+    case 'MAXAGE': {
+      const seconds = wholeNumberOf(value)
+      if (seconds === undefined) return errorReply('maxage is not an integer or out of range')
+      if (seconds <= 0n) return errorReply('maxage should be greater than 0')
+      return ({ server, connectedMs }) => server.monotonicMs() - connectedMs >= 1_000 * Number(seconds)
+    }
     default:
-      return syntaxError
+      return unknownOption('CLIENT KILL', word)
   }
 }

@@ -6,8 +6,8 @@ import { errorReply, type Reply } from '../../protocol/reply.ts'
 import { subscriptionsOf } from '../../services/pubsub/broker.ts'
 import type { Caller, ServerView } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
-import { syntaxError } from '../base/expiry.ts'
 import { wholeNumberOf } from '../base/number.ts'
+import { unknownOption } from '../base/refused-options.ts'
 import { redirectOf } from './client-tracking.ts'
 
 export function lineOf(caller: Caller, server: ServerView): string {
@@ -111,7 +111,8 @@ function filterOf(args: Arguments): Filter | Reply {
     const type = clientTypeOf(argument(args, 1))
     return typeof type === 'string' ? (caller) => typeOf(caller) === type : type
   }
-  if (word !== 'ID' || args.length < 2) return syntaxError
+  if (word !== 'ID' || args.length < 2)
+    return unknownOption('CLIENT LIST', word === 'TYPE' && args.length > 2 ? wordOf(argument(args, 2)) : word)
   const ids = new Set<number>()
   for (const bytes of args.slice(1)) {
     const id = wholeNumberOf(bytes)

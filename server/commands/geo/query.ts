@@ -5,6 +5,7 @@ import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
 import { syntaxError } from '../base/expiry.ts'
 import type { Steps } from '../base/keyspace.ts'
+import { unknownOption } from '../base/refused-options.ts'
 import type { Extent } from './area.ts'
 import type { Direction } from './finder.ts'
 import { type Point, pointOf } from './grid.ts'
@@ -96,7 +97,7 @@ export class Query {
   #parseArea(word: string, at: number): number {
     const args = this.#args
     const valueCount = areaValueCounts.get(word)
-    if (valueCount === undefined || at + valueCount > args.length) refuse(syntaxError)
+    if (valueCount === undefined || at + valueCount > args.length) refuse(unknownOption('GEOSEARCH', word))
     if (word === 'FROMMEMBER' || word === 'FROMLONLAT') {
       if ((this.#from ?? word) !== word) refuse(syntaxError)
       this.center = word === 'FROMMEMBER' ? this.#pointOfMemberAt(at) : pointAt(args, at)

@@ -7,7 +7,14 @@ import { ok } from '../../protocol/reply.ts'
 import { databaseIndexes } from '../../store/store.ts'
 import type { Command } from '../base/command.ts'
 import { syntaxError } from '../base/expiry.ts'
-import { countEach } from '../base/keyspace.ts'
+import { countEach, type Keyspace } from '../base/keyspace.ts'
+
+/** Removes a key of any type, and returns whether it existed. */
+export function deleteKey(db: Keyspace, key: Buffer): boolean {
+  const exists = deleteSubEntriesAt(db.collections, key)
+  if (exists) db.del(key)
+  return exists
+}
 
 function deleteCommand(name: string): Command {
   return {
@@ -19,12 +26,7 @@ function deleteCommand(name: string): Command {
     group: 'generic',
     summary: 'Removes keys, and returns how many existed.',
     usage: 'key [key ...]',
-    run: (db, keys) =>
-      countEach(db, keys, (key) => {
-        const exists = deleteSubEntriesAt(db.collections, key)
-        if (exists) db.del(key)
-        return exists
-      })
+    run: (db, keys) => countEach(db, keys, (key) => deleteKey(db, key))
   }
 }
 

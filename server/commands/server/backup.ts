@@ -8,6 +8,7 @@ import type { Caller, ServerView } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
 import { syntaxError } from '../base/expiry.ts'
+import { unknownOption } from '../base/refused-options.ts'
 import type { Fields } from './info-text.ts'
 
 const noBackups = errorReply('this server has no directory for backups')
@@ -15,9 +16,10 @@ const inProgress = errorReply('Background save already in progress')
 
 /** Serves a command whose only argument is an optional word. */
 const withOption =
-  (option: string, run: (backups: Backups, isGiven: boolean) => Reply) =>
+  (name: string, option: string, run: (backups: Backups, isGiven: boolean) => Reply) =>
   ({ server: { backups } }: Caller, [first, ...others]: Arguments): Reply => {
-    if (others.length > 0 || (first !== undefined && wordOf(first) !== option)) return syntaxError
+    if (others.length > 0) return syntaxError
+    if (first !== undefined && wordOf(first) !== option) return unknownOption(name, wordOf(first))
     return backups === undefined ? noBackups : run(backups, first !== undefined)
   }
 
@@ -28,7 +30,7 @@ const bgsave: Command = {
   group: 'server',
   usage: '[SCHEDULE]',
   summary: 'Starts a backup. With SCHEDULE it follows a backup that is running.',
-  serve: withOption('SCHEDULE', (backups, mayWait) => {
+  serve: withOption('BGSAVE', 'SCHEDULE', (backups, mayWait) => {
     const isRunning = backups.status.running !== undefined
     if (isRunning && !mayWait) return inProgress
     backups.start()
@@ -68,10 +70,10 @@ const start: Command = {
   group: 'varve',
   usage: '[FULL]',
   summary: 'Requests a backup and answers the number of its run. FULL copies all tables again.',
-  serve: withOption('FULL', (backups, isFull) => integerReply(backups.start(isFull).run))
+  serve: withOption('VARVE.BACKUP START', 'FULL', (backups, isFull) => integerReply(backups.start(isFull).run))
 }
 
-const startBase = withOption('FULL', ({ bases }, isFull) => integerReply(bases.start(isFull)))
+const startBase = withOption('VARVE.BACKUP BASE', 'FULL', ({ bases }, isFull) => integerReply(bases.start(isFull)))
 
 const base: Command = {
   name: 'VARVE.BACKUP BASE',

@@ -65,7 +65,11 @@ function keySpecs(command: CommandDescription): Reply[] {
     addRange({ ...keys, first: keys.first + keys.step })
   } else if (keys !== undefined) addRange(keys)
   if (keyCountAt !== undefined)
-    add(search('index', { index: keyCountAt }), 'keynum', { keynumidx: 0, firstkey: 1, keystep: 1 })
+    add(search('index', { index: keyCountAt }), 'keynum', {
+      keynumidx: 0,
+      firstkey: 1,
+      keystep: command.countedKeyStep ?? 1
+    })
   if (keysAfter !== undefined) {
     const begin = search('keyword', { keyword: keysAfter.word, startfrom: keysAfter.from })
     add(begin, 'range', { lastkey: -1, keystep: 1, limit: 2 })

@@ -28,7 +28,7 @@ const commandFlags: Readonly<Record<string, Test>> = {
   denyoom: ({ flags, addsData }) => flags.includes('write') && !flags.includes('allow_oom') && addsData === undefined,
   admin: has('admin'),
   pubsub: has('pubsub'),
-  noscript: among(`${ofServer} ${scripts} SCRIPT FUNCTION BGSAVE SAVE SYNC REPLCONF FAILOVER MODULE WAIT ${pops}`),
+  noscript: among(`${ofServer} ${scripts} SCRIPT FUNCTION BGSAVE SAVE SYNC REPLCONF FAILOVER MODULE ${pops}`),
   blocking: has('blocking'),
   loading: among(withoutData),
   stale: among(`${withoutData} ${scripts} CLUSTER`),
@@ -50,11 +50,12 @@ const named =
 const tips: Readonly<Record<string, Test>> = {
   'request_policy:all_nodes': named(/^SCRIPT (LOAD|FLUSH)$/),
   'request_policy:all_shards': named(
-    /^(KEYS|DBSIZE|FLUSH(DB|ALL)|SCRIPT (EXISTS|KILL)|FUNCTION (LOAD|DELETE|FLUSH|RESTORE|KILL))$/
+    /^(KEYS|DBSIZE|WAITAOF|FLUSH(DB|ALL)|SCRIPT (EXISTS|KILL)|FUNCTION (LOAD|DELETE|FLUSH|RESTORE|KILL))$/
   ),
   'response_policy:all_succeeded': named(/^(FLUSH(DB|ALL)|(SCRIPT|FUNCTION) (LOAD|DELETE|FLUSH|RESTORE))$/),
   'response_policy:one_succeeded': named(/^(SCRIPT|FUNCTION) KILL$/),
   'response_policy:agg_logical_and': named(/^SCRIPT EXISTS$/),
+  'response_policy:agg_min': among('WAITAOF'),
   'response_policy:agg_sum': among('DBSIZE'),
   nondeterministic_output: among(
     'HRANDFIELD HSCAN SPOP SRANDMEMBER SSCAN XADD XAUTOCLAIM XCLAIM XPENDING XTRIM ZRANDMEMBER ZSCAN'

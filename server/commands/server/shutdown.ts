@@ -6,6 +6,7 @@ import { errorReply, type Reply } from '../../protocol/reply.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { syntaxError } from '../base/expiry.ts'
+import { unknownOption } from '../base/refused-options.ts'
 
 export const shutdown: Command = {
   name: 'SHUTDOWN',
@@ -19,7 +20,8 @@ export const shutdown: Command = {
 
 function run(words: readonly string[], caller: Caller): Reply {
   if (words.join() === 'ABORT') return errorReply('No shutdown in progress.')
-  if (words.some((word) => !['NOSAVE', 'SAVE', 'NOW', 'FORCE'].includes(word))) return syntaxError
+  const unknown = words.find((word) => !['NOSAVE', 'SAVE', 'NOW', 'FORCE'].includes(word))
+  if (unknown !== undefined) return unknownOption('SHUTDOWN', unknown)
   if (words.includes('SAVE') && words.includes('NOSAVE')) return syntaxError
   if (caller.server.shutDown === undefined) return errorReply('this server is stopped by the program that contains it')
   caller.server.shutDown(caller.user)

@@ -42,26 +42,29 @@ function* parse(db: Keyspace, args: Arguments, name: string, operation: SetOpera
   if (count < 1) refuse(`at least 1 input key is needed for '${name.toLowerCase()}' command`)
   if (from + count > args.length) refuse(syntaxError)
   const collections = yield* openAll(db, args.slice(from, from + count), operandAt)
-  const operands = collections.map((collection) => ({ collection, weight: 1 }))
+  const operands = collections.map((collection) => ({ collection, weight: 1, ignoresScores: false }))
   const hasScores = operation !== 'difference' && result !== 'count'
-  let [aggregate, withScores, limit] = ['sum' as Aggregate, false, 0]
+  let [aggregate, withScores, limit, isCounting] = ['sum' as Aggregate, false, 0, false]
   for (let i = from + count; i < args.length; i++) {
     const [word, left] = [wordOf(argument(args, i)), args.length - i - 1]
     if (word === 'WEIGHTS' && hasScores && left >= count)
       for (const operand of operands) operand.weight = scoreOf(argument(args, ++i), 'weight value is not a float')
     else if (word === 'AGGREGATE' && hasScores && left > 0) {
       const asked = wordOf(argument(args, ++i)).toLowerCase()
-      aggregate = aggregates.find((each) => each === asked) ?? refuse(syntaxError)
+      aggregate = asked === 'count' ? 'sum' : (aggregates.find((each) => each === asked) ?? refuse(syntaxError))
+      isCounting = asked === 'count'
     } else if (word === 'WITHSCORES' && result === 'reply') withScores = true
     else if (word === 'LIMIT' && result === 'count' && left > 0)
       limit = atLeast(0, args, ++i, "LIMIT can't be negative")
     else refuse(syntaxError)
   }
+  for (const operand of operands) operand.ignoresScores = isCounting
   return { operation, operands, aggregate, withScores, limit }
 }
 
 function commandsOf(name: string, operation: SetOperation): Command[] {
-  const options = operation === 'difference' ? '' : ' [WEIGHTS weight [weight ...]] [AGGREGATE (SUM | MIN | MAX)]'
+  const options =
+    operation === 'difference' ? '' : ' [WEIGHTS weight [weight ...]] [AGGREGATE (SUM | MIN | MAX | COUNT)]'
   const replying: Command = {
     name,
     arity: -3,

@@ -10,7 +10,7 @@ import {
   isLowest,
   limitedRanks,
   parseId,
-  removeOldest,
+  removeExcess,
   type StoredStream,
   type StreamId,
   type Trim
@@ -24,8 +24,9 @@ import { replyWith } from '../base/elements.ts'
 import { notANumber, syntaxError } from '../base/expiry.ts'
 import type { Keyspace, ReplyOrSteps, Steps } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
+import { refusalOfOption } from '../base/refused-options.ts'
 import { entries, idOf, idReply, idTextOf, intervalEndOf, invalidId, isSign } from './ids.ts'
-import { changeAll } from './streams.ts'
+import { changeAll, isPolicy, policyUsage } from './streams.ts'
 
 interface Options {
   readonly trim: Trim | undefined
@@ -44,6 +45,7 @@ function notNegative(args: Arguments, index: number, name: string): number {
 function optionsOf(args: Arguments, isAdding: boolean): Options {
   let [keep, limit]: [Trim['keep'] | undefined, number | undefined] = [undefined, undefined]
   let [isApproximate, creates, at] = [false, true, 1]
+  let policy: Trim['policy']
   for (; at < args.length && !isSign(argument(args, at), '*'); at++) {
     const [word, left] = [wordOf(argument(args, at)), args.length - 1 - at]
     if ((word === 'MAXLEN' || word === 'MINID') && left > 0) {
@@ -53,6 +55,7 @@ function optionsOf(args: Arguments, isAdding: boolean): Options {
       keep = word === 'MAXLEN' ? notNegative(args, at, word) : idOf(argument(args, at))
     } else if (word === 'LIMIT' && left > 0) limit = notNegative(args, ++at, word)
     else if (word === 'NOMKSTREAM' && isAdding) creates = false
+    else if (policy === undefined && isPolicy(word)) policy = word
     else break
   }
   if (at < args.length && !isAdding) refuse(syntaxError)
@@ -60,7 +63,7 @@ function optionsOf(args: Arguments, isAdding: boolean): Options {
   if (limit && keep === undefined) refuse('syntax error, LIMIT cannot be used without specifying a trimming strategy')
   if (keep === undefined && !isAdding) refuse('syntax error, XTRIM must be called with a trimming strategy')
   if (limit !== undefined && !isApproximate) refuse('syntax error, LIMIT cannot be used without the special ~ option')
-  return { trim: keep === undefined ? undefined : { keep, isApproximate, limit }, creates, asked, end: at }
+  return { trim: keep === undefined ? undefined : { keep, isApproximate, limit, policy }, creates, asked, end: at }
 }
 
 /** Undefined for `*`. `5-*` is the first id of that millisecond, and not exact. */
@@ -68,7 +71,11 @@ function askedIdOf(bytes: Buffer): { readonly id: StreamId; readonly isExact: bo
   if (isSign(bytes, '*')) return undefined
   const text = idTextOf(bytes)
   const isExact = !text.endsWith('-*')
-  return { id: parseId(isExact ? text : `${text.slice(0, -1)}0`) ?? refuse(invalidId), isExact }
+  return {
+    id:
+      parseId(isExact ? text : `${text.slice(0, -1)}0`) ?? refuse(refusalOfOption('XADD', wordOf(bytes)) ?? invalidId),
+    isExact
+  }
 }
 
 function add(db: Keyspace, args: Arguments): ReplyOrSteps {
@@ -86,16 +93,16 @@ function add(db: Keyspace, args: Arguments): ReplyOrSteps {
   if (id === undefined || compareIds(id, lastId) <= 0)
     refuse('The ID specified in XADD is equal or smaller than the target stream top item')
   const excess = trim === undefined ? 0 : excessOf(stream, trim, id)
-  if (excess > 0) return trimming(db, stream, addAndTrim(stream, { id, fields }, excess), id)
+  if (excess > 0) return trimming(db, stream, addAndTrim(stream, { id, fields }, excess, trim), id)
   stream.insert({ id, fields })
   save(db, stream, 'xadd')
   return idReply(id)
 }
 
-function* trimming(db: Keyspace, stream: StoredStream, steps: Steps<void>, id: StreamId): Steps<Reply> {
-  yield* steps
+function* trimming(db: Keyspace, stream: StoredStream, steps: Steps<number>, id: StreamId): Steps<Reply> {
+  const removed = yield* steps
   yield* saveInSlices(db, stream, 'xadd')
-  db.notify('xtrim', stream.key)
+  if (removed > 0) db.notify('xtrim', stream.key)
   return idReply(id)
 }
 
@@ -109,7 +116,7 @@ const xadd: Command = {
   keys: oneKey,
   group: 'stream',
   summary: 'Adds an entry to a stream, and returns its id.',
-  usage: `key [NOMKSTREAM] [${trimUsage}] (* | id) field value [field value ...]`,
+  usage: `key [NOMKSTREAM] ${policyUsage} [${trimUsage}] (* | id) field value [field value ...]`,
   run: add
 }
 
@@ -121,19 +128,19 @@ const xtrim: Command = {
   keys: oneKey,
   group: 'stream',
   summary: 'Removes the oldest entries of a stream, and returns their number.',
-  usage: `key ${trimUsage}`,
+  usage: `key ${trimUsage} ${policyUsage}`,
   run: (db, args) => {
     const { trim } = optionsOf(args, false)
     const stream = streams.get(db, argument(args, 0))
     const excess = excessOf(stream, trim as Trim)
-    return excess === 0 ? integerReply(0) : removeExcess(db, stream, excess)
+    return excess === 0 ? integerReply(0) : trimmed(db, stream, removeExcess(stream, excess, trim))
   }
 }
 
-function* removeExcess(db: Keyspace, stream: StoredStream, excess: number): Steps<Reply> {
-  yield* removeOldest(stream, excess)
-  yield* saveInSlices(db, stream, 'xtrim')
-  return integerReply(excess)
+function* trimmed(db: Keyspace, stream: StoredStream, steps: Steps<number>): Steps<Reply> {
+  const removed = yield* steps
+  if (removed > 0) yield* saveInSlices(db, stream, 'xtrim')
+  return integerReply(removed)
 }
 
 const xdel: Command = {

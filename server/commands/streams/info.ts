@@ -76,8 +76,12 @@ function* nestedReply<Element>(
   return array.end()
 }
 
-/** A map that ends with lists, which may be long. */
-function* longMap(db: Keyspace, fieldsOf: () => Fields, lists: Readonly<Record<string, Steps<Reply>>>): Steps<Reply> {
+/** A map whose last values may be long lists. */
+function* longMap(
+  db: Keyspace,
+  fieldsOf: () => Fields,
+  lists: Readonly<Record<string, Steps<Reply> | Reply>>
+): Steps<Reply> {
   const fields = Object.entries(yield* fetched(db.collections, fieldsOf))
   const map = db.array(2 * (fields.length + Object.keys(lists).length), 'map')
   for (const [name, value] of [...fields, ...Object.entries(lists)]) {
@@ -98,7 +102,7 @@ function fullConsumer(db: Keyspace, group: StoredGroup, consumer: Consumer, coun
     () => group.pending({ consumer, countMax }),
     (one) => arrayReply([idReply(one.id), integerReply(one.deliveredAt), deliveriesReply(one)])
   )
-  return longMap(db, fields, { pending })
+  return longMap(db, fields, { pending, 'active-time': integerReply(consumer.seenAt) })
 }
 
 function fullGroup(db: Keyspace, group: StoredGroup, countMax: number): Steps<Reply> {
@@ -189,11 +193,13 @@ const ofConsumers: Command = {
   usage: 'key group',
   run: (db, args) => {
     const group = managedGroupOf(existing(db, args), argument(args, 1))
+    const idleOf = ({ seenAt }: Consumer): Reply => integerReply(Math.max(0, Math.floor(db.nowMs) - seenAt))
     const describe = (consumer: Consumer): Reply =>
       mapReply({
         name: valueReply(consumer.name),
         pending: integerReply(group.pending({ consumer }).count),
-        idle: integerReply(Math.max(0, Math.floor(db.nowMs) - consumer.seenAt))
+        idle: idleOf(consumer),
+        inactive: idleOf(consumer)
       })
     return listReply(db, () => group.consumers(), describe)
   }

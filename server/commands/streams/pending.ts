@@ -4,6 +4,7 @@ import {
   claim,
   claimIdle,
   compareIds,
+  fetched,
   fewIdsMax,
   findGroup,
   lowestId,
@@ -32,7 +33,7 @@ import { syntaxError } from '../base/expiry.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { bytesOfNumber, wholeNumberOf } from '../base/number.ts'
 import { entryReply, idOf, idReply, intervalEndOf, leadingIds } from './ids.ts'
-import { changeAll, groupOf, meet } from './streams.ts'
+import { changeAll, ensureConsumer, groupOf, meet } from './streams.ts'
 
 const xack: Command = {
   name: 'XACK',
@@ -93,7 +94,7 @@ function* listPending(db: Keyspace, args: Arguments): Steps<Reply> {
   return array.end()
 }
 
-export const deliveriesReply = ({ deliveries }: Pending): Reply =>
+export const deliveriesReply = ({ deliveries }: Pick<Pending, 'deliveries'>): Reply =>
   integerReply(deliveries < 1_000_000n ? Number(deliveries) : BigInt.asIntN(64, deliveries))
 
 const xpending: Command = {
@@ -134,6 +135,22 @@ function claimOptionsOf(args: Arguments, from: number, nowMs: number): ClaimOpti
 const claimedReply = (entry: StreamEntry, isIdOnly: boolean): Reply =>
   isIdOnly ? idReply(entry.id) : entryReply(entry)
 
+/** `isConsumerEnsured`: a missing consumer is created also if it gets no entry. */
+export function* claimIds(db: Keyspace, args: Arguments, isConsumerEnsured: boolean): Steps<Reply> {
+  const stream = streams.get(db, argument(args, 0))
+  const group = groupOf(stream, argument(args, 1))
+  const [minIdleMs, nowMs] = [integerAt(args, 3, 'Invalid min-idle-time argument for XCLAIM'), Math.floor(db.nowMs)]
+  const ids = yield* leadingIds(db, args, 4)
+  const { lastId, ...given } = claimOptionsOf(args, 4 + ids.length, nowMs)
+  const options = { ...given, nowMs, minIdleMs, consumer: () => meet(db, group, argument(args, 2)) }
+  if (compareIds(lastId, group.lastId) > 0) group.moveTo({ lastId, entriesRead: group.entriesRead })
+  if (isConsumerEnsured) yield* fetched(db.collections, () => ensureConsumer(db, group, argument(args, 2)))
+  const array = db.array()
+  yield* claim(group, ids, options, (entry) => array.add(claimedReply(entry, options.isIdOnly)))
+  yield* saveInSlices(db, stream)
+  return array.end()
+}
+
 const xclaim: Command = {
   name: 'XCLAIM',
   arity: -6,
@@ -145,19 +162,7 @@ const xclaim: Command = {
   usage:
     'key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] ' +
     '[JUSTID] [LASTID id]',
-  *run(db, args) {
-    const stream = streams.get(db, argument(args, 0))
-    const group = groupOf(stream, argument(args, 1))
-    const [minIdleMs, nowMs] = [integerAt(args, 3, 'Invalid min-idle-time argument for XCLAIM'), Math.floor(db.nowMs)]
-    const ids = yield* leadingIds(db, args, 4)
-    const { lastId, ...given } = claimOptionsOf(args, 4 + ids.length, nowMs)
-    const options = { ...given, nowMs, minIdleMs, consumer: () => meet(db, group, argument(args, 2)) }
-    if (compareIds(lastId, group.lastId) > 0) group.moveTo({ lastId, entriesRead: group.entriesRead })
-    const array = db.array()
-    yield* claim(group, ids, options, (entry) => array.add(claimedReply(entry, options.isIdOnly)))
-    yield* saveInSlices(db, stream)
-    return array.end()
-  }
+  run: (db, args) => claimIds(db, args, true)
 }
 
 /** Redis refuses more. */
@@ -191,6 +196,7 @@ const xautoclaim: Command = {
       isIdOnly,
       consumer: () => meet(db, group, argument(args, 2))
     }
+    ensureConsumer(db, group, argument(args, 2))
     const [claimed, deleted] = [db.array(), db.array()]
     const next = yield* claimIdle(group, from, count, options, (id, entry) =>
       entry === 'deleted' ? deleted.add(idReply(id)) : claimed.add(claimedReply(entry, isIdOnly))

@@ -2,27 +2,31 @@
 import {
   deliverAgain,
   deliverNew,
+  deliverOverdue,
   each,
   fetched,
-  findGroup,
+  findOverdue,
+  hasNew,
   idBytesOf,
   neighbourOf,
   type StoredGroup,
   type StoredStream,
+  type StreamEntry,
   type StreamId
 } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
-import { arrayReply, errorReply, missingArray, type Reply, valueReply } from '../../protocol/reply.ts'
+import { arrayReply, integerReply, missingArray, type Reply, valueReply } from '../../protocol/reply.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
 import { holds } from '../base/blocking.ts'
 import { saveInSlices, streams } from '../base/collections.ts'
 import type { Blocking, Command } from '../base/command.ts'
 import { replyWith } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
-import { CommandRefusal, type Keyspace, type Steps } from '../base/keyspace.ts'
+import { CommandRefusal, isSteps, type Keyspace, type ReplyOrSteps, type Steps } from '../base/keyspace.ts'
 import { bytesOfNumber } from '../base/number.ts'
 import { entries, entryReply, idOf, idReply, isSign } from './ids.ts'
-import { groupOf, meet } from './streams.ts'
+import { deliveriesReply } from './pending.ts'
+import { ensureConsumer, groupOf, meet } from './streams.ts'
 
 interface Read {
   readonly countMax: number
@@ -31,6 +35,8 @@ interface Read {
   /** The names of group and consumer. */
   readonly names: readonly [Buffer, Buffer] | undefined
   readonly needsAcknowledgement: boolean
+  /** Undefined without CLAIM. */
+  readonly minIdleMs: number | undefined
   readonly keys: readonly Buffer[]
   readonly ids: readonly Buffer[]
 }
@@ -41,15 +47,21 @@ function timeoutAtIndex(args: Arguments, at: number): number {
   return ms || Number.POSITIVE_INFINITY
 }
 
+function minIdleAt(args: Arguments, at: number): number {
+  const ms = integerAt(args, at, 'min-idle-time is not an integer or out of range')
+  return ms < 0 ? refuse('min-idle-time must be a positive integer') : ms
+}
+
 const unbalanced = (name: string): string =>
   `Unbalanced '${name.toLowerCase()}' list of streams: for each stream key an ` +
   `${name === 'XREAD' ? "ID, '+', or '$'" : "ID or '>'"} must be specified.`
 
-function readOf(args: Arguments, name: string, isInScript = false): Read {
+function readOf(args: Arguments, name: string): Read {
   const forGroups = (word: string): unknown =>
     name === 'XREADGROUP' || refuse(`The ${word} option is only supported by XREADGROUP. You called XREAD instead.`)
   let [count, needsAcknowledgement] = [0, true]
   let [timeoutAt, names]: [Read['timeoutAt'], Read['names']] = [undefined, undefined]
+  let minIdleMs: number | undefined
   for (let at = 0; at < args.length; at++) {
     const [word, left] = [wordOf(argument(args, at)), args.length - 1 - at]
     if (word === 'STREAMS' && left > 0) {
@@ -61,17 +73,18 @@ function readOf(args: Arguments, name: string, isInScript = false): Read {
         timeoutAt,
         names,
         needsAcknowledgement,
+        minIdleMs,
         keys,
         ids
       }
     }
     if (word === 'BLOCK' && left > 0) {
-      if (isInScript) refuse(`${name.toLowerCase()} command is not allowed with BLOCK option from scripts`)
       timeoutAt = ++at
       timeoutAtIndex(args, at)
     } else if (word === 'COUNT' && left > 0) count = integerAt(args, ++at)
     else if (word === 'GROUP' && left > 1 && forGroups(word)) names = [argument(args, ++at), argument(args, ++at)]
     else if (word === 'NOACK' && forGroups(word)) needsAcknowledgement = false
+    else if (word === 'CLAIM' && left > 0 && forGroups(word)) minIdleMs = minIdleAt(args, ++at)
     else break
   }
   return refuse(syntaxError)
@@ -104,13 +117,14 @@ const blockingOf = (name: string): Blocking => ({
 function* streamsReply<Found extends { readonly stream: StoredStream }>(
   db: Keyspace,
   all: readonly Found[],
-  entriesOf: (found: Found) => Steps<Reply>
+  entriesOf: (found: Found) => ReplyOrSteps
 ): Steps<Reply> {
   const outer = db.version === 3 ? db.array(2 * all.length, 'map') : db.array(all.length)
   for (const found of all) {
     const pair = db.version === 3 ? outer : db.array(2)
     pair.add(valueReply(found.stream.key))
-    pair.add(yield* entriesOf(found))
+    const outcome = entriesOf(found)
+    pair.add(isSteps(outcome) ? yield* outcome : outcome)
     if (pair !== outer) outer.add(pair.end())
   }
   return outer.end()
@@ -143,7 +157,7 @@ function startOf(stream: StoredStream, given: Buffer): StreamId {
 }
 
 function* read(db: Keyspace, args: Arguments): Steps<Reply> {
-  const options = readOf(args, 'XREAD', db.isInScript)
+  const options = readOf(args, 'XREAD')
   const { keys, ids, countMax, timeoutAt } = narrowed(db, options)
   if (db.readyKey !== undefined && !holds(db, db.readyKey, 'stream')) return waitAgain(db)
   const found: { readonly stream: StoredStream; readonly start: number; readonly end: number }[] = []
@@ -174,58 +188,82 @@ function groupStartOf(given: Buffer): StreamId | undefined {
 }
 
 interface GroupRead {
-  readonly stream: StoredStream
   readonly group: StoredGroup
   /** Undefined for new entries. */
   readonly after: StreamId | undefined
 }
 
-function* deliver(db: Keyspace, options: Read, { stream, group, after }: GroupRead): Steps<Reply> {
-  const { names, countMax, needsAcknowledgement } = options
-  const consumer = yield* fetched(db.collections, () => meet(db, group, names?.[1] as Buffer))
+/** With CLAIM, an entry also has the time since its last delivery, and the number of its deliveries before this one. */
+const claimedReply = ({ id, fields }: StreamEntry, idleMs = 0, deliveries = 0n): Reply =>
+  arrayReply([idReply(id), arrayReply(fields.map(valueReply)), integerReply(idleMs), deliveriesReply({ deliveries })])
+
+/** Consumers that claim after different times wait for different entries. */
+const queueOf = ({ names, minIdleMs }: Read): string =>
+  `${minIdleMs === undefined ? '' : `claim ${minIdleMs} `}group ${names?.[0].toString('latin1')}`
+
+/** Replies with the entries of one stream. If there are none, it returns the time at which one can be claimed. */
+function* deliver(db: Keyspace, options: Read, { group, after }: GroupRead): Steps<Reply | number> {
+  const { names, countMax, needsAcknowledgement, minIdleMs } = options
+  const [store, nowMs] = [db.collections, Math.floor(db.nowMs)]
+  if (after === undefined && db.mustWait(group.stream.key, queueOf(options))) return Number.POSITIVE_INFINITY
+  const claims = after === undefined && minIdleMs !== undefined
+  const overdue = claims ? yield* findOverdue(group, nowMs - minIdleMs, countMax) : undefined
+  const dueCount = overdue?.due.length ?? 0
+  const consumer = yield* fetched(store, () =>
+    after !== undefined || dueCount > 0 || hasNew(group) ? meet(db, group, names?.[1] as Buffer) : undefined
+  )
+  if (consumer === undefined) return (overdue?.earliestAt ?? Number.POSITIVE_INFINITY) + (minIdleMs ?? 0)
   const array = db.array()
+  if (overdue !== undefined)
+    yield* deliverOverdue(group, consumer, overdue.due, (entry, { deliveredAt, deliveries }) =>
+      array.add(claimedReply(entry, Math.floor(nowMs - deliveredAt), deliveries))
+    )
   if (after === undefined)
-    yield* deliverNew(group, { consumer, countMax }, needsAcknowledgement, (entry) => array.add(entryReply(entry)))
+    yield* deliverNew(group, { consumer, countMax: countMax - dueCount }, needsAcknowledgement, (entry) =>
+      array.add(claims ? claimedReply(entry) : entryReply(entry))
+    )
   else
     yield* deliverAgain(group, { consumer, countMax }, after, (id, entry) =>
       array.add(entry === undefined ? arrayReply([idReply(id), missingArray]) : entryReply(entry))
     )
-  yield* saveInSlices(db, stream)
+  yield* saveInSlices(db, group.stream)
   return array.end()
 }
 
-const keyIsGone = errorReply('the stream key no longer exists', 'UNBLOCKED')
-const groupIsGone = errorReply('the consumer group this client was blocked on no longer exists', 'NOGROUP')
-
-function checkStillThere(db: Keyspace, key: Buffer, group: Buffer): void {
-  if (!holds(db, key, 'stream')) refuse(keyIsGone)
-  if (findGroup(streams.get(db, key), group) === undefined) refuse(groupIsGone)
-}
-
 function* readAsGroup(db: Keyspace, args: Arguments): Steps<Reply> {
-  const options = narrowed(db, readOf(args, 'XREADGROUP', db.isInScript))
-  const { keys, ids, names, countMax, timeoutAt } = options
-  const queue = `group ${names?.[0].toString('latin1')}`
-  let expiresAt = Number.POSITIVE_INFINITY
-  if (db.readyKey !== undefined) checkStillThere(db, db.readyKey, names?.[0] as Buffer)
-  const found: GroupRead[] = []
-  /** A key that is named twice is changed through one object. `unread` counts the entries that are left for it. */
-  const groups = new Map<string, { readonly group: StoredGroup; readonly unread: number }>()
+  const options = narrowed(db, readOf(args, 'XREADGROUP'))
+  const { keys, ids, names, timeoutAt } = options
+  const reads: GroupRead[] = []
+  // A key that is named twice is changed through one object.
+  const groups = new Map<string, StoredGroup>()
   yield* each(db.collections, keys, (key, i) => {
-    const [name, given] = [key.toString('latin1'), argument(ids, i)]
+    const name = key.toString('latin1')
     const group =
-      groups.get(name)?.group ?? groupOf(streams.get(db, key), names?.[0] as Buffer, ' in XREADGROUP with GROUP option')
-    const after = groupStartOf(given)
-    const { stream } = group
-    const unread = groups.get(name)?.unread ?? stream.size - stream.rankOf(group.lastId, true)
-    expiresAt = Math.min(expiresAt, stream.expiresAt ?? expiresAt)
-    if (after !== undefined || (unread > 0 && !db.mustWait(key, queue))) found.push({ stream, group, after })
-    groups.set(name, { group, unread: after === undefined ? unread - countMax : unread })
+      groups.get(name) ?? groupOf(streams.get(db, key), names?.[0] as Buffer, ' in XREADGROUP with GROUP option')
+    reads.push({ group, after: groupStartOf(argument(ids, i)) })
+    groups.set(name, group)
   })
-  if (found.length > 0) return yield* streamsReply(db, found, (one) => deliver(db, options, one))
+  const found: { readonly stream: StoredStream; readonly reply: Reply }[] = []
+  let wakeAt = Number.POSITIVE_INFINITY
+  for (const one of reads) {
+    const { stream } = one.group
+    const outcome = yield* deliver(db, options, one)
+    if (typeof outcome !== 'number') found.push({ stream, reply: outcome })
+    else {
+      wakeAt = Math.min(wakeAt, outcome, stream.expiresAt ?? wakeAt)
+      if (db.readyKey === undefined) {
+        yield* fetched(db.collections, () => ensureConsumer(db, one.group, names?.[1] as Buffer))
+        yield* saveInSlices(db, stream)
+      }
+    }
+    db.collections.spend(3)
+    if (db.isSliceOver) yield
+  }
+  if (found.length > 0) return yield* streamsReply(db, found, ({ reply }) => reply)
   if (timeoutAt === undefined) return missingArray
+  const queue = queueOf(options)
   return db.waitFor(
-    { keys, queues: keys.map(() => queue), needsKey: true, expiresInMs: expiresAt - db.nowMs },
+    { keys, queues: keys.map(() => queue), needsKey: true, expiresInMs: wakeAt - db.nowMs },
     missingArray
   )
 }
@@ -254,7 +292,9 @@ const xreadgroup: Command = {
   flags: ['write', 'allow_oom', 'blocking'],
   keyFlags: ['RW access update'],
   summary: 'Delivers new or pending entries of streams to a consumer of a group, or waits for new ones.',
-  usage: 'GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]',
+  usage:
+    'GROUP group consumer [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time] [NOACK] ' +
+    'STREAMS key [key ...] id [id ...]',
   run: readAsGroup
 }
 

@@ -2,6 +2,8 @@
 import {
   type Consumer,
   findGroup,
+  type ReferencePolicy,
+  referencePolicies,
   type StoredGroup,
   type StoredStream,
   type StreamId
@@ -28,8 +30,12 @@ export function managedGroupOf(stream: StoredStream, name: Buffer): StoredGroup 
   return findGroup(stream, name) ?? refuse(errorReply(refusal(), 'NOGROUP'))
 }
 
+export const isPolicy = (word: string): word is ReferencePolicy =>
+  (referencePolicies as readonly string[]).includes(word)
+export const policyUsage = '[KEEPREF | DELREF | ACKED]'
+
 /** Ids that need no sorting are taken in parts, so that their objects are freed while they are young. */
-const idsPerPart = 2_048
+export const idsPerPart = 2_048
 
 /** Changes a stream for arguments that all have to be ids, saves it, and replies with the number that `change` returns. */
 export function* changeAll(
@@ -56,3 +62,7 @@ export function meet(db: Keyspace, group: StoredGroup, name: Buffer): Consumer {
   if (isNew) db.notify('xgroup-createconsumer', group.stream.key)
   return consumer
 }
+
+/** Creates a missing consumer whose call gets no entry. A known one keeps its time, so that polling writes nothing. */
+export const ensureConsumer = (db: Keyspace, group: StoredGroup, name: Buffer): Consumer =>
+  group.consumer(name) ?? meet(db, group, name)

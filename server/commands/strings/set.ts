@@ -1,5 +1,4 @@
-// SET key value [NX | XX] [GET] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL], SETNX, SETEX and PSETEX: store a value,
-// with the conditions and expiry options of Redis.
+// SET, SETNX, SETEX and PSETEX: store a value, with the conditions and expiry options of Redis.
 
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { integerReply, missing, ok, type Reply, valueOrMissing } from '../../protocol/reply.ts'
@@ -11,28 +10,38 @@ import {
   expiryOfOptions,
   noExpiryOptions,
   setExpiring,
-  syntaxError,
   takeExpiryOption,
   timeOf
 } from '../base/expiry.ts'
+import { unknownOption } from '../base/refused-options.ts'
+import { hasValue } from '../base/strings.ts'
 
 export const set: Command = {
   name: 'SET',
   arity: -3,
   flags: ['write'],
   keys: oneKey,
-  keyFlagsIn: (args) => [args.some((word, i) => i > 1 && wordOf(word) === 'GET') ? 'RW access update' : 'OW update'],
+  keyFlagsIn: (args) => {
+    const words = args.slice(2).map(wordOf)
+    if (words.includes('GET')) return ['RW access update']
+    return [words.includes('IFEQ') || words.includes('IFNE') ? 'RW update' : 'OW update']
+  },
   group: 'string',
   summary: 'Stores a value under a key.',
-  usage: 'key value [NX | XX] [GET] [EX seconds | PX milliseconds | EXAT seconds | PXAT milliseconds | KEEPTTL]',
+  usage:
+    'key value [NX | XX | IFEQ ifeq-value | IFNE ifne-value] [GET] ' +
+    '[EX seconds | PX milliseconds | EXAT seconds | PXAT milliseconds | KEEPTTL]',
   run: (db, args) => {
-    const options = optionsOf(args)
+    const options = setOptionsOf(args, 2, 'SET')
     if ('kind' in options) return options
-    const { condition, gets, keepsExpiry, expiry } = options
+    const { condition, compared, gets, keepsExpiry, expiry } = options
     const key = argument(args, 0)
     const before = gets ? db.read(key) : condition !== undefined || keepsExpiry ? db.get(key, false) : undefined
     const reply = gets ? valueOrMissing(before?.value) : ok
-    if (condition !== undefined && (condition === 'NX') === (before !== undefined)) return gets ? reply : missing
+    if (condition !== undefined) {
+      const matches = compared === undefined ? before !== undefined : hasValue(db, key, db.getAny(key), compared)
+      if (matches === (condition === 'NX' || condition === 'IFNE')) return gets ? reply : missing
+    }
     if (expiry === undefined) db.put(key, argument(args, 1), keepsExpiry ? before?.expiresAt : undefined)
     else setExpiring(db, key, argument(args, 1), timeOf(expiry, db.nowMs))
     return reply
@@ -40,31 +49,39 @@ export const set: Command = {
 }
 
 interface SetOptions {
-  readonly condition: 'NX' | 'XX' | undefined
+  readonly condition: 'NX' | 'XX' | 'IFEQ' | 'IFNE' | undefined
+  /** The value after IFEQ or IFNE. */
+  readonly compared: Buffer | undefined
   readonly gets: boolean
   readonly keepsExpiry: boolean
   readonly expiry: Expiry | undefined
 }
 
-function optionsOf(args: Arguments): SetOptions | Reply {
+/** Only SET has GET and the comparisons. */
+export function setOptionsOf(args: Arguments, from: number, name: 'SET' | 'MSETEX'): SetOptions | Reply {
   let condition: SetOptions['condition']
+  let compared: Buffer | undefined
   let gets = false
   const timing = noExpiryOptions()
-  for (let i = 2; i < args.length; ) {
+  for (let i = from; i < args.length; ) {
     const word = wordOf(argument(args, i))
-    if ((word === 'NX' || word === 'XX') && (condition === undefined || condition === word)) condition = word
-    else if (word === 'GET') gets = true
-    else {
+    const isFree = condition === undefined || condition === word
+    if ((word === 'NX' || word === 'XX') && isFree) condition = word
+    else if (word === 'GET' && name === 'SET') gets = true
+    else if ((word === 'IFEQ' || word === 'IFNE') && name === 'SET' && isFree && i + 1 < args.length) {
+      condition = word
+      compared = args[++i]
+    } else {
       const taken = takeExpiryOption(args, i, 'KEEPTTL', timing)
-      if (taken === 0) return syntaxError
+      if (taken === 0) return unknownOption(name, word)
       i += taken
       continue
     }
     i++
   }
-  const expiry = expiryOfOptions(timing, 'set')
+  const expiry = expiryOfOptions(timing, name === 'SET' ? 'set' : 'msetex')
   if (expiry !== undefined && 'kind' in expiry) return expiry
-  return { condition, gets, keepsExpiry: timing.hasKeyword, expiry }
+  return { condition, compared, gets, keepsExpiry: timing.hasKeyword, expiry }
 }
 
 export const setnx: Command = {

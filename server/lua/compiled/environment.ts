@@ -6,7 +6,7 @@ import { bit } from '../libraries/bit.ts'
 import { Cjson } from '../libraries/cjson.ts'
 import { cmsgpack } from '../libraries/cmsgpack.ts'
 import { RedisLibrary } from '../libraries/redis.ts'
-import { format, Random, tonumber } from '../libraries/standard.ts'
+import { format, os, Random, tonumber } from '../libraries/standard.ts'
 import { struct } from '../libraries/struct.ts'
 import { ResultReader } from '../replies.ts'
 import type { Library, Scalar } from '../stack.ts'
@@ -59,6 +59,7 @@ export class Environment {
       table: namespaceOf(table),
       cmsgpack: namespaceOf(cmsgpack),
       struct: namespaceOf(struct),
+      os: namespaceOf(os),
       bit: namespaceOf(bit)
     }
     for (const [name, value] of [...builtinsOf({ ...base, tonumber }), ...Object.entries(others)]) {

@@ -58,6 +58,15 @@ export const tonumber: LibraryFunction = (stack) => {
   return [text.startsWith('-') && value > 0 ? 2 ** 64 - value : value]
 }
 
+/** `os.clock` is the processor time of the process in seconds, as in C. */
+export const os: Library = {
+  clock: (stack) => {
+    stack.charge(200)
+    const { user, system } = process.cpuUsage()
+    return [(user + system) / 1e6]
+  }
+}
+
 const int32Max = 2 ** 31 - 1
 
 /** `math.random`. After `math.randomseed` it is the generator rand48, and returns the same numbers as in Redis. */

@@ -23,6 +23,8 @@ const isKeyAt = {
   pairs: (at) => at % 2 === 0,
   /** numkeys key [key …] */
   counted: (at, [count]) => at >= 1 && at <= Number(String(count)),
+  /** numkeys key value [key value …] */
+  countedPairs: (at, [count]) => at % 2 === 1 && at < 2 * Number(String(count)),
   /** destination numkeys key [key …] */
   stored: (at, [, count]) => at !== 1 && at <= 1 + Number(String(count)),
   /** key … [STORE key] [STOREDIST key] */
@@ -34,12 +36,12 @@ const keyPlaces: Readonly<Record<string, keyof typeof isKeyAt>> = {
   ...Object.fromEntries(
     [
       ...['SET', 'SETNX', 'SETEX', 'PSETEX', 'GETSET', 'APPEND', 'SETRANGE', 'SETBIT', 'BITFIELD'],
-      ...['INCR', 'DECR', 'INCRBY', 'DECRBY', 'INCRBYFLOAT'],
+      ...['INCR', 'DECR', 'INCRBY', 'DECRBY', 'INCRBYFLOAT', 'DELEX', 'DELIFEQ'],
       ...['EXPIRE', 'PEXPIRE', 'EXPIREAT', 'PEXPIREAT', 'PERSIST', 'RESTORE'],
       ...['HSET', 'HSETNX', 'HMSET', 'HDEL', 'HINCRBY', 'HINCRBYFLOAT', 'SADD', 'SREM', 'SPOP'],
       ...['LPUSH', 'RPUSH', 'LPUSHX', 'RPUSHX', 'LPOP', 'RPOP', 'LSET', 'LINSERT', 'LREM', 'LTRIM'],
       ...['ZADD', 'ZINCRBY', 'ZREM', 'ZPOPMIN', 'ZPOPMAX', 'ZREMRANGEBYRANK', 'ZREMRANGEBYSCORE', 'ZREMRANGEBYLEX'],
-      ...['XADD', 'XDEL', 'XTRIM', 'XSETID', 'XACK', 'XCLAIM', 'XAUTOCLAIM']
+      ...['XADD', 'XDEL', 'XDELEX', 'XACKDEL', 'XTRIM', 'XSETID', 'XACK', 'XCLAIM', 'XAUTOCLAIM']
     ].map((name) => [name, 'first'])
   ),
   ...Object.fromEntries(['DEL', 'UNLINK', 'RENAME', 'RENAMENX'].map((name) => [name, 'all'])),
@@ -54,6 +56,7 @@ const keyPlaces: Readonly<Record<string, keyof typeof isKeyAt>> = {
   LMPOP: 'counted',
   ZMPOP: 'counted',
   MSET: 'pairs',
+  MSETEX: 'countedPairs',
   MSETNX: 'pairs'
 }
 

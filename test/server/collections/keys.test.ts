@@ -62,10 +62,11 @@ const rows: Record<string, (call: Call, sample: Sample) => Promise<void>> = {
   },
   'WRONGTYPE for the commands of strings': async (call, sample) => {
     const { key } = sample
-    const blind = ['SET', 'SETEX', 'PSETEX', 'MSET', 'SETNX', 'MSETNX', 'MGET', 'LCS']
+    const blind = ['SET', 'SETEX', 'PSETEX', 'MSET', 'SETNX', 'MSETNX', 'MSETEX', 'DELEX', 'MGET', 'LCS']
     const requests: Words[] = [
       ...examplesOf('string', key).filter(([name]) => !blind.includes(name as string)),
       ['SET', key, 1, 'GET'],
+      ['SET', key, 1, 'IFNE', 2],
       ['GETEX', key, 'PERSIST'],
       ['SETRANGE', key, 0, ''],
       ['CAS', key, 1, 2],

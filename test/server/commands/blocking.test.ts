@@ -291,12 +291,12 @@ describe('streams', () => {
   })
 
   test.each([
-    ['DEL s', '-UNBLOCKED the stream key no longer exists'],
-    ['SET s x', '-UNBLOCKED'],
-    ['RENAME s t', '-UNBLOCKED'],
-    ['FLUSHDB', '-UNBLOCKED'],
-    ['SWAPDB 0 1', '-UNBLOCKED'],
-    ['XGROUP DESTROY s g', '-NOGROUP the consumer group this client was blocked on no longer exists']
+    ['DEL s', "-NOGROUP No such key 's' or consumer group 'g'"],
+    ['SET s x', '-WRONGTYPE'],
+    ['RENAME s t', '-NOGROUP'],
+    ['FLUSHDB', '-NOGROUP'],
+    ['SWAPDB 0 1', '-NOGROUP'],
+    ['XGROUP DESTROY s g', '-NOGROUP']
   ])('end the waits of all consumers at %s', async (line, error) => {
     const { ask, block } = await start()
     await ask('XGROUP CREATE s g $ MKSTREAM')
@@ -314,7 +314,17 @@ describe('streams', () => {
     await blocked(1)
     await vi.waitUntil(async () => (await ask('EXISTS s')) === ':0', { interval: 5 })
     clock.pass(1)
-    expect(await second.reply).toMatch(/^-UNBLOCKED/)
+    expect(await second.reply).toMatch(/^-NOGROUP/)
+  })
+
+  test('create the consumer that waits, and write nothing for a known one', async () => {
+    const { ask, block, store } = await start()
+    await ask('XGROUP CREATE s g $ MKSTREAM')
+    await block('XREADGROUP GROUP g new BLOCK 0 STREAMS s >')
+    expect(await ask('XINFO CONSUMERS s g')).toMatch(/^\*1 \*8 \$4 name \$3 new .* idle :\d+ \$8 inactive :\d+$/)
+    const { commitIndex } = store.status()
+    await pipeline(ask, 'XREADGROUP GROUP g new CLAIM 0 STREAMS s >', 'XAUTOCLAIM s g new 0 0')
+    expect(store.status().commitIndex).toBe(commitIndex)
   })
 })
 

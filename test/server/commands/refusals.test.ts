@@ -1,6 +1,7 @@
 // The commands that varve refuses: their errors, and their tables in the manual.
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { refusedOptions } from '../../../server/commands/base/refused-options.ts'
 import { supportOf } from '../../../server/commands/support.ts'
 import { type Refused, refusedOfOthers, refusedOfRedis7 } from '../../../server/protocol/refusals.ts'
 import { connectTo } from '../support/ask.ts'
@@ -50,4 +51,25 @@ test('the rules of a user may name a refused command', async () => {
   await ask('AUTH secret')
   expect(await ask('ACL SETUSER ada +@read -replicaof -cluster|reset')).toBe('+OK')
   expect(await ask('ACL SETUSER ada -replicas')).toMatch(/is no command/)
+})
+
+test('an option that varve lacks is refused by its name, and listed in the manual', async () => {
+  const page = readFileSync(new URL('../../../docs/server/redis.md', import.meta.url), 'utf8')
+  const ask = await connectTo((await served()).address)
+  const forms: Readonly<Record<string, string>> = {
+    SET: 'k v ? x',
+    DELEX: 'k ? x',
+    XADD: 'k ? p 1 * f v',
+    GEOSEARCH: 'k ? 3 0 0 0 1 1 1',
+    GEOSEARCHSTORE: 'to k ? 3 0 0 0 1 1 1',
+    BGSAVE: '?'
+  }
+  for (const { commands, options, reason } of refusedOptions) {
+    expect(page).toContain(`| ${commands.join(' · ')} | ${options.join(' ')} | ${reason} |`)
+    for (const command of commands)
+      for (const option of options)
+        expect(await ask(`${command} ${(forms[command] ?? '? x').replace('?', option.toLowerCase())}`)).toBe(
+          `-ERR syntax error, the option ${option} is not supported, because ${reason}`
+        )
+  }
 })

@@ -241,3 +241,11 @@ test('a long compiled script stays on the main thread, and one that is given up 
   expect(onThread).toHaveBeenCalledTimes(1)
   expect(await ask('INFO commandstats')).toContain('cmdstat_rpush:calls=6000,')
 })
+
+test('os.clock counts seconds, and is the only function of its library', () => {
+  const { user, system } = process.cpuUsage()
+  const seconds = (user + system) / 1e6
+  const invocation = invocationOf(`return os.clock() >= ${seconds} and os.clock() < ${100 * seconds}`)
+  for (const runner of [interpreter, hot]) expect(observed(runner, invocation).reply).toBe(':1\r\n')
+  expect(observed(interpreter, invocationOf('return next(os, next(os)) == nil')).reply).toBe(':1\r\n')
+})

@@ -10,7 +10,7 @@ import { noBytes } from '../../../base/empty.ts'
 import type { Entry, Steps } from '../../../base/source.ts'
 import { BTree, type BTreePosition, type BTreeState } from '../b-tree.ts'
 import { damaged } from '../head.ts'
-import { copy, numberBytes, uint32At, uint48At, writeUint32, writeUint48 } from '../items.ts'
+import { copy, endOf, numberBytes, uint32At, uint48At, writeUint32, writeUint48 } from '../items.ts'
 import { allocatePage, viewOf } from '../memory.ts'
 import { keyBytesOf } from '../nodes.ts'
 import { type Ranks, Sequence } from '../sequence.ts'
@@ -93,6 +93,18 @@ export class StoredStream extends Sequence<StreamEntry> implements StreamHistory
   /** It does not read a long entry. REQUIRES: the rank exists. */
   idAt(rank: number): StreamId {
     return this.#idIn(this.tree.seek(rank))
+  }
+
+  /** The ids from a rank on: at least one, and at most `countMax` and those of one leaf. */
+  idsFrom(rank: number, countMax: number): StreamId[] {
+    const ids: StreamId[] = []
+    const place = { ...this.tree.seek(rank) }
+    do {
+      ids.push(this.#idIn(place))
+      place.at = endOf(place.leaf, place.at)
+    } while (place.at < place.leaf.length && ids.length < countMax)
+    this.store.spend(2 + (ids.length >>> 1))
+    return ids
   }
 
   /** The number of entries before an id; with `isAfterEqual`, up to and including it. */
@@ -178,6 +190,11 @@ export class StoredStream extends Sequence<StreamEntry> implements StreamHistory
     })
     if (compareIds(last, this.maxDeletedId) > 0) this.maxDeletedId = last
     return count
+  }
+
+  /** Removes entries like a trim, which leaves `maxDeletedId` as it is. REQUIRES: the ids rise. */
+  trimIds(ids: readonly StreamId[]): Steps<number> {
+    return this.#map().remove(ids)
   }
 
   /** REQUIRES: no entry is above the last id, and at least as many were added as there are. */

@@ -7,6 +7,8 @@ const ofStreams: Readonly<Record<string, string>> = {
   XADD: 'key 1000-0 f 1',
   XTRIM: 'key MAXLEN 3',
   XDEL: 'key 4-0',
+  XDELEX: 'key DELREF IDS 1 5-0',
+  XACKDEL: 'key g ACKED IDS 1 3-0',
   XLEN: 'key',
   XRANGE: 'key - +',
   XREVRANGE: 'key + -',

@@ -13,6 +13,7 @@ const special: Readonly<Record<string, string>> = {
   APPLY: 'PUT key 1 DEL key',
   MIGRATE: '127.0.0.1 port  0 1 KEYS key key',
   MSET: 'key 1 key 1',
+  MSETEX: '2 key 1 key 1',
   MSETNX: 'key 1 key 1',
   SORT: 'key STORE key',
   GEORADIUS: 'key 1 1 1 m STORE key',

@@ -1,7 +1,7 @@
 // Translates a command of an append-only file into commands of the scratch server. That concerns the commands and options
 // of versions after Redis 7.0, and forms that Redis takes only from its own log.
 //
-// Redis logs a conditional write only if its condition held, so the conditions that varve lacks are left out.
+// Redis logs a conditional write only if its condition held, so the conditions are left out.
 import { randomBytes } from 'node:crypto'
 import { smallNumberOf } from '../../../../commands/base/number.ts'
 import { type Arguments, type CommandRequest, wordOf } from '../../../../protocol/description.ts'
@@ -24,7 +24,6 @@ const request = (name: string, ...words: (Buffer | string | Arguments)[]): Comma
 
 const wordAt = (args: Arguments, at: number): string => (at < args.length ? wordOf(args[at] as Buffer) : '')
 const countAt = (args: Arguments, at: number): number => (at < args.length && smallNumberOf(args[at] as Buffer)) || 0
-const temporaryKey = (number: number): Buffer => Buffer.concat([ownPrefix, Buffer.from(`temporary ${number}`)])
 
 /** The clock of the scratch database. An expiry time has to be later, because Redis expires nothing while it loads. */
 export const scratchTimeMs = 1
@@ -81,7 +80,7 @@ const trimming =
   (name: string): Translation =>
   (args) => {
     const options: Buffer[] = []
-    let [at, policy, isApproximate, isIdempotent] = [1, 'KEEPREF', false, false]
+    let [at, isApproximate, isIdempotent] = [1, false, false]
     for (let width = 0; at < args.length; at += width) {
       const word = wordAt(args, at)
       const sign = word === 'MAXLEN' || word === 'MINID' ? wordAt(args, at + 1) : undefined
@@ -89,20 +88,12 @@ const trimming =
       if (width === 0) break
       isApproximate ||= sign === '~'
       isIdempotent ||= word.startsWith('IDMP')
-      if (word === 'DELREF' || word === 'ACKED') policy = word
-      if (sign !== undefined || word === 'NOMKSTREAM' || (word === 'LIMIT' && isApproximate))
-        options.push(...args.slice(at, at + width))
+      if (word === 'LIMIT' ? isApproximate : !word.startsWith('IDMP')) options.push(...args.slice(at, at + width))
     }
     if (at === 1) return undefined
     // An XADD that Redis has recognised as repeated is logged without an id.
     if (isIdempotent && wordAt(args, at) === '*') return []
-    const [key, rest] = [args[0] as Buffer, args.slice(at)]
-    const trimAt = options.findIndex((word) => /^(MAXLEN|MINID)$/.test(wordOf(word)))
-    if (policy === 'KEEPREF' || trimAt < 0) return [{ name, args: [key, ...options, ...rest] }]
-    const threshold = options[trimAt + (/^[=~]$/.test(wordAt(options, trimAt + 1)) ? 2 : 1)] ?? ''
-    const trim = request('AOF.XTRIM', key, policy, wordAt(options, trimAt), threshold)
-    const creation = options.filter((word) => wordOf(word) === 'NOMKSTREAM')
-    return name === 'XADD' ? [request(name, key, creation, rest), trim] : [trim]
+    return [{ name, args: [args[0] as Buffer, ...options, ...args.slice(at)] }]
   }
 
 /** IDMP and IDMPAUTO let Redis recognise a repeated XADD for a short time, and are no part of the entry. */
@@ -120,9 +111,9 @@ const optionWidths: ReadonlyMap<string, number> = new Map(
   })
 )
 
-/** Since Redis 7.2, XCLAIM creates its consumer also if the entry has been deleted. */
+/** Before Redis 7.2, XCLAIM does not create its consumer if the entry has been deleted. */
 const xclaim: Translation = (args, version = rdbVersions.redis72) =>
-  version >= rdbVersions.redis72 ? [{ name: 'AOF.XCLAIM', args }] : undefined
+  version < rdbVersions.redis72 ? [{ name: 'AOF.XCLAIM', args }] : undefined
 
 /** Only Redis 8 lowers ENTRIESREAD to the number of all entries that were added, as varve does. */
 const xgroup: Translation = (args, version = 0) => {
@@ -130,46 +121,6 @@ const xgroup: Translation = (args, version = 0) => {
   if (at < 5 || (version >= rdbVersions.redis8 && version < rdbVersions.valkey)) return undefined
   return [{ name: 'XGROUP', args }, request('AOF.XSETREAD', [...args.slice(1, 3), ...args.slice(at, at + 1)])]
 }
-
-/** The operators of Redis 8.2, from AND, OR and XOR. All of them pad their sources to the longest. */
-const bitop: Translation = (args) => {
-  const operator = wordAt(args, 0)
-  if (args.length < 3 || !['DIFF', 'DIFF1', 'ANDOR', 'ONE'].includes(operator)) return undefined
-  const [target, first, ...others] = args.slice(1) as [Buffer, Buffer, ...Buffer[]]
-  const [any, both, several] = [0, 1, 2].map(temporaryKey) as [Buffer, Buffer, Buffer]
-  const steps =
-    operator === 'ONE'
-      ? [
-          ...[first, ...others].flatMap((source) => [
-            request('BITOP', 'AND', both, any, source),
-            request('BITOP', 'OR', several, several, both),
-            request('BITOP', 'OR', any, any, source)
-          ]),
-          request('BITOP', 'XOR', target, any, several)
-        ]
-      : [
-          request('BITOP', 'OR', any, others),
-          request('BITOP', 'AND', operator === 'ANDOR' ? target : both, first, any),
-          ...(operator === 'ANDOR' ? [] : [request('BITOP', 'XOR', target, operator === 'DIFF' ? first : any, both)])
-        ]
-  return [...steps, request('DEL', any, both, several)]
-}
-
-/** AGGREGATE COUNT is the sum over sets, whose members all have the score 1. */
-const counting =
-  (name: string): Translation =>
-  (args) => {
-    const end = 2 + countAt(args, 1)
-    const at = args.findIndex((word, i) => i >= end && wordOf(word) === 'COUNT')
-    if (at < 0 || end <= 2) return undefined
-    const sources = args.slice(2, end)
-    const sets = sources.map((_, i) => temporaryKey(i))
-    return [
-      ...sources.map((source, i) => request('AOF.MEMBERS', temporaryKey(i), source)),
-      request(name, args.slice(0, 2), sets, args.slice(end, at), 'SUM', args.slice(at + 1)),
-      request('DEL', sets)
-    ]
-  }
 
 const all = (names: string, translation: Translation): [string, Translation][] =>
   names.split(' ').map((name) => [name, translation])
@@ -187,9 +138,6 @@ const translations: ReadonlyMap<string, Translation> = new Map([
   ['XCLAIM', xclaim],
   ['XGROUP', xgroup],
   ['XNACK', () => 'varve has no pending entries without a consumer'],
-  ['BITOP', bitop],
-  ['ZUNIONSTORE', counting('ZUNIONSTORE')],
-  ['ZINTERSTORE', counting('ZINTERSTORE')],
   ...all('DELEX DELIFEQ', (args) => [request('DEL', args.slice(0, 1))]),
   ...all('HEXPIRE HPEXPIRE HEXPIREAT HPEXPIREAT', () => fieldExpiry),
   // These change nothing that varve stores.
