@@ -36,7 +36,7 @@ export type {
   KeyType
 } from './collections/api/backend.ts'
 export type { CollectionIterator, RandomOptions } from './collections/api/handle.ts'
-export type { Hash } from './collections/api/hash.ts'
+export type { FieldExpiryOptions, Hash } from './collections/api/hash.ts'
 export type { List, ListDeleteOptions, MoveOptions } from './collections/api/list.ts'
 export type { MemberSet } from './collections/api/set.ts'
 export type {

@@ -189,6 +189,9 @@ export class Server {
     })
     this.#activity.pause.onEnd = () => this.#view.waits.wakeAll()
     this.#stopCountingExpiries = this.#statistics.expiring.watch(store, this.#clock.dateMs)
+    this.#activity.fieldExpiry.onExpired = (count) => {
+      this.#statistics.counts.fieldsExpired += count
+    }
     this.#statistics.samples.take(this.#view)
   }
 

@@ -9,6 +9,8 @@ export interface Entry {
   readonly expiresAt: number | undefined
   /** The value is a head: of a collection, or of a paged string. @internal */
   readonly isTyped?: true | undefined
+  /** The time by which the fields of a hash have expired, if that is not `nowMs` of the source. @internal */
+  readonly fieldsAtMs?: number
 }
 
 /** The properties of a put, as bits. */

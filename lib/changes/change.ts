@@ -3,6 +3,7 @@
 import { VarveError } from '../base/errors.ts'
 import { decodeBytes, type Encoding } from '../bytes/codec.ts'
 import type { Encodings } from '../bytes/encodings.ts'
+import { keyExpiryOf } from '../collections/structures/field-expiry/trailer.ts'
 import type { Bounds } from '../engine/read/bounds.ts'
 import type { Logged } from './cursor.ts'
 
@@ -65,7 +66,7 @@ export function changeOf(
   try {
     const key = decode(encodings.keyEncoding, operation.key, isShared)
     if (operation.type === 'del') return { type: operation.hasExpired ? 'expire' : 'del', key, sequence, timeMs }
-    if (operation.isTyped) return { type: 'collection', key, expiresAt: operation.expiresAt, sequence, timeMs }
+    if (operation.isTyped) return { type: 'collection', key, expiresAt: keyExpiryOf(operation), sequence, timeMs }
     const value = decode(encodings.valueEncoding, operation.value as Uint8Array, isShared)
     return { type: 'put', key, value, expiresAt: operation.expiresAt, sequence, timeMs }
   } catch (cause) {

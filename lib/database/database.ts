@@ -169,6 +169,11 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     this.components.orphanGc.isPaused = isBuilding
   }
 
+  /** A server removes the expired fields of hashes in these spaces, because it has to report them. @internal */
+  leaveExpiredFieldsIn(spaceNames: readonly string[]): void {
+    this.components.orphanGc.servedSpaces = spaceNames
+  }
+
   /** The system space, in which varve keeps its own entries. @internal */
   get system(): Space<string, unknown> {
     this.components.checkOpen()

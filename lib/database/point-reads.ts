@@ -336,26 +336,30 @@ export class PointReads {
   }
 
   /** @internal */
+  /** With 'head', only a head is read with its value, and a paged string is not joined. */
   async storedEntry(
     key: string | Uint8Array,
     snapshot: Snapshot | undefined,
-    wantsValue: boolean
+    wanted: boolean | 'head'
   ): Promise<StoredEntry | undefined> {
     const { writer, time, turn } = this.#components
     this.checkReadable()
     if (snapshot === undefined && blockedAt(this.#space, key) !== undefined) await this.#afterBlocked()
     const sequence = snapshot === undefined ? -1 : snapshot.check()
-    const read = (): Promise<StoredEntry | undefined> => {
+    const read = (wantsValue = wanted === true): Promise<StoredEntry | undefined> => {
       const { id } = this.#space
       const nowMs = snapshot === undefined ? time.now() : snapshot.timeMs
       const entries = this.#entriesAt(snapshot)
-      const whole = (found: StoredEntry | undefined) =>
-        found && isPaged(found) ? this.#wholeEntry(key, snapshot) : undefined
+      const whole = (found: StoredEntry | undefined) => {
+        if (wanted === 'head')
+          return found?.isTyped && found.expiresAt !== never && !wantsValue ? read(true) : undefined
+        return found && isPaged(found) ? this.#wholeEntry(key, snapshot) : undefined
+      }
       const entry = entries.get(id, key, sequence, nowMs, tiers.noWait, wantsValue)
       if (entry !== diskNeeded) return whole(entry) ?? turn.answer(entry, 1 + weightOf(entry?.value.length ?? 0))
       return entries.getFromDisk(id, key, sequence, nowMs, wantsValue).then((found) => whole(found) ?? found)
     }
-    return writer.drain() === undefined ? read() : writer.inOrder(read, snapshot, [key])
+    return writer.drain() === undefined ? read() : writer.inOrder(() => read(), snapshot, [key])
   }
 }
 

@@ -60,6 +60,10 @@ export class SharedHandle {
     return this.#components.spaces.hasDerived(names)
   }
 
+  isBlocked(spaceName: string, key: Uint8Array): boolean {
+    return this.#components.spaces.isBlocked(spaceName, key)
+  }
+
   /** The listener can tell what `write` writes from the writes of the program. REQUIRES: it runs in a decision. */
   own<Result>(write: () => Result): Result {
     return this.#components.writer.own(write)
@@ -67,5 +71,6 @@ export class SharedHandle {
 
   end(): void {
     this.#components.writer.observers.listener = undefined
+    this.database.leaveExpiredFieldsIn([])
   }
 }

@@ -22,6 +22,7 @@ import type { CollectionChange } from '../changes/change.ts'
 import { ChangeFeed, type ChangesOptions } from '../changes/feed.ts'
 import { spaceBackend } from '../collections/calls/backends.ts'
 import { Collections } from '../collections/calls/collections.ts'
+import { keyExpiryOf } from '../collections/structures/field-expiry/trailer.ts'
 import type { Components } from '../components/components.ts'
 import { everySpace } from '../engine/compaction/manual.ts'
 import { type Bounds, boundsOf, limitOf, type RangeOptions } from '../engine/read/bounds.ts'
@@ -202,9 +203,10 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     options?: ReadOptions<AskedKey, ValueEncoding>
   ): Promise<number | undefined> {
     const { keyEncoding } = encodingsOf(options, this.encodings)
-    const entry = await this.#points.storedEntry(encodeKey(keyEncoding, key), options?.snapshot, false)
+    const entry = await this.#points.storedEntry(encodeKey(keyEncoding, key), options?.snapshot, 'head')
     if (entry === undefined) return undefined
-    return entry.expiresAt === never ? Number.POSITIVE_INFINITY : entry.expiresAt - this.components.time.now()
+    const expiresAt = keyExpiryOf(entry) ?? never
+    return expiresAt === never ? Number.POSITIVE_INFINITY : expiresAt - this.components.time.now()
   }
 
   /** @internal */

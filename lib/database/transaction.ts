@@ -25,7 +25,7 @@ import type { Components } from '../components/components.ts'
 import { boundsOf, type RangeOptions } from '../engine/read/bounds.ts'
 import type { StoredEntry } from '../engine/read/entry.ts'
 import type { CollectionsOption, IteratorOptions } from '../engine/read/iterator.ts'
-import { checkAddend, incremented } from '../engine/write/conditional.ts'
+import { checkAddend, incremented, touched } from '../engine/write/conditional.ts'
 import { type ExpiryOptions, expiresAtOf, never, touchedExpiryOf } from '../engine/write/expiry.ts'
 import type { InSpace } from '../engine/write/operations.ts'
 import type { Access, Accessible } from '../engine/write/transactions/access.ts'
@@ -201,8 +201,8 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
 
   #expireAt(key: Uint8Array, expiresAtMs: number): Promise<boolean> {
     return this.#update(key, (entry) => {
-      if (entry === undefined || (entry.expiresAt ?? never) === expiresAtMs) return { result: entry !== undefined }
-      return { result: true, put: { value: entry.value, expiresAtMs, flags: entry.isTyped ? putFlags.typed : 0 } }
+      const put = entry && touched(entry, expiresAtMs)
+      return put === undefined ? { result: entry !== undefined } : { result: true, put }
     })
   }
 

@@ -18,7 +18,7 @@ export type {
   Writes
 } from '../collections/api/backend.ts'
 export { type CollectionIterator, Handle, type RandomOptions } from '../collections/api/handle.ts'
-export { Hash } from '../collections/api/hash.ts'
+export { type FieldExpiryOptions, Hash } from '../collections/api/hash.ts'
 export { List, type ListDeleteOptions, type MoveOptions } from '../collections/api/list.ts'
 export { MemberSet } from '../collections/api/set.ts'
 export {

@@ -1,5 +1,12 @@
 // The stored collections and their wait queues, on which the server's commands work.
 
+export {
+  RemovalPass,
+  type RemovalStep,
+  removalPauseMs,
+  removalStep,
+  removalUnits
+} from '../collections/calls/field-removal.ts'
 export { WorkspaceStore } from '../collections/calls/workspace-store.ts'
 export {
   type Aggregate,
@@ -50,10 +57,18 @@ export {
   portionedCountOf,
   portionOf
 } from '../collections/structures/elements.ts'
-export { StoredHash } from '../collections/structures/hash.ts'
+export {
+  endsWithFields,
+  keyExpiryOf,
+  shiftedHead,
+  trailerOf,
+  withKeyExpiry
+} from '../collections/structures/field-expiry/trailer.ts'
+export { fieldOf, type HashField, StoredHash } from '../collections/structures/hash.ts'
 export {
   type CollectionType,
   damaged,
+  fieldExpiryMax,
   idOf,
   isPaged,
   memberBytesMax,
@@ -155,11 +170,13 @@ export {
   allOwners,
   allSubEntries,
   allSubEntriesOf,
+  allTimers,
   deleteAllSubEntries,
   fewSubEntriesMax,
   idOfSubEntry,
   isOwnerKey,
   isSubEntryKey,
+  isTimerKey,
   type Owner,
   ownerKey,
   ownerOf,

@@ -56,7 +56,7 @@ const rules = [
   // The client and the command line use these without the addon.
   [
     'base',
-    /^lib\/(base\/|bytes\/(codec|explained|json|operations|ordered)$|collections\/structures\/(head|items|memory|sub-entries)$)/
+    /^lib\/(base\/|bytes\/(codec|explained|json|operations|ordered)$|collections\/structures\/(head|items|memory|sub-entries|field-expiry\/trailer)$)/
   ],
   ['structures', /^lib\/(collections\/structures\/|engine\/write\/workspace\/workspace$)/],
   ['write-sets', /^lib\/engine\/write\/workspace\/(key-index|member-run|write-set)$/],

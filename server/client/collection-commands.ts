@@ -11,7 +11,7 @@ type Commands = { readonly [Name in keyof Answers]: (request: CollectionRequest)
 
 /** The commands that any member of a cluster can answer. */
 export const collectionReads: readonly string[] =
-  `TYPE HLEN HMGET HEXISTS HRANDFIELD HSCAN LLEN LPOS LRANGE SCARD SMISMEMBER SMEMBERS SRANDMEMBER SSCAN SUNION
+  `TYPE HLEN HMGET HEXISTS HPTTL HRANDFIELD HSCAN LLEN LPOS LRANGE SCARD SMISMEMBER SMEMBERS SRANDMEMBER SSCAN SUNION
    SINTER SDIFF ZCARD ZMSCORE ZRANK ZREVRANK ZRANGE ZCOUNT ZLEXCOUNT ZRANDMEMBER XLEN XRANGE XREVRANGE XREAD
    ZUNION ZINTER ZDIFF`.split(/\s+/)
 
@@ -82,6 +82,14 @@ function range(request: CollectionRequest): Command<Elements> {
 
 function add(request: CollectionRequest): Command<number> {
   const { type, flags } = request
+  if (flags.expiry !== undefined) {
+    const options = [
+      flags.only === 'new' ? 'FNX' : 'COUNTNEW',
+      flags.expiry.isRelative ? 'PX' : 'PXAT',
+      flags.expiry.ms
+    ]
+    return [withItems('HSETEX', request, ...options, 'FIELDS', request.items.length / 2), numberOf]
+  }
   if (type === 'hash') return [withItems(flags.only === 'new' ? 'HSETNX' : 'HSET', request), numberOf]
   if (type !== 'sortedSet')
     return [withItems(type === 'set' ? 'SADD' : flags.isLast ? 'RPUSH' : 'LPUSH', request), numberOf]
@@ -96,6 +104,12 @@ function combined(name: 'UNION' | 'INTER' | 'DIFF', request: CollectionRequest):
   const weights = items.length === 0 ? [] : ['WEIGHTS', ...keys.map((_, i) => toArgument(items.at(i)))]
   const aggregate = flags.aggregate === undefined ? [] : ['AGGREGATE', flags.aggregate]
   return elements(request, [`Z${name}`, keys.length, ...keys, ...weights, ...aggregate, 'WITHSCORES'])
+}
+
+/** The reply for one field. -2 means that it is missing, and -1 that it does not expire. */
+function ttlOf(reply: ReplyValue): number | undefined {
+  const ms = numberOf(listOf(reply)[0])
+  return ms === -2 ? undefined : ms === -1 ? Number.POSITIVE_INFINITY : ms
 }
 
 const nothing = (): undefined => undefined
@@ -133,6 +147,15 @@ const commands: Commands = {
     request.type === 'hash'
       ? [withItems('HEXISTS', request), (reply) => [numberOf(reply) === 1]]
       : [withItems('SMISMEMBER', request), (reply) => listOf(reply).map((found) => numberOf(found) === 1)],
+  ttl: (request) => [withItems('HPTTL', request, 'FIELDS', 1), ttlOf],
+  expire(request) {
+    const { expiry } = request.flags
+    const args =
+      expiry === undefined
+        ? withItems('HPERSIST', request, 'FIELDS', 1)
+        : withItems(expiry.isRelative ? 'HPEXPIRE' : 'HPEXPIREAT', request, expiry.ms, 'FIELDS', 1)
+    return [args, (reply) => ttlOf(reply) !== undefined]
+  },
   find(request) {
     const { isLast } = request.flags
     const args =

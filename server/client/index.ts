@@ -21,6 +21,7 @@ export type {
   ConsumerGroup,
   ConsumerInfo,
   ConsumerReadOptions,
+  FieldExpiryOptions,
   FollowOptions,
   GroupCreateOptions,
   GroupInfo,

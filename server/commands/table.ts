@@ -16,6 +16,7 @@ import { hello } from './connection/hello.ts'
 import { echo, ping } from './connection/ping.ts'
 import { geoMembers } from './geo/members.ts'
 import { geoSearches } from './geo/search.ts'
+import { fieldExpiryCommands } from './hashes/field-expiry.ts'
 import { hashCommands } from './hashes/hash.ts'
 import { hyperLogLogCommands } from './hyperloglog/commands.ts'
 import { changes } from './keys/changes.ts'
@@ -135,6 +136,7 @@ const all: readonly Command[] = [
   ...bitCommands,
   ...bitfieldCommands,
   ...hashCommands,
+  ...fieldExpiryCommands,
   ...lists,
   ...sets,
   ...sortedSets,

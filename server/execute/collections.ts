@@ -55,6 +55,14 @@ export class CommandCollections extends WorkspaceStore implements CollectionStor
     return this.#db.caller.server.activity.thresholds
   }
 
+  get nowMs(): number {
+    return this.workspace.nowMs
+  }
+
+  get leadMs(): number {
+    return this.#db.caller.server.store.cluster?.time?.leadMs ?? 0
+  }
+
   get isSliceOver(): boolean {
     return this.#db.isSliceOver
   }

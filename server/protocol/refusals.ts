@@ -56,11 +56,7 @@ export const refusedOfRedis7: readonly Refused[] = [
 /** Commands of later versions of Redis, of Valkey and of modules. */
 export const refusedOfOthers: readonly Refused[] = [
   {
-    names: 'HEXPIRE HEXPIREAT HPEXPIRE HPEXPIREAT HEXPIRETIME HPEXPIRETIME HTTL HPTTL HPERSIST HGETEX HSETEX',
-    reason: 'varve has no expiry of hash fields'
-  },
-  {
-    names: 'HGETDEL DIGEST INCREX XNACK',
+    names: 'DIGEST INCREX XNACK',
     reason: 'it is newer than Redis 7.0. A transaction or a script can do the same'
   },
   {

@@ -4,6 +4,7 @@ import type { Clock } from '../../lib/internal/base.ts'
 import { defaultThresholds, type Thresholds } from '../../lib/internal/collections.ts'
 import type { DatabaseSummary, Store } from '../store/store.ts'
 import { CrossSlots } from './cross-slots.ts'
+import { FieldExpiry } from './field-expiry.ts'
 import { KeyUsage } from './key-usage.ts'
 import { LongStrings } from './long-strings.ts'
 import { Monitors } from './monitors.ts'
@@ -23,6 +24,7 @@ export class Activity {
   readonly longStrings: LongStrings = new LongStrings()
   readonly expiries: Expiries
   readonly notifications: Notifications
+  readonly fieldExpiry: FieldExpiry
   /** Whether CLIENT REPLY OFF is accepted. */
   allowsReplyOff = true
   /** They decide what OBJECT ENCODING reports. */
@@ -43,6 +45,7 @@ export class Activity {
     this.usage = new KeyUsage(clock.monotonicMs)
     this.expiries = new Expiries(store, { ...clock, dateMs: () => store.cluster?.time?.clientMs() ?? clock.dateMs() })
     this.notifications = new Notifications(broker, this.expiries, store.cluster, deliveries, store.library?.changes)
+    this.fieldExpiry = new FieldExpiry(store, clock, this.notifications, this.pause)
   }
 
   /** The result of the last `summarize`. */
@@ -61,10 +64,12 @@ export class Activity {
     this.longStrings.tick()
     this.quota.tick()
     this.notifications.tick()
+    this.fieldExpiry.start()
   }
 
   close(): void {
     this.pause.close()
     this.notifications.close()
+    this.fieldExpiry.close()
   }
 }

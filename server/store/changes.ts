@@ -15,7 +15,7 @@ export type Change =
       readonly type: 'put'
       readonly expiresAt?: number | undefined
       /** The put stores the head of a collection, which is `value`. */
-      readonly isTyped?: true
+      readonly isTyped?: true | undefined
       readonly value?: Uint8Array
     })
   | (KeyChange & { readonly type: 'del' })

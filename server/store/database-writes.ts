@@ -2,7 +2,7 @@
 
 import type { Database } from '../../lib/index.ts'
 import type { Source, Spans } from '../../lib/internal/base.ts'
-import type { Workspace, Write } from '../../lib/internal/workspace.ts'
+import { isHead, type Workspace, type Write } from '../../lib/internal/workspace.ts'
 import { isLongArgument } from '../protocol/long-arguments.ts'
 import { type Change, Changes } from './changes.ts'
 import { Databases, type IdOf, spaceNameOf, swappedBy, writesAt } from './databases.ts'
@@ -153,4 +153,9 @@ export class DatabaseWrites implements QueuedDatabase {
 const changesOf = (writes: readonly Write[], timeMs: number): Change[] =>
   writes
     .filter((write): write is Exclude<Write, { type: 'run' }> => write.space !== systemDatabase)
-    .map((write) => ({ ...write, database: write.space, timeMs }))
+    .map((write) => ({
+      ...write,
+      database: write.space,
+      timeMs,
+      isTyped: (write.type === 'put' && isHead(write)) || undefined
+    }))

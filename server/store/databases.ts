@@ -13,7 +13,7 @@ import { Batch, type SourceOptions, type StoredSource } from '../../lib/internal
 import { addWrite, type Workspace, type Write } from '../../lib/internal/workspace.ts'
 import { isRecordWrite } from './shard-state.ts'
 import { eachLogged } from './sliced-commit.ts'
-import { countedKeysMax, type DatabaseSummary, databaseIndexes, type Key, systemDatabase } from './store.ts'
+import { countedKeysMax, type DatabaseSummary, databaseIndexes, type Entry, type Key, systemDatabase } from './store.ts'
 
 export type KeySpace = Space<Buffer, Buffer>
 
@@ -28,6 +28,10 @@ const countedEstimateMax = 2_000_000
 type Summary = Omit<DatabaseSummary, 'database'>
 
 export const spaceNameOf = (position: number): string => `redis-db${position}`
+
+export const spaceNames: readonly string[] = databaseIndexes.map((position) =>
+  position === 0 ? '' : spaceNameOf(position)
+)
 
 const swapPrefix = 'swapped:'
 const swapKeyOf = (database: number): string => `${swapPrefix}${database}`
@@ -168,6 +172,13 @@ export class Databases {
       return ids[database] ?? undefined
     }
     return this.#engine.source({ idOf, snapshot: isSnapshot ? this.#engine.snapshot() : undefined, mode, dueMs })
+  }
+
+  /** It may wait for the disk, so the key should just have been read. */
+  expiredHead(database: number, key: Uint8Array): Entry | undefined {
+    const idOf = (): number | undefined => this.storedIdAt(this.positionOf(database))
+    const source = this.#engine.source({ idOf, mode: 'blocking', includesExpired: true })
+    return source.get(database, key, false)?.isTyped && source.get(database, key, true)
   }
 
   /** Adds writes to a batch of the log, and the swap that gives each database `i` the content of `order[i]`. */

@@ -7,12 +7,10 @@ import type { Source } from '../../lib/internal/base.ts'
 import type { Waiters } from '../../lib/internal/collections.ts'
 import { type LoggedOperation, SharedHandle, type WriteListener } from '../../lib/internal/store.ts'
 import { type Change, Changes } from './changes.ts'
-import { spaceNameOf, systemSpace } from './databases.ts'
+import { spaceNames, systemSpace } from './databases.ts'
 import { Isolation } from './isolation.ts'
 import { databaseIndexes, systemDatabase } from './store.ts'
 import { Watches } from './watches.ts'
-
-const spaceNames = databaseIndexes.map((position) => (position === 0 ? '' : spaceNameOf(position)))
 
 export class LibraryWrites implements WriteListener {
   readonly handle: SharedHandle
@@ -47,6 +45,10 @@ export class LibraryWrites implements WriteListener {
 
   hasIndexesIn(database: number): boolean {
     return this.handle.hasIndexes([this.spaceOf(database)])
+  }
+
+  isBlocked(spaceName: string, key: Uint8Array): boolean {
+    return this.handle.isBlocked(spaceName, key)
   }
 
   get isListening(): boolean {

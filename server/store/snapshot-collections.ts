@@ -22,6 +22,9 @@ export function collectionsIn(source: Source, database: number): SnapshotStore {
   return {
     spaceName: '',
     thresholds: defaultThresholds,
+    get nowMs() {
+      return source.nowMs
+    },
     // Each reader yields when it sees this, so the next slice begins here.
     get isSliceOver() {
       const isOver = units >= sliceUnits

@@ -10,7 +10,7 @@ import { turn } from '../net/turn.ts'
 import { ChangeLog } from './change-log.ts'
 import type { Changes } from './changes.ts'
 import { DatabaseWrites } from './database-writes.ts'
-import type { Databases } from './databases.ts'
+import { type Databases, spaceNames } from './databases.ts'
 import { writeDecision } from './decisions.ts'
 import { LibraryWrites } from './library-writes.ts'
 import { DecisionQueue } from './queue.ts'
@@ -86,6 +86,7 @@ export class DatabaseStore implements Store {
       observers: this.writeObservers
     })
     database.pauseOrphanGcWhile(() => this.#queue.isLocked)
+    database.leaveExpiredFieldsIn(spaceNames)
   }
 
   static async open(path: string, options: DatabaseStoreOptions = {}): Promise<DatabaseStore> {

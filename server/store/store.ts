@@ -229,6 +229,8 @@ export interface StoredDatabases {
   prepareFormat(format: DataFormat): Promise<void>
   /** The name of a database's key space in the library. */
   nameOf(database: number): string
+  /** The stored head at a key even if it has expired, unless a compaction has dropped it. */
+  expiredHead(database: number, key: Key): Entry | undefined
   randomBytes(count: number): Uint8Array
   summaries(): Promise<DatabaseSummary[]>
   flush(): Promise<void>
@@ -243,6 +245,8 @@ export interface Library {
   readonly waiters: Waiters
   /** The name of a database's space at the end of the log. */
   spaceOf(database: number): string
+  /** Whether a long write of the program is working on the key, and would begin again if it changed. */
+  isBlocked(spaceName: string, key: Key): boolean
   isolate(snapshot: Source): Isolation
 }
 

@@ -34,6 +34,8 @@ export interface Reads extends StreamReads {
   get: readonly (Item | undefined)[]
   /** Fields or members → whether each exists. */
   has: readonly boolean[]
+  /** A field → the milliseconds until it expires. */
+  ttl: number | undefined
   /** A member, or a value of a list → its rank or index. */
   find: number | undefined
   /** A `range`; none for a hash or set. */
@@ -57,6 +59,8 @@ export interface Writes extends StreamWrites {
   delete: number
   /** A field or member, and a number → the sum. */
   increment: number
+  /** A field → whether it exists. Without the flag `expiry`, it stops expiring. */
+  expire: boolean
   /** A count. */
   pop: Elements
   /** An index and a value → whether the index exists. */
@@ -91,6 +95,8 @@ export interface Flags {
   readonly aggregate?: 'sum' | 'min' | 'max' | undefined
   /** For `increment` of a hash. It is the only flag that cannot be sent to another thread. */
   readonly codec?: CounterCodec | undefined
+  /** For `add` and `expire` of a hash. */
+  readonly expiry?: { readonly ms: number; readonly isRelative: boolean } | undefined
   readonly stream?: StreamArguments
 }
 

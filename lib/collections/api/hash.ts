@@ -1,7 +1,20 @@
 // Hash: the public class of a hash, in the library and in the client.
 import type { Input } from '../../bytes/input.ts'
-import type { BoundKey, Coder, CollectionReadOptions, CollectionWriteOptions, Elements } from './backend.ts'
+import { fieldExpiryMax } from '../structures/head.ts'
+import type { BoundKey, Coder, CollectionReadOptions, CollectionWriteOptions, Elements, Flags } from './backend.ts'
 import { type CollectionIterator, type Decode, Handle, itemBy, type RandomOptions } from './handle.ts'
+
+/** When fields expire. At most one of the two may be given. */
+export interface FieldExpiryOptions extends CollectionWriteOptions {
+  /** Milliseconds until they expire. */
+  readonly ttl?: number
+  /** Milliseconds since 1970, or a Date. A time that has passed removes the fields. */
+  readonly expiresAt?: number | Date
+}
+
+const expiryOptions = ['ttl', 'expiresAt']
+const setOptions = ['only', ...expiryOptions]
+const ttlMax = 1_000 * 365 * 86_400_000
 
 /**
  * Fields with values under one key, like a Map. Two fields are the same if they are encoded to the same bytes. The order
@@ -50,23 +63,52 @@ export class Hash<Field = string, Value = string> {
     return (await this.#handle.read('has', [this.#fields.encode(field)], options))[0] === true
   }
 
-  /** Stores the value of a field; with `only: 'new'` only if the field is missing. Resolves to whether it is new. */
+  /**
+   * Stores the value of a field; with `only: 'new'` only if the field is missing. Resolves to whether it is new.
+   * Without `ttl` or `expiresAt`, the field loses the expiry that it had.
+   */
   async set(
     field: Input<Field>,
     value: Input<Value>,
-    options?: CollectionWriteOptions & { readonly only?: 'new' }
+    options?: FieldExpiryOptions & { readonly only?: 'new' }
   ): Promise<boolean> {
     const items = [this.#fields.encode(field), this.#values.encode(value)]
     const only = this.#handle.oneOf('only', options?.only, ['new'])
-    return (await this.#handle.write('add', items, options, { only }, ['only'])) === 1
+    return (
+      (await this.#handle.write('add', items, options, { only, expiry: this.#expiryOf(options) }, setOptions)) === 1
+    )
   }
 
   /** Stores `[field, value]` pairs, for example those of a Map. Resolves to the number of new fields. */
   async setMany(
     entries: Iterable<readonly [Input<Field>, Input<Value>]>,
-    options?: CollectionWriteOptions
+    options?: FieldExpiryOptions
   ): Promise<number> {
-    return this.#handle.write('add', this.#handle.pairsOf(entries, this.#fields, this.#values.encode), options)
+    const items = this.#handle.pairsOf(entries, this.#fields, this.#values.encode)
+    return this.#handle.write('add', items, options, { expiry: this.#expiryOf(options) }, expiryOptions)
+  }
+
+  /** Resolves to the milliseconds until a field expires: Infinity if it does not, undefined if it is missing. */
+  async ttl(field: Input<Field>, options?: CollectionReadOptions): Promise<number | undefined> {
+    return this.#handle.read('ttl', [this.#fields.encode(field)], options)
+  }
+
+  /** Sets the expiry of a field. Resolves to whether the field exists. */
+  async touch(field: Input<Field>, options: FieldExpiryOptions): Promise<boolean> {
+    if (options?.ttl === undefined && options?.expiresAt === undefined)
+      throw this.#handle.invalid('takes { ttl } or { expiresAt }; persist(field) makes a field stay')
+    return this.#handle.write(
+      'expire',
+      [this.#fields.encode(field)],
+      options,
+      { expiry: this.#expiryOf(options) },
+      expiryOptions
+    )
+  }
+
+  /** Removes the expiry of a field. Resolves to whether the field exists. */
+  async persist(field: Input<Field>, options?: CollectionWriteOptions): Promise<boolean> {
+    return this.#handle.write('expire', [this.#fields.encode(field)], options)
   }
 
   /** Removes a field. Resolves to whether it existed. */
@@ -79,7 +121,7 @@ export class Hash<Field = string, Value = string> {
     return this.#handle.write('delete', this.#handle.itemsOf(fields, this.#fields.encode), options)
   }
 
-  /** Adds to the whole number of a field, and resolves to the sum. A missing field counts as 0. */
+  /** Adds to the whole number of a field, and resolves to the sum. A missing field counts as 0. Its expiry stays. */
   async increment(field: Input<Field>, by = 1, options?: CollectionWriteOptions): Promise<number> {
     const items = [this.#fields.encode(field), this.#handle.index(by, 'an addend')]
     return this.#handle.write('increment', items, options, { codec: this.#values.counterCodec?.() })
@@ -122,5 +164,21 @@ export class Hash<Field = string, Value = string> {
   /** Deletes the key, whatever it holds. */
   async clear(options?: CollectionWriteOptions): Promise<void> {
     return this.#handle.write('clear', [], options)
+  }
+
+  #expiryOf(options: FieldExpiryOptions | undefined): Flags['expiry'] {
+    const ttl = options?.ttl
+    const expiresAt = options?.expiresAt
+    if (expiresAt !== undefined) {
+      if (ttl !== undefined) throw this.#handle.invalid('takes either ttl or expiresAt, not both')
+      const ms = expiresAt instanceof Date ? expiresAt.getTime() : expiresAt
+      if (typeof ms === 'number' && ms >= 1 && ms <= fieldExpiryMax) return { ms: Math.floor(ms), isRelative: false }
+      throw this.#handle.invalid(
+        `takes a Date or milliseconds since 1970, before the year 4199, as expiresAt, not ${String(expiresAt)}`
+      )
+    }
+    if (ttl === undefined || ttl === Number.POSITIVE_INFINITY) return undefined
+    if (typeof ttl === 'number' && ttl > 0 && ttl <= ttlMax) return { ms: Math.ceil(ttl), isRelative: true }
+    throw this.#handle.invalid(`takes milliseconds above 0, up to 1000 years, or Infinity as ttl, not ${String(ttl)}`)
   }
 }

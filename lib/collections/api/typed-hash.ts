@@ -2,7 +2,7 @@
 import type { Input } from '../../bytes/input.ts'
 import type { CollectionReadOptions, CollectionWriteOptions } from './backend.ts'
 import type { CollectionIterator, RandomOptions } from './handle.ts'
-import type { Hash } from './hash.ts'
+import type { FieldExpiryOptions, Hash } from './hash.ts'
 
 type NameIn<Fields> = keyof Fields & string
 type ValueIn<Fields, Name extends keyof Fields = NameIn<Fields>> = Exclude<Fields[Name], undefined>
@@ -26,7 +26,7 @@ type CounterIn<Fields> = [ValueIn<Fields>] extends [string | Uint8Array]
 export interface TypedHash<Fields extends object>
   extends Pick<
     Hash<NameIn<Fields>, ValueIn<Fields>>,
-    'size' | 'has' | 'delete' | 'deleteMany' | 'keys' | 'values' | 'clear'
+    'size' | 'has' | 'ttl' | 'touch' | 'persist' | 'delete' | 'deleteMany' | 'keys' | 'values' | 'clear'
   > {
   get<Name extends NameIn<Fields>>(field: Name, options?: CollectionReadOptions): Promise<Fields[Name] | undefined>
   getMany<const Names extends readonly NameIn<Fields>[]>(
@@ -40,9 +40,9 @@ export interface TypedHash<Fields extends object>
   set<Name extends NameIn<Fields>>(
     field: Name,
     value: Input<Fields[Name]>,
-    options?: CollectionWriteOptions & { readonly only?: 'new' }
+    options?: FieldExpiryOptions & { readonly only?: 'new' }
   ): Promise<boolean>
-  setMany(entries: Iterable<InputIn<Fields>>, options?: CollectionWriteOptions): Promise<number>
+  setMany(entries: Iterable<InputIn<Fields>>, options?: FieldExpiryOptions): Promise<number>
   increment(field: CounterIn<Fields>, by?: number, options?: CollectionWriteOptions): Promise<number>
   random(options?: CollectionReadOptions): Promise<EntryIn<Fields> | undefined>
   randomMany(count: number, options?: RandomOptions): Promise<EntryIn<Fields>[]>

@@ -29,7 +29,7 @@ import type { CollectionRequest, Cursor, Elements } from '../api/backend.ts'
 import type { CollectionsContext } from './context.ts'
 import { cursorOn, type Frozen } from './cursor.ts'
 import { writeLong } from './long-write.ts'
-import { begin, creates, isBounded } from './operations.ts'
+import { begin, formatFor, isBounded } from './operations.ts'
 import { runAtOnce, runInSlices, slicesAtOnceMax, tooLong } from './running.ts'
 import { SharedBatch } from './shared-batch.ts'
 import { LocalStore, sourceOf } from './store.ts'
@@ -142,8 +142,8 @@ export class CollectionCalls {
   protected start(call: Call): boolean {
     const { context } = this
     const isWrite = call.kind === 'write'
-    // The first collection of a database has to wait until the manifest states the format version for collections.
-    if (isWrite && context.dataFormat < 3 && creates(call.request)) return false
+    // The first collection, and the first expiry of a field, have to wait until the manifest states their format.
+    if (isWrite && context.dataFormat < formatFor(call.request)) return false
     const mayBeLong = isWrite && !isBounded(call.request)
     // Very many items are encoded on demand instead of being held in an array. Such a write is always long.
     if (mayBeLong && !Array.isArray(call.request.items)) return false
@@ -160,7 +160,7 @@ export class CollectionCalls {
   /** Runs a blocked write that `start` has refused. Resolves when later writes can no longer overtake it. */
   protected async startLong(call: Call): Promise<void> {
     const { context } = this
-    if (creates(call.request)) await context.prepareFormat(3)
+    await context.prepareFormat(formatFor(call.request))
     await context.writer.drain()
     // The write may be short after all, if it only had to wait for the format or for earlier writes.
     if (this.start(call)) return
@@ -237,7 +237,7 @@ export class CollectionCalls {
     blocked.claim(call.space, call.request.keys.map(textOf))
     // The first collection raises the format version. That has to begin within the call, so that a `close` right after
     // it waits for the change. `startLong` reports its error.
-    if (call.kind === 'write' && creates(call.request)) this.context.prepareFormat(3).catch(() => undefined)
+    if (call.kind === 'write') this.context.prepareFormat(formatFor(call.request)).catch(() => undefined)
   }
 
   async #startBlocked(calls: readonly Call[]): Promise<void> {

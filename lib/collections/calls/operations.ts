@@ -4,6 +4,8 @@
 // An operation returns its answer, or a generator (`Steps`) if it may take long. If it needs the disk, it either throws
 // a CacheMiss, and is then rolled back and run again, or its generator yields one, and continues after the fetch
 // (running.ts).
+
+import type { DataFormat } from '../../base/data-format.ts'
 import { invalid } from '../../base/errors.ts'
 import type { Steps } from '../../base/source.ts'
 import { addToCounter } from '../../bytes/counters.ts'
@@ -20,11 +22,11 @@ import { limitedRanks, type Ranks } from '../structures/sequence.ts'
 import { StoredSet } from '../structures/set.ts'
 import { type MemberBound, StoredSortedSet } from '../structures/sorted-set.ts'
 import { type CollectionStore, drain, each, type Reader } from '../structures/store.ts'
-import { rowsOfRange, streamOperations, type TimedStore } from './stream-operations.ts'
+import { rowsOfRange, streamOperations } from './stream-operations.ts'
 
 type Outcome<Answer> = Answer | Steps<Answer>
 type Operations = {
-  readonly [Name in keyof Answers]: (store: TimedStore, request: CollectionRequest) => Outcome<Answers[Name]>
+  readonly [Name in keyof Answers]: (store: CollectionStore, request: CollectionRequest) => Outcome<Answers[Name]>
 }
 type Element = Buffer | Scored | Row | readonly [Buffer, Buffer, ...unknown[]]
 type Keyed = StoredHash | StoredSet | StoredSortedSet
@@ -33,7 +35,7 @@ export const isSteps = (outcome: unknown): outcome is Steps<unknown> =>
   typeof outcome === 'object' && outcome !== null && 'next' in outcome
 
 /** Starts the operation of a request. Returns its answer, or the steps that lead to it. */
-export const begin = (store: TimedStore, request: CollectionRequest): unknown =>
+export const begin = (store: CollectionStore, request: CollectionRequest): unknown =>
   operations[request.name](store, request)
 
 /** For an iteration: each call of the result reads the next page of a `range` request, or undefined at its end. */
@@ -65,9 +67,11 @@ export function isBounded({ name, items, flags }: CollectionRequest): boolean {
   return bytes <= fewBytesMax
 }
 
-/** Whether a write may create a collection. */
-export const creates = ({ name }: CollectionRequest): boolean =>
-  name === 'add' || name === 'increment' || name === 'addEntry' || name === 'createGroup'
+/** The format that the directory needs for a write, which may create a collection or let a field expire. */
+export function formatFor({ name, flags }: CollectionRequest): DataFormat {
+  if (flags.expiry !== undefined) return 4
+  return name === 'add' || name === 'increment' || name === 'addEntry' || name === 'createGroup' ? 3 : 1
+}
 
 /**
  * The wait queue that a request joins at its first key. Commands of the server use the same names, so clients and calls
@@ -204,12 +208,16 @@ const combined = (operation: SetOperation) =>
     return members
   }
 
+const expiryOf = (store: CollectionStore, { flags: { expiry } }: CollectionRequest): number | undefined =>
+  expiry && expiry.ms + (expiry.isRelative ? Math.floor(store.nowMs) : 0)
+
 function add(store: CollectionStore, request: CollectionRequest): Outcome<number> {
   const collection = open(store, request)
   const { items, flags } = request
   if (collection instanceof StoredHash) {
+    const atMs = expiryOf(store, request)
     const step = (field: Uint8Array, i: number): boolean =>
-      !(flags.only === 'new' && collection.has(field)) && collection.set(field, bytesAt(request, 2 * i + 1))
+      !(flags.only === 'new' && collection.has(field)) && collection.set(field, bytesAt(request, 2 * i + 1), atMs)
     const fieldAt = (i: number): Buffer => bytesAt(request, 2 * i)
     return changed(collection, collection.changeMembers(items.length / 2, fieldAt, step))
   }
@@ -235,7 +243,7 @@ function increment(store: CollectionStore, request: CollectionRequest): number {
     )
   }
   const { sum, value } = addToCounter(collection.get(name), by, request.flags.codec, collection.key, name)
-  collection.set(name, Buffer.from(value))
+  collection.set(name, Buffer.from(value), 'keep')
   return saved(collection, sum)
 }
 
@@ -265,6 +273,16 @@ const operations: Operations = {
   has(store, request) {
     const table = open<StoredHash | StoredSet>(store, request)
     return lookUp(store, request, (item) => table.has(item))
+  },
+  ttl(store, request) {
+    const [hash, field] = [open<StoredHash>(store, request), bytesAt(request, 0)]
+    return hash.has(field) ? (hash.expiryOf(field) ?? Number.POSITIVE_INFINITY) - store.nowMs : undefined
+  },
+  expire(store, request) {
+    const [hash, field] = [open<StoredHash>(store, request), bytesAt(request, 0)]
+    if (!hash.has(field)) return false
+    hash.expire(field, expiryOf(store, request))
+    return saved(hash, true)
   },
   find(store, request) {
     const sequence = open<StoredList | StoredSortedSet>(store, request)

@@ -1,6 +1,6 @@
 // OrphanGc: runs the OrphanPass (structures/orphans.ts) of a stand-alone database on a timer. The pass deletes the
 // sub-entries of collections whose head is gone. Among the threads and processes that share a database, only the owner
-// runs it.
+// runs it. It also starts and ends the FieldGc.
 import { toVarveError } from '../../base/errors.ts'
 import { CacheMiss } from '../../base/source.ts'
 import { timers } from '../../base/timers.ts'
@@ -10,6 +10,7 @@ import { Workspace } from '../../engine/write/workspace/workspace.ts'
 import { addWrite } from '../../engine/write/workspace/write-set.ts'
 import { OrphanPass, type OrphanStep, orphanGcStep } from '../structures/orphans.ts'
 import type { CollectionsContext } from './context.ts'
+import { FieldGc } from './field-gc.ts'
 import { LocalStore, sourceOf } from './store.ts'
 
 /** The pause between two passes. */
@@ -22,6 +23,8 @@ const pauseMsMax = 1_000
 export class OrphanGc {
   /** While this returns true, sub-entries without a head may belong to a collection that a server is building. */
   isPaused: (() => boolean) | undefined
+  /** @see Database.leaveExpiredFieldsIn */
+  servedSpaces: readonly string[] = []
   readonly #context: CollectionsContext
   readonly #alarm = new Alarm(() => {
     const { orphanGcPasses } = this.#context
@@ -29,6 +32,8 @@ export class OrphanGc {
     orphanGcPasses.add(running)
   })
   #isStarted = false
+  #isEnded = false
+  #fieldGc: FieldGc | undefined
   #pass: OrphanPass | undefined
   /** For how long the last step has occupied the event loop. */
   #spentMs = 0
@@ -39,13 +44,17 @@ export class OrphanGc {
 
   /** Does nothing before the database has the format for collections. In a cluster, the leader deletes orphans. */
   start(): void {
-    if (this.#isStarted || this.#context.dataFormat < 3 || this.#context.applier !== undefined) return
-    this.#alarm.set(passMs)
+    if (this.#isEnded || this.#context.dataFormat < 3 || this.#context.applier !== undefined) return
+    if (!this.#isStarted) this.#alarm.set(passMs)
     this.#isStarted = true
+    if (this.#context.dataFormat >= 4)
+      this.#fieldGc ??= new FieldGc(this.#context, (name) => this.servedSpaces.includes(name))
   }
 
   end(): void {
+    this.#isEnded = true
     this.#alarm.end()
+    this.#fieldGc?.end()
   }
 
   /** Makes a whole pass without pauses. REQUIRES: `end` was called before the first step. */
@@ -109,6 +118,7 @@ export class OrphanGc {
     const workspace = new Workspace(sourceOf(context, undefined, mayBlock ? 'blocking' : undefined))
     const step = orphanGcStep(
       Object.assign(new LocalStore(context, spaces.system, workspace), {
+        timersDueMs: workspace.nowMs,
         entryIn: (name: string, key: Buffer, wantsValue: boolean) => {
           const id = spaces.idOf(name)
           return typeof id === 'number' ? workspace.get(id, key, wantsValue) : id

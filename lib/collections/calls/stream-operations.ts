@@ -22,15 +22,10 @@ import { lagOf } from '../structures/streams/lag.ts'
 import { StoredStream } from '../structures/streams/stream.ts'
 import { addAndTrim, excessOf, removeOldest } from '../structures/streams/trim.ts'
 
-/** A store with the time of its call. */
-export interface TimedStore extends CollectionStore {
-  readonly nowMs: number
-}
-
 type Answers = StreamReads & StreamWrites
 type Operations = {
   readonly [Name in keyof Answers]: (
-    store: TimedStore,
+    store: CollectionStore,
     request: CollectionRequest
   ) => Answers[Name] | Steps<Answers[Name]>
 }
@@ -98,7 +93,7 @@ function excessFor(stream: StoredStream, request: CollectionRequest, added?: Str
   return excessOf(stream, { keep: typeof keep === 'number' ? keep : idOf(keep), isApproximate, limit: 0 }, added)
 }
 
-function* addEntry(store: TimedStore, request: CollectionRequest): Steps<string> {
+function* addEntry(store: CollectionStore, request: CollectionRequest): Steps<string> {
   const [stream, asked, { items }] = [open(store, request), argumentsOf(request).id, request]
   const id = asked === undefined ? idAtTime(stream.lastId, store.nowMs) : idOf(asked)
   if (id === undefined || compareIds(id, stream.lastId) <= 0) throw invalid(lowIdText(shownKey(stream.key), asked))
@@ -110,7 +105,7 @@ function* addEntry(store: TimedStore, request: CollectionRequest): Steps<string>
 }
 
 /** Gives a consumer the new entries of its group, or with `after` those that it has received and not acknowledged. */
-function* deliver(store: TimedStore, request: CollectionRequest): Steps<Row[]> {
+function* deliver(store: CollectionStore, request: CollectionRequest): Steps<Row[]> {
   const group = openGroup(store, request)
   const { consumer: name, after, limit: countMax = all } = argumentsOf(request)
   const rows: Row[] = []
@@ -124,7 +119,7 @@ function* deliver(store: TimedStore, request: CollectionRequest): Steps<Row[]> {
   return yield* saved(group.stream, rows)
 }
 
-function* pending(store: TimedStore, request: CollectionRequest): Steps<PendingEntry[]> {
+function* pending(store: CollectionStore, request: CollectionRequest): Steps<PendingEntry[]> {
   const group = openGroup(store, request)
   const { consumer: name, first, last, limit: countMax = all, idleMs: minIdleMs = 0 } = argumentsOf(request)
   const consumer = name === undefined ? undefined : group.consumer(nameBytes(name))
@@ -138,7 +133,7 @@ function* pending(store: TimedStore, request: CollectionRequest): Steps<PendingE
 }
 
 /** Hands pending entries that have been idle for `idleMs` to another consumer. */
-function* claimEach(store: TimedStore, request: CollectionRequest): Steps<Row[]> {
+function* claimEach(store: CollectionStore, request: CollectionRequest): Steps<Row[]> {
   const [group, { consumer: name, idleMs = 0 }, { nowMs }] = [openGroup(store, request), argumentsOf(request), store]
   const consumer = () => group.meet(nameBytes(name), nowMs).consumer
   const rows: Row[] = []

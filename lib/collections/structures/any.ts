@@ -3,14 +3,15 @@ import { isCorruption } from '../../base/errors.ts'
 import { type Entry, putFlags, type Steps } from '../../base/source.ts'
 import { Bitmap, copyOf } from './bitmaps/bitmap.ts'
 import type { Collection } from './collection.ts'
+import { trailerOf } from './field-expiry/trailer.ts'
 import { StoredHash } from './hash.ts'
-import { type CollectionType, idOf, isPaged, knownTypeOf, typeOf } from './head.ts'
+import { type CollectionType, hasFieldExpiry, idOf, isPaged, knownTypeOf, typeOf } from './head.ts'
 import { StoredList } from './list.ts'
 import { StoredSet } from './set.ts'
 import { StoredSortedSet } from './sorted-set.ts'
 import { announce, type CollectionStore, fetched } from './store.ts'
 import { StoredStream } from './streams/stream.ts'
-import { putOwner } from './sub-entries.ts'
+import { ownerValue, putOwner } from './sub-entries.ts'
 
 export const classes = {
   hash: StoredHash,
@@ -34,10 +35,14 @@ export function collectionOf(
   return type === undefined || type === 'string' ? undefined : new classes[type](store, key, entry)
 }
 
-/** Like `collectionOf`, but undefined for a head that cannot be read. Its sub-entries are left to the orphan GC. */
+/** `collectionOf` for all that is stored, including expired fields. It reads nothing. */
+export const wholeCollectionOf = (store: CollectionStore, key: Uint8Array, head: Entry): AnyCollection | undefined =>
+  collectionOf(store, key, hasFieldExpiry(head.value) ? { ...head, fieldsAtMs: Number.NEGATIVE_INFINITY } : head)
+
+/** Like `wholeCollectionOf`, but undefined for a head that cannot be read. Its sub-entries are left to the orphan GC. */
 export function readableCollectionOf(store: CollectionStore, key: Uint8Array, head: Entry): AnyCollection | undefined {
   try {
-    return knownTypeOf(head.value) && collectionOf(store, key, head)
+    return knownTypeOf(head.value) && wholeCollectionOf(store, key, head)
   } catch (error) {
     if (isCorruption(error)) return undefined
     throw error
@@ -72,6 +77,8 @@ export function* saveOver(collection: Collection<unknown>): Steps<boolean> {
 export function putMoved(store: CollectionStore, key: Uint8Array, { value, expiresAt }: Entry): void {
   const id = idOf(value)
   if (id !== undefined) putOwner(store, id, key, 0)
+  const timer = trailerOf({ value, isTyped: true })?.timer
+  if (timer !== undefined) store.putSubEntry(timer, ownerValue(store.spaceName, key), 0)
   store.putHead(key, value, expiresAt, putFlags.typed)
 }
 

@@ -32,7 +32,7 @@ import { Members } from './members.ts'
 import { allocatePage, viewOf } from './memory.ts'
 import { type Pages, pageKey } from './pages.ts'
 import { announce, type CollectionStore, each, fetched, type Reader, readerOf, repeat, type Scanned } from './store.ts'
-import { deleteAllSubEntries, fewSubEntriesMax, ownerKey, putOwner } from './sub-entries.ts'
+import { deleteAllSubEntries, fewSubEntriesMax, ownerKey, putOwner, subEntryKinds } from './sub-entries.ts'
 
 /** A build stores its sub-entries after this many elements or bytes. */
 export const batchMax = { elements: 2_000, bytes: 2 ** 20 } as const
@@ -106,6 +106,11 @@ export abstract class Collection<Element> {
   /** Whether it has a key once it is saved. */
   get exists(): boolean {
     return this.size > 0 && !this.#isCleared
+  }
+
+  /** The number of elements that are stored, but have expired. */
+  get hiddenCount(): number {
+    return 0
   }
 
   /** Whether its elements have entries of their own (members.ts) when it is large. */
@@ -214,7 +219,7 @@ export abstract class Collection<Element> {
     this.pages?.write(this.flags)
     if (exists && id !== undefined && !this.#hasOwner) putOwner(store, id, key, this.flags)
     if (!exists && id !== undefined && this.#hasOwner) store.delSubEntry(ownerKey(id))
-    if (exists) store.putHead(key, this.#head(), this.expiresAt, this.flags | putFlags.typed)
+    if (exists) this.putHead(this.head())
     else if (this.isStored) store.delHead(key)
     this.isStored = exists
     this.#hasOwner = exists && id !== undefined
@@ -357,7 +362,7 @@ export abstract class Collection<Element> {
 
   /** REQUIRES: the collection is large. */
   protected get members(): Members {
-    this.#members ??= new Members(this.store, this.id as Uint8Array)
+    this.#members ??= new Members(this.store, this.id as Uint8Array, this.memberKind)
     return this.#members
   }
 
@@ -373,8 +378,20 @@ export abstract class Collection<Element> {
   }
 
   protected becomeLarge(): void {
-    this.id = this.store.randomBytes(idBytes)
-    if (this.hasMembers) this.#members = new Members(this.store, this.id, this.#expected)
+    this.id = this.newId()
+    if (this.hasMembers) this.#members = new Members(this.store, this.id, this.memberKind, this.#expected)
+  }
+
+  protected newId(): Uint8Array {
+    return this.store.randomBytes(idBytes)
+  }
+
+  protected get memberKind(): number {
+    return subEntryKinds.member
+  }
+
+  protected putHead(head: Buffer): void {
+    this.store.putHead(this.key, head, this.expiresAt, this.flags | putFlags.typed)
   }
 
   /** Makes postponed changes ordinary ones. */
@@ -387,7 +404,7 @@ export abstract class Collection<Element> {
     return repeat(this.store, () => this.pages?.write(this.flags, pagesPerStep) === true)
   }
 
-  #head(): Buffer {
+  protected head(): Buffer {
     const { id, content } = this
     const headerBytes = id === undefined ? packedHeaderBytes : largeHeaderBytes
     const head = allocatePage(headerBytes + content.length)

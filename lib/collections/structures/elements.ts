@@ -1,6 +1,7 @@
 // The elements of a collection of any type, in portions, for programs that copy it.
-import type { Pair, Steps } from '../../base/source.ts'
+import type { Steps } from '../../base/source.ts'
 import type { Collection } from './collection.ts'
+import { type HashField, StoredHash } from './hash.ts'
 import type { Scored } from './scores.ts'
 import { Sequence } from './sequence.ts'
 import { fetched, type Scanned } from './store.ts'
@@ -9,7 +10,7 @@ import { StoredStream } from './streams/stream.ts'
 import { elementCountOf, streamPortionOf } from './streams/transfer.ts'
 
 /** A value of a list or a member of a set, a field with its value, or a member with its score. */
-export type PlainElement = Buffer | Pair | Scored
+export type PlainElement = Buffer | HashField | Scored
 export type AnyElement = PlainElement | StreamElement
 
 export function itemsOf(element: AnyElement): readonly (Buffer | number)[] {
@@ -31,6 +32,7 @@ const scannedAtOnce = 256
  */
 export function* portionOf(collection: Collection<unknown>, from: number): Steps<Scanned<AnyElement>> {
   if (collection instanceof StoredStream) return yield* streamPortionOf(collection, from, portionMax)
+  if (collection instanceof StoredHash) collection.withExpiries()
   const { store, size } = collection
   const reader = collection instanceof Sequence ? collection.reader({ start: from, end: size }) : undefined
   const elements: unknown[] = []
@@ -45,6 +47,7 @@ export function* portionOf(collection: Collection<unknown>, from: number): Steps
     }
     for (const element of some) bytes += collection.bytesOf(element)
     elements.push(...some)
+    if (collection.hiddenCount > 0 && store.isSliceOver) yield
   } while (cursor !== 0 && elements.length < portionMax.elements && bytes < portionMax.bytes)
   return { elements: elements as AnyElement[], cursor }
 }

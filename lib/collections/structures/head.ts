@@ -24,7 +24,7 @@ export const headFlags = {
   large: 1,
   /** Redis would keep it as a listpack or an intset. */
   compact: 2,
-  /** A hash with an expiry on at least one field. */
+  /** It is a hash in which fields expire (field-expiry/trailer.ts). */
   expiring: 4
 } as const
 
@@ -39,7 +39,13 @@ export const sizeMax = 2 ** 32 - 1
 /** The limit for the fields of hashes, and for the members of sets and sorted sets. */
 export const memberBytesMax = 512 * 2 ** 20
 
+/** The latest expiry time of a field, as in Redis. It is in the year 4199. */
+export const fieldExpiryMax: number = 2 ** 46 - 1
+
 export const isLarge = (head: Uint8Array): boolean => ((head[1] as number) & headFlags.large) !== 0
+
+export const hasFieldExpiry = (head: Uint8Array): boolean =>
+  head[0] === 1 && ((head[1] as number) & headFlags.expiring) !== 0
 
 /** The number of elements. */
 export const sizeOf = (head: Buffer): number => uint32At(head, sizeAt)

@@ -11,7 +11,7 @@ import type { PageRange, Pair, Values } from '../../base/source.ts'
 import { copy, uint32At, writeUint32 } from './items.ts'
 import { viewOf } from './memory.ts'
 import type { CollectionStore, Scanned } from './store.ts'
-import { hashIn, subEntriesOfKind, subEntryKey, subEntryKinds, subEntryPrefixBytes } from './sub-entries.ts'
+import { hashIn, subEntriesOfKind, subEntryKey, subEntryPrefixBytes } from './sub-entries.ts'
 
 const inKeyBytesMax = 200
 const memberAt = subEntryPrefixBytes + 4
@@ -44,16 +44,18 @@ interface Ahead {
 export class Members {
   readonly #store: CollectionStore
   readonly #id: Uint8Array
+  readonly #kind: number
   readonly #seed: number
   #ahead: Ahead | undefined
   /** A Bloom filter of all members, with one bit for each. It spares the lookups while a new collection is filled. */
   readonly #filter: Uint8Array | undefined
 
-  /** `expected`: there is no member yet, and about so many will be put. */
-  constructor(store: CollectionStore, id: Uint8Array, expected = 0) {
+  /** `kind`: one of `subEntryKinds`. `expected`: there is no member yet, and about so many will be put. */
+  constructor(store: CollectionStore, id: Uint8Array, kind: number, expected = 0) {
     this.#filter = expected === 0 ? undefined : new Uint8Array(Math.min(4 * expected, filterBytesMax))
     this.#store = store
     this.#id = id
+    this.#kind = kind
     this.#seed = uint32At(id, 0) | 0
   }
 
@@ -61,7 +63,7 @@ export class Members {
     if (this.isAhead(member)) return this.#ahead?.keys[this.#ahead.next] as Buffer
     const isLong = member.length > inKeyBytesMax
     const name = isLong ? createHash('sha256').update(member).digest() : member
-    const key = subEntryKey(this.#id, subEntryKinds.member, 4 + name.length)
+    const key = subEntryKey(this.#id, this.#kind, 4 + name.length)
     writeUint32(key, subEntryPrefixBytes, (hashOf(this.#seed, name) & ~1) | (isLong ? 1 : 0))
     copy(name, 0, name.length, key, memberAt)
     if (isLong) this.#store.spend(member.length >>> 9)
@@ -103,7 +105,7 @@ export class Members {
 
   deleteAll(): void {
     this.#ahead = undefined
-    this.#store.deleteSubEntries(subEntriesOfKind(this.#id, subEntryKinds.member))
+    this.#store.deleteSubEntries(subEntriesOfKind(this.#id, this.#kind))
   }
 
   put(key: Buffer, member: Uint8Array, value: Uint8Array, flags: number): void {
@@ -200,8 +202,8 @@ export class Members {
 
   #range(from: number, to: number): PageRange {
     const bound = (hash: number): Uint8Array => {
-      if (hash >= hashes) return subEntriesOfKind(this.#id, subEntryKinds.member).lt
-      const key = subEntryKey(this.#id, subEntryKinds.member, 4)
+      if (hash >= hashes) return subEntriesOfKind(this.#id, this.#kind).lt
+      const key = subEntryKey(this.#id, this.#kind, 4)
       writeUint32(key, subEntryPrefixBytes, hash)
       return key
     }

@@ -1,14 +1,27 @@
 // Finds and deletes orphans: sub-entries whose head was overwritten, was deleted without being read, has expired or was
-// never written. An orphan stays one, because an id is never used again.
+// never written. An orphan stays one, because an id is never used again. The same goes for the timers of hashes.
 import { isCorruption } from '../../base/errors.ts'
 import { CacheMiss, type Entry } from '../../base/source.ts'
+import { trailerOf } from './field-expiry/trailer.ts'
 import { idOf } from './head.ts'
 import type { CollectionStore } from './store.ts'
-import { allOwners, allSubEntriesOf, deleteAllSubEntries, fewSubEntriesMax, ownerKey, ownerOf } from './sub-entries.ts'
+import {
+  allOwners,
+  allSubEntriesOf,
+  allTimers,
+  deleteAllSubEntries,
+  fewSubEntriesMax,
+  isTimerKey,
+  ownerKey,
+  ownerOf,
+  timeOfTimer
+} from './sub-entries.ts'
 
 export type SubEntryStore = Pick<CollectionStore, 'pageSubEntries' | 'deleteSubEntries' | 'delSubEntry'>
 
 export interface OrphanStore extends SubEntryStore {
+  /** The timers that are due at this time are left to the removal of fields, which reports the end of their hashes. */
+  readonly timersDueMs?: number
   /** The entry of a key in the named space; 'unknown' if the caller cannot read that space. */
   entryIn(spaceName: string, key: Buffer, wantsValue: boolean): Entry | undefined | 'unknown'
 }
@@ -23,25 +36,31 @@ export interface OrphanStep {
 }
 
 /**
- * Visits up to `ownersMax` large collections. It reads before it deletes, so it may be repeated after a CacheMiss.
+ * Visits up to `ownersMax` owners and timers. It reads before it deletes, so it may be repeated after a CacheMiss.
  * REQUIRES: no collection is being built in several batches, and no write comes between the reads and the deletes.
  */
 export function orphanGcStep(store: OrphanStore, from: Uint8Array | undefined, ownersMax: number): OrphanStep {
-  const range = { gte: from ?? allOwners.gte, lt: allOwners.lt }
+  const range = { gte: from ?? allOwners.gte, lt: allTimers.lt }
   const { entries, rest } = store.pageSubEntries(range, { entriesMax: ownersMax, bytesMax: 256 * 2 ** 10 })
   const orphans: Buffer[] = []
+  const timers: Buffer[] = []
   let expiresAt = Number.POSITIVE_INFINITY
   for (const [key, value] of entries) {
+    const isTimer = isTimerKey(key)
+    if (isTimer && timeOfTimer(key) <= (store.timersDueMs ?? 0)) continue
     const owner = ownerOf(key, value)
     let entry = store.entryIn(owner.spaceName, owner.key, false)
     if (entry !== 'unknown' && entry?.isTyped === true) entry = store.entryIn(owner.spaceName, owner.key, true)
     if (entry === 'unknown') continue
-    if (entry?.isTyped === true && idOf(entry.value)?.equals(owner.id) === true)
-      expiresAt = Math.min(expiresAt, entry.expiresAt ?? expiresAt)
+    const isOwned =
+      entry?.isTyped && (isTimer ? trailerOf(entry)?.timer.equals(key) : idOf(entry.value)?.equals(owner.id))
+    if (isOwned === true) expiresAt = Math.min(expiresAt, entry?.expiresAt ?? expiresAt)
+    else if (isTimer) timers.push(key)
     else orphans.push(owner.id)
   }
   deleteOrphans(store, orphans)
-  return { next: rest?.gte, owners: entries.length, orphans: orphans.length, expiresAt }
+  for (const timer of timers) store.delSubEntry(timer)
+  return { next: rest?.gte, owners: entries.length, orphans: orphans.length + timers.length, expiresAt }
 }
 
 export function deleteOrphans(store: SubEntryStore, orphans: readonly Buffer[]): void {

@@ -16,7 +16,7 @@ export interface Sampled<Element> extends Collection<Element> {
   heldAt(held: ScoreArray, index: number): Element
 }
 
-/** About every second attempt succeeds. */
+/** About every second attempt succeeds, unless elements are hidden. */
 const failuresMax = 1_000
 /** To pick an element takes about as long as to read this many in a row. */
 const pickCost = 32
@@ -25,14 +25,17 @@ const rememberedMax = 50_000
 
 /** `count` elements; if they are distinct, at most all. The collection must not change meanwhile. */
 export function sample<Element>(from: Sampled<Element>, count: number, isDistinct: boolean): Reader<Element> {
-  if (!isDistinct && count >= bulkMin && from.size > 0 && from.size <= Math.min(count * 8, inMemoryMax.size)) {
+  // Among many hidden elements, picks would take longer than one pass.
+  const isSparse = from.hiddenCount > from.size && count * pickCost >= from.size
+  const isMany = isSparse || (count >= bulkMin && from.size <= count * 8)
+  if (!isDistinct && isMany && from.size > 0 && from.size <= inMemoryMax.size) {
     let reader: Reader<Element> | undefined
     return function* () {
       reader ??= (yield* pickedInMemory(from, count)) ?? picked(from, count, false)
       return yield* reader()
     }
   }
-  const isScanned = isDistinct && count > 1 && (count * pickCost >= from.size || count > rememberedMax)
+  const isScanned = isDistinct && (count > 1 || isSparse) && (count * pickCost >= from.size || count > rememberedMax)
   return isScanned ? selected(from, count) : picked(from, from.size === 0 ? 0 : count, isDistinct && count > 1)
 }
 
@@ -63,7 +66,8 @@ function picked<Element>(from: Sampled<Element>, count: number, isDistinct: bool
     store.spend(1)
     const name = element === undefined || seen === undefined ? '' : from.memberOf(element).toString('latin1')
     if (element === undefined || seen?.has(name) === true) {
-      if (++failures === failuresMax) throw damaged(from.key, 'it has fewer members than its head counts')
+      if (++failures >= failuresMax * (1 + from.hiddenCount / from.size))
+        throw damaged(from.key, 'it has fewer members than its head counts')
       return []
     }
     seen?.add(name)

@@ -117,7 +117,7 @@ export abstract class Sequence<Element> extends Collection<Element> {
     if (left >= bulkMin)
       return this.#removeByPages(limitedRanks({ start: 0, end: this.size }, 0, left, isLast), isLast, visit)
     return repeat(this.store, () => {
-      const elements = left === 0 ? [] : this.#take(isLast ? this.size - 1 : 0, left, isLast)
+      const elements = left === 0 ? [] : this.take(isLast ? this.size - 1 : 0, left, isLast)
       for (const element of elements) visit(element)
       left -= elements.length
       return left > 0
@@ -228,7 +228,7 @@ export abstract class Sequence<Element> extends Collection<Element> {
 
   /** Long items are read only if `removed` needs them. @see BTree.removeRange */
   protected removeSome(rank: number, countMax: number): number {
-    if (this.hasMembers) return this.#take(rank, countMax, false).length
+    if (this.hasMembers) return this.take(rank, countMax, false).length
     return this.step(() => this.tree.removeRange(rank, countMax))
   }
 
@@ -273,7 +273,7 @@ export abstract class Sequence<Element> extends Collection<Element> {
     yield* this.removeItems(ranks)
   }
 
-  #take(rank: number, countMax: number, isReverse: boolean): Element[] {
+  protected take(rank: number, countMax: number, isReverse: boolean): Element[] {
     const items = this.tree.read(rank, countMax, isReverse)
     this.step(() => this.tree.remove(this.tree.seek(isReverse ? rank - items.length + 1 : rank), items.length))
     const elements = items.map((item) => this.elementOf(item))

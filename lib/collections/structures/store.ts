@@ -38,6 +38,10 @@ export interface CollectionStore {
   /** The name of the key space; '' for the default space. */
   readonly spaceName: string
   readonly thresholds: Thresholds
+  /** @see Source.nowMs */
+  readonly nowMs: number
+  /** In a cluster: how far log time, by which timers are due, is ahead of `nowMs`. */
+  readonly leadMs?: number
   /** About a millisecond of work is done since the last yield. */
   readonly isSliceOver: boolean
   /** Counts work other than reads and writes, in units of about a microsecond. */

@@ -2,23 +2,27 @@
 //
 //   0x01 · id · 0x00 · number u48        a page, or a long item (pages.ts)
 //   0x01 · id · 0x01 · hash · member     a field or member (members.ts)
+//   0x01 · id · 0x02 · hash · field      the expiry time of a field (field-expiry/field-times.ts)
 //   0x02 · id                            the owner: length of the space's name u8 · that name · the key of the head
+//   0x03 · time u48 · random token       the timer of a hash in which fields expire, also a packed one; its value is
+//                                        like an owner's. It is valid while the head names it
 //
 // An id is random, so it is unique across databases and restores. Sub-entries know neither key nor space, so a
 // collection changes both by a new head and a new owner. Every batch that writes sub-entries also writes the head or
 // the owner.
 import type { Range } from '../../base/source.ts'
 import { idBytes } from './head.ts'
-import { copy } from './items.ts'
+import { copy, numberBytes, uint48At, writeUint48 } from './items.ts'
 import { allocateKey } from './memory.ts'
 import type { CollectionStore } from './store.ts'
 
-const [subEntryPrefix, ownerPrefix] = [1, 2]
-export const subEntryKinds = { page: 0, member: 1 } as const
+const [subEntryPrefix, ownerPrefix, timerPrefix] = [1, 2, 3]
+export const subEntryKinds = { page: 0, member: 1, fieldTime: 2 } as const
 export const subEntryPrefixBytes = 2 + idBytes
 
 /** Whether a key of the system space belongs to a collection. */
-export const isSubEntryKey = (key: Uint8Array): boolean => key[0] === subEntryPrefix || key[0] === ownerPrefix
+export const isSubEntryKey = (key: Uint8Array): boolean =>
+  key[0] === subEntryPrefix || key[0] === ownerPrefix || key[0] === timerPrefix
 
 export const isOwnerKey = (key: Uint8Array): boolean => key[0] === ownerPrefix
 
@@ -80,6 +84,27 @@ export function ownsSubEntries(store: CollectionStore, key: Uint8Array, id: Uint
   const owner = stored && ownerOf(ownerKey(id), stored)
   return owner?.spaceName === store.spaceName && owner.key.equals(key)
 }
+
+export const allTimers: Required<Range> = { gte: Buffer.of(timerPrefix), lt: Buffer.of(timerPrefix + 1) }
+
+const tokenAt = 1 + numberBytes
+export const tokenBytes = 10
+export const timerKeyBytes: number = tokenAt + tokenBytes
+
+export const isTimerKey = (key: Uint8Array): boolean => key[0] === timerPrefix
+
+/** Without a token, it is below all timers of that time. */
+export function timerKey(timeMs: number, token?: Uint8Array): Buffer {
+  const key = allocateKey(token === undefined ? tokenAt : timerKeyBytes)
+  key[0] = timerPrefix
+  writeUint48(key, 1, Math.max(0, Math.min(Math.floor(timeMs), 2 ** 48 - 1)))
+  if (token !== undefined) key.set(token, tokenAt)
+  return key
+}
+
+export const timeOfTimer = (key: Uint8Array): number => uint48At(key, 1)
+
+export const tokenOf = (timer: Buffer): Buffer => timer.subarray(tokenAt)
 
 /** Up to this number, sub-entries are deleted one by one, because many deleted ranges slow down reads. */
 export const fewSubEntriesMax = 32

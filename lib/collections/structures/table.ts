@@ -7,6 +7,7 @@ import { Collection, type MemberAt } from './collection.ts'
 import { damaged } from './head.ts'
 import { bytesAt, endOf, isAt, sizeOfItem, withGap, without, writeItem } from './items.ts'
 import { allocatePage } from './memory.ts'
+import type { Pages } from './pages.ts'
 import { sample } from './random.ts'
 import type { ScoreArray } from './score-array.ts'
 import type { CollectionStore, Reader, Scanned } from './store.ts'
@@ -22,7 +23,6 @@ function fitsPacked(isCompact: boolean, size: number, bytes: number): boolean {
 export abstract class Table<Element> extends Collection<Element> {
   size: number
   protected content: Buffer
-  protected readonly pages = undefined
   readonly #hasValues: boolean
 
   constructor(store: CollectionStore, key: Uint8Array, entry: Entry | undefined, type: 'hash' | 'set') {
@@ -102,12 +102,13 @@ export abstract class Table<Element> extends Collection<Element> {
 
   /** @see Sampled */
   pick(where: number, which: number): Element | undefined {
+    const size = this.size + this.hiddenCount
     if (this.id !== undefined) {
-      const pair = this.members.pick(this.size, where, which)
+      const pair = this.members.pick(size, where, which)
       return pair && this.elementOf(pair)
     }
     let at = 0
-    for (let left = Math.floor(where * this.size); left > 0; left--) at = this.#endOf(at)
+    for (let left = Math.floor(where * size); left > 0; left--) at = this.#endOf(at)
     this.store.spend(this.size >>> 7)
     return this.elementOf(this.#pairAt(at))
   }
@@ -122,11 +123,25 @@ export abstract class Table<Element> extends Collection<Element> {
     return this.elementOf([held.memberAt(2 * index), held.memberAt(2 * index + 1)])
   }
 
+  /** Makes it large, unless it is so. Returns its id. */
+  unpack(): Uint8Array {
+    if (this.id === undefined) {
+      this.becomeLarge()
+      for (const [name, bytes] of this.#packed()) this.members.put(this.members.keyOf(name), name, bytes, this.flags)
+      this.content = noBytes
+    }
+    return this.id as Uint8Array
+  }
+
   abstract memberOf(element: Element): Buffer
   protected abstract valueIn(element: Element): Buffer
   protected abstract elementOf(pair: Pair): Element
   /** Whether a compact collection stays so with this member, when it has that size. */
   protected abstract staysCompact(member: Uint8Array, value: Uint8Array, size: number): boolean
+
+  protected get pages(): Pages | undefined {
+    return undefined
+  }
 
   /** Where a new member goes in the content. */
   protected placeOf(_member: Uint8Array): number {
@@ -144,11 +159,11 @@ export abstract class Table<Element> extends Collection<Element> {
     return at < 0 ? undefined : bytesAt(this.content, endOf(this.content, at))
   }
 
-  /** Returns whether the member is new. */
-  protected put(member: Uint8Array, value: Uint8Array): boolean {
+  /** Returns whether the member is new. `isMissing`: that answer, if the caller has just looked it up. */
+  protected put(member: Uint8Array, value: Uint8Array, isMissing?: boolean): boolean {
     const key = this.id && this.members.keyOf(member)
     const at = key === undefined ? this.#find(member) : -1
-    const isNew = key === undefined ? at < 0 : !this.members.has(key)
+    const isNew = key === undefined ? at < 0 : (isMissing ?? !this.members.has(key))
     if (!isNew && !this.#hasValues) return false
     this.grow(member)
     if (isNew) this.size++
@@ -169,10 +184,8 @@ export abstract class Table<Element> extends Collection<Element> {
       return
     }
     this.content = without(this.content, start, end)
-    this.becomeLarge()
-    for (const [name, bytes] of [...this.#packed(), [member, value] as const])
-      this.members.put(this.members.keyOf(name), name, bytes, this.flags)
-    this.content = noBytes
+    this.unpack()
+    this.members.put(this.members.keyOf(member), member, value, this.flags)
   }
 
   #bytesOf(member: Uint8Array, value: Uint8Array): number {

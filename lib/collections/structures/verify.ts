@@ -3,18 +3,19 @@ import type { Entry, PageRange, Steps } from '../../base/source.ts'
 import type { AnyCollection } from './any.ts'
 import type { BTreeState } from './b-tree.ts'
 import { allBitmapPagesOf, BitmapPageCheck, positionOf } from './bitmaps/pages.ts'
+import { StoredHash } from './hash.ts'
 import { damaged, idOf } from './head.ts'
 import { StoredList } from './list.ts'
 import { keyBytesOf } from './nodes.ts'
 import { Position, scoreBytes, scoredOf } from './scores.ts'
 import { orders } from './sequence.ts'
 import { StoredSortedSet } from './sorted-set.ts'
-import { type CollectionStore, drain, each, fetched, repeat } from './store.ts'
+import { type CollectionStore, drain, each, fetched, repeat, visitEach } from './store.ts'
 import { entryOfItem } from './streams/entries.ts'
 import { compareIds, lowestId } from './streams/ids.ts'
 import { recordCheckOf } from './streams/mending.ts'
 import { StoredStream, treesOf } from './streams/stream.ts'
-import { ownsSubEntries, subEntriesOfKind, subEntryKinds } from './sub-entries.ts'
+import { ownerValue, ownsSubEntries, subEntriesOfKind, subEntryKinds } from './sub-entries.ts'
 import { Walk } from './walk.ts'
 
 /** @throws VarveError: VARVE_CORRUPTION */
@@ -26,6 +27,24 @@ export function* verifyCollection(collection: AnyCollection): Steps<void> {
   if (collection instanceof StoredSortedSet) yield* verifyPageCount(collection, yield* verifyScores(collection))
   if (collection instanceof StoredStream) yield* verifyPageCount(collection, yield* verifyStream(collection))
   if (collection.hasMembers) yield* drain<unknown>(collection.scanner(size), () => {})
+  if (collection instanceof StoredHash) yield* verifyFieldTimes(collection)
+}
+
+/** REQUIRES: no field is hidden. */
+function* verifyFieldTimes(hash: StoredHash): Steps<void> {
+  const { store, key, times, trailer } = hash
+  if (times === undefined || trailer === undefined) return
+  yield* verifyCollection(times)
+  yield* visitEach(store, times.scanner(), ({ member }) => {
+    if (!hash.has(member)) throw damaged(key, 'it has the expiry time of a missing field')
+  })
+  yield* fetched(store, () => {
+    const lastMs = times.size === hash.size ? times.timeAt(times.size - 1) : Number.POSITIVE_INFINITY
+    if (trailer.firstMs !== times.timeAt(0) || trailer.lastMs !== lastMs)
+      throw damaged(key, 'its head does not match the expiry times of its fields')
+    if (store.getSubEntry(trailer.timer, true)?.equals(ownerValue(store.spaceName, key)) !== true)
+      throw damaged(key, 'the timer of its expiring fields is missing or names another key')
+  })
 }
 
 /** @throws VarveError: VARVE_CORRUPTION */

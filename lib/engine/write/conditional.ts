@@ -6,6 +6,7 @@ import { CacheMiss, type Entry, putFlags } from '../../base/source.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import { addToCounter, type CounterCodec } from '../../bytes/counters.ts'
 import { holdsCollection } from '../../bytes/explained.ts'
+import { keyExpiryOf, withKeyExpiry } from '../../collections/structures/field-expiry/trailer.ts'
 import { isPaged } from '../../collections/structures/head.ts'
 import type { Time } from '../log/time.ts'
 import type { EntryReader, StoredEntry } from '../read/entry.ts'
@@ -107,12 +108,9 @@ export class Conditional {
   async expireAt(place: SpaceKey, expiresAtMs: number, sync: boolean): Promise<boolean> {
     return this.#whenWritten(
       await this.#onEntry(place, (entry): Decided<boolean> => {
-        if (entry === undefined) return { result: false }
-        if (entry.expiresAt === expiresAtMs) return { result: true }
-        return {
-          result: true,
-          done: this.#put(place, entry.value, expiresAtMs, sync, entry.isTyped ? putFlags.typed : 0)
-        }
+        const put = entry && touched(entry, expiresAtMs)
+        if (put === undefined) return { result: entry !== undefined }
+        return { result: true, done: this.#put(place, put.value, put.expiresAtMs, sync, put.flags) }
       })
     )
   }
@@ -197,4 +195,15 @@ export function incremented(
   // The head of a paged string is no decimal text, but a codec might take it for a number.
   const { sum, value } = addToCounter(entry?.value, by, entry?.isTyped ? undefined : codec, key)
   return { sum, value, expiresAtMs: entry === undefined ? expiresAtMs : (entry.expiresAt ?? never) }
+}
+
+/** What `touch` and `persist` have to put; undefined if the key has this expiry. */
+export function touched(
+  entry: Entry,
+  expiresAtMs: number
+): { value: Buffer; expiresAtMs: number; flags: number } | undefined {
+  if (((entry.isTyped ? keyExpiryOf(entry) : entry.expiresAt) ?? never) === expiresAtMs) return undefined
+  if (entry.isTyped !== true) return { value: entry.value, expiresAtMs, flags: 0 }
+  const { value, expiresAt = never } = withKeyExpiry(entry.value, expiresAtMs === never ? undefined : expiresAtMs)
+  return { value, expiresAtMs: expiresAt, flags: putFlags.typed }
 }

@@ -4,7 +4,7 @@ import { isCorruption } from '../../base/errors.ts'
 import type { Entry, Page, PageRange, Pair, Steps } from '../../base/source.ts'
 import { runInSlices } from '../../collections/calls/running.ts'
 import { LocalStore, sourceOf } from '../../collections/calls/store.ts'
-import { collectionOf } from '../../collections/structures/any.ts'
+import { wholeCollectionOf } from '../../collections/structures/any.ts'
 import { damaged, idBytes, idOf, isPaged, knownTypeOf, sizeAt } from '../../collections/structures/head.ts'
 import { fetched } from '../../collections/structures/store.ts'
 import {
@@ -196,7 +196,7 @@ class Check {
     this.#count++
     this.#options.onHead?.(head.value)
     try {
-      const collection = type && collectionOf(store, key, head)
+      const collection = type && wholeCollectionOf(store, key, head)
       if (type === undefined) throw damaged(key, 'its head cannot be read')
       await this.#run(store, () => (collection ? verifyCollection(collection) : verifyBitmap(store, key, head)))
       if (id !== undefined) this.#options.onSound?.(id, described())

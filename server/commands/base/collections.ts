@@ -6,6 +6,7 @@ import {
   classes,
   deleteSubEntriesAt,
   putMoved,
+  StoredHash,
   saveOver,
   typeOf
 } from '../../../lib/internal/collections.ts'
@@ -85,17 +86,29 @@ export function save(db: Keyspace, collection: Collection<unknown>, event?: stri
   notify(db, collection, event)
 }
 
-export function* saveInSlices(db: Keyspace, collection: Collection<unknown>, event?: string): Steps<void> {
+export function* saveInSlices(
+  db: Keyspace,
+  collection: Collection<unknown>,
+  event?: string,
+  nextEvent?: string
+): Steps<void> {
   if (!collection.isChanged) return
   if (!db.postpone(collection)) {
     yield* collection.saveInSlices()
     if (collection.exists) db.keepOpen(collection)
   }
-  notify(db, collection, event)
+  notify(db, collection, event, nextEvent)
 }
 
-function notify(db: Keyspace, { key, exists }: Collection<unknown>, event: string | undefined): void {
+function notify(db: Keyspace, collection: Collection<unknown>, event: string | undefined, nextEvent?: string): void {
+  const { key, exists } = collection
+  if (collection instanceof StoredHash && collection.times !== undefined) {
+    const { fieldExpiry } = db.caller.server.activity
+    fieldExpiry.start()
+    fieldExpiry.report(collection.takeRemovedCount(), key, db)
+  }
   if (event !== undefined) db.notify(event, key)
+  if (nextEvent !== undefined) db.notify(nextEvent, key)
   if (!exists) db.notify('del', key)
 }
 

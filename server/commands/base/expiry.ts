@@ -1,7 +1,7 @@
 // Expiry times in the arguments of SET, GETEX, EXPIRE and similar commands, with the checks and error texts of Redis.
 
 import { putFlags } from '../../../lib/internal/base.ts'
-import { deleteSubEntriesAt } from '../../../lib/internal/collections.ts'
+import { deleteSubEntriesAt, withKeyExpiry } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import type { Entry, Key } from '../../store/store.ts'
@@ -23,7 +23,7 @@ export const timeOf = ({ ms, isRelative }: Expiry, nowMs: number): number =>
 
 export type ExpiryWord = 'EX' | 'PX' | 'EXAT' | 'PXAT'
 
-const isExpiryWord = (word: string): word is ExpiryWord =>
+export const isExpiryWord = (word: string): word is ExpiryWord =>
   word === 'EX' || word === 'PX' || word === 'EXAT' || word === 'PXAT'
 
 /** The largest safe integer, in the year 287 396. Clients send later times to mean "never", and get this one. */
@@ -88,7 +88,8 @@ export function expireAt(db: Keyspace, key: Key, { value, isTyped }: Entry, atMs
     if (isTyped === true) deleteSubEntriesAt(db.collections, key)
     db.del(key)
   } else if (isTyped === true) {
-    db.collections.putHead(key, value, atMs, putFlags.typed)
+    const head = withKeyExpiry(value, atMs)
+    db.collections.putHead(key, head.value, head.expiresAt, putFlags.typed)
     db.notify(event, key)
   } else db.put(key, value, atMs, event)
 }

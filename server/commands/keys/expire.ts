@@ -1,6 +1,7 @@
 // EXPIRE, PEXPIRE, EXPIREAT, PEXPIREAT key time [NX | XX | GT | LT] set the expiry time of a key, and PERSIST key
 // removes it. The conditions and errors are those of Redis; a time in the past deletes the key.
 
+import { keyExpiryOf } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, shownText, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, type Reply } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'
@@ -63,7 +64,7 @@ function conditionsOf(args: Arguments): ReadonlySet<Condition> | Reply {
 function expireIf(db: Keyspace, key: Buffer, at: number, conditions: ReadonlySet<Condition>): Reply {
   const entry = db.getAny(key)
   if (entry === undefined) return integerReply(0)
-  const { expiresAt } = entry
+  const expiresAt = keyExpiryOf(entry)
   const isRefused =
     (conditions.has('NX') && expiresAt !== undefined) ||
     (conditions.has('XX') && expiresAt === undefined) ||
@@ -114,7 +115,7 @@ export const persist: Command = {
   usage: 'key',
   run: (db, args) => {
     const entry = db.getAny(argument(args, 0))
-    if (entry?.expiresAt === undefined) return integerReply(0)
+    if (entry === undefined || keyExpiryOf(entry) === undefined) return integerReply(0)
     expireAt(db, argument(args, 0), entry, undefined)
     return integerReply(1)
   }

@@ -1,7 +1,13 @@
 // MEMORY USAGE key [SAMPLES n] and OBJECT ENCODING | REFCOUNT | IDLETIME | FREQ key: properties of one entry in the
 // terms of Redis.
 
-import { bitmapPageBytes, bitmapPageCountOf, collectionOf, isPaged } from '../../../lib/internal/collections.ts'
+import {
+  bitmapPageBytes,
+  bitmapPageCountOf,
+  collectionOf,
+  isPaged,
+  StoredHash
+} from '../../../lib/internal/collections.ts'
 import { argument, keyAfterWord, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, missing, ok, type Reply, textValue } from '../../protocol/reply.ts'
 import { embeddedBytesMax } from '../../services/key-usage.ts'
@@ -68,6 +74,7 @@ const object = (word: string, summary: string, reply: (entry: Entry, key: Buffer
 /** The encoding that Redis would report. Tools use it to tell numbers from texts. */
 function encodingOf(entry: Entry, key: Buffer, db: Keyspace): string {
   const collection = collectionOf(db.collections, key, entry)
+  if (collection instanceof StoredHash && collection.isCompact && collection.times !== undefined) return 'listpackex'
   if (collection !== undefined) return encodings[collection.type][Number(collection.isCompact)] as string
   if (isPaged(entry) || db.caller.server.activity.usage.isEdited(key, entry.value)) return 'raw'
   if (wholeNumberOf(entry.value) !== undefined) return 'int'

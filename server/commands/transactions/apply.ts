@@ -17,6 +17,7 @@
 // 6. A shard that lacks some slots takes DELRANGE only with WITHSLOTS. The reply is then the slots that it owns.
 // 7. INCRBYPX and INCRBYPXAT reply like INCRBY, and set the expiry only if they create the key.
 
+import { keyExpiryOf } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, missing, ok, type Reply } from '../../protocol/reply.ts'
 import { ifWithEpoch } from '../../protocol/shard-scopes.ts'
@@ -175,7 +176,7 @@ function perform(operation: Exclude<ApplyOperation, Increment>, db: Keyspace): v
     const { key, ttlMs, expiresAt } = operation
     const entry = db.getAny(key)
     const at = ttlMs === undefined ? expiresAt : db.nowMs + ttlMs
-    if (entry !== undefined && entry.expiresAt !== at) expireAt(db, key, entry, at)
+    if (entry !== undefined && keyExpiryOf(entry) !== at) expireAt(db, key, entry, at)
   } else if (operation.type === 'putFor') setExpiring(db, operation.key, operation.value, db.nowMs + operation.ttlMs)
   else if (operation.expiresAt === undefined) db.put(operation.key, operation.value)
   else setExpiring(db, operation.key, operation.value, operation.expiresAt)

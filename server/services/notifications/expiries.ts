@@ -13,9 +13,10 @@ import { databaseIndexes, type Store } from '../../store/store.ts'
 import { ownsKey } from '../../topology/shards/move-steps.ts'
 import { ExpiryScan } from './expiry-scan.ts'
 import { bucketMs } from './expiry-schedule.ts'
-import { bytesOf, ExpiryTimes, latin1Key, type TimesContext } from './expiry-times.ts'
+import { bytesOf, ExpiryTimes, isByFields, latin1Key, markedExpiryOf, type TimesContext } from './expiry-times.ts'
 
-export type ExpiryListener = (database: number, key: Buffer) => void
+/** `isByFields`: the key was a hash whose last field has expired. */
+export type ExpiryListener = (database: number, key: Buffer, isByFields: boolean) => void
 
 const gapIntervalMs = 1_000
 /** A watch that has lost times begins again after this many reports of the gap. */
@@ -81,9 +82,9 @@ export class Expiries {
       path: directory && join(directory, 'expiries'),
       vacated: this.#vacated,
       restart: () => this.#restart(),
-      onExpired: (database, key) => {
+      onExpired: (database, key, atMs) => {
         if (!ownsKey(this.#store.shard?.record, bytesOf(key))) return
-        for (const listener of this.#listeners.keys()) listener(database, bytesOf(key))
+        for (const listener of this.#listeners.keys()) listener(database, bytesOf(key), isByFields(atMs))
       },
       onGap: () => {
         for (const onGap of this.#listeners.values()) onGap()
@@ -96,7 +97,7 @@ interface WatchContext extends TimesContext {
   readonly store: Store
   readonly clock: Clock
   readonly restart: () => void
-  readonly onExpired: (database: number, key: string) => void
+  readonly onExpired: (database: number, key: string, atMs: number) => void
   readonly onGap: () => void
 }
 
@@ -139,8 +140,9 @@ class ExpiryWatch {
       if (this.#reading.database === database) this.#reading.keys.delete(key)
       const formerMs = this.#times.take(database, key)
       this.scan.written(database, key, timeMs)
-      if (change.type === 'put' && change.expiresAt !== undefined) this.#times.add(database, key, change.expiresAt)
-      if (formerMs !== undefined && formerMs <= timeMs) this.#context.onExpired(database, key)
+      const atMs = change.type === 'put' ? markedExpiryOf(change) : undefined
+      if (atMs !== undefined) this.#times.add(database, key, atMs)
+      if (formerMs !== undefined && formerMs <= timeMs) this.#context.onExpired(database, key, formerMs)
     }
   }
 
@@ -200,7 +202,10 @@ class ExpiryWatch {
       const entry = entries[i]
       // Either the clock of the store is behind, or the entry is that of a write that is not reported yet.
       if (entry !== undefined) this.#times.postpone(database, key, Math.max(entry.expiresAt ?? 0, clock.dateMs() + 1))
-      else if (this.#times.take(database, key) !== undefined) onExpired(database, key)
+      else {
+        const atMs = this.#times.take(database, key)
+        if (atMs !== undefined) onExpired(database, key, atMs)
+      }
     }
   }
 }

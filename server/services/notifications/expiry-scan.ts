@@ -4,7 +4,7 @@
 // A key that is written during the scan gets a *mark* with the time of the first such write. Its entry in the snapshot
 // has then expired if its time is not after the mark. The mark 0 says that the entry is already dealt with.
 import { databaseIndexes, type Pinned, type Range, type Store } from '../../store/store.ts'
-import { bytesOf, type ExpiryTimes, keysAtOnce, latin1Key, testOf } from './expiry-times.ts'
+import { bytesOf, type ExpiryTimes, keysAtOnce, latin1Key, markedExpiryOf, testOf } from './expiry-times.ts'
 
 const pageLimits = { entriesMax: keysAtOnce, bytesMax: 2 ** 20 }
 const deletedRangesMax = 1_000
@@ -18,7 +18,7 @@ const marksOf = (database: number): number => databaseIndexes.length + database
 export class ExpiryScan {
   readonly #store: Store
   readonly #times: ExpiryTimes
-  readonly #onExpired: (database: number, key: string) => void
+  readonly #onExpired: (database: number, key: string, atMs: number) => void
   readonly #urgent = new Set<string>()
   #urgentBytes = 0
   #snapshots: readonly Pinned[] = []
@@ -28,7 +28,7 @@ export class ExpiryScan {
   #database = 0
   #from = ''
 
-  constructor(store: Store, times: ExpiryTimes, onExpired: (database: number, key: string) => void) {
+  constructor(store: Store, times: ExpiryTimes, onExpired: (database: number, key: string, atMs: number) => void) {
     this.#store = store
     this.#times = times
     this.#onExpired = onExpired
@@ -109,13 +109,13 @@ export class ExpiryScan {
       (one) => one.getEntries?.(bytes) ?? this.#store.getEntries(bytes, database)
     )
     for (const [i, key] of keys.entries()) {
-      const atMs = entries[i]?.expiresAt
+      const atMs = markedExpiryOf(entries[i] ?? {})
       if (atMs === undefined || !this.#isAhead(database, key)) continue
       const mark = this.#times.take(marksOf(database), key)
       onSettled(key)
       if (this.#times.hasGaps || deleted.some((range) => range.database === database && range.includes(key))) continue
       if (mark === undefined) this.#times.add(database, key, atMs)
-      else if (atMs <= mark) this.#onExpired(database, key)
+      else if (atMs <= mark) this.#onExpired(database, key, atMs)
     }
   }
 

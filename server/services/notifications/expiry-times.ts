@@ -1,5 +1,7 @@
 // ExpiryTimes: numbered tables from keys to times, in bounded memory and beyond that on disk. Keys are latin1 text. The
 // first tables hold the expiry times of the databases; only their keys become due.
+
+import { endsWithFields } from '../../../lib/internal/collections.ts'
 import { databaseIndexes, type Key, type Range } from '../../store/store.ts'
 import { ExpirySchedule } from './expiry-schedule.ts'
 import { ExpirySpill } from './expiry-spill.ts'
@@ -14,6 +16,12 @@ export interface TimesContext {
 
 export const latin1Key = (key: Key): string => Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1')
 export const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
+
+/** The time to keep for an entry. Half a millisecond less marks a hash that ends because its last field expires. */
+export const markedExpiryOf = (entry: Parameters<typeof endsWithFields>[0]): number | undefined =>
+  entry.expiresAt !== undefined && endsWithFields(entry) ? entry.expiresAt - 0.5 : entry.expiresAt
+
+export const isByFields = (markedMs: number): boolean => markedMs % 1 === 0.5
 
 export function testOf({ gte, lt }: Range): (key: string) => boolean {
   const [from, to] = [gte === undefined ? '' : latin1Key(gte), lt && latin1Key(lt)]

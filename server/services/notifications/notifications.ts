@@ -28,7 +28,7 @@ const eventsByClass: Readonly<Record<string, string>> = {
   $: 'set setrange setbit append incrby incrbyfloat pfadd',
   l: 'lpush rpush lpop rpop linsert lset lrem ltrim sortstore lchange',
   s: 'sadd srem spop sinterstore sunionstore sdiffstore schange',
-  h: 'hset hdel hincrby hincrbyfloat hchange',
+  h: 'hset hdel hincrby hincrbyfloat hexpire hpersist hexpired hchange',
   z: 'zadd zincr zrem zpopmin zpopmax zremrangebyrank zremrangebyscore zremrangebylex zrangestore zinterstore zunionstore zdiffstore geosearchstore georadiusstore zchange',
   t: 'xadd xtrim xdel xsetid xgroup-create xgroup-setid xgroup-destroy xgroup-createconsumer xgroup-delconsumer xchange',
   x: 'expired',
@@ -90,7 +90,9 @@ export class Notifications implements Observer {
     this.#setting = flags.replace(allClasses, 'A')
     this.#flags = /[KE]/.test(flags) ? flags : ''
     if (this.#flags.includes('x')) {
-      this.#stopExpiries ??= this.#expiries.listen((database, key) => this.#publish({ name: 'expired', database, key }))
+      this.#stopExpiries ??= this.#expiries.listen((database, key, isByFields) => {
+        if (!isByFields) this.#publish({ name: 'expired', database, key })
+      })
     } else {
       this.#stopExpiries?.()
       this.#stopExpiries = undefined

@@ -6,7 +6,8 @@
 //    for as many. So memory is bounded, and the count becomes an estimate without a bias.
 // 2. Only the writes that this server has executed are known: none from before its start, or before it became the leader.
 
-import { fnv1a, type Spans } from '../../../lib/internal/base.ts'
+import { fnv1a, putFlags, type Spans } from '../../../lib/internal/base.ts'
+import { endsWithFields } from '../../../lib/internal/collections.ts'
 import type { Write } from '../../../lib/internal/workspace.ts'
 import { spells } from '../../protocol/request.ts'
 import { isZeroCopy } from '../../store/databases.ts'
@@ -112,7 +113,7 @@ export class ExpiringKeys implements WriteObserver {
 
   #perform(operation: Write): void {
     const notes = this.#databases[operation.space]
-    const atMs = operation.type === 'put' ? operation.expiresAt : undefined
+    const atMs = operation.type === 'put' ? expiryOf(operation) : undefined
     if (notes === undefined || (notes.byHash.size === 0 && atMs === undefined) || operation.type === 'run') return
     if (operation.type === 'deleteRange') {
       const { gte, lt } = operation.range
@@ -149,6 +150,12 @@ export class ExpiringKeys implements WriteObserver {
     this.#bytes -= note.key.length + noteBytes
     if (note.atMs <= nowMs && !isDeleted(note, notes)) this.#onExpired(note.weight)
   }
+}
+
+/** The end of a hash with its last field counts in `expired_subkeys` instead. */
+function expiryOf({ expiresAt, value, flags = 0 }: Write & { type: 'put' }): number | undefined {
+  if (expiresAt === undefined || (flags & putFlags.typed) === 0) return expiresAt
+  return endsWithFields({ value, isTyped: true }) ? undefined : expiresAt
 }
 
 const isDeleted = ({ key, serial }: Note, { deleted }: Notes): boolean => serial < (deleted?.serialOf(key) ?? 0)

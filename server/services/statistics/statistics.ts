@@ -46,6 +46,7 @@ interface Counts {
   hits: number
   misses: number
   keysExpired: number
+  fieldsExpired: number
   commands: number
   errors: number
   messagesPublished: number
@@ -63,6 +64,7 @@ const noCounts = (): Counts => ({
   hits: 0,
   misses: 0,
   keysExpired: 0,
+  fieldsExpired: 0,
   commands: 0,
   errors: 0,
   messagesPublished: 0

@@ -11,6 +11,7 @@
 // - The value of an owner entry is: database u8 · key. It precedes the sub-entries, so that the cleanup after an
 //   aborted move finds all of them.
 // - Deleting an owner entry also deletes the sub-entries of its collection.
+// - The timer of a hash whose fields expire is left out. The target makes it from the head.
 // - Expiry times are those that clients see. A shard stores them in its *log time*, which never goes back and can
 //   therefore be ahead of its members' clocks. That difference is its *lead* (cluster/member/time/log-time.ts).
 import { type DataFormat, type Entry, laterFormat, putFlags } from '../../../lib/internal/base.ts'
@@ -21,7 +22,9 @@ import {
   isSubEntryKey,
   ownerKey,
   ownerOf,
-  ownerValue
+  ownerValue,
+  shiftedHead,
+  trailerOf
 } from '../../../lib/internal/collections.ts'
 import { Batch, type LoggedOperation, movedBrackets, operationsOf } from '../../../lib/internal/store.ts'
 import type { Workspace } from '../../../lib/internal/workspace.ts'
@@ -54,7 +57,14 @@ export class BatchContent {
   put(database: number, key: Key, { value, expiresAt, isTyped }: Value): void {
     if (isTyped) this.format = laterFormat(this.format, formatOfHead(value as Uint8Array))
     const atMs = expiresAt === undefined ? 0 : Math.max(1, expiresAt - this.leadMs)
-    this.batch.put(database, key, value as Uint8Array, atMs, isTyped ? putFlags.typed : 0)
+    const bytes = value as Uint8Array
+    this.batch.put(
+      database,
+      key,
+      isTyped ? shiftedHead(bytes, -this.leadMs) : bytes,
+      atMs,
+      isTyped ? putFlags.typed : 0
+    )
   }
 
   /** Adds an operation of the source's log. */
@@ -105,6 +115,9 @@ export function writeBatch(bytes: Uint8Array, destination: Destination): void {
       else {
         const { key, value, expiresAt, isTyped } = operation
         workspace.put(space, key, value as Uint8Array, expiresAt, isTyped ? putFlags.typed : 0)
+        const timer = trailerOf(operation)?.timer
+        if (timer !== undefined)
+          workspace.put(systemDatabase, timer, ownerValue(destination.databases.nameOf(space), key))
       }
     }
   })

@@ -15,7 +15,14 @@
 
 import { VarveError } from '../../../lib/index.ts'
 import type { Source } from '../../../lib/internal/base.ts'
-import { idOfSubEntry, isOwnerKey, isSubEntryKey, ownerKey, ownerOf } from '../../../lib/internal/collections.ts'
+import {
+  idOfSubEntry,
+  isOwnerKey,
+  isSubEntryKey,
+  isTimerKey,
+  ownerKey,
+  ownerOf
+} from '../../../lib/internal/collections.ts'
 import { Cursor, type Logged, type LoggedOperation } from '../../../lib/internal/store.ts'
 import { positionsKey, systemSpace } from '../../store/databases.ts'
 import { fetched } from '../../store/reading.ts'
@@ -137,6 +144,7 @@ export class MoveStream {
       const { space } = operation
       if (space === systemSpace) {
         const key = operation.type === 'deleteRange' ? operation.range.gte : operation.key
+        if (isTimerKey(key)) continue
         if (isSubEntryKey(key) && scan.hasReached(systemDatabase, key)) await addPart(operation, key, reading)
         else if (key.length === positionsKey.length && Buffer.from(key).toString() === positionsKey)
           throw new BrokenStream('SWAPDB was run in the source. Repeat the move.')

@@ -27,7 +27,7 @@ import { Reader } from '../../read/reader.ts'
 import type { Slabs } from '../../read/slabs.ts'
 import type { Turn } from '../../read/turn.ts'
 import type { LsmTree } from '../../tree/lsm-tree.ts'
-import { type Blocked, BlockedWrites } from '../blocked-writes.ts'
+import { type Blocked, BlockedWrites, blockedAt } from '../blocked-writes.ts'
 import type { Derived } from '../derived.ts'
 import type { Writer } from '../writer.ts'
 import { KnownSpaces } from './known-spaces.ts'
@@ -202,6 +202,12 @@ export class Spaces {
   /** The id of the named space, without creating one; 'unknown' if its name is unreadable or its drop may still fail. */
   idOf(name: string): number | undefined | 'unknown' {
     return name !== '' && (!this.isLoaded || this.#dropping.has(name)) ? 'unknown' : this.#peek(name)?.id
+  }
+
+  /** Whether a write of this key in the named space is blocked, or runs in slices. */
+  isBlocked(name: string, key: Uint8Array): boolean {
+    const space = this.#peek(name)
+    return space !== undefined && blockedAt(space, key) !== undefined
   }
 
   #peek(name: string): KnownSpace | undefined {

@@ -62,6 +62,8 @@ export interface SourceOptions {
   readonly mode?: 'blocking' | 'short' | 'bounded' | undefined
   /** Pages leave out the entries that expire up to this time, although `get` returns them. */
   readonly dueMs?: number | undefined
+  /** Reads also return the entries that have expired, until a compaction drops them. */
+  readonly includesExpired?: true
   /**
    * Allows reads after `close` of the database was called, so that calls that were accepted before can finish. That is
    * safe only if `close` waits for the code that uses the source, or closes the snapshot, which makes reads throw.
@@ -113,7 +115,7 @@ export class StoredSource implements Source {
     this.#unapplied = context.writer.drain()
     // A member applies long entries on a thread, also during synchronous reads.
     this.#sequence = snapshot?.sequence ?? (context.applier === undefined ? -1 : native.visibleSequence(context.engine))
-    this.#timeMs = snapshot?.timeMs ?? context.time.now()
+    this.#timeMs = options.includesExpired ? 1 : (snapshot?.timeMs ?? context.time.now())
     this.nowMs = dueMs ?? this.#timeMs
     this.#tier = mode === 'blocking' ? tiers.mayBlock : tiers.noWait
   }

@@ -97,12 +97,14 @@ export class MemberReads implements Reads {
   async pin(): Promise<Snapshot> {
     const { member, databases, time } = this.#context
     const [applied, dueMs] = [this.#context.applied(), time.dueMs()]
-    const isDue = (): boolean => !time.isSet || member.mayExpireBy(dueMs)
+    // The tables do not know when the fields of hashes expire.
+    const mayExpire = (): boolean => databases.dataFormat >= 4 || member.mayExpireBy(dueMs)
+    const isDue = (): boolean => !time.isSet || mayExpire()
     const wasDue = isDue()
     let source = wasDue || member.damage !== undefined ? undefined : databases.source(true)
     try {
       const isCurrent = ((await this.barrier()) ?? applied) <= applied
-      if (wasDue || isDue()) await this.#reach(time.isSet || member.mayExpireBy(dueMs) ? dueMs : 0)
+      if (wasDue || isDue()) await this.#reach(time.isSet || mayExpire() ? dueMs : 0)
       else if (source !== undefined && isCurrent) return this.#withoutDueEntries(source)
     } catch (error) {
       source?.close()

@@ -3,6 +3,7 @@
 // have such a record committed. So no member reports an entry as expired that another member could still return.
 
 import type { Entry, Page, PageLimits, PageRange, Range, Source, Values } from '../../../../lib/internal/base.ts'
+import { shiftedHead, trailerOf } from '../../../../lib/internal/collections.ts'
 import { ownershipIn } from '../../../store/shard-state.ts'
 import { type Snapshot, systemDatabase } from '../../../store/store.ts'
 import type { Ownership } from '../../../topology/shards/ownership.ts'
@@ -54,7 +55,8 @@ export class TimedSource implements Snapshot {
   }
 
   get(space: number, key: Uint8Array, wantsValue: boolean): Entry | undefined {
-    const entry = this.#source.get(space, key, wantsValue)
+    const stored = this.#source.get(space, key, wantsValue)
+    const entry = stored?.isTyped === true ? this.#withFieldTimes(stored) : stored
     if (entry?.expiresAt === undefined) return entry
     if (entry.expiresAt > this.#due.dueMs)
       return this.#leadMs === 0 ? entry : { ...entry, expiresAt: entry.expiresAt - this.#leadMs }
@@ -88,6 +90,15 @@ export class TimedSource implements Snapshot {
 
   close(): void {
     this.#source.close?.()
+  }
+
+  /** The fields of a hash are due in the same way as entries. */
+  #withFieldTimes(head: Entry): Entry {
+    const trailer = trailerOf(head)
+    if (trailer === undefined) return head
+    if (trailer.firstMs <= this.#due.dueMs) this.#due.onDue()
+    const fieldsAtMs = Math.max(this.#due.dueMs, this.#source.nowMs) - this.#leadMs
+    return { ...head, value: shiftedHead(head.value, -this.#leadMs), fieldsAtMs }
   }
 
   get #source(): Source & Partial<Snapshot> {

@@ -4,7 +4,7 @@
 import { createHash, type Hash } from 'node:crypto'
 import type { Snapshot, Space } from '../../../../lib/index.ts'
 import type { Pair } from '../../../../lib/internal/base.ts'
-import { allOwners } from '../../../../lib/internal/collections.ts'
+import { allTimers } from '../../../../lib/internal/collections.ts'
 import type { Member } from '../../../../lib/internal/member.ts'
 
 export interface DigestProgress {
@@ -40,7 +40,7 @@ export async function digestOf(member: Member, snapshot: Snapshot, progress: Dig
   // Iterators do not return expiry times, which cost a lookup for each entry.
   const hasExpiry = member.mayExpireBy(Number.MAX_SAFE_INTEGER)
   const spaces: Space<Buffer, Buffer>[] = [database]
-  const subEntriesEnd = Buffer.from(allOwners.lt)
+  const subEntriesEnd = Buffer.from(allTimers.lt)
   let subEntries = 0
   for await (const [key, value] of database.systemBytes.iterator({ snapshot, lt: subEntriesEnd, fillCache: false })) {
     await digest.add(key, value, 0)

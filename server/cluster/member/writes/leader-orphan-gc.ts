@@ -65,6 +65,7 @@ export class LeaderOrphanGc {
     const step = orphanGcStep(
       {
         ...subEntriesIn(workspace),
+        timersDueMs: this.#context.time.nowMs(),
         // Other spaces date from the time before the cluster, and never change.
         entryIn: (name, key, wantsValue) =>
           names.includes(name) && !isInTransit(record, key)

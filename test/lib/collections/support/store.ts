@@ -13,6 +13,7 @@ export class MemoryStore implements CollectionStore {
   readonly subEntries = new Map<string, Buffer>()
   readonly random: () => number
   spaceName = ''
+  nowMs = 1_000
   thresholds = defaultThresholds
   isSliceOver = false
   /** The share of reads that throw a CacheMiss. */
