@@ -578,6 +578,21 @@ declare namespace native {
     countMax: number,
     withHeads?: boolean
   ): Job<{ entries: number; sequenceLast: number }>
+  /**
+   * Lane `read`. Lists the first visible entries of a range, heads too, without their values and without filling the
+   * block cache. For each entry, `bytes` has its key and its head, if it has one; of a long head only the first 32 and
+   * the last 96 bytes. `facts` has five doubles: the lengths of these two, the size of the value, the sequence, and the
+   * time of expiry or 0.
+   */
+  function listEntries(
+    engine: Engine,
+    space: number,
+    start: Uint8Array | null,
+    end: Uint8Array | null,
+    sequence: number,
+    nowMs: number,
+    entriesMax: number
+  ): Job<{ bytes: Buffer; facts: Buffer; done: boolean }>
   function scanSeek(scan: Scan, key: Uint8Array): void
   /** Continues on the engine's current view. The scan keeps its sequence. */
   function scanRefresh(scan: Scan): void

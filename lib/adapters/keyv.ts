@@ -4,7 +4,7 @@ import { EventEmitter } from 'node:events'
 import type { Space } from '../index.ts'
 import { expiryAfter, expiryAt } from './expiry.ts'
 import { entryOf, type StoredKey, storedKeyOf, storedValueOf, valueEncoding } from './keyv-entries.ts'
-import { Source, type SourceOptions } from './source.ts'
+import { boundOf, Source, type SourceOptions } from './source.ts'
 
 /** Options of `KeyvVarve`. */
 export type KeyvVarveOptions = SourceOptions
@@ -29,7 +29,11 @@ export class KeyvVarve extends EventEmitter {
     super()
     const options = typeof pathOrOptions === 'string' ? { path: pathOrOptions } : { ...pathOrOptions }
     this.#source = new Source(options, (db) =>
-      db.space<StoredKey, unknown>(options.space ?? 'keyv', { keyEncoding: 'ordered', valueEncoding })
+      db.space<StoredKey, unknown>(options.space ?? 'keyv', {
+        keyEncoding: 'ordered',
+        valueEncoding,
+        ...boundOf(options)
+      })
     )
   }
 

@@ -4,6 +4,7 @@
 import { resolve } from 'node:path'
 import { refuseUrl } from '../base/urls.ts'
 import { type Database, type OpenOptions, open, VarveError } from '../index.ts'
+import { maxBytesOf } from '../options/values.ts'
 
 /** An open database, whatever its encodings are. */
 export type AnyDatabase = Pick<Database<never, never>, 'path' | 'close'>
@@ -22,6 +23,8 @@ export interface SourceOptions {
   readonly db?: AnyDatabase
   /** The name of the space for the entries. Default: 'keyv' or 'unstorage'. */
   readonly space?: string
+  /** Beyond this size of the space, the entries that were used least recently are deleted. Default: no bound. */
+  readonly maxBytes?: number
 }
 
 interface Shared {
@@ -61,7 +64,11 @@ async function release(path: string, shared: Shared): Promise<void> {
   }
 }
 
-const optionNames = ['path', 'open', 'shared', 'lockTimeoutMs', 'db', 'space']
+const optionNames = ['path', 'open', 'shared', 'lockTimeoutMs', 'db', 'space', 'maxBytes']
+
+/** The part of the options that `db.space` takes. @internal */
+export const boundOf = ({ maxBytes }: SourceOptions): { maxBytes?: number } =>
+  maxBytes === undefined ? {} : { maxBytes }
 
 const openOptionsOf = ({ open: given, shared, lockTimeoutMs }: SourceOptions): OpenOptions => ({
   ...given,
@@ -94,6 +101,7 @@ export class Source<Space> {
     if (options.db !== undefined && (options.shared ?? options.lockTimeoutMs) !== undefined) {
       throw new VarveError('VARVE_INVALID_ARGUMENT', 'With { db }, give shared and lockTimeoutMs to open().')
     }
+    maxBytesOf(options.maxBytes)
     refuseUrl(path)
     this.#options = options
     this.#path = resolve(path)

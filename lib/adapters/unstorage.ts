@@ -6,7 +6,7 @@ import type { Driver, TransactionOptions } from 'unstorage'
 import { toWellFormed } from '../bytes/codec.ts'
 import type { ExpiryOptions, Space } from '../index.ts'
 import { expiryAfter } from './expiry.ts'
-import { Source, type SourceOptions } from './source.ts'
+import { boundOf, Source, type SourceOptions } from './source.ts'
 
 /** Options of `varveDriver`. */
 export interface VarveDriverOptions extends SourceOptions {
@@ -25,7 +25,7 @@ export function varveDriver(options: VarveDriverOptions): Driver<VarveDriverOpti
   // Nitro passes the whole configuration of a mount, which includes the name of the driver.
   Reflect.deleteProperty(place, 'driver')
   const source = new Source(place, (db) =>
-    db.space(place.space ?? 'unstorage', { keyEncoding: 'utf8', valueEncoding: 'utf8' })
+    db.space(place.space ?? 'unstorage', { keyEncoding: 'utf8', valueEncoding: 'utf8', ...boundOf(place) })
   )
   const expiryOf = (call: TransactionOptions | undefined): ExpiryOptions =>
     expiryAfter((call?.['ttl'] ?? ttl ?? 0) * 1000)

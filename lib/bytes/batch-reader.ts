@@ -19,8 +19,15 @@ export type LoggedOperation = { readonly space: number } & (
 /** The key lies in this part of the bytes, without its space. */
 export type KeyFilter = (bytes: Uint8Array, start: number, end: number) => boolean
 
-const batchHeaderBytes = 8
-const kinds = { putExpiring: 2, tombstone: 3, rangeTombstone: 4, expire: 5, typed: 9, typedExpiring: 10 } as const
+export const batchHeaderBytes = 8
+export const kinds = {
+  putExpiring: 2,
+  tombstone: 3,
+  rangeTombstone: 4,
+  expire: 5,
+  typed: 9,
+  typedExpiring: 10
+} as const
 
 /**
  * Keys and values are views of `payload`. The first `skipped` operations are passed without being decoded, and so are

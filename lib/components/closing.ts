@@ -27,6 +27,8 @@ async function closeOnce(components: Components): Promise<void> {
   components.beginClosing()
   await Promise.allSettled(components.copies)
   await components.spaceCompressions.store()
+  if (components.usedCaches !== undefined) await components.usedCaches.close()
+  if (components.evictors !== undefined) await components.evictors.close()
   // An earlier failure was already reported by an event and by every later write.
   const wasHealthy = writer.failure === undefined
   idleMaintenance.end()

@@ -38,6 +38,9 @@ import { Decisions } from '../engine/write/decisions.ts'
 import type { Spaces, SpacesContext } from '../engine/write/spaces/spaces.ts'
 import type { Transactions, TransactionsContext } from '../engine/write/transactions/transactions.ts'
 import type { Writer, WriterContext } from '../engine/write/writer.ts'
+import type { Evictor } from '../eviction/evictor.ts'
+import { Evictors } from '../eviction/evictors.ts'
+import type { CacheBounds, EvictorOptions } from '../eviction/types.ts'
 import { type Environment, limits, type Settings } from '../options/options.ts'
 import { settingsWith } from '../options/stored-options.ts'
 import { budgetOf } from './memory-budget.ts'
@@ -86,6 +89,9 @@ export class Components {
   /** Whether an index that cannot take a write is left to a rebuild, instead of refusing the write. */
   acceptsAllWrites = false
   archiver: Archiver | undefined
+  /** These two are undefined until a space gets a bound. */
+  evictors: Evictors | undefined
+  usedCaches: CacheBounds | undefined
   isClosed = false
   closed: Promise<void> | undefined
   /** In an owner: stops serving other threads or processes when the database closes. */
@@ -322,6 +328,7 @@ export class Components {
         idleMaintenance,
         turn,
         time,
+        observers: this.writer.observers,
         occupy: (work) => this.writer.occupy(work),
         failure: () => this.writer.failure,
         onPoison: this.#onPoison
@@ -338,6 +345,16 @@ export class Components {
   get keyCounts(): KeyCounts {
     this.#keyCounts ??= new KeyCounts(this.history)
     return this.#keyCounts
+  }
+
+  get caches(): CacheBounds {
+    this.usedCaches ??= this.mode.factories.caches()
+    return this.usedCaches
+  }
+
+  addEvictor(options: EvictorOptions): Evictor {
+    this.evictors ??= new Evictors(this)
+    return this.evictors.add(options)
   }
 
   /** It is aborted when the database begins to close. */

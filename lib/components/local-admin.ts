@@ -30,7 +30,13 @@ export class LocalAdmin implements Admin {
   }
 
   async drain(): Promise<void> {
-    await this.#components.scheduler.drain()
+    const { evictors, writer, scheduler } = this.#components
+    if (evictors !== undefined) {
+      await writer.drain()
+      await scheduler.drainFlushes()
+      await evictors.settled()
+    }
+    await scheduler.drain()
     await this.#components.fileGc.collect()
   }
 
@@ -126,6 +132,7 @@ function statsOf(components: Components): Stats {
     },
     reads: engine,
     spaces: components.spaces.count,
+    ...(components.usedCaches && { caches: components.usedCaches.stats() }),
     snapshots: components.pins.stats('snapshot'),
     iterators: components.pins.stats('iterator')
   }

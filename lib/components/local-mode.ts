@@ -9,6 +9,7 @@ import { Conditional } from '../engine/write/conditional.ts'
 import { Spaces } from '../engine/write/spaces/spaces.ts'
 import { Transactions } from '../engine/write/transactions/transactions.ts'
 import { Writer } from '../engine/write/writer.ts'
+import { SpaceCaches } from '../eviction/space-caches.ts'
 import { IndexedSpace } from '../indexes/indexed-space.ts'
 import type { Components } from './components.ts'
 import { LocalAdmin } from './local-admin.ts'
@@ -31,6 +32,7 @@ export function localFactories(components: Components): Factories {
     conditional: (context) => new Conditional(context),
     transactions: (context) => new Transactions(context),
     collections: () => new CollectionCalls(components),
+    caches: () => new SpaceCaches(components),
     history: () => new History(components),
     changeSource: () => new LocalSource(components.history)
   }

@@ -19,6 +19,7 @@ import type { Conditional, ConditionalContext, SpaceKey } from '../engine/write/
 import type { KnownSpace, Spaces, SpacesContext } from '../engine/write/spaces/spaces.ts'
 import type { Transactions, TransactionsContext } from '../engine/write/transactions/transactions.ts'
 import type { Writer, WriterContext } from '../engine/write/writer.ts'
+import type { CacheBounds } from '../eviction/types.ts'
 import type { Declarations } from '../indexes/indexed-space.ts'
 import type { CompressionName } from '../options/options.ts'
 import type { Stats } from './stats.ts'
@@ -49,8 +50,9 @@ export interface Factories {
   spaces(context: SpacesContext): Spaces
   conditional(context: ConditionalContext): ConditionalWrites
   transactions(context: TransactionsContext): Transactions
-  // These three are called at the first use of their results, because they load further bundles.
+  // These are called at the first use of their results, because they load further bundles.
   collections(): CollectionCalls
+  caches(): CacheBounds
   history(): History
   changeSource(): ChangeSource
 }

@@ -2,6 +2,7 @@
 
 import type { ArchiveStats } from '../backup/archive/types.ts'
 import type { HealthState, Ownership } from '../base/events.ts'
+import type { CacheStats } from '../eviction/stats.ts'
 
 /** Statistics of snapshots or iterators. */
 export interface OpenReads {
@@ -127,6 +128,8 @@ export interface Stats {
   }
   /** Number of named spaces. */
   readonly spaces: number
+  /** Only after a space was opened with `maxBytes`. */
+  readonly caches?: readonly CacheStats[]
   readonly snapshots: OpenReads
   readonly iterators: OpenReads
   /** Only with the option `shared`. */

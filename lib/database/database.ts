@@ -29,7 +29,7 @@ import type { Snapshot } from '../engine/read/snapshot.ts'
 import type { TransactionOptions } from '../engine/write/transactions/transactions.ts'
 import { type SourceOptions, StoredSource } from '../engine/write/workspace/stored-source.ts'
 import { compressionOf } from '../options/options.ts'
-import { flag } from '../options/values.ts'
+import { flag, maxBytesOf } from '../options/values.ts'
 import { describeTree } from './describe.ts'
 import { Space } from './space.ts'
 import { batchOptions, type SpaceOptions } from './space-options.ts'
@@ -88,7 +88,11 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     const known = this.components.spaces.of(name)
     if (options?.compression !== undefined)
       this.components.admin.setCompression(known, compressionOf(options.compression))
-    return new Space(this.components, known, encodingsOf(options, this.encodings))
+    const space = new Space<unknown, unknown>(this.components, known, encodingsOf(options, this.encodings))
+    if (options?.maxBytes === undefined) return space
+    const maxBytes = maxBytesOf(options.maxBytes)
+    if (!this.components.settings.readOnly) this.components.caches.setBound(known, maxBytes)
+    return space
   }
 
   /**

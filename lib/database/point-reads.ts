@@ -2,6 +2,7 @@
 
 import native from '#native'
 import { invalid } from '../base/errors.ts'
+import { encodedKeyHash } from '../base/hash.ts'
 import type { Spans } from '../base/spans.ts'
 import { describeType, type Encoding, encodeKey } from '../bytes/codec.ts'
 import {
@@ -71,6 +72,7 @@ export class PointReads {
       const nowMs = snapshot === undefined ? 0 : snapshot.timeMs
       const blocked = snapshot === undefined ? blockedAt(this.#space, keyed) : undefined
       if (blocked !== undefined) return blocked.then(() => this.get(key, options))
+      this.#space.usage?.touch(encodedKeyHash(keyed))
       const { writer } = this.#components
       if (writer.drain() !== undefined) {
         return writer.inOrder(() => this.#getSettled(snapshot, keyed, valueEncoding, sequence, nowMs), snapshot, [
@@ -143,6 +145,7 @@ export class PointReads {
     const sequence = snapshot === undefined ? -1 : snapshot.check()
     const nowMs = snapshot === undefined ? 0 : snapshot.timeMs
     this.#components.writer.drainSync()
+    this.#space.usage?.touch(encodedKeyHash(keyed))
     const value = this.#readerAt(snapshot).get(keyed, valueEncoding, sequence, nowMs, tiers.mayBlock)
     if (value !== isHead) return value as Found | undefined
     const atMs = snapshot?.timeMs ?? this.#components.time.now()
@@ -159,6 +162,7 @@ export class PointReads {
       const { sequence, nowMs } = pointOf(options)
       const blocked = snapshot === undefined ? blockedAt(this.#space, keyed) : undefined
       if (blocked !== undefined) return blocked.then(() => this.getInto(key, target, options))
+      this.#space.usage?.touch(encodedKeyHash(keyed))
       const { writer, turn } = this.#components
       const read = (): Promise<number | undefined> => {
         checkTarget(target)
@@ -181,6 +185,7 @@ export class PointReads {
     checkTarget(target)
     const { sequence, nowMs } = pointOf(options)
     this.#components.writer.drainSync()
+    this.#space.usage?.touch(encodedKeyHash(keyed))
     const size = this.#readerAt(options?.snapshot).getInto(keyed, target, sequence, nowMs, tiers.mayBlock)
     if (typeof size !== 'symbol') return fitting(keyed, size, target)
     return copyInto(keyed, this.getSync<Buffer>(key, { ...options, valueEncoding: 'buffer' }), target)
@@ -190,6 +195,8 @@ export class PointReads {
     const { valueEncoding } = encodingsOf(options, this.#encodings)
     const snapshot = options?.snapshot
     return this.#eachSlice('getMany', keys, options, async (reader, slice, { sequence, nowMs }) => {
+      const { usage } = this.#space
+      if (usage !== undefined) for (const key of slice) usage.touch(encodedKeyHash(key))
       const [only] = slice
       // A single key uses the slab of point reads; several keys get slabs of their own.
       if (slice.length === 1 && only !== undefined)
@@ -346,6 +353,7 @@ export class PointReads {
     this.checkReadable()
     if (snapshot === undefined && blockedAt(this.#space, key) !== undefined) await this.#afterBlocked()
     const sequence = snapshot === undefined ? -1 : snapshot.check()
+    if (wanted === true) this.#space.usage?.touch(encodedKeyHash(key))
     const read = (wantsValue = wanted === true): Promise<StoredEntry | undefined> => {
       const { id } = this.#space
       const nowMs = snapshot === undefined ? time.now() : snapshot.timeMs

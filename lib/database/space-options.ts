@@ -15,6 +15,11 @@ import type { CompressionName } from '../options/options.ts'
 export interface SpaceOptions {
   /** How new files compress this space. The choice is stored with the space. Default: as the database. */
   readonly compression?: CompressionName
+  /**
+   * Makes the space a cache: beyond this size, the keys that were used least recently are deleted. The bound lasts until
+   * the database closes or the space is dropped. Infinity removes it.
+   */
+  readonly maxBytes?: number
 }
 
 /** Options of a write. */

@@ -55,6 +55,7 @@ export async function installSnapshot(
   await components.scheduler.exclusively(() => switchTo(components, log, incoming))
   await components.log.dropAll(flushed.index)
   await components.spaces.load()
+  components.writer.observers.meter?.reset()
 }
 
 /**
@@ -77,6 +78,7 @@ export async function replaceTables(components: Components, log: EntryLog, incom
   await components.admin.flush()
   await components.scheduler.exclusively(() => switchTo(components, log, incoming, true))
   await components.spaces.load()
+  components.writer.observers.meter?.reset()
 }
 
 async function switchTo(

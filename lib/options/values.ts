@@ -15,3 +15,9 @@ export function flag(name: string, value: unknown, fallback: boolean): boolean {
   if (typeof value !== 'boolean') throw invalid(`${name} must be true or false, not ${String(value)}.`)
   return value
 }
+
+/** The bound of a cache. */
+export const maxBytesOf = (value: unknown): number =>
+  value === Number.POSITIVE_INFINITY
+    ? value
+    : bytesOption('maxBytes', value, Number.POSITIVE_INFINITY, 1, Number.MAX_SAFE_INTEGER)

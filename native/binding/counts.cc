@@ -1,5 +1,5 @@
 // Counts the visible entries of a key range: in one call for the conflict check of a transaction
-// (checkRange), step by step for a scan (scanCount), or in a job.
+// (checkRange), step by step for a scan (scanCount), or in a job. listEntries also gives their sizes.
 #include <climits>
 
 #include "binding/answers.h"
@@ -8,6 +8,8 @@
 #include "binding/exports.h"
 #include "binding/jobs.h"
 #include "binding/scan_job.h"
+#include "core/read/scan_walk.h"
+#include "core/table/entry.h"
 
 namespace varve::binding {
 
@@ -177,11 +179,76 @@ napi_value TakeCounted(napi_env env, napi_callback_info info) {
   return text;
 }
 
-constexpr Export kCountExports[] = {{"checkRange", CheckRange},
-                                    {"checkRangeJob", CheckRangeJob},
-                                    {"scanCount", CountScan},
-                                    {"scanCountJob", CountScanJob},
-                                    {"takeCounted", TakeCounted}};
+// index.d.cts describes the result.
+struct ListEntriesWork {
+  static constexpr size_t kBytesMax = 256 << 10, kHeadStartBytes = 32, kHeadEndBytes = 96;
+
+  std::shared_ptr<Engine> engine;
+  std::shared_ptr<const View> view;
+  ScanOptions options;
+  uint64_t entries_max = 0;
+  std::string bytes;
+  std::vector<double> facts;
+  bool done = false;
+
+  void Add(const ScanWalk& walk) {
+    const Slice key = walk.key().substr(options.strip);
+    const Slice head = walk.is_typed() ? walk.value() : Slice();
+    const size_t kept = std::min(head.size(), kHeadStartBytes + kHeadEndBytes);
+    const Slice start = head.substr(0, kHeadStartBytes);
+    const uint64_t size = walk.is_reference() ? ReferredBytes(walk.value()) : walk.value().size();
+    bytes.append(key).append(start).append(head.substr(head.size() - (kept - start.size())));
+    for (const uint64_t fact :
+         {uint64_t{key.size()}, uint64_t{kept}, size, walk.sequence(), walk.expires_at()}) {
+      facts.push_back(static_cast<double>(fact));
+    }
+  }
+  Status Run(JobProgress* progress) {
+    constexpr int64_t kVisitsMax = 1 << 14;
+    ScanWalk walk(std::move(view), options);
+    walk.MoveToPosition(ReadTier::kMayBlock);
+    for (uint64_t entries = 0; !done && entries < entries_max && bytes.size() < kBytesMax;) {
+      if (progress->cancelled.load(std::memory_order_relaxed)) return Status::Aborted();
+      int64_t visits = kVisitsMax;
+      const ScanWalk::Found found = walk.Find(&visits);
+      CountVisits(*engine, static_cast<uint64_t>(kVisitsMax - visits));
+      if (found == ScanWalk::Found::kFailed) return walk.TakeStatus();
+      if (found == ScanWalk::Found::kPaused) walk.MoveToPosition(ReadTier::kMayBlock);
+      done = found == ScanWalk::Found::kEnd;
+      if (found != ScanWalk::Found::kEntry) continue;
+      Add(walk);
+      walk.Pass();
+      ++entries;
+    }
+    return Status::Ok();
+  }
+  napi_value Result(Environment* environment) {
+    ObjectBuilder object(environment->env());
+    object.Bytes("bytes", bytes);
+    object.Bytes("facts",
+                 Slice(reinterpret_cast<const char*>(facts.data()), facts.size() * sizeof(double)));
+    object.Boolean("done", done);
+    return object.value();
+  }
+};
+
+napi_value ListEntries(napi_env env, napi_callback_info info) {
+  Arguments<7> arguments(env, info);
+  ListEntriesWork work;
+  work.engine = ReadRange(env, &arguments, &work.options);
+  if (!work.engine) return nullptr;
+  work.entries_max = arguments.Integer(6, "entriesMax");
+  if (arguments.failed()) return nullptr;
+  work.options.strip = SpacePrefix(arguments.Integer(1, "space", kSpaceMax)).size();
+  work.options.fill_cache = false;
+  work.view = work.engine->view();
+  const std::shared_ptr<Executor> executor = work.engine->executor();
+  return StartJob(&arguments.environment(), executor, Lane::kRead, std::move(work));
+}
+
+constexpr Export kCountExports[] = {
+    {"checkRange", CheckRange}, {"checkRangeJob", CheckRangeJob}, {"listEntries", ListEntries},
+    {"scanCount", CountScan},   {"scanCountJob", CountScanJob},   {"takeCounted", TakeCounted}};
 
 }  // namespace
 

@@ -36,6 +36,7 @@ export const eagerImports = {
   'write-sets': ['base'],
   structures: ['base', 'write-sets'],
   sources: ['base'],
+  eviction: ['base', 'database'],
   collections: ['base', 'structures', 'write-sets'],
   protocol: ['base'],
   lua: ['base', 'protocol'],
@@ -58,6 +59,7 @@ const rules = [
     'base',
     /^lib\/(base\/|bytes\/(codec|explained|json|operations|ordered)$|collections\/structures\/(head|items|memory|sub-entries|field-expiry\/trailer)$)/
   ],
+  ['eviction', /^lib\/(eviction\/|database\/evictor-of$)/],
   ['structures', /^lib\/(collections\/structures\/|engine\/write\/workspace\/workspace$)/],
   ['write-sets', /^lib\/engine\/write\/workspace\/(key-index|member-run|write-set)$/],
   ['typed', /^lib\/collections\/api\//],

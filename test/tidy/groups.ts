@@ -46,6 +46,9 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/collections/calls':
     lib(`base bytes options collections/structures collections/api engine/tree engine/read engine/write
     collections/waits`),
+  'lib/eviction':
+    lib(`base bytes disk collections/structures engine/log engine/tree engine/compaction engine/read engine/write
+    collections/calls`),
   'lib/backup/buckets': lib('base disk options'),
   'lib/backup/copies': lib('base disk options engine/tree backup/buckets'),
   'lib/backup/archive': lib(
@@ -54,12 +57,12 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/repair/files': lib('base disk options engine/log engine/tree backup/copies'),
   'lib/components':
     lib(`base disk options engine/log engine/tree engine/compaction engine/read engine/write indexes changes
-    collections/calls backup/buckets backup/copies backup/archive`),
+    collections/calls eviction backup/buckets backup/copies backup/archive`),
   'lib/backup': lib('bytes engine/write backup/copies backup/archive'),
   'lib/sharing/readers': lib('base disk options engine/log engine/tree engine/read indexes changes components'),
   'lib/sharing/rpc':
     lib(`base bytes disk options collections/api engine/log engine/tree engine/read engine/write changes
-    collections/calls components`),
+    collections/calls eviction components`),
   'lib/sharing/threads': lib(
     'base disk options engine/tree engine/compaction engine/read indexes components sharing/rpc'
   ),
@@ -68,7 +71,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     sharing/rpc`),
   'lib/database':
     lib(`base bytes disk options collections/structures engine/log engine/tree engine/compaction engine/read
-    engine/write engine/load indexes changes collections/waits collections/calls backup/copies components
+    engine/write engine/load indexes changes collections/waits collections/calls eviction backup/copies components
     sharing/readers sharing/rpc sharing/threads sharing/processes`),
   'lib/repair': lib(`base disk options collections/structures engine/log engine/tree engine/read engine/write
     collections/calls backup/copies repair/files components database`),
@@ -77,7 +80,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     lib(`base bytes disk options collections/structures engine/log engine/tree engine/read engine/write backup/copies backup/archive
     components database`),
   // lib/index.ts, the public API.
-  lib: lib(`base bytes options collections/api engine/read engine/write indexes changes collections/calls
+  lib: lib(`base bytes options collections/api engine/read engine/write indexes changes collections/calls eviction
     backup/copies backup/archive repair/files components backup database repair`),
   'lib/adapters': ['lib', ...lib('base bytes options')],
 
@@ -87,6 +90,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/internal/collections.ts': lib('collections/structures collections/waits collections/calls'),
   'lib/internal/client.ts': lib('collections/api'),
   'lib/internal/store.ts': lib('base bytes engine/write changes database'),
+  'lib/internal/eviction.ts': lib('base eviction database'),
   'lib/internal/member.ts': lib('member'),
   'lib/internal/tools.ts': lib('base bytes disk options collections/calls backup/buckets backup database repair'),
 

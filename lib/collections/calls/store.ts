@@ -4,6 +4,7 @@
 
 import type { DataFormat } from '../../base/data-format.ts'
 import { noBytes } from '../../base/empty.ts'
+import { keyHash } from '../../base/hash.ts'
 import { CacheMiss, type Entry, type Steps } from '../../base/source.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
@@ -74,6 +75,7 @@ export class LocalStore extends WorkspaceStore implements CollectionStore {
 
   get(key: Uint8Array, wantsValue = true): Entry | undefined {
     this.units += 2
+    if (wantsValue) this.#space.usage?.touch(keyHash(key, 0, key.length))
     return this.#heads.get(this.#space.id, key, wantsValue)
   }
 

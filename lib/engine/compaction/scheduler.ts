@@ -122,9 +122,15 @@ export class Scheduler {
   }
 
   #pick(spaceBytes: number): Compaction | undefined {
-    const { tree, picker, expiredMs, snapshots } = this.#context
-    const oldest = snapshots()[0] ?? Number.MAX_SAFE_INTEGER
-    return picker.pick(tree.version, tree.busy, expiredMs(), oldest, spaceBytes)
+    const { tree, picker } = this.#context
+    const { timeMs, sequence } = this.horizon
+    return picker.pick(tree.version, tree.busy, timeMs, sequence, spaceBytes)
+  }
+
+  /** A compaction may drop what has expired or was replaced up to here. */
+  get horizon(): { readonly timeMs: number; readonly sequence: number } {
+    const { expiredMs, snapshots } = this.#context
+    return { timeMs: expiredMs(), sequence: snapshots()[0] ?? Number.MAX_SAFE_INTEGER }
   }
 
   // If a compaction is due but does not fit on the disk, writers are refused before they would wait for it in vain.

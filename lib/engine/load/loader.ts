@@ -6,9 +6,6 @@ import type { KnownSpace } from '../write/spaces/spaces.ts'
 import { type LoadContext, mayBypassLog } from './context.ts'
 import { TableLoad } from './table-load.ts'
 
-const takesTables = ({ state, derived, blocked }: KnownSpace): boolean =>
-  state !== 'dropped' && derived === undefined && blocked === undefined
-
 /** Each call has to settle before the next one. */
 export class Loader {
   readonly #context: LoadContext
@@ -27,7 +24,7 @@ export class Loader {
 
   /** Whether `add` would keep a batch for these spaces, instead of writing it. */
   keeps(spaces: readonly KnownSpace[]): boolean {
-    return spaces.every(takesTables) && mayBypassLog(this.#context)
+    return this.#takeTables(spaces) && mayBypassLog(this.#context)
   }
 
   /**
@@ -62,7 +59,7 @@ export class Loader {
       if (!load.isSmall) {
         // The name of a new space has to be stored before its entries.
         await this.#write(spaces)
-        if (await load.install(() => spaces.every(takesTables))) return
+        if (await load.install(() => this.#takeTables(spaces))) return
       }
       for await (const batch of load.batches()) await this.#write(spaces, batch)
     } catch (error) {
@@ -79,6 +76,14 @@ export class Loader {
     this.#load = undefined
     this.#spaces.clear()
     await load?.close()
+  }
+
+  #takeTables(spaces: readonly KnownSpace[]): boolean {
+    const { meter } = this.#context.writer.observers
+    return spaces.every(
+      ({ id, state, derived, blocked }) =>
+        state !== 'dropped' && derived === undefined && blocked === undefined && meter?.covers(id) !== true
+    )
   }
 
   #write(spaces: readonly KnownSpace[], batch?: Batch): Promise<void> {

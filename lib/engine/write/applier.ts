@@ -20,6 +20,7 @@ import type { Time } from '../log/time.ts'
 import type { Turn } from '../read/turn.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
 import type { FlushedState } from '../tree/version.ts'
+import type { WriteObservers } from './observer.ts'
 
 export interface ApplierContext {
   readonly engine: native.Engine
@@ -28,6 +29,7 @@ export interface ApplierContext {
   readonly idleMaintenance: IdleMaintenance
   readonly turn: Turn
   readonly time: Time
+  readonly observers: Pick<WriteObservers, 'meter'>
   /** Keeps others from replacing the memtable until the work has ended. */
   readonly occupy: (work: () => Promise<void>) => Promise<void>
   /** The error after which nothing is applied any more; undefined if there was none. */
@@ -105,6 +107,7 @@ export class Applier {
       this.#checkGoingOn()
       this.#applySlice(slice, undefined)
     }
+    void this.#context.observers.meter?.finish()
     this.#ahead = this.#position.index
   }
 
@@ -115,7 +118,7 @@ export class Applier {
   }
 
   async #apply(all: readonly Applicable[], membership: unknown): Promise<void> {
-    const { turn } = this.#context
+    const { turn, observers } = this.#context
     const entries = (all[0]?.index ?? 0) > this.#ahead ? all : all.filter(({ index }) => index > this.#ahead)
     for (let at = 0; at < entries.length; ) {
       const slice = sliceFrom(entries, at)
@@ -128,6 +131,7 @@ export class Applier {
       const operations = countOf(slice)
       if (operations <= subBatchOperationsMax) this.#applySlice(slice, changed)
       else await this.#context.occupy(() => this.#applySubBatches(slice[0] as Applicable, changed))
+      while (observers.meter?.step() === true) await turn.spend(limits.slicedOperations)
       const pause = turn.spend(operations)
       if (pause !== undefined && at < entries.length) await pause
     }
@@ -183,6 +187,7 @@ export class Applier {
       assert(visible === next.sequence, `entry ${next.index} ends at sequence ${visible}, not ${next.sequence}`)
       return bytes
     })
+    this.#meter(slice)
     time.onRecord?.(next.timeMs)
     this.#position = membership === undefined ? next : { ...next, membership }
     time.reach(next.timeMs)
@@ -192,6 +197,17 @@ export class Applier {
     this.counts.operations += countOf(slice)
     this.counts.payloadBytes += bytesOf(slice)
     this.#rotateIfFull(memtableBytes)
+  }
+
+  /** The caller lets the meter read the last entry, which may be long. REQUIRES: the position precedes the slice. */
+  #meter(slice: readonly Applicable[]): void {
+    const { meter } = this.#context.observers
+    if (meter === undefined) return
+    let { sequence } = this.#position
+    for (const { payload, operations } of slice) {
+      if (operations > 0) meter.begin(payload, sequence)
+      sequence += operations
+    }
   }
 
   #rotateIfFull(memtableBytes: number): void {

@@ -68,16 +68,20 @@ export class Backpressure {
 
   /** Resolves the promise of the group's writers, at once or later. */
   admit(group: WriteGroup): void {
-    const delay = this.#delay() ?? this.#context.turn.spend(group.weight)
+    const delay = this.#delayOf(group) ?? this.#context.turn.spend(group.weight)
     if (delay === undefined) group.resolve()
     else void delay.then(group.resolve)
   }
 
   /** The same for the writers that have waited for a sync. */
   admitDurable(group: WriteGroup): void {
-    const delay = this.#delay()
+    const delay = this.#delayOf(group)
     if (delay === undefined) group.resolveDurable()
     else void delay.then(group.resolveDurable)
+  }
+
+  #delayOf({ eviction }: WriteGroup): Promise<void> | undefined {
+    return eviction === undefined ? this.#delay() : eviction.then(() => this.#delay())
   }
 
   #delay(): Promise<void> | undefined {

@@ -13,13 +13,13 @@ import type { Batch } from '../../bytes/batch.ts'
 import { frameEndBytes, frameStartBytes } from '../../bytes/frame.ts'
 import { isFull, isOutOfDescriptors, isPermanent } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
-import type { Durability } from '../../options/options.ts'
+import { type Durability, limits } from '../../options/options.ts'
 import type { IdleMaintenance } from '../compaction/idle-maintenance.ts'
 import type { Log } from '../log/log.ts'
 import type { Health } from '../tree/health.ts'
 import { Backpressure, type BackpressureContext } from './backpressure.ts'
 import type { WriteGroup } from './group.ts'
-import { WriteObservers } from './observer.ts'
+import { payloadOf, type RecordMeter, WriteObservers } from './observer.ts'
 
 export interface GroupWriterContext extends BackpressureContext {
   readonly engine: native.Engine
@@ -39,6 +39,8 @@ export class GroupWriter {
   readonly #pending = new Set<Promise<unknown>>()
   /** Resolves when the last group that waits for a sync has got it. Syncs end in order, so it covers earlier groups. */
   #lastSynced: Promise<void> | undefined
+  /** The record that a thread writes, until the meter has it. */
+  #unmetered: { readonly payload: Uint8Array; readonly sequenceBefore: number } | undefined
   readonly backpressure: Backpressure
   readonly observers: WriteObservers
   readonly counts = { operations: 0, records: 0, payloadBytes: 0 }
@@ -69,6 +71,7 @@ export class GroupWriter {
         this.#sealFullSegment(error)
         throw error
       }
+      if (this.observers.meter !== undefined) group.eviction = this.#meter(this.observers.meter, batch)
       this.observers.show(batch, group.isOwn)
       this.#noteWritten(group, batch, memtableBytes)
     } catch (error) {
@@ -91,7 +94,11 @@ export class GroupWriter {
       if (this.failure !== undefined) throw this.failure
       log.expect(group.isDurable)
       this.observers.expect(batch, group.isOwn)
+      this.#unmetered = { payload: payloadOf(batch), sequenceBefore: native.visibleSequence(engine) }
       const memtableBytes = await outcome(native.writeJob(engine, frame, payloadBytes, operations, clock()))
+      this.#meterThreadRecord()
+      while (this.observers.meter?.step() === true) await this.#context.turn.spend(limits.slicedOperations)
+      group.eviction = this.observers.meter?.finish()
       if (this.observers.isExpecting) await this.observers.showExpected()
       this.observers.cancel()
       batch.free()
@@ -100,12 +107,28 @@ export class GroupWriter {
         this.answer(group)
       }
     } catch (error) {
+      this.#unmetered = undefined
       this.observers.cancel()
       return () => {
         this.#sealFullSegment(error)
         this.#fail(group, error)
       }
     }
+  }
+
+  #meter(meter: RecordMeter, batch: Batch): Promise<void> | undefined {
+    const sequenceBefore = native.visibleSequence(this.#context.engine) - batch.operations
+    // A synchronous read writes later groups before the event loop has heard whether the thread has succeeded.
+    if (this.#unmetered?.sequenceBefore === sequenceBefore) this.#unmetered = undefined
+    this.#meterThreadRecord()
+    meter.begin(payloadOf(batch), sequenceBefore)
+    return meter.finish()
+  }
+
+  #meterThreadRecord(): void {
+    const record = this.#unmetered
+    this.#unmetered = undefined
+    if (record !== undefined) this.observers.meter?.begin(record.payload, record.sequenceBefore)
   }
 
   #sealFullSegment(error: unknown): void {

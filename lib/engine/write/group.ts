@@ -11,6 +11,8 @@ export interface WriteGroup {
   isDurable: boolean
   /** Whether it was written within `Writer.own`. */
   isOwn: boolean
+  /** The callers also wait for this, because a cache into which they have put is behind with its evictions. */
+  eviction: Promise<void> | undefined
   /** The promise of the callers that wait until the write is on disk; undefined if there are none. */
   durable: Promise<void> | undefined
   resolveDurable: () => void
@@ -28,6 +30,7 @@ export function newGroup(): WriteGroup {
     weight: 0,
     isDurable: true,
     isOwn: false,
+    eviction: undefined,
     written,
     resolve,
     reject,

@@ -1,7 +1,8 @@
-// WriteObservers: reports written operations to at most two observers.
+// WriteObservers: reports written operations to at most three observers.
 //
 // - The *listener* gets all operations. It is a server that shares the database with a program.
 // - The *watcher* needs only those of some keys. It wakes the calls that wait for an element of a collection.
+// - The *meter* reads whole records, and follows the size of caches. The GroupWriter or the Applier calls it.
 //
 // Operations are reported in the order of the log, once they are visible and before a decision can read them. Those of
 // a large group, which a thread writes, are reported in slices.
@@ -26,6 +27,19 @@ export interface KeyWatcher {
   written(operations: Iterable<LoggedOperation>): void
 }
 
+export interface RecordMeter {
+  /** Takes an applied record, after it has finished the last one. The payload must not change until it is read. */
+  begin(payload: Uint8Array, sequenceBefore: number): void
+  /** Reads a slice of the record, and returns whether more is left. */
+  step(): boolean
+  /** Reads the rest. Returns a promise if the writers of the record have to wait. */
+  finish(): Promise<void> | undefined
+  /** Whether it has to see all writes into the space. */
+  covers(space: number): boolean
+  /** The tables were replaced. */
+  reset(): void
+}
+
 interface Rest {
   readonly operations: Iterator<LoggedOperation, void>
   readonly isOwn: boolean
@@ -33,7 +47,7 @@ interface Rest {
   readonly watcher: KeyWatcher | undefined
 }
 
-const payloadOf = ({ frame, payloadBytes }: Batch): Uint8Array =>
+export const payloadOf = ({ frame, payloadBytes }: Batch): Uint8Array =>
   frame.subarray(frameStartBytes, frameStartBytes + payloadBytes)
 
 const sliceOperations = 200
@@ -41,6 +55,7 @@ const sliceOperations = 200
 export class WriteObservers {
   listener: WriteListener | undefined
   watcher: KeyWatcher | undefined
+  meter: RecordMeter | undefined
   readonly #turn: Turn
   /** What is left to show of the last group. */
   #rest: Rest | undefined

@@ -5,7 +5,7 @@ import type { DataFormat } from '../../base/data-format.ts'
 import type { EventName } from '../../base/events.ts'
 import type { IndexFields, IndexOptions } from '../../indexes/types.ts'
 import type { CompressionName, Durability } from '../../options/options.ts'
-import type { Answer, Question, Replies, Requests, SentError } from '../rpc/messages.ts'
+import type { Answer, CacheCall, Question, Replies, Requests, SentError } from '../rpc/messages.ts'
 
 /** The declaration of an index, without its function. The name of the default space is empty. */
 export interface SentIndex {
@@ -36,6 +36,7 @@ export type Task =
   | { readonly type: 'flush' | 'flushArchive' | 'drain' | 'resume' | 'takeTurn' | 'endTurn' }
   /** Version 0.3.0 neither sends nor reads `format`, and means 3. */
   | { readonly type: 'prepareCollections'; readonly format?: DataFormat }
+  | CacheCall
   | { readonly type: 'backupToArchive'; readonly incremental: boolean }
   | { readonly type: 'compact'; readonly first: string; readonly last: string }
   | { readonly type: 'compress'; readonly space: string; readonly compression: CompressionName }

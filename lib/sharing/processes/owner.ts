@@ -16,6 +16,7 @@ import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Durability } from '../../options/options.ts'
 import { type Question, type Requests, type SentWait, sentError } from '../rpc/messages.ts'
 import { OwnerRequests } from '../rpc/owner-requests.ts'
+import { runCacheCall } from '../rpc/remote-caches.ts'
 import { CommitLeases } from './commit-leases.ts'
 import type { DeclaredIndexes } from './declared-indexes.ts'
 import {
@@ -232,7 +233,7 @@ export class Owner {
     if (task?.type === 'declare' || task?.type === 'dropIndex') this.#hold(peer, running)
     const [outcome] = await Promise.allSettled([running])
     if (peer.isGone) return
-    if (task?.type !== 'takeTurn' && task?.type !== 'endTurn') this.#sendStats(peer)
+    if (!['takeTurn', 'endTurn', 'cacheReads'].includes(task?.type)) this.#sendStats(peer)
     if (outcome.status === 'rejected') send(peer, { question, error: sentError(outcome.reason) })
     else send(peer, { question }, outcome.value instanceof Buffer ? outcome.value : noBytes)
   }
@@ -260,6 +261,9 @@ export class Owner {
         this.#compressed.set(task.space, space)
         return components.admin.setCompression(space, task.compression)
       }
+      case 'cacheBound':
+      case 'cacheReads':
+        return runCacheCall(components, task)
       case 'pin': {
         const pinning = flushVisible(components).then(() => components.tree.pin())
         peer.pinned.set(task.copy, pinning)

@@ -21,6 +21,7 @@ import { IndexedSpace, logWarning } from '../../indexes/indexed-space.ts'
 import { realEnvironment, type Settings } from '../../options/options.ts'
 import { Link } from '../rpc/link.ts'
 import { receivedError } from '../rpc/messages.ts'
+import { RemoteCaches } from '../rpc/remote-caches.ts'
 import { emptyState, remoteFactories } from '../rpc/remote-factories.ts'
 import { RemoteSource } from '../rpc/remote-source.ts'
 import { DeclaredIndexes } from './declared-indexes.ts'
@@ -65,6 +66,7 @@ class SharingProcess implements AccessRules {
   readonly #mirror: Mirror
   readonly #election: OwnerElection
   readonly #admin: RemoteAdmin
+  readonly #caches = new RemoteCaches((call) => this.ask(call))
   readonly #alarm = new Alarm(() => void this.#tick())
   #followMs: number = followMs.busy
   #ownership: Ownership = { isOwner: false, ownerPid: 0 }
@@ -95,6 +97,7 @@ class SharingProcess implements AccessRules {
       factories: remoteFactories(components, {
         link: this.#link,
         source: this.#source,
+        caches: this.#caches,
         checkView: () => this.checkView(),
         withCommitLease: (attempt) => this.#withCommitLease(attempt)
       }),
@@ -148,6 +151,7 @@ class SharingProcess implements AccessRules {
     this.#ownership = ownership
     this.#mirror.closePosition()
     this.outbox.connect(wire, { notice: 'hello', functions, claims, durability, rank, isOpening })
+    this.#caches.noteOwner()
     callListener(() => this.#components.emit('owner-changed', ownership))
   }
 
@@ -164,8 +168,8 @@ class SharingProcess implements AccessRules {
 
   /** Resolves when the owner has done the task, and the mirror shows its effect. */
   async ask(task: Task): Promise<Buffer> {
-    // A timeout of these tasks would fail all later queries of the index.
-    const outlastsPause = (): boolean => task.type === 'declare' || task.type === 'build'
+    // A timeout of these tasks would fail all later queries of the index, or leave a cache without its bound.
+    const outlastsPause = (): boolean => ['declare', 'build', 'cacheBound'].includes(task.type)
     const [, bytes] = await this.#link.ask<undefined, TaskCall>({ type: 'task', task }, outlastsPause)
     this.checkView()
     return bytes

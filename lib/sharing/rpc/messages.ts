@@ -92,6 +92,16 @@ export type SourceCall =
   | { readonly type: 'sync'; readonly index: number }
   | { readonly type: 'wait'; readonly sequence: number }
 
+/** `id` keeps a bound from reaching a later space of the same name; null if it is not known. `maxBytes` null: no bound. */
+export type CacheCall =
+  | {
+      readonly type: 'cacheBound'
+      readonly space: string
+      readonly id: number | null
+      readonly maxBytes: number | null
+    }
+  | { readonly type: 'cacheReads'; readonly space: string; readonly hashes: readonly number[] }
+
 export interface SourceGreeting {
   readonly lineage: Lineage
   readonly start: number

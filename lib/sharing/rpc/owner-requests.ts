@@ -7,18 +7,21 @@ import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { type Operands, operandsInSlices } from './collection-messages.ts'
 import {
   type Answer,
+  type CacheCall,
   type Question,
   type Replies,
   type Requests,
   type Result,
   type SentError,
   type SentWait,
+  type SourceCall,
   sentError
 } from './messages.ts'
 import { OwnerCalls, type OwnerCallsContext, type ReceivedRequest, type Refusals } from './owner-calls.ts'
 import { OwnerSource } from './owner-source.ts'
+import { type CacheOwner, runCacheCall } from './remote-caches.ts'
 
-export interface OwnerRequestsContext extends OwnerCallsContext {
+export interface OwnerRequestsContext extends OwnerCallsContext, CacheOwner {
   readonly history: History
 }
 
@@ -77,7 +80,7 @@ export class OwnerRequests<Sender> {
     return this.#starting.then(() => this.#answering)
   }
 
-  receive(from: Sender, message: Requests | Question, bytes: Buffer): void {
+  receive(from: Sender, message: Requests | Question<SourceCall | CacheCall>, bytes: Buffer): void {
     this.#attached.add(from)
     if ('question' in message) void this.#answer(from, message)
     else
@@ -94,8 +97,13 @@ export class OwnerRequests<Sender> {
     this.#waits.delete(from)
   }
 
-  async #answer(from: Sender, { question, call }: Question): Promise<void> {
-    const run = async () => this.#source.run(from, call)
+  async #answer(from: Sender, { question, call }: Question<SourceCall | CacheCall>): Promise<void> {
+    const run = async () => {
+      if (call.type !== 'cacheBound' && call.type !== 'cacheReads') return this.#source.run(from, call)
+      await this.#starting
+      runCacheCall(this.#context, call)
+      return { bytes: noBytes }
+    }
     const failed = (error: unknown) => ({ error: sentError(error), bytes: noBytes })
     const { bytes = noBytes, ...outcome } = await run().catch(failed)
     const answer: Answer = { question, ...outcome }

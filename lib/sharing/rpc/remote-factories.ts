@@ -10,6 +10,7 @@ import type { Disk } from '../../disk/fs.ts'
 import { emptyVersion } from '../../engine/tree/version.ts'
 import { Transactions } from '../../engine/write/transactions/transactions.ts'
 import type { Link } from './link.ts'
+import type { RemoteCaches } from './remote-caches.ts'
 import { RemoteCollectionCalls } from './remote-collections.ts'
 import { commitRemotely, type OptimisticWrites, RemoteConditional } from './remote-decisions.ts'
 import type { RemoteSource } from './remote-source.ts'
@@ -18,6 +19,7 @@ import { RemoteSpaces, RemoteWriter } from './remote-writes.ts'
 interface OwnerConnection extends OptimisticWrites {
   readonly link: Link
   readonly source: RemoteSource
+  readonly caches: RemoteCaches
 }
 
 export function remoteFactories(components: Components, connection: OwnerConnection): Factories {
@@ -45,6 +47,7 @@ export function remoteFactories(components: Components, connection: OwnerConnect
         commit: (attempt, sync, prepared) => commitRemotely(spaces(), attempt, sync, prepared)
       }),
     collections: () => new RemoteCollectionCalls(components, connection),
+    caches: () => connection.caches,
     changeSource: () => source
   }
 }

@@ -15,7 +15,8 @@ import { Alarm } from '../../engine/tree/alarm.ts'
 import { IndexedSpace } from '../../indexes/indexed-space.ts'
 import type { Environment, Settings } from '../../options/options.ts'
 import { Link, ownerClosed } from '../rpc/link.ts'
-import { ownerPort, sharedName } from '../rpc/messages.ts'
+import { type CacheCall, ownerPort, sharedName } from '../rpc/messages.ts'
+import { RemoteCaches } from '../rpc/remote-caches.ts'
 import { emptyState, remoteFactories } from '../rpc/remote-factories.ts'
 import { RemoteSource } from '../rpc/remote-source.ts'
 import { SharedPins } from './shared-pins.ts'
@@ -86,6 +87,7 @@ class AttachedThread implements AccessRules {
     const factories = remoteFactories(components, {
       link: this.#link,
       source: this.#source,
+      caches: new RemoteCaches((call) => this.#link.ask<undefined, CacheCall>(call)),
       checkView: () => this.#checkView(),
       // Only processes take commit leases.
       withCommitLease: (attempt) => attempt()

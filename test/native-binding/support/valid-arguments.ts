@@ -286,6 +286,7 @@ export const validArguments: Record<FunctionName, Make> = {
   takeCounted: ({ scan }) => [scan, new Float64Array(3)],
   checkRange: ({ engine }) => [engine, 0, bytes(1), bytes(2), -1, 1, 2, 10, new Float64Array(2)],
   checkRangeJob: ({ engine }) => [engine, 0, bytes(1), bytes(2), -1, 1, 10],
+  listEntries: ({ engine }) => [engine, 0, bytes(1), bytes(2), -1, 1, 10],
   scanSeek: ({ scan }) => [scan, bytes(3)],
   scanRefresh: ({ scan }) => [scan],
   createSorter: ({ engine }) => [engine, '/d/runs'],

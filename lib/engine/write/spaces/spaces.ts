@@ -69,6 +69,8 @@ export interface KnownSpace {
   derived: Derived | undefined
   /** The writes that wait for a build. If there are any, each write has to go through `Spaces.write`. */
   blocked: Blocked | undefined
+  /** In a cache: takes the hashes of the keys that are read. */
+  usage: { touch(hash: number): void } | undefined
 }
 
 export interface SpacesContext {
@@ -181,7 +183,7 @@ export class Spaces {
   }
 
   #knownAs(name: string, id: number, state: KnownSpace['state'], replaces?: KnownSpace): KnownSpace {
-    return { owner: this, name, id, state, replaces, derived: undefined, blocked: undefined }
+    return { owner: this, name, id, state, replaces, derived: undefined, blocked: undefined, usage: undefined }
   }
 
   setDerived(space: KnownSpace, derived: Derived | undefined): void {
@@ -208,6 +210,13 @@ export class Spaces {
   isBlocked(name: string, key: Uint8Array): boolean {
     const space = this.#peek(name)
     return space !== undefined && blockedAt(space, key) !== undefined
+  }
+
+  /** The ids under which the named spaces are written, as far as they have any. */
+  idsOf(names: readonly string[]): [name: string, id: number][] {
+    if (this.isLoaded) this.#refresh()
+    const ids = names.map((name): [string, number] => [name, this.#peek(name)?.id ?? nowhere])
+    return ids.filter(([, id]) => id !== nowhere)
   }
 
   #peek(name: string): KnownSpace | undefined {

@@ -1,0 +1,341 @@
+// Evictor: keeps the live bytes of some spaces within one bound (docs/internals/eviction.md). It works only after
+// writes, in steps: it completes the estimate, advances the hand, or lets its host remove victims.
+//
+// Writers wait while the live bytes exceed the *ceiling*, which is a little above the bound. A cache that starts far
+// above its bound has a higher ceiling, which falls by half of what is evicted, so writes go on while it shrinks.
+
+import native from '#native'
+import { backoffMs } from '../base/backoff.ts'
+import { sleep, WakeSignal } from '../base/clock.ts'
+import { noop } from '../base/empty.ts'
+import { toVarveError } from '../base/errors.ts'
+import { mixed } from '../base/hash.ts'
+import { keepAliveTimers, timers } from '../base/timers.ts'
+import { FileBound } from './file-bound.ts'
+import { Hand } from './hand.ts'
+import { isDecidable, Sample, type SampledCollection, type TextRange } from './sample.ts'
+import { Survey } from './survey.ts'
+import type { EvictionBound, EvictionContext, EvictorOptions, SizedEntry } from './types.ts'
+import { Usage } from './usage.ts'
+
+/** The size of the sample of a full cache. The standard error of the estimate is then 1.1 %. */
+const sampleSize = 8_192
+/** Shares of the bound: the ceiling above it, what is evicted below it, and the writes of one tick. */
+const shares = { slack: 1 / 16, undershoot: 1 / 256, tick: 1 / 512 } as const
+/** During a survey, writers may add this share of what it has found. */
+const surveyShare = 1 / 8
+/** After two ends of a lap, the hand has passed every key. */
+const fruitlessLaps = { takesAll: 2, givesUp: 3 } as const
+/** Each deleted range costs a pass over the sample. After more of them in one record, a new survey begins. */
+const rangesMax = 16
+const delayMsMax = 1_000
+const backoff = { firstMs: 100, mostMs: 5_000 } as const
+
+/** What an evictor needs of Evictors. */
+export interface Registry {
+  /** Whether a record is read in part. The collections of the sample must stay until its end. */
+  readonly isReading: boolean
+  remove(evictor: Evictor, ended: Promise<unknown>): void
+}
+
+export class Evictor {
+  readonly usage: Usage
+  readonly options: EvictorOptions
+  /** The names of the spaces by their ids. */
+  readonly spaces = new Map<number, string>()
+  evictedKeys = 0
+  sample!: Sample
+  survey!: Survey
+  #hand!: Hand
+  readonly #context: EvictionContext
+  readonly #registry: Registry
+  readonly #files: FileBound
+  readonly #closing = new WakeSignal()
+  readonly #relieved = new WakeSignal()
+  #bound: EvictionBound
+  #ceiling = 0
+  /** Until the first survey of the sample ends: the estimate before it, and the bytes that were put since. */
+  #start: { readonly bytes: number; putBytes: number } | undefined
+  readonly #record = { putBytes: 0, ranges: 0, hasVolatile: false }
+  #tickBytes = 0
+  /** Whether an evictable key was written since the hand began to take all keys. */
+  #hasNewKeys = false
+  #hasGivenUp = false
+  #failures = 0
+  #isClosed = false
+  #running: Promise<void> | undefined
+  /** Resolves when no thread reads for the evictor. */
+  #reading: Promise<void> = Promise.resolve()
+  #pause: Promise<unknown> | undefined
+  #relief: Promise<void> | undefined
+
+  /** `restart` has to follow. */
+  constructor(context: EvictionContext, registry: Registry, options: EvictorOptions) {
+    this.#context = context
+    this.#registry = registry
+    this.#bound = this.options = options
+    let draws = 0
+    const { clock = timers, random = () => (mixed(++draws) >>> 0) / 2 ** 32 } = options
+    this.usage = new Usage(clock, random, () => native.visibleSequence(context.engine))
+    this.usage.setPolicy(options.policy)
+    const data = () => {
+      if (this.#isClosed || this.#start !== undefined) return undefined
+      const { bytes, hasCollections } = this.sample
+      return { bytes: Math.max(bytes, this.maxBytes), spaces: this.spaces.keys(), hasCollections }
+    }
+    this.#files = new FileBound(context, data, () => this.#relieve())
+  }
+
+  get maxBytes(): number {
+    return this.#bound.maxBytes
+  }
+
+  /** The estimate. It is too low until the keys that were stored before have been read. */
+  get liveBytes(): number {
+    if (!this.#isClosed) this.#expire()
+    return Math.max(this.sample.bytes, this.#start?.bytes ?? 0)
+  }
+
+  /** Whether the bound is exceeded, and the policy finds nothing to evict. */
+  get isExhausted(): boolean {
+    return this.#hasGivenUp && this.liveBytes > this.maxBytes
+  }
+
+  /** Whether writers should wait for `relief`. */
+  get isBehind(): boolean {
+    const isOver =
+      this.#start === undefined
+        ? this.sample.bytes > this.#ceiling
+        : this.#start.putBytes > shares.slack * this.maxBytes + surveyShare * this.sample.bytes
+    return ((isOver && this.#running !== undefined) || this.#files.isBehind) && this.#mayEvict
+  }
+
+  /** Resolves when the evictor is no longer behind, or after a second. */
+  relief(): Promise<void> {
+    if (!this.isBehind) return Promise.resolve()
+    this.#relief ??= sleep(this.options.clock ?? keepAliveTimers, delayMsMax, this.#relieved).then(() => {
+      this.#relief = undefined
+    })
+    return this.#relief
+  }
+
+  configure({ maxBytes, policy }: EvictionBound): void {
+    if (maxBytes === this.maxBytes && policy === this.#bound.policy) return
+    this.#bound = { maxBytes, policy }
+    this.usage.setPolicy(policy)
+    this.#hand = this.#newHand()
+    this.wake()
+  }
+
+  /** Has to be called when `mayEvict` or `accepts` allow more than before. */
+  wake(): void {
+    if (this.#running === undefined || this.#hasGivenUp) this.#hand.laps = 0
+    this.#hasGivenUp = false
+    this.#ceiling = this.#highestCeiling
+    this.#work()
+    this.#relieve()
+  }
+
+  /** Resolves when nothing is left to do, or a step has failed. */
+  async settled(): Promise<void> {
+    this.#files.check()
+    while ((this.#running ?? this.#files.running) !== undefined) await (this.#running ?? this.#files.running)
+  }
+
+  close(): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.usage.close()
+    this.#closing.wake()
+    this.#relieved.wake()
+    this.#registry.remove(this, this.#reading)
+  }
+
+  // Evictors calls the following methods.
+
+  /** Estimates anew from the stored keys. `knownBytes` is reported meanwhile. */
+  restart(knownBytes: number): void {
+    this.#start = { bytes: knownBytes, putBytes: 0 }
+    this.sample = new Sample(Number.isFinite(this.maxBytes) ? Math.ceil(this.maxBytes / sampleSize) : 1)
+    this.survey = new Survey(this.#context, this.sample)
+    this.#hand = this.#newHand()
+    this.#hasGivenUp = false
+    for (const id of this.spaces.keys()) this.survey.addSpace(id)
+    this.#work()
+  }
+
+  notePut(entry: SizedEntry): SampledCollection | undefined {
+    this.#record.putBytes += entry.bytes
+    this.#record.hasVolatile ||= entry.isVolatile
+    this.usage.notePut(entry)
+    this.survey.noteWritten(entry)
+    const collection = this.sample.put(entry)
+    if (collection !== undefined && this.survey.hasSpaces) this.survey.addCollection(collection)
+    this.#limitSample()
+    return collection
+  }
+
+  notePutSubEntry(collection: SampledCollection, entry: SizedEntry): void {
+    this.#record.putBytes += entry.bytes
+    this.sample.putSubEntry(collection, entry)
+    this.#limitSample()
+  }
+
+  noteDelete(entry: SizedEntry): void {
+    this.usage.noteDelete(entry.hash)
+    this.survey.noteWritten(entry)
+    this.sample.delete(entry)
+  }
+
+  noteDeleteRange(range: TextRange): void {
+    const isWhole = range.gte === '' && range.lt === undefined
+    if (!isWhole) this.#record.ranges += isDecidable(range) ? 1 : Number.POSITIVE_INFINITY
+    if (this.#record.ranges > rangesMax) return
+    this.survey.noteDeleted(range)
+    this.sample.deleteRange(range)
+  }
+
+  /** Returns whether the record has put entries into the spaces. */
+  endRecord(sequence: number): boolean {
+    const { putBytes, ranges, hasVolatile } = this.#record
+    this.#record.putBytes = this.#record.ranges = 0
+    this.#record.hasVolatile = false
+    if (this.#isClosed) return false
+    if (ranges > rangesMax) this.restart(0)
+    if (this.#start !== undefined) this.#start.putBytes += putBytes
+    if (putBytes > this.maxBytes) this.#hand.dropCandidates()
+    if (hasVolatile || (putBytes > 0 && this.#bound.policy.startsWith('allkeys-'))) {
+      if (this.#hasGivenUp) this.#hand.laps = 0
+      this.#hasNewKeys = true
+      this.#hasGivenUp = false
+    }
+    this.#tickBytes += putBytes
+    if (this.#tickBytes >= shares.tick * Math.min(this.maxBytes, Math.max(this.sample.bytes, 1 << 16))) {
+      this.#tickBytes = 0
+      this.usage.beginTick(sequence)
+    }
+    this.sample.settle()
+    this.usage.grow(this.sample.keys)
+    this.#files.noteWritten(putBytes)
+    this.#work()
+    return putBytes > 0
+  }
+
+  get #mayEvict(): boolean {
+    return !this.#isClosed && this.options.mayEvict?.() !== false
+  }
+
+  get #highestCeiling(): number {
+    return Math.max(this.sample.bytes, this.maxBytes) + shares.slack * this.maxBytes
+  }
+
+  /** After the bound was lowered, too few entries may be left in the sample. */
+  get #isSampleCoarse(): boolean {
+    return this.sample.unit > 3 * Math.ceil(Math.max(this.maxBytes, this.sample.bytes) / sampleSize)
+  }
+
+  #newHand(): Hand {
+    const { spaces, sample, usage } = this
+    const { maxBytes, policy } = this.#bound
+    const accepts = this.options.accepts?.bind(this.options)
+    return new Hand({ database: this.#context, spaces, sample, usage, accepts, maxBytes, policy })
+  }
+
+  #expire(): void {
+    if (this.#registry.isReading) return
+    this.sample.expire(this.#context.time.now())
+    this.sample.settle()
+  }
+
+  #limitSample(): void {
+    const { sample } = this
+    if (sample.size <= 2 * sampleSize) return
+    sample.expire(this.#context.time.now())
+    while (sample.size > 2 * sampleSize && sample.bytes > 2 * sampleSize * sample.unit) sample.thin()
+  }
+
+  #relieve(): void {
+    if (this.#relief !== undefined && !this.isBehind) this.#relieved.wake()
+  }
+
+  get #mustEvict(): boolean {
+    return this.#start === undefined && this.sample.bytes > this.maxBytes && !this.#hasGivenUp && this.#mayEvict
+  }
+
+  get #hasWork(): boolean {
+    if (this.#isClosed || this.#pause !== undefined) return false
+    return this.#start !== undefined || !this.survey.isDone || this.#isSampleCoarse || this.#mustEvict
+  }
+
+  // The steps begin in a microtask, because the caller may be in the middle of a write.
+  #work(): void {
+    if (this.#running === undefined && this.#hasWork) this.#running = Promise.resolve().then(() => this.#run())
+  }
+
+  async #run(): Promise<void> {
+    try {
+      while (this.#hasWork) {
+        await this.#step()
+        this.#relieve()
+        await this.#context.turn.spend(16)
+      }
+    } catch (error) {
+      this.#pauseAfterFailure()
+      if (!this.#isClosed) this.#context.emit('background-error', { what: 'eviction', error: toVarveError(error) })
+    } finally {
+      this.#running = undefined
+      this.#relieve()
+    }
+  }
+
+  #pauseAfterFailure(): void {
+    if (this.#isClosed) return
+    this.#pause = sleep(this.options.clock ?? timers, backoffMs(++this.#failures, backoff), this.#closing).then(() => {
+      this.#pause = undefined
+      this.wake()
+    })
+  }
+
+  async #step(): Promise<void> {
+    if (!this.survey.isDone) await this.#read(this.survey.step())
+    if (this.#isClosed) return
+    this.#limitSample()
+    this.#expire()
+    this.usage.grow(this.sample.keys)
+    if (this.#start !== undefined && this.survey.isDone) {
+      this.#start = undefined
+      this.#ceiling = this.#highestCeiling
+    }
+    if (this.#start === undefined && this.#isSampleCoarse) this.restart(this.sample.bytes)
+    else if (this.#mustEvict) await this.#evict()
+  }
+
+  #read(reading: Promise<void>): Promise<void> {
+    this.#reading = reading.catch(noop)
+    return reading
+  }
+
+  async #evict(): Promise<void> {
+    const hand = this.#hand
+    // One step leaves half of the bytes, so that a sample that has become too coarse is replaced in time.
+    const targetBytes = Math.max((1 - shares.undershoot) * this.maxBytes, this.sample.bytes / 2)
+    const victims = hand.take(this.sample.bytes - targetBytes)
+    if (victims.length === 0) return this.#search(hand)
+    const removed = await this.options.remove(victims).catch(() => undefined)
+    if (removed === undefined) return this.#pauseAfterFailure()
+    this.#failures = 0
+    this.evictedKeys += removed
+    if (removed > 0) hand.laps = 0
+    const freedBytes = (victims.reduce((sum, { bytes }) => sum + bytes, 0) * removed) / victims.length
+    const lowered = Math.min(this.#ceiling - freedBytes / 2, this.#highestCeiling)
+    this.#ceiling = Math.max(lowered, (1 + shares.slack) * this.maxBytes)
+  }
+
+  async #search(hand: Hand): Promise<void> {
+    const takesAll = hand.laps >= fruitlessLaps.takesAll
+    if (!takesAll) this.#hasNewKeys = false
+    if (hand.laps < fruitlessLaps.givesUp) await this.#read(hand.advance(takesAll))
+    else if (this.#hasNewKeys) hand.laps = fruitlessLaps.takesAll - 1
+    else this.#hasGivenUp = true
+  }
+}

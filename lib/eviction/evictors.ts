@@ -1,0 +1,226 @@
+// Evictors: the evictors of one database. It reads each applied record, and passes the operations to those that they
+// concern. Sub-entries name no space, so a second pass assigns them through the heads in the same record.
+
+import type { Steps } from '../base/source.ts'
+import { idBytes } from '../collections/structures/head.ts'
+import { allOwners, allSubEntries } from '../collections/structures/sub-entries.ts'
+import type { RecordMeter } from '../engine/write/observer.ts'
+import { namePrefix, systemSpace } from '../engine/write/spaces/space-records.ts'
+import { Evictor, type Registry } from './evictor.ts'
+import { RecordCursor } from './record-cursor.ts'
+import { nameOf, type Sample, type SampledCollection } from './sample.ts'
+import type { EvictionContext, EvictorOptions } from './types.ts'
+
+const sliceOperations = 1_000
+
+interface WrittenHead {
+  readonly evictor: Evictor
+  readonly sample: Sample
+  readonly collection: SampledCollection
+}
+
+export class Evictors implements RecordMeter, Registry {
+  readonly #context: EvictionContext
+  readonly #all = new Set<Evictor>()
+  readonly #bySpace = new Map<number, Evictor[]>()
+  /** The ids of collections that have got an owner but no head yet. They are being built over several records. */
+  readonly #headless = new Set<string>()
+  #ended: Promise<unknown> = Promise.resolve()
+  #rest: Steps<void> | undefined
+  #delay: Promise<void> | undefined
+  // What the present record has written. The keys are the ids of collections.
+  readonly #concerned: Evictor[] = []
+  readonly #heads = new Map<string, WrittenHead[]>()
+  readonly #owners = new Set<string>()
+
+  constructor(context: EvictionContext) {
+    this.#context = context
+  }
+
+  add(options: EvictorOptions): Evictor {
+    const evictor = new Evictor(this.#context, this, options)
+    this.#findSpaces(evictor)
+    this.#all.add(evictor)
+    this.#context.writer.observers.meter = this
+    evictor.restart(0)
+    return evictor
+  }
+
+  remove(evictor: Evictor, ended: Promise<unknown>): void {
+    this.#all.delete(evictor)
+    for (const id of [...evictor.spaces.keys()]) this.#unlink(evictor, id)
+    this.#ended = this.#ended.then(() => ended)
+    if (this.#all.size > 0) return
+    this.#context.writer.observers.meter = this.#rest = undefined
+    this.#headless.clear()
+    this.#endRecord(0)
+  }
+
+  async settled(): Promise<void> {
+    for (const evictor of this.#all) await evictor.settled()
+  }
+
+  async close(): Promise<void> {
+    for (const evictor of this.#all) evictor.close()
+    await this.#ended
+  }
+
+  get isReading(): boolean {
+    return this.#rest !== undefined
+  }
+
+  covers(space: number): boolean {
+    return this.#bySpace.has(space)
+  }
+
+  reset(): void {
+    for (const evictor of this.#all) {
+      this.#findSpaces(evictor)
+      evictor.restart(0)
+    }
+  }
+
+  begin({ buffer, byteOffset, length }: Uint8Array, sequenceBefore: number): void {
+    this.finish()
+    this.#rest = this.#read(Buffer.from(buffer, byteOffset, length), sequenceBefore)
+  }
+
+  step(): boolean {
+    if (this.#rest?.next().done === true) this.#rest = undefined
+    return this.#rest !== undefined
+  }
+
+  finish(): Promise<void> | undefined {
+    while (this.#rest !== undefined) this.step()
+    return this.#delay
+  }
+
+  #findSpaces(evictor: Evictor): void {
+    for (const [name, id] of this.#context.spaces.idsOf(evictor.options.spaces)) this.#link(evictor, name, id)
+  }
+
+  #link(evictor: Evictor, name: string, id: number): void {
+    for (const [former, its] of evictor.spaces) if (its === name) this.#unlink(evictor, former)
+    evictor.spaces.set(id, name)
+    this.#bySpace.set(id, [...(this.#bySpace.get(id) ?? []), evictor])
+  }
+
+  #unlink(evictor: Evictor, id: number): void {
+    const others = this.#bySpace.get(id)?.filter((other) => other !== evictor) ?? []
+    evictor.spaces.delete(id)
+    if (others.length > 0) this.#bySpace.set(id, others)
+    else this.#bySpace.delete(id)
+  }
+
+  *#read(payload: Buffer, sequenceBefore: number): Steps<void> {
+    const cursor = new RecordCursor(payload, sequenceBefore)
+    while (this.#readKeys(cursor)) yield
+    for (const id of this.#owners) if (!this.#heads.has(id)) this.#headless.add(id)
+    if (this.#heads.size > 0 && this.#concerned.length > 0) {
+      const second = new RecordCursor(payload, sequenceBefore)
+      while (this.#readSubEntries(second)) yield
+    }
+    this.#endRecord(cursor.sequence)
+  }
+
+  /** Reads a slice, and returns whether there may be more. */
+  #readKeys(cursor: RecordCursor): boolean {
+    for (let left = sliceOperations; left > 0; left--) {
+      if (!cursor.next()) return false
+      const { space, collectionId } = cursor
+      if (space === systemSpace) this.#noteSystem(cursor)
+      if (collectionId !== undefined && !this.#heads.has(collectionId)) this.#heads.set(collectionId, [])
+      const evictors = this.#bySpace.get(space)
+      if (evictors === undefined) continue
+      cursor.hashKey()
+      for (const evictor of evictors) this.#noteKey(evictor, cursor)
+    }
+    return true
+  }
+
+  #noteKey(evictor: Evictor, cursor: RecordCursor): void {
+    this.#concern(evictor)
+    if (cursor.type === 'del') evictor.noteDelete(cursor)
+    else if (cursor.type === 'deleteRange') evictor.noteDeleteRange(cursor.range)
+    else {
+      const collection = evictor.notePut(cursor)
+      if (collection === undefined) return
+      const heads = this.#heads.get(collection.id) as WrittenHead[]
+      if (!heads.some((head) => head.collection === collection))
+        heads.push({ evictor, sample: evictor.sample, collection })
+    }
+  }
+
+  #concern(evictor: Evictor): void {
+    if (!this.#concerned.includes(evictor)) this.#concerned.push(evictor)
+  }
+
+  #noteSystem(cursor: RecordCursor): void {
+    const { source, keyStart, keyEnd, type } = cursor
+    if (source[keyStart] === allOwners.gte[0]) {
+      if (type === 'put') this.#owners.add(idIn(cursor))
+      else for (const ids of [this.#owners, this.#headless]) ids.delete(idIn(cursor))
+    } else if (type === 'put' && source[keyStart] === namePrefix.charCodeAt(0)) {
+      const key = source.toString('utf8', keyStart, keyEnd)
+      if (key.startsWith(namePrefix)) this.#noteName(key.slice(namePrefix.length), cursor.value)
+    }
+  }
+
+  // The name of a new space may follow its first entries, so the space is surveyed.
+  #noteName(name: string, record: Buffer): void {
+    const id = Number(/"id":(\d+)/.exec(record.toString())?.[1])
+    for (const evictor of this.#all) {
+      if (Number.isNaN(id) || evictor.spaces.has(id) || !evictor.options.spaces.includes(name)) continue
+      this.#link(evictor, name, id)
+      this.#concern(evictor)
+      evictor.survey.addSpace(id)
+    }
+  }
+
+  #readSubEntries(cursor: RecordCursor): boolean {
+    for (let left = sliceOperations; left > 0; left--) {
+      if (!cursor.next()) return false
+      if (cursor.space !== systemSpace || cursor.source[cursor.keyStart] !== allSubEntries.gte[0]) continue
+      const id = idIn(cursor)
+      this.#owners.delete(id)
+      cursor.hashKey()
+      for (const head of this.#heads.get(id) ?? []) if (head.sample === head.evictor.sample) noteSubEntry(head, cursor)
+    }
+    return true
+  }
+
+  #endRecord(sequence: number): void {
+    if (this.#heads.size + this.#owners.size > 0) this.#surveyArrivals()
+    this.#delay = undefined
+    for (let evictor = this.#concerned.pop(); evictor !== undefined; evictor = this.#concerned.pop()) {
+      const hasPuts = evictor.endRecord(sequence)
+      if (hasPuts && evictor.options.delaysPuts === true && evictor.isBehind) this.#delay = evictor.relief()
+    }
+  }
+
+  /** A collection has earlier sub-entries if it was built without a head, or if only its head and owner are new. */
+  #surveyArrivals(): void {
+    for (const [id, heads] of this.#heads) {
+      if (!this.#headless.delete(id) && !this.#owners.has(id)) continue
+      for (const { evictor, sample, collection } of heads)
+        if (sample === evictor.sample) evictor.survey.addCollection(collection)
+    }
+    this.#heads.clear()
+    this.#owners.clear()
+  }
+}
+
+/** The id in the key of a sub-entry or an owner. */
+const idIn = ({ source, keyStart, keyEnd }: RecordCursor): string =>
+  source.latin1Slice(keyStart + 1, Math.min(keyEnd, keyStart + 1 + idBytes))
+
+function noteSubEntry({ evictor, sample, collection }: WrittenHead, cursor: RecordCursor): void {
+  if (cursor.type === 'deleteRange') {
+    evictor.survey.noteDeleted(cursor.range)
+    sample.deleteSubEntries(collection, cursor.range)
+    return
+  }
+  evictor.survey.noteWritten(cursor)
+  if (cursor.type === 'put') evictor.notePutSubEntry(collection, cursor)
+  else sample.deleteSubEntry(collection, nameOf(cursor))
+}

@@ -1,0 +1,123 @@
+// Hand: finds victims. Like the hand of the CLOCK algorithm it circles over the keys, and collects as *candidates*
+// those that rank among the lowest fifth of the bytes. The sample tells up to which rank that is. So a lap frees at
+// least a fifth of the bytes, in whatever order the keys were written.
+
+import { bytesOf } from '../base/key-text.ts'
+import { keyOf, pageEntries, readPage } from './entries.ts'
+import type { Sample } from './sample.ts'
+import type { EvictionBound, EvictionContext, Rankable, SizedEntry, Victim } from './types.ts'
+import type { Usage } from './usage.ts'
+
+const candidateShare = 0.2
+/** The quantile is taken from this many ranks. */
+const probes = 256
+const victimsMax = 256
+
+export interface HandContext extends EvictionBound {
+  readonly database: EvictionContext
+  /** The names of the spaces by their ids. */
+  readonly spaces: ReadonlyMap<number, string>
+  readonly sample: Sample
+  readonly usage: Usage
+  readonly accepts: ((key: Buffer) => boolean) | undefined
+}
+
+interface Candidate {
+  readonly entry: SizedEntry
+  readonly rank: number
+  readonly mark: number
+}
+
+/** Infinity: the policy never evicts the key. */
+type Ranking = (key: Rankable, bytes: number) => number
+
+export class Hand {
+  /** How often it has passed the last key since the evictor reset this. */
+  laps = 0
+  readonly #context: HandContext
+  /** The next victim is last. */
+  #candidates: Candidate[] = []
+  #spaceIndex = 0
+  #start: Uint8Array | null = null
+
+  constructor(context: HandContext) {
+    this.#context = context
+  }
+
+  /** Returns candidates of about this size, without those that were read since they were found. */
+  take(wantedBytes: number): Victim[] {
+    const { spaces, sample, usage, policy } = this.#context
+    const sparesRead = policy.endsWith('-lru') || policy.endsWith('-lfu')
+    const victims: Victim[] = []
+    for (let left = wantedBytes; left > 0 && victims.length < victimsMax && this.#candidates.length > 0; ) {
+      const { entry, mark } = this.#candidates.pop() as Candidate
+      const space = spaces.get(entry.space)
+      if (space === undefined || (sparesRead && usage.markOf(entry.hash) !== mark)) continue
+      const bytes = sample.bytesOf(entry)
+      const collectionId = entry.collectionId === undefined ? undefined : bytesOf(entry.collectionId)
+      victims.push({ space, key: keyOf(entry), sequence: entry.sequence, bytes, collectionId })
+      left -= bytes
+    }
+    return victims
+  }
+
+  dropCandidates(): void {
+    this.#candidates = []
+  }
+
+  /** Finds the candidates in the next page of keys. With `takesAll`, each evictable key is one. */
+  async advance(takesAll: boolean): Promise<void> {
+    const { sample, usage, accepts } = this.#context
+    const entries = await this.#nextEntries()
+    const rankOf = this.#ranking()
+    const rankMax = takesAll ? Number.MAX_VALUE : this.#rankMax(rankOf)
+    const found: Candidate[] = []
+    for (const entry of entries) {
+      const rank = rankOf(entry, sample.bytesOf(entry))
+      if (rank <= rankMax && accepts?.(keyOf(entry)) !== false)
+        found.push({ entry, rank, mark: usage.markOf(entry.hash) })
+    }
+    this.#candidates = found.sort((a, b) => b.rank - a.rank || b.entry.sequence - a.entry.sequence)
+  }
+
+  /** Small spaces are read together, so that their keys are evicted in the order of their ranks. */
+  async #nextEntries(): Promise<readonly SizedEntry[]> {
+    const ids = [...this.#context.spaces.keys()]
+    let entries: readonly SizedEntry[] = []
+    while (this.#spaceIndex < ids.length) {
+      if (entries.length >= pageEntries) return entries
+      const page = await readPage(this.#context.database, ids[this.#spaceIndex] as number, this.#start, null)
+      entries = entries.concat(page.entries)
+      this.#start = page.next
+      if (page.next !== null) return entries
+      this.#spaceIndex++
+    }
+    this.#spaceIndex = 0
+    this.laps++
+    return entries
+  }
+
+  // A key that exceeds the bound by itself goes first, or all others would go in vain.
+  #ranking(): Ranking {
+    const { usage, policy, maxBytes } = this.#context
+    const [rankOf, takesLasting] = [usage.ranking(policy), policy.startsWith('allkeys-')]
+    return (key, bytes) => {
+      if (!takesLasting && !key.isVolatile) return Number.POSITIVE_INFINITY
+      return bytes > maxBytes ? Number.MIN_SAFE_INTEGER : rankOf(key)
+    }
+  }
+
+  #rankMax(rankOf: Ranking): number {
+    const { sample, maxBytes } = this.#context
+    const probeBytes = Math.max(1, sample.bytes / probes)
+    const ranks: number[] = []
+    let bytes = probeBytes / 2
+    sample.forEach((key) => {
+      for (bytes += sample.weightOfKey(key); bytes >= probeBytes; bytes -= probeBytes)
+        ranks.push(rankOf(key, key.bytes + (key.collection?.bytes ?? 0)))
+    })
+    const evictable = Float64Array.from(ranks.filter(Number.isFinite)).sort()
+    const wanted = Math.max(candidateShare * evictable.length, (sample.bytes - maxBytes) / probeBytes - 1)
+    return evictable[Math.floor(wanted)] ?? Number.MAX_VALUE
+  }
+}

@@ -1,0 +1,221 @@
+// Sample: estimates the live bytes of some spaces from a few thousand of their entries (threshold sampling).
+//
+// The hash of a key gives it a fixed number between 0 and 1. An entry is in the sample if its size is at least that
+// share of the *unit*, and it then stands for a unit, or for its own size if that is more. So a write finds out what it
+// replaces without reading, errors do not add up, and the sum is exact if no entry is smaller than the unit.
+//
+// Sub-entries are sampled alike. The head of their collection is kept with them, so that they leave when it does.
+
+import { mixed } from '../base/hash.ts'
+import type { Rankable, SizedEntry } from './types.ts'
+
+/** Of a longer key only this many bytes are kept, and its hash. */
+const nameBytesMax = 256
+const filterMask = 0xffff
+const expiryPauseMs = 20
+
+export interface SampledKey extends Rankable {
+  readonly space: number
+  readonly name: string
+  readonly bytes: number
+  readonly collection: SampledCollection | undefined
+}
+
+export interface SampledCollection {
+  readonly id: string
+  readonly subEntries: Map<string, Pick<SizedEntry, 'hash' | 'bytes'>>
+  /** The estimate for all its sub-entries. */
+  bytes: number
+  head: SampledKey | undefined
+  /** new: it has only what the present record or page has shown. queued: it waits for the survey. */
+  state: 'new' | 'queued' | 'complete'
+}
+
+/** Keys as latin1 text. Without `lt` it reaches to the end of the space. */
+export interface TextRange {
+  readonly space: number
+  readonly gte: string
+  readonly lt: string | undefined
+}
+
+export const isIn = ({ gte, lt }: TextRange, name: string): boolean => name >= gte && (lt === undefined || name < lt)
+
+export const nameOf = ({ source, keyStart, keyEnd, hash }: SizedEntry): string =>
+  keyEnd - keyStart <= nameBytesMax
+    ? source.latin1Slice(keyStart, keyEnd)
+    : source.latin1Slice(keyStart, keyStart + nameBytesMax) + hash
+
+/** Whether the kept parts of keys suffice to tell which ones are in the range. */
+export const isDecidable = ({ gte, lt = '' }: TextRange): boolean => Math.max(gte.length, lt.length) <= nameBytesMax
+
+export class Sample {
+  /** The estimates. */
+  bytes = 0
+  keys = 0
+  /** The number of entries that are kept. */
+  size = 0
+  #unit: number
+  readonly #spaces = new Map<number, Map<string, SampledKey>>()
+  readonly #collections = new Map<string, SampledCollection>()
+  /** The collections whose head has changed since `settle`. */
+  readonly #changed = new Set<SampledCollection>()
+  /** Counts the kept keys by the low bits of their hashes, which spares most writes a lookup. */
+  readonly #filter = new Uint16Array(filterMask + 1)
+  #nextExpiryMs = Number.POSITIVE_INFINITY
+
+  /** `unit` is a whole number, so that the sums have no rounding errors. */
+  constructor(unit: number) {
+    this.#unit = unit
+  }
+
+  get unit(): number {
+    return this.#unit
+  }
+
+  get hasCollections(): boolean {
+    return this.#collections.size > 0
+  }
+
+  /** Returns the collection of a head with sub-entries. */
+  put(entry: SizedEntry): SampledCollection | undefined {
+    this.delete(entry)
+    const { space, hash, bytes, sequence, isVolatile, expiresAt, collectionId } = entry
+    if (collectionId === undefined && this.#weightOf(hash, bytes) === 0) return undefined
+    const collection = collectionId === undefined ? undefined : this.#collection(collectionId)
+    const key = { space, name: nameOf(entry), hash, bytes, sequence, isVolatile, expiresAt, collection }
+    if (collection !== undefined) collection.head = key
+    if (!this.#spaces.has(space)) this.#spaces.set(space, new Map())
+    this.#spaces.get(space)?.set(key.name, key)
+    this.#count(key, 1)
+    if (expiresAt < this.#nextExpiryMs) this.#nextExpiryMs = expiresAt
+    return collection
+  }
+
+  delete(entry: SizedEntry): void {
+    if (this.#filter[entry.hash & filterMask] === 0) return
+    const key = this.#spaces.get(entry.space)?.get(nameOf(entry))
+    if (key !== undefined) this.#remove(key)
+  }
+
+  deleteRange(range: TextRange): void {
+    for (const key of this.#spaces.get(range.space)?.values() ?? []) if (isIn(range, key.name)) this.#remove(key)
+  }
+
+  putSubEntry(collection: SampledCollection, entry: SizedEntry): void {
+    const { hash, bytes } = entry
+    const weight = this.#weightOf(hash, bytes)
+    if (collection.head === undefined || (weight === 0 && collection.bytes === 0)) return
+    const name = nameOf(entry)
+    this.deleteSubEntry(collection, name)
+    if (weight === 0) return
+    collection.subEntries.set(name, { hash, bytes })
+    this.#addTo(collection, weight, 1)
+  }
+
+  deleteSubEntry(collection: SampledCollection, name: string): void {
+    const known = collection.subEntries.get(name)
+    if (known === undefined) return
+    collection.subEntries.delete(name)
+    this.#addTo(collection, -this.#weightOf(known.hash, known.bytes), -1)
+  }
+
+  deleteSubEntries(collection: SampledCollection, range: TextRange): void {
+    for (const name of collection.subEntries.keys()) if (isIn(range, name)) this.deleteSubEntry(collection, name)
+  }
+
+  /** The survey has read its sub-entries. */
+  complete(collection: SampledCollection): void {
+    collection.state = 'complete'
+    if (collection.head !== undefined) this.#changed.add(collection)
+  }
+
+  /** Drops the collections that have lost their head, or add nothing. Within a record, a head may get another key. */
+  settle(): void {
+    if (this.#changed.size === 0) return
+    for (const collection of this.#changed) {
+      const { head, state, bytes, subEntries } = collection
+      if (state === 'new') collection.state = 'complete'
+      if (head !== undefined && (state === 'queued' || this.weightOfKey(head) > 0)) continue
+      if (head !== undefined) this.#remove(head)
+      this.#addTo(collection, -bytes, -subEntries.size)
+      subEntries.clear()
+      this.#collections.delete(collection.id)
+    }
+    this.#changed.clear()
+  }
+
+  expire(nowMs: number): void {
+    if (nowMs < this.#nextExpiryMs) return
+    let nextMs = Number.POSITIVE_INFINITY
+    this.forEach((key) => {
+      if (key.expiresAt <= nowMs) this.#remove(key)
+      else nextMs = Math.min(nextMs, key.expiresAt)
+    })
+    this.#nextExpiryMs = Math.max(nextMs, nowMs + expiryPauseMs)
+  }
+
+  /** Doubles the unit, which drops about half of the entries that are smaller. */
+  thin(): void {
+    this.forEach((key) => void this.#count(key, -1))
+    this.#unit *= 2
+    this.forEach((key) => {
+      this.#count(key, 1)
+      if (key.collection === undefined && this.weightOfKey(key) === 0) this.#remove(key)
+    })
+    for (const collection of this.#collections.values()) {
+      this.#addTo(collection, -collection.bytes, -collection.subEntries.size)
+      for (const [name, { hash, bytes }] of collection.subEntries) {
+        const weight = this.#weightOf(hash, bytes)
+        if (weight === 0) collection.subEntries.delete(name)
+        else this.#addTo(collection, weight, 1)
+      }
+    }
+  }
+
+  forEach(visit: (key: SampledKey) => void): void {
+    for (const keys of this.#spaces.values()) for (const key of keys.values()) visit(key)
+  }
+
+  /** The bytes that the key stands for, with its sub-entries. */
+  weightOfKey({ hash, bytes, collection }: SampledKey): number {
+    return collection === undefined ? this.#weightOf(hash, bytes) : this.#weightOf(hash, bytes) + collection.bytes
+  }
+
+  /** The size of any entry, with the estimate for its sub-entries. */
+  bytesOf({ bytes, collectionId }: SizedEntry): number {
+    return collectionId === undefined ? bytes : bytes + (this.#collections.get(collectionId)?.bytes ?? 0)
+  }
+
+  // The hash is mixed again, because the marks of sampled keys must not collide more often than others.
+  #weightOf(hash: number, bytes: number): number {
+    if (bytes >= this.#unit) return bytes
+    return (mixed(hash + 1) >>> 0) * this.#unit < bytes * 2 ** 32 ? this.#unit : 0
+  }
+
+  #collection(id: string): SampledCollection {
+    const known = this.#collections.get(id) ?? { id, subEntries: new Map(), bytes: 0, head: undefined, state: 'new' }
+    this.#collections.set(id, known)
+    return known
+  }
+
+  #remove(key: SampledKey): void {
+    this.#spaces.get(key.space)?.delete(key.name)
+    this.#count(key, -1)
+    if (key.collection?.head === key) key.collection.head = undefined
+  }
+
+  #count({ hash, bytes, collection }: SampledKey, sign: 1 | -1): void {
+    const weight = sign * this.#weightOf(hash, bytes)
+    this.bytes += weight
+    this.keys += weight / bytes
+    this.size += sign
+    this.#filter[hash & filterMask] = (this.#filter[hash & filterMask] as number) + sign
+    if (collection !== undefined) this.#changed.add(collection)
+  }
+
+  #addTo(collection: SampledCollection, bytes: number, entries: number): void {
+    collection.bytes += bytes
+    this.bytes += bytes
+    this.size += entries
+  }
+}

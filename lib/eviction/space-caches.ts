@@ -1,0 +1,151 @@
+// SpaceCaches: the spaces with `maxBytes`, in the thread that owns the database. It is the host of their evictors.
+
+import { sleep, WakeSignal } from '../base/clock.ts'
+import { noop } from '../base/empty.ts'
+import { toVarveError } from '../base/errors.ts'
+import { CacheMiss } from '../base/source.ts'
+import { keepAliveTimers } from '../base/timers.ts'
+import type { CollectionsContext } from '../collections/calls/context.ts'
+import { LocalStore, sourceOf } from '../collections/calls/store.ts'
+import { deleteSubEntriesAt } from '../collections/structures/any.ts'
+import { diskNeeded, type Tier, tiers } from '../engine/read/reader.ts'
+import type { KeyCheck } from '../engine/write/checks.ts'
+import type { KnownSpace } from '../engine/write/spaces/spaces.ts'
+import { Workspace } from '../engine/write/workspace/workspace.ts'
+import { addWrite } from '../engine/write/workspace/write-set.ts'
+import type { Evictor } from './evictor.ts'
+import type { CacheStats } from './stats.ts'
+import type { CacheBounds, EvictionContext, EvictorOptions, Victim } from './types.ts'
+
+type SpaceCachesContext = EvictionContext & CollectionsContext & { addEvictor(options: EvictorOptions): Evictor }
+
+interface Removal {
+  readonly keys: number
+  /** Unlike the promise of the write, it waits neither for a sync nor for backpressure. */
+  readonly applied: Promise<unknown>
+}
+
+const closeMsMax = 1_000
+/** The sub-entries of so many collections are deleted in about a millisecond. */
+const collectionsAtOnce = 8
+
+export class SpaceCaches implements CacheBounds {
+  readonly #context: SpaceCachesContext
+  readonly #evictors = new Map<KnownSpace, Evictor>()
+
+  constructor(context: SpaceCachesContext) {
+    this.#context = context
+  }
+
+  setBound(space: KnownSpace, maxBytes: number): void {
+    const bound = { maxBytes, policy: 'allkeys-lru' } as const
+    if (maxBytes === Number.POSITIVE_INFINITY) this.#end(space)
+    else if (this.#evictors.has(space)) this.#evictors.get(space)?.configure(bound)
+    else {
+      this.#endDropped()
+      const evictor = this.#context.addEvictor({
+        ...bound,
+        spaces: [space.name],
+        delaysPuts: true,
+        mayEvict: () => space.state !== 'dropped' && this.#context.writer.failure === undefined,
+        remove: (victims) => this.#remove(space, victims)
+      })
+      this.#evictors.set(space, evictor)
+      space.usage = evictor.usage
+    }
+  }
+
+  stats(): CacheStats[] {
+    this.#endDropped()
+    return [...this.#evictors].map(([{ name }, { maxBytes, liveBytes, evictedKeys }]) => ({
+      space: name,
+      maxBytes,
+      liveBytes,
+      evictedKeys
+    }))
+  }
+
+  /** Lets eviction go on for a moment, or short processes would never evict. */
+  async close(): Promise<void> {
+    const { writer } = this.#context
+    await writer.drain()?.catch(noop)
+    if (writer.counts.records === 0) return
+    const settled = new WakeSignal()
+    void Promise.all([...this.#evictors.values()].map((evictor) => evictor.settled())).then(() => settled.wake())
+    await sleep(keepAliveTimers, closeMsMax, settled)
+  }
+
+  #end(space: KnownSpace): void {
+    this.#evictors.get(space)?.close()
+    this.#evictors.delete(space)
+    space.usage = undefined
+  }
+
+  #endDropped(): void {
+    for (const space of this.#evictors.keys())
+      if (space.state === 'dropped' && this.#context.spaces.idOf(space.name) !== 'unknown') this.#end(space)
+  }
+
+  async #remove(space: KnownSpace, victims: readonly Victim[]): Promise<number> {
+    const { scheduler, decisions, turn, emit } = this.#context
+    const size = victims.some(({ collectionId }) => collectionId !== undefined) ? collectionsAtOnce : victims.length
+    let removed = 0
+    try {
+      await scheduler.relief()
+      for (let at = 0; at < victims.length; at += size) {
+        const removal = await decisions.run([space], (tier) => this.#decide(space, victims.slice(at, at + size), tier))
+        await removal?.applied
+        removed += removal?.keys ?? 0
+        await turn.spend(2 * size)
+      }
+      return removed
+    } catch (error) {
+      if (!this.#context.isClosed) emit('background-error', { what: 'eviction', error: toVarveError(error) })
+      throw error
+    }
+  }
+
+  #decide(space: KnownSpace, victims: readonly Victim[], tier: Tier): Removal | CacheMiss | undefined {
+    const { spaces, writer } = this.#context
+    if (space.state === 'dropped' || space.usage === undefined) return undefined
+    const unchanged = this.#unchanged(space, victims, tier)
+    if (unchanged instanceof CacheMiss) return unchanged
+    if (unchanged.length === 0) return undefined
+    const heads = unchanged.filter(({ collectionId }) => collectionId !== undefined)
+    const subEntries = heads.length === 0 ? undefined : this.#withoutSubEntries(space, heads, tier)
+    if (subEntries instanceof CacheMiss) return subEntries
+    const written = spaces.write((batch, into) => {
+      into(space)
+      for (const { key } of unchanged) batch.del(space.id, key)
+      for (const write of subEntries?.writes ?? []) addWrite(batch, write.space, write)
+    }, false)
+    return { keys: unchanged.length, applied: Promise.race([written, writer.drain()]) }
+  }
+
+  #unchanged(space: KnownSpace, victims: readonly Victim[], tier: Tier): Victim[] | CacheMiss {
+    const { checker } = this.#context.decisions
+    const missed: KeyCheck[] = []
+    const unchanged = victims.filter(({ key, sequence }) => {
+      const check = { type: 'key', space: space.id, key, expected: { sequence } } as const
+      const holds = checker.holds(check, tier)
+      if (holds === diskNeeded) missed.push(check)
+      return holds === true
+    })
+    if (missed.length === 0) return unchanged
+    return new CacheMiss(() => Promise.all(missed.map((check) => checker.fetch(check))).then(noop))
+  }
+
+  #withoutSubEntries(space: KnownSpace, heads: readonly Victim[], tier: Tier): Workspace | CacheMiss {
+    const workspace = new Workspace(
+      sourceOf(this.#context, undefined, tier === tiers.mayBlock ? 'blocking' : undefined)
+    )
+    const store = new LocalStore(this.#context, space, workspace)
+    try {
+      for (const { key } of heads) deleteSubEntriesAt(store, key)
+      return workspace
+    } catch (error) {
+      if (error instanceof CacheMiss) return error
+      throw error
+    }
+  }
+}

@@ -1,0 +1,10 @@
+// What `db.stats()` reports of caches.
+
+/** The statistics of a space with `maxBytes`. */
+export interface CacheStats {
+  readonly space: string
+  readonly maxBytes: number
+  /** The estimated size of its entries. After `open` it is too low until the stored keys have been read. */
+  readonly liveBytes: number
+  readonly evictedKeys: number
+}

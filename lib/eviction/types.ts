@@ -1,0 +1,95 @@
+// What eviction needs of its database and of its host, which is a space with `maxBytes` or a server.
+
+import type native from '#native'
+import type { Clock } from '../base/clock.ts'
+import type { Emit } from '../base/events.ts'
+import type { EvictionPolicy } from '../base/eviction-policies.ts'
+import type { PickerOptions } from '../engine/compaction/picker.ts'
+import type { Scheduler } from '../engine/compaction/scheduler.ts'
+import type { Time } from '../engine/log/time.ts'
+import type { Turn } from '../engine/read/turn.ts'
+import type { Health } from '../engine/tree/health.ts'
+import type { LsmTree } from '../engine/tree/lsm-tree.ts'
+import type { KnownSpace, Spaces } from '../engine/write/spaces/spaces.ts'
+import type { Writer } from '../engine/write/writer.ts'
+import type { CacheStats } from './stats.ts'
+
+export interface EvictionContext {
+  readonly engine: native.Engine
+  readonly settings: PickerOptions
+  readonly tree: LsmTree
+  readonly scheduler: Scheduler
+  readonly health: Health
+  readonly writer: Writer
+  readonly spaces: Spaces
+  readonly time: Time
+  readonly turn: Turn
+  readonly emit: Emit
+}
+
+export interface Victim {
+  /** The name of its space. */
+  readonly space: string
+  readonly key: Buffer
+  readonly sequence: number
+  /** An estimate, with the sub-entries. */
+  readonly bytes: number
+  /** Only a large collection and a paged string have one. */
+  readonly collectionId: Buffer | undefined
+}
+
+export interface EvictionBound {
+  /** With Infinity only the use of keys is recorded. */
+  readonly maxBytes: number
+  readonly policy: EvictionPolicy
+}
+
+export type EvictionClock = Pick<Clock, 'monotonicMs' | 'after'>
+
+export interface EvictorOptions extends EvictionBound {
+  /** The names of the spaces that share the bound; '' is the default space. They need not exist yet. */
+  readonly spaces: readonly string[]
+  /**
+   * Deletes the keys that still have their sequences, with their sub-entries. Resolves to their number once the deletes
+   * are applied. It must not wait for `relief`. The host reports its own errors, after which the evictor pauses.
+   */
+  remove(victims: readonly Victim[]): Promise<number>
+  /** While this is false no key is chosen, and no writer waits. Call `wake` when it has become true. */
+  mayEvict?(): boolean
+  /** Whether the key may be chosen. */
+  accepts?(key: Buffer): boolean
+  /** true: the writer of the database lets puts wait for `relief`. Otherwise the host has to. */
+  readonly delaysPuts?: boolean
+  readonly clock?: EvictionClock
+  /** Returns a number from 0 to below 1. */
+  readonly random?: () => number
+}
+
+/** What decides when a key is evicted. */
+export interface Rankable {
+  readonly hash: number
+  readonly sequence: number
+  /** Whether the key has a time to live. */
+  readonly isVolatile: boolean
+  /** Infinity if the entry does not expire. */
+  readonly expiresAt: number
+}
+
+/** An entry without its value. Its key is the part of `source` from `keyStart` to before `keyEnd`. */
+export interface SizedEntry extends Rankable {
+  readonly space: number
+  readonly source: Buffer
+  readonly keyStart: number
+  readonly keyEnd: number
+  readonly bytes: number
+  /** The id in a head with sub-entries, as latin1 text. */
+  readonly collectionId: string | undefined
+}
+
+/** The spaces with `maxBytes`, as each open mode offers them. */
+export interface CacheBounds {
+  /** Infinity removes the bound. */
+  setBound(space: KnownSpace, maxBytes: number): void
+  stats(): CacheStats[]
+  close(): Promise<void>
+}

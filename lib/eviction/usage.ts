@@ -1,0 +1,173 @@
+// Usage: how recently or how often keys were used, approximately and only in memory. A key without a mark was last used
+// when it was written. The bits of a mark are:
+//
+//   recency            0 · tick of the last read (23)
+//   given idle time    1 · second of the last use (23)
+//   frequency          minute of the last use (16) · logarithmic counter (8), with the defaults of Redis
+
+import type { Cancel } from '../base/clock.ts'
+import type { EvictionPolicy } from '../base/eviction-policies.ts'
+import { mixed } from '../base/hash.ts'
+import { Marks, noMark } from './marks.ts'
+import { Timeline } from './timeline.ts'
+import type { EvictionClock, Rankable } from './types.ts'
+
+const tickMsMax = 500
+const givenFlag = 1 << 23
+const timeMask = givenFlag - 1
+const minuteMs = 60_000
+const minuteMask = 0xffff
+const counter = { first: 5, most: 255, logFactor: 10 } as const
+
+export class Usage {
+  readonly #clock: EvictionClock
+  readonly #random: () => number
+  readonly #lastSequence: () => number
+  readonly #timeline: Timeline
+  #marks = this.#newMarks()
+  #countsUses = false
+  #hasGivenTimes = false
+  /** If false, the next use begins a tick. So a read does not ask the clock, and an idle cache has no timer. */
+  #isTickOpen = false
+  #cancelTimer: Cancel | undefined
+
+  constructor(clock: EvictionClock, random: () => number, lastSequence: () => number) {
+    this.#clock = clock
+    this.#random = random
+    this.#lastSequence = lastSequence
+    this.#timeline = new Timeline(lastSequence(), clock.monotonicMs())
+  }
+
+  /** Records a read of the key with this `keyHash`. */
+  touch(hash: number): void {
+    if (!this.#isTickOpen) this.beginTick(this.#lastSequence())
+    if (this.#countsUses) this.#count(hash, counter.first + 1)
+    else this.#marks.set(hash, this.#timeline.tick & timeMask)
+  }
+
+  /** `sequence`: that of the key's entry. */
+  idleMs(hash: number, sequence: number): number {
+    const mark = this.#countsUses ? noMark : this.#marks.get(hash)
+    const usedMs = mark >= givenFlag ? this.#givenMs(mark) : this.#timeline.timeOf(this.#lastTick(mark, sequence))
+    return Math.max(0, this.#clock.monotonicMs() - usedMs)
+  }
+
+  frequency(hash: number, sequence: number): number {
+    return this.#frequencyAt(this.#clock.monotonicMs(), hash, sequence)
+  }
+
+  /** Has no effect under a policy that counts uses. */
+  setIdle(hash: number, idleMs: number): void {
+    if (this.#countsUses) return
+    this.#hasGivenTimes = true
+    const second = Math.floor(this.#clock.monotonicMs() / 1000) - Math.min(Math.floor(idleMs / 1000), timeMask >>> 1)
+    this.#marks.set(hash, givenFlag | (second & timeMask))
+  }
+
+  /** Only has an effect under a policy that counts uses. */
+  setFrequency(hash: number, frequency: number): void {
+    if (!this.#countsUses) return
+    this.beginTick(this.#lastSequence())
+    this.#setCounter(hash, frequency)
+  }
+
+  /** It changes if the key is read in a later tick, or its counter rises. */
+  markOf(hash: number): number {
+    return this.#marks.get(hash)
+  }
+
+  /** Keys of a lower rank are evicted first. Ranks are comparable only until the next read or write. */
+  ranking(policy: EvictionPolicy): (key: Rankable) => number {
+    if (policy === 'volatile-ttl') return ({ expiresAt }) => expiresAt
+    if (policy.endsWith('-lru')) return ({ hash, sequence }) => this.#lastTick(this.#marks.get(hash), sequence)
+    if (policy.endsWith('-lfu')) {
+      const [nowMs, end] = [this.#clock.monotonicMs(), this.#lastSequence() + 1]
+      return ({ hash, sequence }) => this.#frequencyAt(nowMs, hash, sequence) + sequence / end
+    }
+    const salt = this.#random() * 2 ** 32
+    return ({ hash }) => mixed(hash ^ salt)
+  }
+
+  /** A change between recency and frequency loses the marks. */
+  setPolicy(policy: EvictionPolicy): void {
+    if (policy.endsWith('-lfu') === this.#countsUses) return
+    this.#countsUses = !this.#countsUses
+    this.#hasGivenTimes = false
+    this.#marks = this.#newMarks()
+  }
+
+  notePut({ hash, sequence }: Rankable): void {
+    if (!this.#isTickOpen) this.beginTick(sequence - 1)
+    if (this.#countsUses) this.#count(hash, counter.first)
+    else if (this.#hasGivenTimes) this.#marks.delete(hash)
+  }
+
+  noteDelete(hash: number): void {
+    if (this.#countsUses) this.#marks.delete(hash)
+  }
+
+  /** @see Marks.grow */
+  grow(keys: number): void {
+    this.#marks.grow(keys)
+  }
+
+  /** Later uses count as more recent than the writes up to `sequence`. */
+  beginTick(sequence: number): void {
+    this.#timeline.advance(sequence, this.#clock.monotonicMs())
+    this.#isTickOpen = true
+    this.#cancelTimer ??= this.#clock.after(tickMsMax, () => {
+      this.#cancelTimer = undefined
+      this.#isTickOpen = false
+    })
+  }
+
+  /** Later reads use neither the clock nor the database. */
+  close(): void {
+    this.#cancelTimer?.()
+    this.#isTickOpen = true
+  }
+
+  #newMarks(): Marks {
+    return new Marks((mark) => (this.#countsUses ? decayed(mark, this.#timeline.tickMs) : this.#tickOf(mark)))
+  }
+
+  #lastTick(mark: number, sequence: number): number {
+    if (mark >= givenFlag) return this.#tickOf(mark)
+    const written = this.#timeline.tickOfWrite(sequence)
+    return mark === noMark ? written : Math.max(written, this.#tickOf(mark))
+  }
+
+  #tickOf(mark: number): number {
+    const { tick } = this.#timeline
+    return mark >= givenFlag ? this.#timeline.tickAt(this.#givenMs(mark)) : tick - ((tick - mark) & timeMask)
+  }
+
+  #givenMs(mark: number): number {
+    const second = Math.floor(this.#clock.monotonicMs() / 1000)
+    return 1000 * (second - ((second - mark) & timeMask))
+  }
+
+  #frequencyAt(nowMs: number, hash: number, sequence: number): number {
+    const mark = this.#countsUses ? this.#marks.get(hash) : noMark
+    if (mark !== noMark) return decayed(mark, nowMs)
+    const writtenMs = this.#timeline.timeOf(this.#timeline.tickOfWrite(sequence))
+    return Math.max(0, counter.first - (minuteOf(nowMs) - minuteOf(writtenMs)))
+  }
+
+  #count(hash: number, withoutMark: number): void {
+    const mark = this.#marks.get(hash)
+    const count = mark === noMark ? withoutMark : decayed(mark, this.#timeline.tickMs)
+    const rises = mark !== noMark && this.#random() * ((count - counter.first) * counter.logFactor + 1) < 1
+    this.#setCounter(hash, rises ? count + 1 : count)
+  }
+
+  #setCounter(hash: number, count: number): void {
+    this.#marks.set(hash, ((minuteOf(this.#timeline.tickMs) & minuteMask) << 8) | Math.min(count, counter.most))
+  }
+}
+
+const minuteOf = (timeMs: number): number => Math.floor(timeMs / minuteMs)
+
+/** A counter falls by one in each minute without a use. */
+const decayed = (mark: number, nowMs: number): number =>
+  Math.max(0, (mark & counter.most) - ((minuteOf(nowMs) - (mark >>> 8)) & minuteMask))

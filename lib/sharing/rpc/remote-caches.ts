@@ -1,0 +1,89 @@
+// RemoteCaches: the spaces with `maxBytes` in a thread or process that is not the owner. The owner evicts, so it is told
+// the bounds, and the hashes of the keys that were read.
+
+import { noop } from '../../base/empty.ts'
+import { Alarm } from '../../engine/tree/alarm.ts'
+import { firstProvisionalId } from '../../engine/write/spaces/space-records.ts'
+import type { KnownSpace, Spaces } from '../../engine/write/spaces/spaces.ts'
+import type { CacheStats } from '../../eviction/stats.ts'
+import type { CacheBounds } from '../../eviction/types.ts'
+import type { CacheCall } from './messages.ts'
+
+const reportMs = 100
+const readsPerReport = 1_024
+/** Reads are not reported while so many reports are unanswered. */
+const unansweredMax = 16
+
+export class RemoteCaches implements CacheBounds {
+  readonly #ask: (call: CacheCall) => Promise<unknown>
+  readonly #caches = new Map<KnownSpace, { maxBytes: number; isSent: boolean; readonly reads: number[] }>()
+  readonly #alarm = new Alarm(() => this.#report())
+  #unanswered = 0
+
+  constructor(ask: (call: CacheCall) => Promise<unknown>) {
+    this.#ask = ask
+  }
+
+  setBound(space: KnownSpace, maxBytes: number): void {
+    if (this.#caches.get(space)?.maxBytes === maxBytes) return
+    const reads: number[] = []
+    const touch = (hash: number): void => {
+      if (reads.push(hash) >= readsPerReport) this.#report()
+      else this.#alarm.set(reportMs)
+    }
+    space.usage = Number.isFinite(maxBytes) ? { touch } : undefined
+    this.#caches.set(space, { maxBytes, isSent: false, reads })
+    this.#report()
+  }
+
+  /** A new owner knows no bounds. */
+  noteOwner(): void {
+    for (const cache of this.#caches.values()) cache.isSent = false
+    this.#report()
+  }
+
+  /** Only the owner has statistics. */
+  stats(): CacheStats[] {
+    return []
+  }
+
+  async close(): Promise<void> {
+    this.#report()
+    this.#alarm.end()
+  }
+
+  #report(): void {
+    for (const [space, cache] of this.#caches) {
+      const hashes = cache.reads.splice(0)
+      if (space.state === 'dropped') this.#caches.delete(space)
+      else if (!cache.isSent) {
+        cache.isSent = true
+        const id = space.id < firstProvisionalId ? space.id : null
+        const maxBytes = Number.isFinite(cache.maxBytes) ? cache.maxBytes : null
+        this.#ask({ type: 'cacheBound', space: space.name, id, maxBytes }).catch(() => {
+          cache.isSent = false
+        })
+      } else if (hashes.length > 0 && this.#unanswered < unansweredMax) {
+        this.#unanswered++
+        void this.#ask({ type: 'cacheReads', space: space.name, hashes })
+          .catch(noop)
+          .then(() => this.#unanswered--)
+      }
+    }
+  }
+}
+
+export interface CacheOwner {
+  readonly spaces: Spaces
+  readonly caches: CacheBounds
+  checkWritable(): void
+}
+
+/** The owner's side of the calls. */
+export function runCacheCall(owner: CacheOwner, call: CacheCall): void {
+  owner.checkWritable()
+  const space = owner.spaces.of(call.space)
+  if (call.type === 'cacheReads') for (const hash of call.hashes) space.usage?.touch(hash)
+  else if (call.id === null || call.id === space.id)
+    owner.caches.setBound(space, call.maxBytes ?? Number.POSITIVE_INFINITY)
+}
