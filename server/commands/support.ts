@@ -1,6 +1,7 @@
 // Whether varve offers a command of Redis, and why not.
 
 import { commandNamed } from '../protocol/description.ts'
+import { redisRelease } from '../protocol/redis-version.ts'
 import { refusalNamed } from '../protocol/refusals.ts'
 import { commands } from './table.ts'
 
@@ -11,5 +12,5 @@ export type Support = { readonly isOffered: true } | { readonly isOffered: false
 export function supportOf(name: string): Support {
   const refusal = refusalNamed(name)
   if (refusal === undefined && commandNamed(commands, name) !== undefined) return { isOffered: true }
-  return { isOffered: false, reason: refusal?.reason ?? 'it is no command of Redis 7.0' }
+  return { isOffered: false, reason: refusal?.reason ?? `it is no command of ${redisRelease}` }
 }

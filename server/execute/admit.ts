@@ -185,11 +185,11 @@ function unknownFault({ name, spelt = name, args }: CommandRequest, { server }: 
   return `unknown command '${shownText(Buffer.from(spelt, 'latin1'), shownBytesMax)}', with args beginning with: ${shown}`
 }
 
-/** Clients detect a missing feature by the words with which Redis 7.0 begins its error, so those come first. */
+/** Clients detect a missing feature by the words with which Redis begins its error, so those come first. */
 function refusedFault(words: readonly string[], origin: Origin): string | undefined {
   const refusal = words.every((word) => /^[\w.-]+$/.test(word)) ? refusalNamed(words.join('|')) : undefined
   if (refusal === undefined) return undefined
   const text = refusalText(words.join(' '))
-  if (origin !== 'resp') return `${refusal.isOfRedis7 ? notInScriptsText : unknownInScriptsText}: ${text}`
-  return refusal.isOfRedis7 ? text : `unknown ${words.length > 1 ? 'subcommand' : 'command'} '${words.at(-1)}': ${text}`
+  if (origin !== 'resp') return `${refusal.isOfCore ? notInScriptsText : unknownInScriptsText}: ${text}`
+  return refusal.isOfCore ? text : `unknown ${words.length > 1 ? 'subcommand' : 'command'} '${words.at(-1)}': ${text}`
 }

@@ -1,5 +1,5 @@
 // The commands of Redis that varve refuses, each with its reason. The errors, `varve doctor` and the tables of
-// docs/server/redis.md all come from here. Every other command and subcommand of Redis 7.0 is in commands/table.ts.
+// docs/server/redis.md all come from here. Every other command and subcommand of Redis 8.2 is in commands/table.ts.
 
 export interface Refused {
   /** Separated by spaces. `CONFIG|REWRITE` is a subcommand, and `JSON.*` is every name that begins with `JSON.`. */
@@ -10,7 +10,7 @@ export interface Refused {
 
 const within = (command: string, words: string): string => words.replace(/\S+/g, `${command}|$&`)
 
-export const refusedOfRedis7: readonly Refused[] = [
+export const refusedOfCore: readonly Refused[] = [
   {
     names: 'REPLICAOF SLAVEOF',
     reason: 'the members of a varve cluster elect their leader. `varve import redis://host` copies the data of Redis'
@@ -29,7 +29,7 @@ export const refusedOfRedis7: readonly Refused[] = [
     reason: 'slots move only together with their keys. Use `varve shards` or CLUSTER MIGRATESLOTS'
   },
   {
-    names: within('CLUSTER', 'COUNTKEYSINSLOT GETKEYSINSLOT'),
+    names: within('CLUSTER', 'COUNTKEYSINSLOT GETKEYSINSLOT SLOT-STATS'),
     reason: 'varve does not keep keys by slot. DBSIZE and SCAN cover all keys of a shard'
   },
   {
@@ -56,13 +56,25 @@ export const refusedOfRedis7: readonly Refused[] = [
 /** Commands of later versions of Redis, of Valkey and of modules. */
 export const refusedOfOthers: readonly Refused[] = [
   {
-    names: 'DIGEST INCREX XNACK',
-    reason: 'it is newer than Redis 7.0. A transaction or a script can do the same'
+    names: 'DIGEST',
+    reason: 'varve computes no digests of values. IFEQ and IFNE of SET and DELEX compare the value itself'
+  },
+  { names: 'INCREX XNACK', reason: 'it is newer than Redis 8.2. A transaction or a script can do the same' },
+  {
+    names: 'XCFGSET XIDMPRECORD',
+    reason: 'a stream keeps no ids of producers. An entry with an explicit id is added only once'
   },
   {
-    names: 'CLIENT|NO-TOUCH CLUSTER|SLOT-STATS SCRIPT|SHOW COMMANDLOG HOTKEYS CLUSTERSCAN XCFGSET',
-    reason: 'it is newer than Redis 7.0'
+    names: 'TRIMSLOTS CLUSTER|MIGRATION CLUSTER|SYNCSLOTS CLUSTER|FLUSHSLOT',
+    reason: 'varve moves slots and removes their keys in its own way. Use `varve shards` or CLUSTER MIGRATESLOTS'
   },
+  { names: 'CLUSTERSCAN', reason: 'a cursor belongs to one server. Send SCAN to each shard' },
+  {
+    names: 'HOTKEYS COMMANDLOG',
+    reason: 'varve does not record the traffic of single keys or requests. Use SLOWLOG or MONITOR'
+  },
+  { names: 'CLIENT|IMPORT-SOURCE', reason: 'varve has no import mode for other tools. Use `varve import`' },
+  { names: 'SCRIPT|SHOW', reason: 'only Valkey has it. FUNCTION LIST WITHCODE shows the code of functions' },
   {
     names: 'VADD VCARD VDIM VEMB VGETATTR VINFO VISMEMBER VLINKS VRANDMEMBER VRANGE VREM VSETATTR VSIM',
     reason: 'varve has no vector sets'
@@ -80,15 +92,15 @@ export const refusedOfOthers: readonly Refused[] = [
 
 export interface UnsupportedCommand {
   readonly reason: string
-  /** Whether Redis 7.0 has the command. */
-  readonly isOfRedis7: boolean
+  /** Whether Redis 8.2 has the command without a module. */
+  readonly isOfCore: boolean
 }
 
-const byName = (rows: readonly Refused[], isOfRedis7: boolean) =>
-  rows.flatMap(({ names, reason }) => names.split(' ').map((name) => [name, { reason, isOfRedis7 }] as const))
+const byName = (rows: readonly Refused[], isOfCore: boolean) =>
+  rows.flatMap(({ names, reason }) => names.split(' ').map((name) => [name, { reason, isOfCore }] as const))
 
 const refusals: ReadonlyMap<string, UnsupportedCommand> = new Map([
-  ...byName(refusedOfRedis7, true),
+  ...byName(refusedOfCore, true),
   ...byName(refusedOfOthers, false)
 ])
 

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { refusedOptions } from '../../../server/commands/base/refused-options.ts'
 import { supportOf } from '../../../server/commands/support.ts'
-import { type Refused, refusedOfOthers, refusedOfRedis7 } from '../../../server/protocol/refusals.ts'
+import { type Refused, refusedOfCore, refusedOfOthers } from '../../../server/protocol/refusals.ts'
 import { connectTo } from '../support/ask.ts'
 import { served } from '../support/served.ts'
 import { usersWith } from '../support/users.ts'
@@ -19,7 +19,7 @@ function rowOf({ names, reason }: Refused): string {
 }
 
 test.each([
-  ['of Redis 7.0', refusedOfRedis7],
+  ['of Redis 8.2', refusedOfCore],
   ['of later versions and of modules', refusedOfOthers]
 ])('the manual has the table of the commands %s', (kind, rows) => {
   const page = readFileSync(new URL('../../../docs/server/redis.md', import.meta.url), 'utf8')
@@ -32,16 +32,16 @@ test('supportOf takes the names of INFO commandstats', () => {
   const reasons = ['object|freq', 'hexpire', 'json.set', 'hotkeys|get', 'get|x', 'other.command'].map((name) =>
     Object.values(supportOf(name)).join()
   )
-  const parts = [/LFU/, /hash fields/, /JSON/, /newer/, /no command of Redis 7.0/, /no command of Redis 7.0/]
+  const parts = [/LFU/, /hash fields/, /JSON/, /traffic/, /no command of Redis 8.2/, /no command of Redis 8.2/]
   expect(reasons).toEqual(parts.map((part) => expect.stringMatching(new RegExp(`^false,.*${part.source}`))))
 })
 
-test('a later command is unknown, as in Redis 7.0, and the error says why', async () => {
+test('a later command is unknown, as in a Redis without it, and the error says why', async () => {
   const ask = await connectTo((await served()).address)
   expect(await ask('ft.search a')).toBe(
     "-ERR unknown command 'FT.SEARCH': FT.SEARCH is not supported, because varve has no search module"
   )
-  expect(await ask('CLIENT NO-TOUCH ON')).toMatch(/^-ERR unknown subcommand 'NO-TOUCH': CLIENT NO-TOUCH is not sup/)
+  expect(await ask('SCRIPT SHOW a')).toMatch(/^-ERR unknown subcommand 'SHOW': SCRIPT SHOW is not sup/)
   expect(await ask('JSON.\r\n')).toMatch(/^-ERR unknown command .*, with args beginning with/)
   expect(await ask('EVAL', "return redis.call('cluster', 'reset')", 0)).toMatch(/not allowed from script: .*majority/)
 })
@@ -72,4 +72,11 @@ test('an option that varve lacks is refused by its name, and listed in the manua
           `-ERR syntax error, the option ${option} is not supported, because ${reason}`
         )
   }
+})
+
+test('INFO, HELLO and scripts report one version', async () => {
+  const ask = await connectTo((await served()).address)
+  expect(await ask('INFO server')).toContain('redis_version:8.2.0 ')
+  expect(await ask('HELLO')).toContain('version $5 8.2.0 ')
+  expect(await ask('EVAL', 'return {redis.REDIS_VERSION, redis.REDIS_VERSION_NUM}', 0)).toBe('*2 $5 8.2.0 :524800')
 })

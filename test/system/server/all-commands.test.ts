@@ -1,14 +1,17 @@
-// Each command of Redis 7.0 works or has a reason why not. The rarer ones answer like redis-server.
+// Each command of Redis and Valkey works or has a reason why not. The rarer ones answer like redis-server.
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { supportOf } from '../../../server/commands/support.ts'
-import { refusalNamed, refusedOfOthers, refusedOfRedis7 } from '../../../server/protocol/refusals.ts'
+import { redisVersion } from '../../../server/protocol/redis-version.ts'
+import { refusalNamed, refusedOfCore, refusedOfOthers } from '../../../server/protocol/refusals.ts'
 import { type Ask, connectTo } from '../../server/support/ask.ts'
 import { type RedisServer, startRedis } from '../../server/support/redis-server.ts'
 import { databaseStore, served } from '../../server/support/served.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
+import { redis8, valkey9 } from '../redis/support/products.ts'
 
 const namesIn = (reply: string): string[] => reply.split(' ').filter((word) => !/^[*$]/.test(word))
-const namesOf = (rows: typeof refusedOfRedis7): string[] => rows.flatMap(({ names }) => names.toLowerCase().split(' '))
+const namesOf = (rows: typeof refusedOfCore): string[] => rows.flatMap(({ names }) => names.toLowerCase().split(' '))
 
 describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the Debian package of this name'))(
   'the commands of Redis 7.0',
@@ -29,7 +32,11 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       const [theirs, ours] = [namesIn(await redis('COMMAND LIST')), namesIn(await varve('COMMAND LIST'))]
       expect(theirs.length).toBeGreaterThan(360)
       const refused = theirs.filter((name) => !supportOf(name).isOffered)
-      expect(refused.sort()).toEqual(namesOf(refusedOfRedis7).sort())
+      expect(refused.sort()).toEqual(
+        namesOf(refusedOfCore)
+          .filter((name) => name !== 'cluster|slot-stats')
+          .sort()
+      )
       expect(ours).toEqual(expect.arrayContaining(theirs.filter((name) => !refused.includes(name))))
       expect(namesOf(refusedOfOthers).filter((name) => theirs.includes(name) || ours.includes(name))).toEqual([])
       await varve('SET 1 v')
@@ -57,3 +64,18 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
     })
   }
 )
+
+for (const product of [redis8, valkey9])
+  test.runIf(product.isThere())(`each command of ${product.name} is offered or refused by its name`, async () => {
+    await using other = await product.start()
+    const [ask, varve] = [await connectTo({ port: other.port }), await connectTo((await served()).address)]
+    const lacking = namesIn(await ask('COMMAND LIST')).filter((name) => !supportOf(name).isOffered)
+    expect(lacking.filter((name) => refusalNamed(name) === undefined)).toEqual([])
+    for (const name of lacking.filter((each) => refusalNamed(each)?.isOfCore === false)) {
+      expect(await varve(name.replace('|', ' '))).toContain(`is not supported, because ${refusalNamed(name)?.reason}`)
+      const docs = await ask(`COMMAND DOCS ${name}`)
+      if (product !== redis8 || docs.includes('group $6 module')) continue
+      const since = /since \$\d+ (\S+)/.exec(docs)?.[1]
+      expect(since?.localeCompare(redisVersion, 'en', { numeric: true }), `${name} is of Redis ${since}`).toBe(1)
+    }
+  })
