@@ -1,4 +1,4 @@
-// The intended differences between the replies of varve and Redis 7.0: at most 20, each with its reason and an example.
+// The intended differences between the replies of varve and Redis 8.8: at most 20, each with its reason and an example.
 // differential.test.ts sends the examples to both servers and fails if a difference no longer exists.
 import { endOfReply } from '../support/raw-client.ts'
 
@@ -13,14 +13,11 @@ export interface Difference {
 
 const long = 'k'.repeat(65_536)
 
-const index = '( 0| -?[1-9]\\d{0,17})'
-const validBitRange = new RegExp(`^((BITCOUNT|BITPOS [01])(${index}{2}( BIT| BYTE)?)?|BITPOS [01]${index})$`, 'i')
-
 export const differences: readonly Difference[] = [
   {
     name: 'missing commands',
-    reason: 'varve has no commands of later versions of Redis, and says why',
-    example: [['HTTL', 'absent', 'FIELDS', '1', 'f']]
+    reason: 'varve lacks some commands that are newer than Redis 8.2, and says why',
+    example: [['ARLEN', 'absent']]
   },
   {
     name: 'order of keys',
@@ -64,6 +61,32 @@ export const differences: readonly Difference[] = [
     allows: ([name], ...replies) => name === 'DUMP' && replies.every((reply) => /^\$\d+\r\n[^\0]/.test(reply))
   },
   {
+    name: 'version of dumps',
+    reason: 'DUMP ends with an older version of RDB, and with a checksum that includes it',
+    example: [
+      ['SET', 'k', 'v'],
+      ['DUMP', 'k']
+    ],
+    allows: ([name], redis, varve) =>
+      name === 'DUMP' && redis.length > 18 && redis.slice(0, -12) === varve.slice(0, -12)
+  },
+  {
+    name: 'unknown commands',
+    reason: 'the error announces the arguments also if there are none, as in Redis 7.0',
+    example: [['NOSUCH']],
+    allows: (_request, redis, varve) =>
+      isSameButBytesOfErrors(redis, varve.replace(', with args beginning with: \r', '\r'))
+  },
+  {
+    name: 'odd cursors',
+    reason: 'a cursor may be empty or negative, and may not begin with a space, as in Redis 7.0',
+    example: [['HSCAN', 'k', '-1']],
+    allows: ([name = '', ...args], ...replies) =>
+      name.endsWith('SCAN') &&
+      /^([- ]\d+)?$/.test(args[name === 'SCAN' ? 0 : 1] ?? '') &&
+      replies.includes('-ERR invalid cursor\r\n')
+  },
+  {
     name: 'long keys',
     reason: 'keys have at most 65 535 bytes',
     example: [['GET', long]]
@@ -75,23 +98,22 @@ export const differences: readonly Difference[] = [
     allows: (_request, redis, varve) => isSameButBytesOfErrors(redis, varve)
   },
   {
-    name: 'the lowest rank',
-    reason: 'LPOS refuses the rank -2^63, whose negation overflows in Redis 7.0',
-    example: [['LPOS', 'absent', 'a', 'RANK', '-9223372036854775808']],
-    allows: ([name, ...args], _redis, varve) =>
-      name === 'LPOS' &&
-      / RANK -9223372036854775808/i.test(args.join(' ')) &&
-      varve.startsWith('-ERR value is out of range')
+    name: 'digits of numbers',
+    reason:
+      'scores and coordinates have 17 digits as in Redis 7.0; later versions write the shortest form of the same number',
+    example: [['ZINCRBY', 'k', '0.1', 'a']],
+    allows: (request, redis, varve) => respelled(request, redis) === respelled(request, varve)
   },
   {
-    name: 'invalid ranges of bits',
-    reason: 'BITCOUNT and BITPOS check their arguments before the key, as Redis does since 7.4',
-    example: [['BITCOUNT', 'absent', 'a', 'b']],
-    allows: ([name, , ...args], redis, varve) =>
-      (name === 'BITCOUNT' || name === 'BITPOS') &&
-      !validBitRange.test([name, ...args].join(' ')) &&
-      /^(:0|:-1|-WRONGTYPE)/.test(redis) &&
-      /^-ERR (syntax error|value is not an integer)/.test(varve)
+    name: 'names of encodings',
+    reason: 'OBJECT ENCODING has the names of Redis 7.0',
+    example: [
+      ['RPUSH', 'k', 'a'],
+      ['OBJECT', 'ENCODING', 'k']
+    ],
+    allows: ([name], ...replies) =>
+      name === 'OBJECT' &&
+      /^(listpack,quicklist|listpackex,listpack)$/.test(replies.map((reply) => reply.split('\r\n')[1]).join())
   },
   {
     name: 'the far future',
@@ -106,8 +128,7 @@ export const differences: readonly Difference[] = [
     name: 'the time of a reply',
     reason: 'two servers do not answer in the same millisecond',
     example: [],
-    allows: ([name = ''], redis, varve) =>
-      ['TTL', 'PTTL', 'EXPIRETIME', 'PEXPIRETIME'].includes(name) && isNear(redis, varve)
+    allows: ([name = ''], redis, varve) => /^H?P?(TTL|EXPIRETIME)$/.test(name) && isNear(redis, varve)
   }
 ]
 
@@ -134,6 +155,20 @@ export function differencesOf(
     names.push(...found)
   }
   return names
+}
+
+/** The reply with one spelling for each score and coordinate. */
+export function respelled([name = '']: readonly string[], reply: string): string {
+  if (!/^(Z|GEO)/.test(name)) return reply
+  return reply.replace(
+    /^(,|\$\d+\r\n)(-?\d+(?:\.\d+)?e[-+]\d+|-?\d+\.\d+|-?\d{17,})(?=\r)/gm,
+    (whole, head, digits) => {
+      // Distances have 4 decimal places in both, and the coordinates of varve at most 17.
+      if (name.startsWith('GEO') && /\.\d{4}$/.test(digits)) return whole
+      const text = name.startsWith('GEO') ? Number(digits).toFixed(17) : String(Number(digits))
+      return head === ',' ? `,${text}` : `$${text.length}\r\n${text}`
+    }
+  )
 }
 
 /** The items of an array reply with all their bytes; empty if the reply is not an array. */

@@ -91,12 +91,14 @@ export function isRight(exchange: Exchange, before: (count: number) => Exchange 
   if (name === 'SMEMBERS' && last?.words[0] === 'SPOP' && last.redis !== last.varve)
     return isRest(exchange, last, before(3) as Exchange)
   if (redis === varve) return true
-  if (redis.startsWith('-') || varve.startsWith('-')) return differencesOf(words, [], redis, varve) !== undefined
+  if (differencesOf(words, [], redis, varve) !== undefined) return true
+  if (redis.startsWith('-') || varve.startsWith('-')) return false
   // The encoding of a string depends on the command that has written it.
   if (name === 'OBJECT') return [redis, varve].every((reply) => /\n(int|embstr|raw)\r/.test(reply))
   if (/^(.RAND|SPOP)/.test(name)) return isSample(exchange, whole)
   if (/^S(INTER|UNION|DIFF)$/.test(name)) return isPermutation(redis, varve, 1)
-  const isCompact = last?.words[0] === 'OBJECT' && last.words[2] === key && /listpack|intset/.test(last.redis)
+  // Redis sorts a `listpackex` by expiry time.
+  const isCompact = last?.words[0] === 'OBJECT' && last.words[2] === key && /listpack\r|intset/.test(last.redis)
   if (isCompact && (keepsOrder || name === 'ZSCAN')) return false
   if (isCompact && name.endsWith('SCAN')) return isPermutation(redis, varve, 1) && isScanStep(exchange, whole)
   if (/^.SCAN$/.test(name)) return isScanStep(exchange, whole)

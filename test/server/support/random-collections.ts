@@ -1,7 +1,7 @@
 // Random commands for hashes, lists, sets and sorted sets, valid and invalid. They come in rounds. Each round has a shape,
 // which puts the collections next to a threshold of Redis or of varve, so that the commands cross it in both directions.
 import type { Random } from './random.ts'
-import { farMs, floats, integers } from './random-words.ts'
+import { farMs, farSeconds, floats, integers } from './random-words.ts'
 
 /** Words are latin1. */
 export type Words = readonly string[]
@@ -92,6 +92,7 @@ export class Round {
   /** The number of different ordinary scores. With few, the members decide the order. */
   readonly #scores: number
   readonly #lexScore: string
+  #days = 0
 
   constructor(random: Random, shape: Shape) {
     this.random = random
@@ -206,6 +207,7 @@ export class Round {
     const keys = this.some(max, key)
     return [this.oneIn(25) ? this.count() : String(keys.length), ...keys]
   }
+  newDays = (): number => ++this.#days
   side = (): string => this.pick(['LEFT', 'RIGHT'])
   scan = (): Words => [
     this.oneIn(8) ? this.pick(['1', '77', '-1', '', 'x', ' 0', '18446744073709551615', '18446744073709551616']) : '0',
@@ -229,10 +231,34 @@ const sampled =
 const sets: Maker = (r) => r.some(3, () => r.key('set'))
 const storedSets: Maker = (r) => [r.target('set'), ...sets(r)]
 
+/** Mostly one of the two hashes, so that the other keeps an encoding without expiry times. */
+const onFields =
+  (options: Maker = () => [], hasValues = false): Maker =>
+  (r) => {
+    const fields = r.members()
+    const count = r.oneIn(30) ? r.count() : String(fields.length)
+    const list = hasValues ? fields.flatMap((field) => [field, r.value()]) : fields
+    return [r.oneIn(8) ? r.anyKey() : 'h1', ...options(r), 'FIELDS', count, ...list]
+  }
+
+/** No field expires during a round. Relative times are days apart, so that GT and LT do not depend on the clock. */
+function time(r: Round, unit: string): string {
+  if (r.oneIn(8)) return r.pick(['0', '0', '0', '-1', 'x', '281474976710656', '9223372036854775807'])
+  if (unit.endsWith('AT')) return r.pick(unit === 'EXAT' ? farSeconds : farMs)
+  return String(r.newDays() * (unit === 'EX' ? 86_400 : 86_400_000))
+}
+
+const expiring = (unit: string): Maker => onFields((r) => [time(r, unit), ...r.maybe(r.pick(['NX', 'XX', 'GT', 'LT']))])
+
+function expiryOption(r: Round, other: string): Words {
+  const unit = r.pick(['EX', 'PX', 'EXAT', 'PXAT', other])
+  return unit === other ? [unit] : [unit, time(r, unit)]
+}
+
 function combination(r: Round): Words {
   const keys = r.counted(r.operand)
   const weights = keys.slice(1).map(() => (r.oneIn(4) ? r.score() : r.pick(['1', '2', '-1', '0', '0.1'])))
-  return [...keys, ...r.options(['WEIGHTS', ...weights], ['AGGREGATE', r.pick(['SUM', 'MIN', 'MAX'])])]
+  return [...keys, ...r.options(['WEIGHTS', ...weights], ['AGGREGATE', r.pick(['SUM', 'MIN', 'MAX', 'COUNT'])])]
 }
 
 /** The arguments that ZRANGE and ZRANGESTORE share. */
@@ -276,6 +302,18 @@ const makers: Readonly<Record<string, readonly [weight: number, make: Maker]>> =
   HINCRBYFLOAT: [3, withKey('hash', (r) => [r.member(), r.pick(floats)])],
   HRANDFIELD: [1, withKey('hash', sampled('WITHVALUES'))],
   HSCAN: [1, withKey('hash', (r) => r.scan())],
+  HEXPIRE: [2, expiring('EX')],
+  HPEXPIRE: [2, expiring('PX')],
+  HEXPIREAT: [2, expiring('EXAT')],
+  HPEXPIREAT: [2, expiring('PXAT')],
+  HTTL: [1, onFields()],
+  HPTTL: [1, onFields()],
+  HEXPIRETIME: [1, onFields()],
+  HPEXPIRETIME: [3, onFields()],
+  HPERSIST: [2, onFields()],
+  HGETDEL: [1, onFields()],
+  HGETEX: [3, onFields((r) => r.maybe(...expiryOption(r, 'PERSIST')))],
+  HSETEX: [4, onFields((r) => r.options([r.pick(['FNX', 'FXX'])], expiryOption(r, 'KEEPTTL')), true)],
 
   LPUSH: [4, withKey('list', members)],
   RPUSH: [4, withKey('list', members)],
@@ -287,7 +325,8 @@ const makers: Readonly<Record<string, readonly [weight: number, make: Maker]>> =
   LRANGE: [3, withKey('list', (r) => r.indexes())],
   LINDEX: [2, withKey('list', (r) => [r.index()])],
   LINSERT: [4, withKey('list', (r) => [r.pick(['BEFORE', 'AFTER']), r.member(), r.member()])],
-  LSET: [3, withKey('list', (r) => [r.index(), r.oneIn(4) ? r.value() : r.member()])],
+  // Redis 8.8 cuts the index of a short list to 32 bits.
+  LSET: [3, withKey('list', (r) => [r.index().slice(0, 9), r.oneIn(4) ? r.value() : r.member()])],
   LREM: [3, withKey('list', (r) => [r.count(), r.member()])],
   LTRIM: [2, withKey('list', (r) => (r.oneIn(5) ? r.indexes() : [r.pick(['0', '1', '4']), r.pick(['-1', '-3'])]))],
   LPOS: [
@@ -322,8 +361,8 @@ const makers: Readonly<Record<string, readonly [weight: number, make: Maker]>> =
   ZSCORE: [2, (r) => [r.scored(), r.member()]],
   ZMSCORE: [1, (r) => [r.scored(), ...r.members()]],
   ZCARD: [1, (r) => [r.scored()]],
-  ZRANK: [2, (r) => [r.scored(), r.member()]],
-  ZREVRANK: [1, (r) => [r.scored(), r.member()]],
+  ZRANK: [2, (r) => [r.scored(), r.member(), ...r.maybe('WITHSCORE')]],
+  ZREVRANK: [1, (r) => [r.scored(), r.member(), ...r.maybe('WITHSCORE')]],
   ZCOUNT: [2, (r) => [r.scored(), ...r.scoreRange()]],
   ZLEXCOUNT: [2, (r) => [r.lexKey(), ...r.lexRange()]],
   ZRANGE: [5, (r) => [...range(r), ...r.maybe('WITHSCORES')]],

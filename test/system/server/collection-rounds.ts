@@ -1,7 +1,8 @@
 // Plays rounds of random commands for collections on varve and Redis, and compares the replies, the keyspace
 // notifications and the collections that remain.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
-import { itemsOf } from '../../server/commands/differences.ts'
+import { itemsOf, respelled } from '../../server/commands/differences.ts'
 import { type Exchange, elementsOf, isRight, partsOf, textOf } from '../../server/support/collection-replies.ts'
 import {
   collectionKeys,
@@ -71,6 +72,7 @@ export class Rounds {
       await this.#restore(round)
       await this.#notifications()
     }
+    await this.#expire(round)
     await this.#scan(round)
     await this.#compare([...contents(), ['SWAPDB', '0', '1'], ...contents()])
   }
@@ -92,7 +94,11 @@ export class Rounds {
     const requests = commands.map((words) => requestOf(...words))
     const [theirs, ours] = await Promise.all([this.#pair.redis.ask(requests), this.#pair.varve.ask(requests)])
     this.count += commands.length
-    const exchanges = executed(commands, theirs, ours)
+    const exchanges = executed(commands, theirs, ours).map(({ redis, varve, ...rest }) => ({
+      ...rest,
+      redis: respelled(rest.words, redis),
+      varve: respelled(rest.words, varve)
+    }))
     for (const [i, exchange] of exchanges.entries()) {
       const { words, redis, varve, script } = exchange
       if (!/^(-|_|[$*]-1|[:*~%]0\r)/.test(redis)) this.succeeded.add(words[0] as string)
@@ -135,11 +141,27 @@ export class Rounds {
     expect(await ask(this.#pair.redis, [['SREM', key, ...members]]), this.#place).toEqual([`:${members.length}\r\n`])
   }
 
+  /** Lets fields expire. Each server removes them at a time of its own, so there are no notifications to compare. */
+  async #expire(round: Round): Promise<void> {
+    const fields = [...new Set(Array.from({ length: round.size }, round.member))]
+    await this.#compare([
+      ['CONFIG', 'SET', 'notify-keyspace-events', ''],
+      ['HPEXPIRE', 'h1', '5', 'FIELDS', String(fields.length), ...fields]
+    ])
+    await sleep(10)
+    await this.#compare([
+      ['HMGET', 'h1', ...fields],
+      ['HLEN', 'h1'],
+      ['EXISTS', 'h1']
+    ])
+  }
+
   /** Both servers restore the dump of one. */
   async #restore(round: Round): Promise<void> {
     const [dump = ''] = await ask(round.pick([this.#pair.redis, this.#pair.varve]), [['DUMP', round.anyKey()]])
     if (!/^\$\d/.test(dump)) return
-    await this.#compare([['RESTORE', 'new0', '0', textOf(dump), 'REPLACE'], ...contentOf('new0')])
+    const times = ['HPEXPIRETIME', 'new0', 'FIELDS', '20', ...Array.from({ length: 20 }, round.member)]
+    await this.#compare([['RESTORE', 'new0', '0', textOf(dump), 'REPLACE'], ...contentOf('new0'), times])
   }
 
   /** A scan in small steps returns the same elements from both servers. */
@@ -156,7 +178,7 @@ export class Rounds {
         for (let cursor = '0', isOver = false; !isOver; isOver = cursor === '0') {
           const [reply = ''] = await ask(peer, [[name, key, cursor, 'COUNT', count]])
           if (reply.startsWith('-')) return [reply]
-          const [next = '', ...values] = partsOf(reply).values
+          const [next = '', ...values] = partsOf(respelled([name], reply)).values
           for (const element of elementsOf(values, name === 'SSCAN' ? 1 : 2)) elements.add(element)
           cursor = textOf(next)
         }

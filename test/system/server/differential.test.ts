@@ -1,19 +1,18 @@
-// Sends the same random commands, valid and invalid, to varve and to redis-server. The replies must be identical apart
+// Sends the same random commands, valid and invalid, to varve and to Redis 8.8. The replies must be identical apart
 // from the differences in differences.ts.
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Server } from '../../../server/server.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
-import { differences, differencesOf } from '../../server/commands/differences.ts'
+import { differences, differencesOf, respelled } from '../../server/commands/differences.ts'
 import { neverBusy } from '../../server/scripts/support.ts'
 import { type Random, randomOf } from '../../server/support/random.ts'
 import { Round, type Shape, shapes } from '../../server/support/random-collections.ts'
 import { oneWrite, someRequests, transactionOf, watchOf } from '../../server/support/random-commands.ts'
 import { RawClient, type Request, requestOf } from '../../server/support/raw-client.ts'
-import { type RedisServer, startRedis } from '../../server/support/redis-server.ts'
+import type { RedisServer } from '../../server/support/redis-server.ts'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
-import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { redis8 } from '../redis/support/products.ts'
 import { BitmapRound, bitmapSpans } from './bitmap-rounds.ts'
 import { bulkRequests } from './bulk-requests.ts'
@@ -40,327 +39,324 @@ const callingScript = requestOf('EVAL', 'return redis.pcall(unpack(ARGV))', '0')
 const shownBytes = 80
 const shown = (text: string): string => (text.length > shownBytes ? `${text.slice(0, shownBytes)}…` : text)
 
-describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the Debian package of this name'))(
-  'varve and Redis',
-  () => {
-    let directory: string
-    let redis: RedisServer
-    let store: DatabaseStore
-    let server: Server
-    const faults: unknown[] = []
+describe.runIf(redis8.isThere())('varve and Redis', () => {
+  let directory: string
+  let redis: RedisServer
+  let store: DatabaseStore
+  let server: Server
+  const faults: unknown[] = []
 
-    beforeAll(async () => {
-      directory = scratch()
-      redis = await startRedis()
-      store = await DatabaseStore.open(directory, { durability: 'os' })
-      server = await Server.listen({ store, port: 0, onFault: (error) => faults.push(error) })
-      neverBusy(server)
-    })
+  beforeAll(async () => {
+    directory = scratch()
+    // Without listpacks for sets, Redis names their encodings as varve does.
+    redis = await redis8.start({ options: ['--set-max-listpack-entries', '0'] })
+    store = await DatabaseStore.open(directory, { durability: 'os' })
+    server = await Server.listen({ store, port: 0, onFault: (error) => faults.push(error) })
+    neverBusy(server)
+  })
 
-    afterAll(async () => {
-      await server.stop()
-      await store.close()
-      await redis.stop()
-      expect(faults).toEqual([])
-    })
+  afterAll(async () => {
+    await server.stop()
+    await store.close()
+    await redis.stop()
+    expect(faults).toEqual([])
+  })
 
-    async function connectBoth(): Promise<Pair> {
-      return {
-        redis: await RawClient.connect({ path: redis.path }),
-        varve: await RawClient.connect({ port: server.address.port })
+  async function connectBoth(): Promise<Pair> {
+    return {
+      redis: await RawClient.connect({ path: redis.path }),
+      varve: await RawClient.connect({ port: server.address.port })
+    }
+  }
+
+  const askBoth = ({ redis, varve }: Pair, requests: readonly Request[]): Promise<[string[], string[]]> =>
+    Promise.all([redis.ask(requests), varve.ask(requests)])
+
+  /** Finds the first requests whose replies differ in a way that is not allowed. */
+  async function compare(pair: Pair, requests: readonly Request[], used: Map<string, number>): Promise<string[]> {
+    const [theirs, ours] = await askBoth(pair, requests)
+    const found: string[] = []
+    let queued: string[][] = []
+    for (const [i, request] of requests.entries()) {
+      const [redis, varve] = [theirs[i] as string, ours[i] as string]
+      const words = wordsOf(request[0] === callingScript[0] ? request.slice(callingScript.length) : request)
+      words[0] = words[0]?.toUpperCase() ?? ''
+      const names = differencesOf(words, queued, redis, varve)
+      if (names === undefined) {
+        const before = requests.slice(Math.max(0, i - 6), i).map((earlier) => wordsOf(earlier).map(shown))
+        found.push(JSON.stringify({ words: words.map(shown), redis: shown(redis), varve: shown(varve), before }))
+      }
+      for (const name of names ?? []) used.set(name, (used.get(name) ?? 0) + 1)
+      if (redis === '+QUEUED\r\n') queued.push(words)
+      else if (words[0] === 'MULTI' && redis === '+OK\r\n') queued = []
+    }
+    return found.slice(0, 3)
+  }
+
+  async function run(pairs: readonly [Pair, Pair], random: Random, countMin: number, used: Map<string, number>) {
+    const [pair, other] = pairs
+    let count = 0
+    while (count < countMin) {
+      const requests: Request[] = []
+      while (requests.length < batchMin) requests.push(...someRequests(random))
+      // There are two connections, so that one can write between WATCH and EXEC of the other.
+      const watching = [watchOf(random)]
+      const writing = random.below(2) === 0 ? [oneWrite(random)] : []
+      const executing = transactionOf(random)
+      for (const [to, some] of [
+        [pair, requests],
+        [pair, watching],
+        [other, writing],
+        [pair, executing]
+      ] as const) {
+        expect(await compare(to, some, used), `seed ${seed}, after ${count} commands`).toEqual([])
+        count += some.length
+      }
+      if (random.below(8) === 0)
+        expect(await keysByScan(pair.varve, 1 + random.below(20))).toEqual(await keysOf(pair.redis))
+    }
+    return count
+  }
+
+  test.each([2, 3])('answer random commands with the same bytes, in RESP%i', async (version) => {
+    const random = randomOf(seed + version)
+    const used = new Map<string, number>()
+    const pairs = [await connectBoth(), await connectBoth()] as const
+    for (const { redis, varve } of pairs) {
+      const hello = [requestOf('HELLO', String(version))]
+      await Promise.all([redis.ask(hello), varve.ask(hello)])
+    }
+    await pairs[0].redis.ask([requestOf('CONFIG', 'SET', 'rdbcompression', 'no')])
+    const commands = await run(pairs, random, commandsMin / 2, used)
+    report(`differential RESP${version}`, { commands, allowed: Object.fromEntries(used) })
+    for (const { redis, varve } of pairs) for (const peer of [redis, varve]) peer[Symbol.dispose]()
+  })
+
+  test('answer random commands in scripts with the same bytes', async () => {
+    const random = randomOf(seed)
+    const pair = await connectBoth()
+    await pair.redis.ask([requestOf('CONFIG', 'SET', 'rdbcompression', 'no')])
+    for (let count = 0; count < commandsMin / 25; count += batchMin) {
+      const requests = Array.from({ length: batchMin }, () => someRequests(random))
+        .flat()
+        // Scripts refuse SWAPDB, and expiry times would differ by the time that the interpreter takes to load.
+        .filter(([name]) => !/^(SWAPDB|P?TTL|P?EXPIRETIME)$/i.test(String(name)))
+        .map((request) => [...callingScript, ...request])
+      expect(await compare(pair, requests, new Map()), `seed ${seed}, after ${count} commands`).toEqual([])
+    }
+    for (const peer of [pair.redis, pair.varve]) peer[Symbol.dispose]()
+  })
+
+  test('answer random commands for collections alike, in RESP2 and RESP3', async () => {
+    const random = randomOf(seed)
+    const [pair, listeners] = [await connectBoth(), await connectBoth()]
+    await askBoth(listeners, [requestOf('PSUBSCRIBE', '*')])
+    const rounds = new Rounds(pair, listeners)
+    // Even the short form plays each shape. Afterwards, small shapes come more often, because they take less time.
+    const small = shapes.filter(({ sizes }) => Math.max(...sizes) < 100)
+    for (let i = 0; i < shapes.length || rounds.count < collectionCommandsMin; i++) {
+      const shape: Shape = shapes[i] ?? random.pick(random.below(6) === 0 ? shapes : small)
+      await askBoth(pair, [requestOf('HELLO', String(2 + (i % 2)))])
+      await rounds.play(new Round(random, shape), seed, !small.includes(shape) ? (isLong ? 2 : 1) : 4)
+    }
+    const named = async (category: string): Promise<string[]> =>
+      itemsOf((await pair.redis.ask([requestOf('ACL', 'CAT', category)]))[0] as string)
+    const blocking = await named('blocking')
+    for (const type of ['hash', 'list', 'set', 'sortedset']) {
+      const names = (await named(type)).filter((name) => !blocking.includes(name))
+      expect(names.length).toBeGreaterThan(15)
+      expect(names.filter((name) => !rounds.succeeded.has(name.toUpperCase()))).toEqual([])
+    }
+    report('differential collections', { commands: rounds.count })
+    await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', '')])
+    for (const { redis, varve } of [pair, listeners]) for (const peer of [redis, varve]) peer[Symbol.dispose]()
+  })
+
+  test.each([2, 3])('answer commands with thousands of elements alike, in RESP%i', async (version) => {
+    const pair = await connectBoth()
+    await askBoth(pair, [requestOf('HELLO', String(version))])
+    for (const request of bulkRequests(randomOf(seed + version), bulkSize)) {
+      const [theirs, ours] = await askBoth(pair, [request])
+      const [own, other] = [ours, theirs].map(([reply = '']) => respelled([String(request[0])], reply))
+      expect(own === other, `seed ${seed}: ${request.slice(0, 4)}`).toBe(true)
+    }
+    for (const peer of [pair.redis, pair.varve]) peer[Symbol.dispose]()
+  })
+
+  test('answer random commands for streams alike, also in scripts and with notifications', async () => {
+    const random = randomOf(seed)
+    const [pair, listeners] = [await connectBoth(), await connectBoth()]
+    await askBoth(listeners, [requestOf('PSUBSCRIBE', '*')])
+    await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', 'Kt')])
+    for (let [i, count] = [0, 0]; count < streamCommandsMin; i++) {
+      const span = [4, 20, 400][i % 3] as number
+      const round = new StreamRound(random, span, [0, 300, 60, 0][i % 4] as number)
+      await askBoth(pair, [
+        requestOf('HELLO', String(2 + (i % 2))),
+        requestOf('FLUSHALL'),
+        requestOf('SET', 'string', 's')
+      ])
+      const commands = [...Array.from({ length: 600 + 8 * span }, () => round.next()), ...round.contents()]
+      const requests = commands.map((words) => [
+        ...(random.below(15) === 0 ? callingScript : []),
+        ...requestOf(...words)
+      ])
+      const replies = await askBoth(pair, requests)
+      for (const [at, words] of commands.entries()) {
+        const [theirs, ours] = replies.map((all) => likeRedis7(words, all[at] as string))
+        if (ours !== theirs) expect(ours, `seed ${seed}, round ${i}: ${words.map(shown).join(' ')}`).toBe(theirs)
+      }
+      expect(await eventsOf(pair.varve, listeners.varve)).toEqual(await eventsOf(pair.redis, listeners.redis))
+      count += commands.length
+    }
+    await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', '')])
+    for (const { redis, varve } of [pair, listeners]) for (const peer of [redis, varve]) peer[Symbol.dispose]()
+  })
+
+  test('answer commands on thousands of ids of streams alike', async () => {
+    const [pair, commands] = [await connectBoth(), [['FLUSHALL'], ...bulkCommands()]]
+    const replies = await askBoth(
+      pair,
+      commands.map((words) => requestOf(...words))
+    )
+    for (const [at, words] of commands.entries()) {
+      const [theirs, ours] = replies.map((all) => likeRedis7(words, all[at] as string))
+      if (ours !== theirs) expect(ours, shown(words.join(' '))).toBe(theirs)
+    }
+    for (const peer of [pair.redis, pair.varve]) peer[Symbol.dispose]()
+  })
+
+  test.runIf(redis8.isThere())('answer random commands for streams like Redis 8.8, with its lag', async () => {
+    await using newer = await redis8.start()
+    using redis = await RawClient.connect({ port: newer.port })
+    using varve = await RawClient.connect({ port: server.address.port })
+    const random = randomOf(seed)
+    for (let i = 0; 1_000 * i < streamCommandsMin; i++) {
+      const round = new StreamRound(random, [4, 8, 40][i % 3] as number, 0)
+      const commands = Array.from({ length: 400 }, () => [round.next(), ['XINFO', 'GROUPS', 'x0']]).flat()
+      commands.unshift(['FLUSHALL'], ['SET', 'string', 's'])
+      const theirs = await redis.ask(commands.map((words) => requestOf(...words)))
+      // Like Redis 7.0, varve accepts an id of XSETID below one that was deleted.
+      const kept = [...commands.entries()].filter(([at]) => !theirs[at]?.includes('current max_deleted_entry_id'))
+      const ours = await varve.ask(kept.map(([, words]) => requestOf(...words)))
+      for (const [index, [at, words]] of kept.entries()) {
+        // Only Redis reports a negative lag, after ENTRIESREAD or ENTRIESADDED was set wrongly.
+        const [own, other] = [ours[index], theirs[at]?.replace(/(?<=\nlag\r\n:)-\d+/g, '0')].map((reply) =>
+          likeRedis8(words, reply as string)
+        )
+        if (own !== other) expect(own, `seed ${seed}, round ${i}: ${commands[at - 1]}; ${words}`).toBe(other)
       }
     }
+  })
 
-    const askBoth = ({ redis, varve }: Pair, requests: readonly Request[]): Promise<[string[], string[]]> =>
-      Promise.all([redis.ask(requests), varve.ask(requests)])
-
-    /** Finds the first requests whose replies differ in a way that is not allowed. */
-    async function compare(pair: Pair, requests: readonly Request[], used: Map<string, number>): Promise<string[]> {
-      const [theirs, ours] = await askBoth(pair, requests)
-      const found: string[] = []
-      let queued: string[][] = []
-      for (const [i, request] of requests.entries()) {
-        const [redis, varve] = [theirs[i] as string, ours[i] as string]
-        const words = wordsOf(request[0] === callingScript[0] ? request.slice(callingScript.length) : request)
-        words[0] = words[0]?.toUpperCase() ?? ''
-        const names = differencesOf(words, queued, redis, varve)
-        if (names === undefined) {
-          const before = requests.slice(Math.max(0, i - 6), i).map((earlier) => wordsOf(earlier).map(shown))
-          found.push(JSON.stringify({ words: words.map(shown), redis: shown(redis), varve: shown(varve), before }))
-        }
-        for (const name of names ?? []) used.set(name, (used.get(name) ?? 0) + 1)
-        if (redis === '+QUEUED\r\n') queued.push(words)
-        else if (words[0] === 'MULTI' && redis === '+OK\r\n') queued = []
-      }
-      return found.slice(0, 3)
-    }
-
-    async function run(pairs: readonly [Pair, Pair], random: Random, countMin: number, used: Map<string, number>) {
-      const [pair, other] = pairs
-      let count = 0
-      while (count < countMin) {
-        const requests: Request[] = []
-        while (requests.length < batchMin) requests.push(...someRequests(random))
-        // There are two connections, so that one can write between WATCH and EXEC of the other.
-        const watching = [watchOf(random)]
-        const writing = random.below(2) === 0 ? [oneWrite(random)] : []
-        const executing = transactionOf(random)
-        for (const [to, some] of [
-          [pair, requests],
-          [pair, watching],
-          [other, writing],
-          [pair, executing]
-        ] as const) {
-          expect(await compare(to, some, used), `seed ${seed}, after ${count} commands`).toEqual([])
-          count += some.length
-        }
-        if (random.below(8) === 0)
-          expect(await keysByScan(pair.varve, 1 + random.below(20))).toEqual(await keysOf(pair.redis))
-      }
-      return count
-    }
-
-    test.each([2, 3])('answer random commands with the same bytes, in RESP%i', async (version) => {
-      const random = randomOf(seed + version)
-      const used = new Map<string, number>()
-      const pairs = [await connectBoth(), await connectBoth()] as const
-      for (const { redis, varve } of pairs) {
-        const hello = [requestOf('HELLO', String(version))]
-        await Promise.all([redis.ask(hello), varve.ask(hello)])
-      }
-      await pairs[0].redis.ask([requestOf('CONFIG', 'SET', 'rdbcompression', 'no')])
-      const commands = await run(pairs, random, commandsMin / 2, used)
-      report(`differential RESP${version}`, { commands, allowed: Object.fromEntries(used) })
-      for (const { redis, varve } of pairs) for (const peer of [redis, varve]) peer[Symbol.dispose]()
-    })
-
-    test('answer random commands in scripts with the same bytes', async () => {
-      const random = randomOf(seed)
-      const pair = await connectBoth()
-      await pair.redis.ask([requestOf('CONFIG', 'SET', 'rdbcompression', 'no')])
-      for (let count = 0; count < commandsMin / 25; count += batchMin) {
-        const requests = Array.from({ length: batchMin }, () => someRequests(random))
-          .flat()
-          // Scripts refuse SWAPDB, and expiry times would differ by the time that the interpreter takes to load.
-          .filter(([name]) => !/^(SWAPDB|P?TTL|P?EXPIRETIME)$/i.test(String(name)))
-          .map((request) => [...callingScript, ...request])
-        expect(await compare(pair, requests, new Map()), `seed ${seed}, after ${count} commands`).toEqual([])
-      }
-      for (const peer of [pair.redis, pair.varve]) peer[Symbol.dispose]()
-    })
-
-    test('answer random commands for collections alike, in RESP2 and RESP3', async () => {
-      const random = randomOf(seed)
-      const [pair, listeners] = [await connectBoth(), await connectBoth()]
-      await askBoth(listeners, [requestOf('PSUBSCRIBE', '*')])
-      const rounds = new Rounds(pair, listeners)
-      // Even the short form plays each shape. Afterwards, small shapes come more often, because they take less time.
-      const small = shapes.filter(({ sizes }) => Math.max(...sizes) < 100)
-      for (let i = 0; i < shapes.length || rounds.count < collectionCommandsMin; i++) {
-        const shape: Shape = shapes[i] ?? random.pick(random.below(6) === 0 ? shapes : small)
-        await askBoth(pair, [requestOf('HELLO', String(2 + (i % 2)))])
-        await rounds.play(new Round(random, shape), seed, !small.includes(shape) ? (isLong ? 2 : 1) : 4)
-      }
-      const named = async (category: string): Promise<string[]> =>
-        itemsOf((await pair.redis.ask([requestOf('ACL', 'CAT', category)]))[0] as string)
-      const blocking = await named('blocking')
-      for (const type of ['hash', 'list', 'set', 'sortedset']) {
-        const names = (await named(type)).filter((name) => !blocking.includes(name))
-        expect(names.length).toBeGreaterThan(15)
-        expect(names.filter((name) => !rounds.succeeded.has(name.toUpperCase()))).toEqual([])
-      }
-      report('differential collections', { commands: rounds.count })
-      await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', '')])
-      for (const { redis, varve } of [pair, listeners]) for (const peer of [redis, varve]) peer[Symbol.dispose]()
-    })
-
-    test.each([2, 3])('answer commands with thousands of elements with the same bytes, in RESP%i', async (version) => {
-      const pair = await connectBoth()
-      await askBoth(pair, [requestOf('HELLO', String(version))])
-      for (const request of bulkRequests(randomOf(seed + version), bulkSize)) {
-        const [theirs, ours] = await askBoth(pair, [request])
-        expect(ours[0] === theirs[0], `seed ${seed}: ${request.slice(0, 4)}`).toBe(true)
-      }
-      for (const peer of [pair.redis, pair.varve]) peer[Symbol.dispose]()
-    })
-
-    test('answer random commands for streams alike, also in scripts and with notifications', async () => {
-      const random = randomOf(seed)
-      const [pair, listeners] = [await connectBoth(), await connectBoth()]
-      await askBoth(listeners, [requestOf('PSUBSCRIBE', '*')])
-      await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', 'Kt')])
-      for (let [i, count] = [0, 0]; count < streamCommandsMin; i++) {
-        const span = [4, 20, 400][i % 3] as number
-        const round = new StreamRound(random, span, [0, 300, 60, 0][i % 4] as number)
-        await askBoth(pair, [
-          requestOf('HELLO', String(2 + (i % 2))),
-          requestOf('FLUSHALL'),
-          requestOf('SET', 'string', 's')
-        ])
-        const commands = [...Array.from({ length: 600 + 8 * span }, () => round.next()), ...round.contents()]
-        const requests = commands.map((words) => [
-          ...(random.below(15) === 0 ? callingScript : []),
-          ...requestOf(...words)
-        ])
-        const replies = await askBoth(pair, requests)
-        for (const [at, words] of commands.entries()) {
-          const [theirs, ours] = replies.map((all) => likeRedis7(words, all[at] as string))
-          if (ours !== theirs) expect(ours, `seed ${seed}, round ${i}: ${words.map(shown).join(' ')}`).toBe(theirs)
-        }
-        expect(await eventsOf(pair.varve, listeners.varve)).toEqual(await eventsOf(pair.redis, listeners.redis))
-        count += commands.length
-      }
-      await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', '')])
-      for (const { redis, varve } of [pair, listeners]) for (const peer of [redis, varve]) peer[Symbol.dispose]()
-    })
-
-    test('answer commands on thousands of ids of streams alike', async () => {
-      const [pair, commands] = [await connectBoth(), [['FLUSHALL'], ...bulkCommands()]]
-      const replies = await askBoth(
+  test('answer random commands for bitmaps alike, plain and paged, also in scripts and transactions', async () => {
+    const random = randomOf(seed)
+    const [pair, listeners] = [await connectBoth(), await connectBoth()]
+    await askBoth(listeners, [requestOf('PSUBSCRIBE', '*')])
+    await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', 'Kg$n')])
+    for (let i = 0; i < bitmapRounds; i++) {
+      const span = bitmapSpans[i % bitmapSpans.length] as number
+      const round = new BitmapRound(random, span)
+      await askBoth(pair, [
+        requestOf('HELLO', String(2 + (i % 2))),
+        requestOf('FLUSHALL'),
+        requestOf('RPUSH', 'list', 'x')
+      ])
+      const commands = Array.from({ length: span > 10_000 ? 300 : 1_200 }, () => {
+        const way = random.below(20)
+        if (way === 0) return [['MULTI'], round.next(), round.next(), round.next(), ['EXEC']]
+        return [[...(way === 1 ? wordsOf(callingScript) : []), ...round.next()]]
+      }).flat()
+      commands.push(...round.contents())
+      const [theirs, ours] = await askBoth(
         pair,
         commands.map((words) => requestOf(...words))
       )
       for (const [at, words] of commands.entries()) {
-        const [theirs, ours] = replies.map((all) => likeRedis7(words, all[at] as string))
-        if (ours !== theirs) expect(ours, shown(words.join(' '))).toBe(theirs)
+        if (ours[at] !== theirs[at])
+          expect(ours[at], `seed ${seed}, round ${i}: ${words.map(shown).join(' ')}`).toBe(theirs[at])
       }
-      for (const peer of [pair.redis, pair.varve]) peer[Symbol.dispose]()
-    })
-
-    test.runIf(redis8.isThere())('answer random commands for streams like Redis 8.8, with its lag', async () => {
-      await using newer = await redis8.start()
-      using redis = await RawClient.connect({ port: newer.port })
-      using varve = await RawClient.connect({ port: server.address.port })
-      const random = randomOf(seed)
-      for (let i = 0; 1_000 * i < streamCommandsMin; i++) {
-        const round = new StreamRound(random, [4, 8, 40][i % 3] as number, 0)
-        const commands = Array.from({ length: 400 }, () => [round.next(), ['XINFO', 'GROUPS', 'x0']]).flat()
-        commands.unshift(['FLUSHALL'], ['SET', 'string', 's'])
-        const theirs = await redis.ask(commands.map((words) => requestOf(...words)))
-        // Like Redis 7.0, varve accepts an id of XSETID below one that was deleted.
-        const kept = [...commands.entries()].filter(([at]) => !theirs[at]?.includes('current max_deleted_entry_id'))
-        const ours = await varve.ask(kept.map(([, words]) => requestOf(...words)))
-        for (const [index, [at, words]] of kept.entries()) {
-          // Only Redis reports a negative lag, after ENTRIESREAD or ENTRIESADDED was set wrongly.
-          const [own, other] = [ours[index], theirs[at]?.replace(/(?<=\nlag\r\n:)-\d+/g, '0')].map((reply) =>
-            likeRedis8(words, reply as string)
-          )
-          if (own !== other) expect(own, `seed ${seed}, round ${i}: ${commands[at - 1]}; ${words}`).toBe(other)
-        }
-      }
-    })
-
-    test('answer random commands for bitmaps alike, plain and paged, also in scripts and transactions', async () => {
-      const random = randomOf(seed)
-      const [pair, listeners] = [await connectBoth(), await connectBoth()]
-      await askBoth(listeners, [requestOf('PSUBSCRIBE', '*')])
-      await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', 'Kg$n')])
-      for (let i = 0; i < bitmapRounds; i++) {
-        const span = bitmapSpans[i % bitmapSpans.length] as number
-        const round = new BitmapRound(random, span)
-        await askBoth(pair, [
-          requestOf('HELLO', String(2 + (i % 2))),
-          requestOf('FLUSHALL'),
-          requestOf('RPUSH', 'list', 'x')
-        ])
-        const commands = Array.from({ length: span > 10_000 ? 300 : 1_200 }, () => {
-          const way = random.below(20)
-          if (way === 0) return [['MULTI'], round.next(), round.next(), round.next(), ['EXEC']]
-          return [[...(way === 1 ? wordsOf(callingScript) : []), ...round.next()]]
-        }).flat()
-        commands.push(...round.contents())
-        const [theirs, ours] = await askBoth(
-          pair,
-          commands.map((words) => requestOf(...words))
-        )
-        for (const [at, words] of commands.entries()) {
-          const called = words[0] === 'EVAL' ? words.slice(callingScript.length) : words
-          const names = differencesOf(called, commands.slice(at - 3, at), theirs[at] as string, ours[at] as string)
-          if (!names?.every((name) => name === 'invalid ranges of bits'))
-            expect(ours[at], `seed ${seed}, round ${i}: ${words.map(shown).join(' ')}`).toBe(theirs[at])
-        }
-        expect(await eventsOf(pair.varve, listeners.varve)).toEqual(await eventsOf(pair.redis, listeners.redis))
-      }
-      await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', '')])
-      for (const { redis, varve } of [pair, listeners]) for (const peer of [redis, varve]) peer[Symbol.dispose]()
-    })
-
-    /** Plays rounds in RESP2 and RESP3, with some commands in scripts, and compares replies and notifications. */
-    async function playRounds(
-      count: number,
-      roundOf: (random: Random, i: number) => { start(): string[][]; next(): string[][] },
-      isAllowed?: (words: string[], theirs: string, ours: string) => boolean
-    ): Promise<void> {
-      const random = randomOf(seed)
-      const [pair, listeners] = [await connectBoth(), await connectBoth()]
-      await askBoth(listeners, [requestOf('PSUBSCRIBE', '*')])
-      await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', 'K$gz')])
-      for (let i = 0; i < count; i++) {
-        const round = roundOf(random, i)
-        await askBoth(pair, [requestOf('HELLO', String(2 + (i % 2))), requestOf('FLUSHALL')])
-        const commands = [['SET', 'string', 's'], ...round.start()]
-        while (commands.length < batchMin) commands.push(...round.next())
-        const mayBeCalled = (words: string[]): boolean =>
-          words.length < 50 && /^(GEO|PFADD|PFCOUNT|PFMERGE)/.test(`${words[0]}`)
-        const requests = commands.map((words) => [
-          ...(mayBeCalled(words) && random.below(15) === 0 ? callingScript : []),
-          ...requestOf(...words)
-        ])
-        const replies = await askBoth(pair, requests)
-        for (const [at, words] of commands.entries()) {
-          const [theirs = '', ours = ''] = replies.map((all) => all[at])
-          if (ours === theirs || isAllowed?.(words, theirs, ours) === true) continue
-          const last = commands.slice(Math.max(0, at - 1), at + 1).map((each) => shown(each.join(' ')))
-          expect(ours, `seed ${seed}, round ${i}: ${last.join('; ')}`).toBe(theirs)
-        }
-        expect(await eventsOf(pair.varve, listeners.varve)).toEqual(await eventsOf(pair.redis, listeners.redis))
-      }
-      await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', '', 'hll-sparse-max-bytes', '3000')])
-      for (const { redis, varve } of [pair, listeners]) for (const peer of [redis, varve]) peer[Symbol.dispose]()
+      expect(await eventsOf(pair.varve, listeners.varve)).toEqual(await eventsOf(pair.redis, listeners.redis))
     }
+    await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', '')])
+    for (const { redis, varve } of [pair, listeners]) for (const peer of [redis, varve]) peer[Symbol.dispose]()
+  })
 
-    test('answer random geo commands alike', () => {
-      const [sizes, degrees] = [
-        [12, 1_500, 100],
-        [0.0001, 0.01, 1, 15, 160]
-      ]
-      const roundOf = (random: Random, i: number) =>
-        new GeoRound(random, sizes[i % 3] as number, degrees[i % 5] as number)
-      return playRounds(geoRoundsMin, roundOf, areAlike)
-    })
-
-    test('answer random commands for HyperLogLogs alike, and store the same bytes', () => {
-      const shapes = [
-        [10, 3_000],
-        [400, 3_000],
-        [700, 20_000],
-        [10, 100],
-        [100, 3_000],
-        [5, 0]
-      ] as const
-      return playRounds(sketchRoundsMin, (random, i) => {
-        const [elementsMax, sparseBytesMax] = shapes[i % shapes.length] as (typeof shapes)[number]
-        return new HyperLogLogRound(random, elementsMax, sparseBytesMax)
-      })
-    })
-
-    test('every difference in differences.ts still exists', async () => {
-      expect(differences.length).toBeLessThanOrEqual(20)
-      for (const { name, reason, example } of differences) {
-        expect(reason).not.toBe('')
-        if (example.length === 0) continue
-        const pair = await connectBoth()
-        await askBoth(pair, [requestOf('FLUSHALL'), requestOf('CONFIG', 'SET', 'rdbcompression', 'yes')])
-        const [theirs, ours] = await askBoth(
-          pair,
-          example.map((words) => requestOf(...words))
-        )
-        expect(ours.at(-1), name).not.toBe(theirs.at(-1))
-        for (const peer of [pair.redis, pair.varve]) peer[Symbol.dispose]()
+  /** Plays rounds in RESP2 and RESP3, with some commands in scripts, and compares replies and notifications. */
+  async function playRounds(
+    count: number,
+    roundOf: (random: Random, i: number) => { start(): string[][]; next(): string[][] },
+    isAllowed?: (words: string[], theirs: string, ours: string) => boolean
+  ): Promise<void> {
+    const random = randomOf(seed)
+    const [pair, listeners] = [await connectBoth(), await connectBoth()]
+    await askBoth(listeners, [requestOf('PSUBSCRIBE', '*')])
+    await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', 'K$gz')])
+    for (let i = 0; i < count; i++) {
+      const round = roundOf(random, i)
+      await askBoth(pair, [requestOf('HELLO', String(2 + (i % 2))), requestOf('FLUSHALL')])
+      const commands = [['SET', 'string', 's'], ...round.start()]
+      while (commands.length < batchMin) commands.push(...round.next())
+      const mayBeCalled = (words: string[]): boolean =>
+        words.length < 50 && /^(GEO|PFADD|PFCOUNT|PFMERGE)/.test(`${words[0]}`)
+      const requests = commands.map((words) => [
+        ...(mayBeCalled(words) && random.below(15) === 0 ? callingScript : []),
+        ...requestOf(...words)
+      ])
+      const replies = await askBoth(pair, requests)
+      for (const [at, words] of commands.entries()) {
+        const [theirs = '', ours = ''] = replies.map((all) => respelled(words, all[at] as string))
+        if (differencesOf(words, [], theirs, ours) !== undefined || isAllowed?.(words, theirs, ours) === true) continue
+        const last = commands.slice(Math.max(0, at - 1), at + 1).map((each) => shown(each.join(' ')))
+        expect(ours, `seed ${seed}, round ${i}: ${last.join('; ')}`).toBe(theirs)
       }
-    })
+      expect(await eventsOf(pair.varve, listeners.varve)).toEqual(await eventsOf(pair.redis, listeners.redis))
+    }
+    await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', '', 'hll-sparse-max-bytes', '3000')])
+    for (const { redis, varve } of [pair, listeners]) for (const peer of [redis, varve]) peer[Symbol.dispose]()
   }
-)
+
+  test('answer random geo commands alike', () => {
+    const [sizes, degrees] = [
+      [12, 1_500, 100],
+      [0.0001, 0.01, 1, 15, 160]
+    ]
+    const roundOf = (random: Random, i: number) =>
+      new GeoRound(random, sizes[i % 3] as number, degrees[i % 5] as number)
+    return playRounds(geoRoundsMin, roundOf, areAlike)
+  })
+
+  test('answer random commands for HyperLogLogs alike, and store the same bytes', () => {
+    const shapes = [
+      [10, 3_000],
+      [400, 3_000],
+      [700, 20_000],
+      [10, 100],
+      [100, 3_000],
+      [5, 0]
+    ] as const
+    return playRounds(sketchRoundsMin, (random, i) => {
+      const [elementsMax, sparseBytesMax] = shapes[i % shapes.length] as (typeof shapes)[number]
+      return new HyperLogLogRound(random, elementsMax, sparseBytesMax)
+    })
+  })
+
+  test('every difference in differences.ts still exists', async () => {
+    expect(differences.length).toBeLessThanOrEqual(20)
+    for (const { name, reason, example } of differences) {
+      expect(reason).not.toBe('')
+      if (example.length === 0) continue
+      const pair = await connectBoth()
+      await askBoth(pair, [requestOf('FLUSHALL'), requestOf('CONFIG', 'SET', 'rdbcompression', 'yes')])
+      const [theirs, ours] = await askBoth(
+        pair,
+        example.map((words) => requestOf(...words))
+      )
+      expect(ours.at(-1), name).not.toBe(theirs.at(-1))
+      for (const peer of [pair.redis, pair.varve]) peer[Symbol.dispose]()
+    }
+  })
+})
 
 /** All keys in sorted order. */
 async function keysOf(peer: RawClient): Promise<string[]> {
