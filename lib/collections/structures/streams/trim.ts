@@ -26,7 +26,8 @@ const batchEntriesMax = 50_000
 export const trimStepOf = ({ store }: StoredStream): number => store.thresholds.streamNodeEntries || defaultStep
 
 /** The number of entries that a trim removes. With `added`, it counts as if that entry were the last one already. */
-export function excessOf(stream: StoredStream, { keep, isApproximate, limit }: Trim, added?: StreamId): number {
+export function excessOf(stream: StoredStream, trim: Trim, added?: StreamId): number {
+  const { keep, isApproximate, limit, policy = 'KEEPREF' } = trim
   const size = stream.size + Number(added !== undefined)
   const exact =
     typeof keep === 'number'
@@ -35,7 +36,7 @@ export function excessOf(stream: StoredStream, { keep, isApproximate, limit }: T
   if (!isApproximate || exact === 0) return exact
   const stepMax = trimStepOf(stream)
   const allowed = Math.min(exact, (limit ?? stepsMax * stepMax) || exact)
-  if (allowed === size) return size
+  if (allowed === size || policy !== 'KEEPREF') return allowed
   // A short stream would otherwise grow to many times its length.
   const step = typeof keep === 'number' && keep > 0 ? Math.min(stepMax, Math.ceil(keep / 2)) : stepMax
   // Steps end where the nodes of Redis would.
