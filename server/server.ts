@@ -33,6 +33,7 @@ import { Activity } from './services/activity.ts'
 import { CursorTable } from './services/cursors.ts'
 import { type Observer, observersOf } from './services/observers.ts'
 import { Broker } from './services/pubsub/broker.ts'
+import type { Quota, QuotaPolicy } from './services/quota.ts'
 import { type SlowEntry, SlowLog } from './services/slow-log.ts'
 import { Statistics } from './services/statistics/statistics.ts'
 import { TrackingTable } from './services/tracking/table.ts'
@@ -71,6 +72,8 @@ export interface ServerOptions extends Listening {
   readonly keyspaceEvents?: string | undefined
   /** The limit for the size of the data at the start, which is `maxmemory` for clients. */
   readonly dataBytesMax?: number | undefined
+  /** The value of `maxmemory-policy` at the start. */
+  readonly evictionPolicy?: QuotaPolicy | undefined
   /** A user has sent SHUTDOWN. Without it, the command is refused. */
   readonly onShutdown?: (user: string) => void
   /** The absolute path that INFO reports. */
@@ -152,9 +155,10 @@ export class Server {
     )
     this.#tlsAcceptor = options.tls && this.#makeTlsAcceptor(options.tls)
     this.#clusterClients = this.#makeClusterClients(options)
-    this.#activity = new Activity(this.#store, this.#broker, this.#clock, this.#clusterClients?.deliveries)
+    this.#activity = new Activity(this.#store, this.#broker, this.#clock, this.#statistics, this.#clusterClients?.deliveries)
     this.#activity.notifications.setting = options.keyspaceEvents ?? ''
     this.#activity.quota.bytesMax = options.dataBytesMax ?? 0
+    this.#activity.quota.policy = options.evictionPolicy ?? 'noeviction'
     this.#view = this.#makeView(options)
   }
 
@@ -187,7 +191,11 @@ export class Server {
       closeRevokedSubscribers(this.#callers.values())
       this.#view.waits.checkAccess()
     })
-    this.#activity.pause.onEnd = () => this.#view.waits.wakeAll()
+    this.#activity.pause.onEnd = () => {
+      this.#view.waits.wakeAll()
+      // The pause lasts until this call returns.
+      queueMicrotask(() => this.quota.eviction?.resume())
+    }
     this.#stopCountingExpiries = this.#statistics.expiring.watch(store, this.#clock.dateMs)
     this.#activity.fieldExpiry.onExpired = (count) => {
       this.#statistics.counts.fieldsExpired += count
@@ -226,6 +234,10 @@ export class Server {
 
   get blockedConnections(): number {
     return this.#view.waits.count
+  }
+
+  get quota(): Quota {
+    return this.#activity.quota
   }
 
   get statistics(): Statistics {
@@ -304,6 +316,7 @@ export class Server {
   async #stop(graceMs: number): Promise<void> {
     this.#stopTicks()
     this.#view.waits.close()
+    this.#activity.quota.close()
     this.#activity.pause.close()
     const scriptsClosed = this.#view.scripts.close()
     this.#stopWatchingUsers()

@@ -37,6 +37,7 @@ export const suites = {
   scripts: { file: './scripts.mjs', names: ['scripts'], entries: 4_000 },
   queues: { file: './queues.mjs', names: ['queues'], entries: 20_000 },
   queue_bulk: { file: './queue-bulk.mjs', names: ['queue_bulk'], entries: 100_000 },
+  eviction: { file: './eviction.mjs', names: ['eviction'], entries: 100_000 },
   key_counts: { file: './key-counts.mjs', names: ['key_counts'], entries: 1_000_000 },
   waits: { file: './waits.mjs', names: ['waits'], entries: 10_000 },
   collections: { file: './collections.mjs', names: ['collections'], entries: 1_000_000 },

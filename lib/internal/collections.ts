@@ -7,6 +7,7 @@ export {
   removalStep,
   removalUnits
 } from '../collections/calls/field-removal.ts'
+export { RemovalStore } from '../collections/calls/removal-store.ts'
 export { WorkspaceStore } from '../collections/calls/workspace-store.ts'
 export {
   type Aggregate,

@@ -71,6 +71,7 @@ export interface ServerConfig {
     readonly cacheBytes: number | undefined
     readonly durability: 'interval' | 'sync' | 'os'
     readonly dataBytesMax?: number | undefined
+    readonly eviction: Values['storage.eviction']
     readonly compression: 'none' | 'lz4' | 'zstd'
     readonly diskReserveBytes: number | undefined
     readonly historyBytes: number | undefined
@@ -162,6 +163,7 @@ export function configOf(values: Values): ServerConfig {
       durability: values['storage.durability'],
       compression: values['storage.compression'],
       dataBytesMax: values['storage.max_size'],
+      eviction: values['storage.eviction'],
       diskReserveBytes: values['storage.disk_reserve'],
       historyBytes: values['storage.history'],
       logExpiries: values['storage.log_expiries'] || undefined

@@ -1,5 +1,6 @@
 // The table of all configuration keys with their readers, defaults and descriptions. Files, the environment, `varve
 // config print` and ServerConfig all use it, so a new key needs a line here and one in config.ts.
+import { evictionPolicies } from '../../lib/internal/base.ts'
 import { keepAliveSecondsMax } from '../net/keep-alive.ts'
 import {
   bucketUrl,
@@ -142,7 +143,12 @@ const keys = {
   ),
   'storage.max_size': optional(
     size,
-    'size of the data above which puts are refused: see [`maxmemory`](server/differences.md#parameters); not set: no limit'
+    'size of the data above which puts are refused or keys are evicted: see [`maxmemory`](server/differences.md#parameters); not set: no limit'
+  ),
+  'storage.eviction': key(
+    oneOf('noeviction', ...evictionPolicies),
+    'noeviction',
+    'the [policy](server/eviction.md#policies) by which keys are evicted above `storage.max_size`, such as `allkeys-lru`'
   ),
   'backup.dir': optional(
     pathOrBucket,

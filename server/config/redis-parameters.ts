@@ -106,10 +106,7 @@ export const redisParameters: ReadonlyMap<string, RedisParameter> = new Map(
     maxclients: sameAs('limits.connections'),
     maxmemory: sameAs('storage.max_size', ' to limit the data on disk, or storage.cache_size for the cache', size),
     'maxmemory-clients': { advice: 'Set limits.input and limits.output in the configuration.' },
-    'maxmemory-policy': {
-      fixed: 'noeviction',
-      advice: 'varve evicts nothing: let keys expire. Above storage.max_size, it refuses to add data.'
-    },
+    'maxmemory-policy': sameAs('storage.eviction', '', (text) => text.toLowerCase()),
     'notify-keyspace-events': { ...sameAs('server.keyspace_events'), fixed: '' },
     pidfile: foreground,
     port: { advice: 'Set server.port in the configuration.' },

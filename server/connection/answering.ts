@@ -202,10 +202,12 @@ export class Answering implements Output, Asker {
     const count = burst.count - burst.from
     const refused = async (error: unknown) =>
       this.#finishBurst(burst, count, await refusedSets(burst, error, this.#caller))
+    const { store, activity } = this.#caller.server
+    const { eviction } = activity.quota
     try {
-      return this.#caller.server.store
-        .putZeroCopy(burst)
-        .then(() => this.#finishBurst(burst, count, [oks(count)]), refused)
+      const written = store.putZeroCopy(burst)
+      const due = eviction === undefined ? written : written.then(() => eviction.backpressure())
+      return due.then(() => this.#finishBurst(burst, count, [oks(count)]), refused)
     } catch (error) {
       return refused(error)
     }

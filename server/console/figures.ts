@@ -26,6 +26,7 @@ export class Figures {
   stateFor(access: Access): object {
     const server = this.#server
     const { samples, counts } = server.statistics
+    const { quota } = server.activity
     return {
       faults: Object.values(this.#checks()).filter((fault) => fault !== undefined),
       figures: {
@@ -33,6 +34,8 @@ export class Figures {
         cpuPercent: samples.perSecond('cpuMicros') / 10_000,
         hits: counts.hits,
         misses: counts.misses,
+        evicted: counts.keysEvicted,
+        fullPercent: quota.bytesMax > 0 ? (100 * quota.usedBytes) / quota.bytesMax : undefined,
         waitingClients: server.waits.count
       },
       keyCount: mayCount(access) ? this.#keys.poll() : undefined,

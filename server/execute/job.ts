@@ -28,6 +28,7 @@ import { isSteps, type Steps, type Wait } from '../commands/base/keyspace.ts'
 import { fenced, pastFence, refusalOfKeys, SlotError } from '../commands/base/slots.ts'
 import { type Arguments, argument, keysOf, oneKey } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
+import { addsData } from '../services/quota.ts'
 import { stepOf } from '../services/sessions/request-id.ts'
 import { type Decision, type DecisionView, type Key, StoreError } from '../store/store.ts'
 import { errorReplyTo } from './errors.ts'
@@ -404,6 +405,8 @@ export class Job implements Decision<Reply[]>, SlicedJob {
     try {
       const replies = await pending
       if (this.#leavesWaiters) await caller.server.waits.served()
+      const backpressure = caller.server.activity.quota.eviction?.backpressure()
+      if (backpressure !== undefined && this.#requests.some(mayAddData)) await backpressure
       return replies
     } catch (error) {
       if (error === fenced) return this.#complete(this.#afterFence())
@@ -417,6 +420,10 @@ export class Job implements Decision<Reply[]>, SlicedJob {
 
 const slotRefusalOf = ({ ownership, caller }: DatabaseView, { command, args }: AdmittedRequest): Reply | undefined =>
   ownership && refusalOfKeys(keysOf(command, args), ownership, caller)
+
+/** The reply of a blocking command is never delayed, because its client may leave meanwhile. */
+const mayAddData = ({ kind, command, args }: AdmittedRequest): boolean =>
+  kind === 'write' && command.blocking === undefined && (!command.isWrite || addsData(command, args))
 
 const continues = ({ command, args }: AdmittedRequest, next: AdmittedRequest | undefined): boolean =>
   next?.command === command && command.keys === oneKey && compareKeys(argument(args, 0), argument(next.args, 0)) === 0

@@ -22,5 +22,6 @@ export const areAlike = ({ caller, first }: Runner, other: Runner): boolean =>
   caller.server === other.caller.server &&
   caller.access === other.caller.access &&
   caller.link.version === other.caller.link.version &&
+  caller.isNoTouch === other.caller.isNoTouch &&
   caller.tracking === undefined &&
   other.caller.tracking === undefined

@@ -24,7 +24,8 @@ const peerMessageKinds = [
   'handover',
   'deliveries',
   'waits',
-  'waited'
+  'waited',
+  'uses'
 ] as const
 export type PeerMessageKind = (typeof peerMessageKinds)[number]
 

@@ -49,8 +49,7 @@ export const refusedOfCore: readonly Refused[] = [
   { names: 'ACL|LOAD', reason: 'users are stored in the database, not in a file. Send each line with ACL SETUSER' },
   { names: within('MODULE', 'LOAD LOADEX UNLOAD'), reason: 'modules are written for the internals of Redis' },
   { names: 'DEBUG', reason: 'it inspects and changes the internals of Redis' },
-  { names: 'SCRIPT|DEBUG', reason: 'the debugger stops or forks the process of Redis. Use `redis.log` in the script' },
-  { names: 'OBJECT|FREQ', reason: 'varve evicts nothing, so it has no LFU policy that would count accesses' }
+  { names: 'SCRIPT|DEBUG', reason: 'the debugger stops or forks the process of Redis. Use `redis.log` in the script' }
 ]
 
 /** Commands of later versions of Redis, of Valkey and of modules. */

@@ -14,6 +14,7 @@ import { Pause } from './pause.ts'
 import type { Broker } from './pubsub/broker.ts'
 import type { Deliveries } from './pubsub/deliveries.ts'
 import { Quota } from './quota.ts'
+import type { Statistics } from './statistics/statistics.ts'
 
 export class Activity {
   readonly monitors: Monitors
@@ -36,16 +37,16 @@ export class Activity {
   readonly #store: Store
   #summaries: readonly DatabaseSummary[] = []
 
-  constructor(store: Store, broker: Broker, clock: Clock, deliveries?: Deliveries) {
+  constructor(store: Store, broker: Broker, clock: Clock, statistics: Statistics, deliveries?: Deliveries) {
     this.#store = store
     this.monitors = new Monitors(clock.dateMs)
     this.pause = new Pause(clock)
-    this.quota = new Quota(store)
     this.crossSlots = new CrossSlots(clock.monotonicMs)
-    this.usage = new KeyUsage(clock.monotonicMs)
     this.expiries = new Expiries(store, { ...clock, dateMs: () => store.cluster?.time?.clientMs() ?? clock.dateMs() })
     this.notifications = new Notifications(broker, this.expiries, store.cluster, deliveries, store.library?.changes)
     this.fieldExpiry = new FieldExpiry(store, clock, this.notifications, this.pause)
+    this.quota = new Quota({ store, clock, statistics, pause: this.pause, notifications: this.notifications })
+    this.usage = new KeyUsage(clock.monotonicMs, this.quota)
   }
 
   /** The result of the last `summarize`. */

@@ -23,6 +23,7 @@ export interface ObservedRequest extends CommandRequest {
 export interface ObservedClient {
   readonly database: number
   readonly name: string
+  readonly isNoTouch: boolean
   readonly link: { readonly address: string; readonly socketPath?: string | undefined }
   readonly transaction: { readonly requests: readonly ObservedRequest[]; readonly isBroken: boolean } | undefined
   readonly tracking: { admitted(request: ObservedRequest): void; executed(executed: Executed): void } | undefined
@@ -32,6 +33,7 @@ export interface ObservedClient {
 export interface ObservedKeyspace {
   readonly database: number
   readonly isInScript: boolean
+  readonly caller: Pick<ObservedClient, 'isNoTouch'>
   /** The size of the request's writes and deferred calls so far. */
   readonly heldBytes: number
   get(key: Key, wantsValue: boolean): unknown

@@ -20,6 +20,7 @@ export type Guarantee =
   | 'whole collections'
   | 'each element goes to one client'
   | 'waits last their time'
+  | 'an eviction is a delete of a whole key'
   | 'entries expire by log time'
   | 'decisions see what is before them'
   | 'one owner a slot'

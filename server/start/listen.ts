@@ -5,6 +5,7 @@ import type { ServerConfig } from '../config/config.ts'
 import { version } from '../config/version.ts'
 import type { ConsoleApi } from '../console/api.ts'
 import type { AdminServer } from '../http/admin-server.ts'
+import { upgradeAdvice } from '../services/quota.ts'
 import type { MetricSources } from '../http/metrics/all.ts'
 import type { Log } from '../logging/log.ts'
 import { scriptLogger } from '../logging/script-messages.ts'
@@ -42,7 +43,7 @@ export async function listen(
     )
   }
   try {
-    return await Server.listen({
+    const server = await Server.listen({
       ...parts,
       host,
       port: hasTcp ? port : undefined,
@@ -57,6 +58,7 @@ export async function listen(
       tls: tlsOf(config, log),
       insecure,
       dataBytesMax: config.storage.dataBytesMax,
+      evictionPolicy: config.storage.eviction,
       keyspaceEvents: config.server.keyspaceEvents,
       onFault: (error) => log.error({ err: error }, 'a fault of the server; the connection it hit is closed'),
       onStale: (isStale) => {
@@ -67,6 +69,9 @@ export async function listen(
       onSlow: slowCommandLogger(log, () => performance.now()),
       onScriptLog: scriptLogger(log, () => performance.now())
     })
+    if (server.quota.policy !== 'noeviction' && server.quota.awaitsUpgrade)
+      log.warn(`storage.eviction has no effect yet, because ${upgradeAdvice}.`)
+    return server
   } catch (error) {
     const { clusterPort } = error as { clusterPort?: number }
     const setting = clusterPort === undefined ? names.port : 'server.cluster_port'

@@ -53,7 +53,7 @@ const keysOfOptions = { path: 'storage.data_dir', port: 'server.port', socket: '
 const isOfOpen = (name: KeyName): boolean =>
   name === 'server.threads' ||
   name.startsWith('archive.') ||
-  (name.startsWith('storage.') && !['storage.max_size', 'storage.data_dir'].includes(name))
+  (name.startsWith('storage.') && !['storage.max_size', 'storage.eviction', 'storage.data_dir'].includes(name))
 
 /** Throws VARVE_INVALID_ARGUMENT with all faults. The data directory of `temporary` and `db` is not set. @internal */
 export function effectiveOf(options: ServeOptions): Effective {

@@ -9,6 +9,7 @@
 
 import { type Database, type Space, VarveError } from '../../lib/index.ts'
 import type { DataFormat, Spans } from '../../lib/internal/base.ts'
+import { type Evictor, type EvictorOptions, evictorOf } from '../../lib/internal/eviction.ts'
 import { Batch, type SourceOptions, type StoredSource } from '../../lib/internal/store.ts'
 import { addWrite, type Workspace, type Write } from '../../lib/internal/workspace.ts'
 import { isRecordWrite } from './shard-state.ts'
@@ -108,6 +109,11 @@ export class Databases {
 
   flush(): Promise<void> {
     return this.#engine.flush()
+  }
+
+  newEvictor(options: Omit<EvictorOptions, 'spaces'>): Evictor {
+    const spaces = databaseIndexes.map((position) => (position === 0 ? '' : spaceNameOf(position)))
+    return evictorOf(this.#engine, { ...options, spaces })
   }
 
   /** The stored positions may have changed. */

@@ -11,6 +11,7 @@
 import type { Stats } from '../../lib/index.ts'
 import type { DataFormat, Entry, PageLimits, PageRange, Pair, Range, Source, Spans } from '../../lib/internal/base.ts'
 import type { Waiters } from '../../lib/internal/collections.ts'
+import type { Evictor, EvictorOptions } from '../../lib/internal/eviction.ts'
 import type { Workspace, Write } from '../../lib/internal/workspace.ts'
 import type { Ownership } from '../topology/shards/ownership.ts'
 import type { ShardRecord } from '../topology/shards/record.ts'
@@ -234,6 +235,10 @@ export interface StoredDatabases {
   randomBytes(count: number): Uint8Array
   summaries(): Promise<DatabaseSummary[]>
   flush(): Promise<void>
+  /** Whether the database may have the key. It may wait for the disk. */
+  holds(database: number, key: Key): boolean
+  /** An evictor with one bound for all numbered databases. */
+  newEvictor(options: Omit<EvictorOptions, 'spaces'>): Evictor
 }
 
 /** @see LibraryWrites @internal */

@@ -101,12 +101,12 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/peers': internal('base'),
   'server/topology': [...internal('base'), ...server('peers')],
   'server/backup': ['lib', ...internal('base'), ...server('files')],
-  'server/store': ['lib', ...internal('base workspace collections store'), ...server('protocol net topology')],
+  'server/store': ['lib', ...internal('base workspace collections store eviction'), ...server('protocol net topology')],
   'server/shards/copies': ['lib', ...internal('base tools'), ...server('topology store')],
   'server/auth': [...internal('base'), ...server('protocol net store')],
   'server/services': [
     'lib',
-    ...internal('base workspace collections'),
+    ...internal('base workspace collections eviction'),
     ...server('protocol peers topology store auth')
   ],
   'server/config': [...internal('base tools'), ...server('net')],

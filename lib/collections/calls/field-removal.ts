@@ -7,9 +7,8 @@ import type { Workspace } from '../../engine/write/workspace/workspace.ts'
 import { endsWithFields, trailerOf } from '../structures/field-expiry/trailer.ts'
 import { StoredHash } from '../structures/hash.ts'
 import { sizeOf } from '../structures/head.ts'
-import { type CollectionStore, defaultThresholds } from '../structures/store.ts'
 import { allTimers, ownerOf, timeOfTimer, timerKey } from '../structures/sub-entries.ts'
-import { WorkspaceStore } from './workspace-store.ts'
+import { RemovalStore } from './removal-store.ts'
 
 export interface RemovalHost {
   readonly workspace: Workspace
@@ -43,7 +42,7 @@ export function removalStep(host: RemovalHost, from: Uint8Array): RemovalStep {
   const nowMs = workspace.nowMs + leadMs
   const limits = { entriesMax: timersMax, bytesMax: 2 ** 18 }
   const { entries, rest } = workspace.page(systemSpace, { gte: from, lt: allTimers.lt }, limits)
-  const store = new RemovalStore(host)
+  const store = new RemovalStore(host, removalUnits)
   const endAt = (next: Uint8Array | undefined): RemovalStep => {
     const dueMs = next === undefined ? Number.POSITIVE_INFINITY : timeOfTimer(next)
     return { next: dueMs <= nowMs ? next : undefined, dueMs }
@@ -92,63 +91,6 @@ function removeFrom(host: RemovalHost, space: number, key: Buffer, hash: StoredH
   hash.store.spend(timerUnits + count)
   if (count > 0) host.onRemoved?.(space, key, count, !hash.exists)
   return hash.hiddenCount > 0
-}
-
-const unneeded = (): never => {
-  throw new TypeError('A removal of fields creates nothing.')
-}
-
-class RemovalStore extends WorkspaceStore implements CollectionStore {
-  readonly workspace: Workspace
-  readonly nowMs: number
-  readonly leadMs: number
-  readonly thresholds = defaultThresholds
-  readonly random = unneeded
-  readonly randomBytes = unneeded
-  readonly requireFormat = unneeded
-  readonly flush = unneeded
-  protected readonly systemSpace: number
-  space = 0
-  spaceName = ''
-  #units = 0
-
-  constructor({ workspace, systemSpace, leadMs }: RemovalHost) {
-    super()
-    this.workspace = workspace
-    this.systemSpace = systemSpace
-    this.nowMs = workspace.nowMs
-    this.leadMs = leadMs
-  }
-
-  get isSliceOver(): boolean {
-    return this.#units >= removalUnits
-  }
-
-  spend(units: number): void {
-    this.#units += units
-  }
-
-  get(key: Uint8Array, wantsValue = true): Entry | undefined {
-    return this.workspace.get(this.space, key, wantsValue)
-  }
-
-  putHead(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void {
-    this.workspace.put(this.space, key, value, expiresAt, flags)
-  }
-
-  delHead(key: Uint8Array): void {
-    this.workspace.del(this.space, key)
-  }
-
-  forget(): void {}
-
-  protected countRead(bytes: number): void {
-    this.#units += 2 + (bytes >>> 10)
-  }
-
-  protected countWrite(bytes: number): void {
-    this.#units += 2 + (bytes >>> 10)
-  }
 }
 
 export interface RemovalPassHost {

@@ -89,6 +89,8 @@ export class Caller implements Subscriber, ObservedClient {
   libraryVersion = ''
   /** Set by CLIENT NO-EVICT. It is only stored and reported, and has no effect on the limits of connection/memory.ts. */
   isEvictionExempt = false
+  /** Set by CLIENT NO-TOUCH: only TOUCH counts as a use of its keys. */
+  isNoTouch = false
   /** The client used a command of Redis Cluster, so it understands MOVED redirects. */
   isClusterClient = false
   /** The client used the command SENTINEL. */

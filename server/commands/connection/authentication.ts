@@ -66,6 +66,7 @@ export const reset: Command = {
     caller.repliesToDrop = 0
     caller.name = ''
     caller.isEvictionExempt = false
+    caller.isNoTouch = false
     caller.isClusterClient = false
     caller.isSentinelClient = false
     caller.readsLocally = false

@@ -59,6 +59,7 @@ function flagsOf(caller: Caller): string {
   if (caller.tracking !== undefined) flags += caller.tracking.options.mode === 'bcast' ? 'tB' : 't'
   if (caller.link.socketPath !== undefined) flags += 'U'
   if (caller.isEvictionExempt) flags += 'e'
+  if (caller.isNoTouch) flags += 'T'
   return flags === '' ? 'N' : flags
 }
 

@@ -80,6 +80,18 @@ const noEvict = subcommand('NO-EVICT', {
   }
 })
 
+const noTouch = subcommand('NO-TOUCH', {
+  arity: 3,
+  usage: '(ON|OFF)',
+  summary: 'Keeps the commands of this connection, except TOUCH, from counting as uses of their keys.',
+  serve: (caller, args) => {
+    const word = wordOf(argument(args, 0))
+    if (word !== 'ON' && word !== 'OFF') return syntaxError
+    caller.isNoTouch = word === 'ON'
+    return ok
+  }
+})
+
 const capa = subcommand('CAPA', {
   arity: -3,
   usage: '<capability> [<capability> ...]',
@@ -100,6 +112,7 @@ export const client = container({ name: 'CLIENT', group: 'connection', summary: 
   getname,
   setinfo,
   noEvict,
+  noTouch,
   capa,
   clientReply,
   clientPause,

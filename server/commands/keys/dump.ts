@@ -1,5 +1,5 @@
 // DUMP key and RESTORE key ttl payload [REPLACE] [ABSTTL] [IDLETIME s | FREQ n]: a value in the serialized form of Redis,
-// with which tools copy keys between servers. IDLETIME and FREQ are hints for eviction, so they are only checked.
+// with which tools copy keys between servers. IDLETIME and FREQ are hints for eviction.
 
 import {
   type Collection,
@@ -63,13 +63,26 @@ export const restore: Command = {
     if (typeof expiresAt === 'object') return expiresAt
     const value = decoded.get(payload) ?? (yield* decodeDump(payload, valueBytesMax(db.caller)))
     if ('kind' in value) return value
-    if (!Buffer.isBuffer(value)) return yield* restoreCollection(db, key, value, expiresAt)
+    if (!Buffer.isBuffer(value)) {
+      const reply = yield* restoreCollection(db, key, value, expiresAt)
+      if (reply === ok) applyHints(db, key, options)
+      return reply
+    }
     if (value.length > 2 ** 16) decoded.set(payload, value)
     if (exists) deleteSubEntriesAt(db.collections, key)
     if (expiresAt === undefined || expiresAt > db.workspace.nowMs) db.put(key, value, expiresAt, 'restore')
     else if (exists) db.del(key)
+    applyHints(db, key, options)
     return ok
   }
+}
+
+/** The words after the payload, each with its number if it takes one. */
+type Options = ReadonlyMap<string, number | undefined>
+
+function applyHints(db: Keyspace, key: Buffer, options: Options): void {
+  if (options.has('IDLETIME') || options.has('FREQ'))
+    db.afterWrite(() => db.caller.server.activity.usage.restore(key, options.get('IDLETIME'), options.get('FREQ')))
 }
 
 /** The old value stays until the whole payload is read. Like Redis, it also checks a payload that has expired. */
@@ -102,14 +115,15 @@ function expiresAtOf(ttl: Buffer, isAbsolute: boolean, nowMs: number): number | 
   return 'kind' in expiry ? expiry : timeOf(expiry, nowMs)
 }
 
-function optionsOf(args: Arguments): ReadonlySet<string> | Reply {
-  const words = new Set<string>()
+function optionsOf(args: Arguments): Options | Reply {
+  const words = new Map<string, number | undefined>()
   for (let i = 3; i < args.length; i++) {
     const word = wordOf(argument(args, i))
-    words.add(word)
+    words.set(word, undefined)
     if (word === 'REPLACE' || word === 'ABSTTL') continue
     const fault = words.has('IDLETIME') && words.has('FREQ') ? syntaxError : hintFault(word, args[++i])
     if (fault !== undefined) return fault
+    words.set(word, Number(wholeNumberOf(argument(args, i))))
   }
   return words
 }

@@ -90,19 +90,23 @@ const encodings = {
   stream: ['stream', 'stream']
 } as const
 
-/** Redis without an LFU policy refuses it for the same reason, and tools know its words. */
-const untracked = errorReply(
-  'An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between ' +
-    'policies at runtime LRU and LFU data will take some time to adjust.'
-)
+/** Redis refuses the figure that its policy does not track, and tools know its words. */
+const tracked = (figure: number | undefined, reason: string): Reply =>
+  figure === undefined
+    ? errorReply(
+        `An LFU maxmemory policy is ${reason} not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.`
+      )
+    : integerReply(figure)
 
 export const objectCommand = container({ name: 'OBJECT', group: 'generic', summary: 'Describes an entry.' }, [
   object('ENCODING', 'How Redis would keep the value, such as int, listpack or skiplist.', (...found) =>
     textValue(encodingOf(...found))
   ),
   object('REFCOUNT', 'Always 1.', () => integerReply(1)),
-  object('IDLETIME', 'A lower bound of the seconds since the last access on this server.', (_, key, db) =>
-    integerReply(db.caller.server.activity.usage.idleSeconds(key))
+  object('IDLETIME', 'A lower bound of the seconds since the last access on this server.', (entry, key, db) =>
+    tracked(db.caller.server.activity.usage.idleSeconds(key, entry), 'selected, idle time')
   ),
-  object('FREQ', 'Refused.', () => untracked)
+  object('FREQ', 'The logarithmic counter of accesses, with an LFU policy.', (entry, key, db) =>
+    tracked(db.caller.server.activity.usage.frequency(key, entry), 'not selected, access frequency')
+  )
 ])

@@ -7,6 +7,7 @@ import { type Arguments, argument } from '../../protocol/description.ts'
 import { globMatches } from '../../protocol/glob.ts'
 import { errorReply, ok, type Reply, textValue } from '../../protocol/reply.ts'
 import { isNotificationSetting } from '../../services/notifications/notifications.ts'
+import { quotaPolicies, upgradeAdvice } from '../../services/quota.ts'
 import { databaseIndexes } from '../../store/store.ts'
 import { lastLeaderOf, leads } from '../../topology/view.ts'
 import type { ServerView } from '../base/caller.ts'
@@ -34,7 +35,7 @@ interface Setting {
   readonly assign: (server: ServerView, value: number) => void
 }
 
-type TextSetting = (text: string) => Change | string
+type TextSetting = (text: string, server: ServerView) => Change | string
 
 const keyspaceEvents: Parameter = {
   get: ({ activity }) => activity.notifications.setting,
@@ -42,6 +43,18 @@ const keyspaceEvents: Parameter = {
     if (!isNotificationSetting(text)) return "Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
     return ({ activity }) => {
       activity.notifications.setting = text
+    }
+  }
+}
+
+const maxmemoryPolicy: Parameter = {
+  get: ({ activity }) => activity.quota.policy,
+  set: (text, { activity: { quota } }) => {
+    const policy = quotaPolicies.find((name) => name === text.toLowerCase())
+    if (policy === undefined) return `argument(s) must be one of the following: ${quotaPolicies.join(', ')}`
+    if (policy !== 'noeviction' && quota.awaitsUpgrade) return upgradeAdvice
+    return () => {
+      quota.policy = policy
     }
   }
 }
@@ -162,7 +175,7 @@ const parameters: ReadonlyMap<string, Parameter> = new Map<string, Parameter>([
   ],
   ['maxmemory', maxmemory],
   ['maxmemory-clients', clientMemory],
-  ['maxmemory-policy', fixed('noeviction')],
+  ['maxmemory-policy', maxmemoryPolicy],
   ['maxmemory-samples', fixed(5)],
   ['notify-keyspace-events', keyspaceEvents],
   ['port', { get: ({ port }) => port }],
@@ -322,7 +335,7 @@ function changeOf(
     return bytes.equals(Buffer.from(String(read(view))))
       ? () => {}
       : `can't set immutable config${equivalentText(name)}`
-  if (typeof setting === 'function') return setting(bytes.toString('latin1'))
+  if (typeof setting === 'function') return setting(bytes.toString('latin1'), view)
   const number = wholeNumberOf(bytes)
   if (number === undefined) return "argument couldn't be parsed into an integer"
   if (number < setting.min || number > setting.max)

@@ -94,7 +94,7 @@ export function memory(view: ServerView): Fields {
     ['number_of_libraries', libraries.sizes.libraries],
     ...sized('used_memory_scripts', cache.bytes),
     ...sized('maxmemory', quota.bytesMax),
-    ['maxmemory_policy', 'noeviction'],
+    ['maxmemory_policy', quota.policy],
     ['mem_fragmentation_ratio', (rss / used).toFixed(2)],
     ['mem_fragmentation_bytes', rss - used],
     [

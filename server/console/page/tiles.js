@@ -40,17 +40,18 @@ function keysOf({ keyCount, shard }, noun) {
   }
 }
 
-function diskOf({ tree: { levels, logBytes, disk } }) {
+function diskOf({ tree: { levels, logBytes, disk }, figures }) {
   const bytes = levels.reduce((sum, level) => sum + level.bytes, logBytes)
+  const free = disk.freeBytes === undefined ? '' : `${size(disk.freeBytes)} free`
   return {
     name: 'Storage',
     text: size(bytes),
-    line: disk.freeBytes === undefined ? '' : `${size(disk.freeBytes)} free`
+    line: figures?.fullPercent === undefined ? free : `Data: ${percent(figures.fullPercent)} of maxmemory`
   }
 }
 
 function serverTiles(state, { rate, p50, p99 }) {
-  const { residentBytes, usedBytes, cpuPercent, hits, misses, waitingClients } = state.figures
+  const { residentBytes, usedBytes, cpuPercent, hits, misses, evicted, waitingClients } = state.figures
   return [
     healthOf(state),
     keysOf(state, 'database'),
@@ -64,7 +65,7 @@ function serverTiles(state, { rate, p50, p99 }) {
     {
       name: 'Hit rate',
       text: hits + misses === 0 ? '–' : percent((100 * hits) / (hits + misses)),
-      line: `Of ${counted(hits + misses, 'read')}`
+      line: `Of ${counted(hits + misses, 'read')}${evicted > 0 ? `, ${counted(evicted, 'key')} evicted` : ''}`
     }
   ]
 }

@@ -10,6 +10,7 @@ export interface ServerFigures {
   readonly blockedConnections?: number
   readonly isStopping: boolean
   readonly statistics?: StatisticsView
+  readonly quota?: { readonly usedBytes: number; readonly bytesMax: number }
   /** Undefined if the server is not a member of a cluster. */
   readonly cluster?: ClusterFigures | undefined
 }
@@ -25,6 +26,7 @@ export interface StatisticsView {
     readonly hits: number
     readonly misses: number
     readonly keysExpired: number
+    readonly keysEvicted: number
   }
   readonly tallies: ReadonlyMap<string, TallyView>
   readonly errors: ReadonlyMap<string, number>
@@ -41,10 +43,14 @@ interface TallyView {
 
 export function exposeServer(
   to: Exposition,
-  { activeConnections, blockedConnections = 0, statistics }: ServerFigures
+  { activeConnections, blockedConnections = 0, statistics, quota }: ServerFigures
 ): void {
   to.gauge('varve_connections', 'Open connections.', activeConnections)
   to.gauge('varve_blocked_connections', 'Connections that wait in a blocking command.', blockedConnections)
+  if (quota !== undefined) {
+    to.gauge('varve_data_bytes', 'The size of the data that counts for maxmemory.', quota.usedBytes)
+    to.gauge('varve_data_limit_bytes', 'The value of maxmemory; 0 means no limit.', quota.bytesMax)
+  }
   if (statistics === undefined) return
   const { counts, tallies, errors } = statistics
   to.counter('varve_connections_received_total', 'Connections that came.', counts.connectionsReceived)
@@ -55,6 +61,7 @@ export function exposeServer(
   to.counter('varve_keyspace_hits_total', 'Reads of keys that exist.', counts.hits)
   to.counter('varve_keyspace_misses_total', 'Reads of keys that do not exist.', counts.misses)
   to.counter('varve_expired_keys_total', 'Keys that were written at this server and have expired.', counts.keysExpired)
+  to.counter('varve_evicted_keys_total', 'Keys that this server has evicted.', counts.keysEvicted)
   const commands = [...tallies].map(([name, tally]) => [{ command: name.toLowerCase() }, tally] as const)
   const rejected = commands.map(([labels, tally]) => ({ labels, value: tally.rejected }))
   const failed = commands.map(([labels, tally]) => ({ labels, value: tally.failed }))

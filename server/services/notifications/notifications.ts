@@ -32,6 +32,7 @@ const eventsByClass: Readonly<Record<string, string>> = {
   z: 'zadd zincr zrem zpopmin zpopmax zremrangebyrank zremrangebyscore zremrangebylex zrangestore zinterstore zunionstore zdiffstore geosearchstore georadiusstore zchange',
   t: 'xadd xtrim xdel xsetid xgroup-create xgroup-setid xgroup-destroy xgroup-createconsumer xgroup-delconsumer xchange',
   x: 'expired',
+  e: 'evicted',
   m: 'keymiss',
   n: 'new'
 }

@@ -47,6 +47,7 @@ interface Counts {
   misses: number
   keysExpired: number
   fieldsExpired: number
+  keysEvicted: number
   commands: number
   errors: number
   messagesPublished: number
@@ -65,6 +66,7 @@ const noCounts = (): Counts => ({
   misses: 0,
   keysExpired: 0,
   fieldsExpired: 0,
+  keysEvicted: 0,
   commands: 0,
   errors: 0,
   messagesPublished: 0

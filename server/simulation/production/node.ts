@@ -336,6 +336,7 @@ export class ProductionNode {
       sendPeerMessage: (to, message) => {
         if (isAlive()) context.sendPeerMessage(this.id, to, message)
       },
+      quota: context.settings.quota,
       startShard: (clock) => context.startShard?.(this, store, clock),
       onFault: (error) => {
         const cause = error instanceof Error ? error.stack : error

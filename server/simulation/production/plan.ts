@@ -227,5 +227,19 @@ export const productionClasses: readonly [ProductionClass, ...ProductionClass[]]
       powerAll: 2,
       failSync: 1
     }
+  },
+  // Servers that evict. The other clients write little, because their keys cannot be evicted.
+  {
+    name: 'cache',
+    tuning: {
+      transactionClients: 8,
+      workload: 'cache',
+      faultEveryMs: 400,
+      bulkEvery: 1_000_000,
+      memtableBytes: 64 * 1024,
+      paddingBytesMax: 10,
+      client: { count: 2, thinkMsMax: 150, attemptTimeoutMs: 400, readPercent: 25 }
+    },
+    weights: { transfer: 5, handback: 3, isolate: 2, leaveBehind: 2, pause: 1, kill: 3, power: 2, powerAll: 1 }
   }
 ]

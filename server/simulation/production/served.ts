@@ -14,6 +14,7 @@ import type { ServedShards } from '../../topology/shards/view.ts'
 import { hashText, Random } from '../random.ts'
 import type { RequestWords } from '../transactions.ts'
 import type { PeersContext } from './peers.ts'
+import type { NodeSettings } from './settings.ts'
 
 /** The parts of a process that belong to a shard. */
 export interface ShardParts extends Pick<ServedShards, 'map' | 'calls' | 'start' | 'publish'> {
@@ -23,6 +24,7 @@ export interface ShardParts extends Pick<ServedShards, 'map' | 'calls' | 'start'
 export interface ServerContext extends Pick<PeersContext, 'memberList' | 'isConnected'> {
   readonly id: NodeId
   readonly store: ClusterMember
+  readonly quota: NodeSettings['quota']
   readonly nowMs: () => number
   /** Runs the task as an event of this process, unless it has ended. */
   readonly later: (ms: number, task: () => void) => void
@@ -41,6 +43,7 @@ export class SimulatedServer {
   constructor({
     id,
     store,
+    quota,
     memberList,
     isConnected,
     nowMs,
@@ -93,7 +96,7 @@ export class SimulatedServer {
     // The other parts serve only commands that no simulated client sends.
     const shards = this.#shard as unknown as ServedShards | undefined
     const numbers = new Random(hashText(runId))
-    const environment = { runId, clock, random: () => numbers.next() / 2 ** 32 }
+    const environment = { ...quota, runId, clock, random: () => numbers.next() / 2 ** 32 }
     this.#server = Server.withoutListener({ ...environment, store, nodeId: id, shards, forwardsWrites: true, onFault })
   }
 

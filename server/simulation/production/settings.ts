@@ -3,6 +3,7 @@
 
 import type { MemberOptions } from '../../../lib/internal/member.ts'
 import type { ClusterMemberOptions } from '../../cluster/member/member-options.ts'
+import type { ServerOptions } from '../../server.ts'
 import type { NetworkConditions } from '../network.ts'
 import type { Random } from '../random.ts'
 import type { ClientSettings } from '../settings.ts'
@@ -39,6 +40,7 @@ export interface NodeSettings {
   /** Whether each process runs a server (served.ts). */
   readonly hasServer: boolean
   readonly hasScripts: boolean
+  readonly quota?: Pick<ServerOptions, 'dataBytesMax' | 'evictionPolicy'> | undefined
   /**
    * Each request to a server fills its batch, as under a high load, so it is decided while earlier ones are only
    * proposed.
@@ -64,7 +66,7 @@ export interface ProductionTuning {
   /** The number of clients that send transactions and scripts to the servers of the nodes. */
   readonly transactionClients?: number
   /** What those clients work on instead. */
-  readonly workload?: 'collections' | 'queues'
+  readonly workload?: 'collections' | 'queues' | 'cache'
   readonly keepEntries?: number
   readonly faultEveryMs?: number
   readonly voters?: number
@@ -76,6 +78,12 @@ export interface ProductionTuning {
 
 const KiB = 1024
 export const clockSkewMsMax = 500
+
+/** The policy is volatile, because the other clients rely on their keys. */
+const drawQuota = (random: Random): NodeSettings['quota'] => ({
+  dataBytesMax: random.oneOf([128, 256]) * KiB,
+  evictionPolicy: random.oneOf(['volatile-lru', 'volatile-lfu', 'volatile-ttl', 'volatile-random'] as const)
+})
 
 export function drawSettings(random: Random, tuning: ProductionTuning): ProductionSettings {
   const node: NodeSettings = {
@@ -98,6 +106,7 @@ export function drawSettings(random: Random, tuning: ProductionTuning): Producti
     bulkEvery: tuning.bulkEvery ?? random.oneOf([6, 20]),
     hasServer: tuning.transactionClients !== undefined,
     hasScripts: true,
+    quota: tuning.workload === 'cache' ? drawQuota(random.stream('quota')) : undefined,
     fillsBatches: false,
     clockSkewMsMax
   }

@@ -10,6 +10,7 @@
 //
 // All promises are settled between two events, and nothing runs in parallel. So the same options give the same
 // simulation, the same bytes on every disk and the same trace hash.
+import { Cache } from '../cache.ts'
 import { Clients } from '../clients.ts'
 import { Collections } from '../collections.ts'
 import { checkHistories, checkVerdicts } from '../histories.ts'
@@ -49,6 +50,8 @@ export interface ProductionTotals {
   readonly watched: number
   /** Number of elements that blocking pops have delivered. */
   readonly delivered: number
+  /** Number of keys that a read has found evicted. */
+  readonly evicted: number
   readonly faults: number
   readonly elections: number
   readonly powerCuts: number
@@ -142,7 +145,7 @@ class ProductionScenario implements AsyncScenario<ProductionTotals, ProductionFa
   #clientsOfServers(random: Random): TransactionClients<NodeConnection> {
     const scheduler = this.#scheduler
     const kind = this.#seedClass.tuning.workload ?? 'transactions'
-    const workload = new { transactions: Transactions, collections: Collections, queues: Queues }[kind]({
+    const workload = new { transactions: Transactions, collections: Collections, queues: Queues, cache: Cache }[kind]({
       random,
       groupsInUse: 3,
       now: () => scheduler.events,
@@ -165,6 +168,7 @@ class ProductionScenario implements AsyncScenario<ProductionTotals, ProductionFa
       served: workload.operations,
       watched: workload instanceof Transactions ? workload.counts.committed : 0,
       delivered: workload instanceof Queues ? workload.counts.delivered : 0,
+      evicted: workload instanceof Cache ? workload.evicted : 0,
       verified: this.#verified,
       faults: this.#faults.happened,
       ...counts,

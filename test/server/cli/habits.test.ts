@@ -57,7 +57,7 @@ test.each([
   ['serve --save 60 1', 'backup.every'],
   ['serve --bind 127.0.0.1 ::1', 'one address'],
   ['serve --maxmemory much', 'storage.max_size'],
-  ['serve --maxmemory-policy allkeys-lru', 'evicts nothing'],
+  ['serve --maxmemory-policy lru', 'allkeys-lru'],
   ['serve --dir a --data-dir b', 'storage.data_dir'],
   ['serve --dir s3://me:hunter2@bucket', 'storage.data_dir'],
   [
@@ -100,7 +100,7 @@ test.each([
   ['requirepass hunter2', 'auth.password_file'],
   ['appendfsync always', 'storage.durability'],
   ['loglevel debug', 'logging.level'],
-  ['maxmemory-policy allkeys-lru', 'evicts nothing'],
+  ['maxmemory-policy allkeys-lru', 'storage.eviction'],
   ['save "60 1"', 'backup.every']
 ])('CONFIG SET %s names the equivalent', async (words, equivalent) => {
   const { code, stdout } = await varve('shell', `CONFIG SET ${words}`)

@@ -45,7 +45,11 @@ export class MemoryStore implements Store {
     nameOf: String,
     randomBytes,
     summaries: async () => [],
-    flush: async () => {}
+    flush: async () => {},
+    holds: () => true,
+    newEvictor: (): never => {
+      throw new Error('Eviction needs an engine.')
+    }
   }
   readonly #records = new Map<string, unknown>()
 

@@ -131,6 +131,16 @@ describe('simulation of production code', () => {
     expect(sum?.delivered).toBeGreaterThan(50 * seeds)
   })
 
+  test('evictions remove whole keys for good, although leaders change', async () => {
+    const seeds = campaign('simulation of a cache', { short: 1, long: 300 })
+    const first = seedOf('simulation of a cache')
+    let sum: Sum | undefined
+    for (let seed = first; seed < first + seeds; seed++)
+      sum = add(sum, await checkedRun({ seed, steps, seedClass: 'cache' }))
+    report('simulation of a cache', { seeds, totals: sum })
+    expect(sum?.evicted).toBeGreaterThan(10 * seeds)
+  })
+
   test('without faults, EXEC aborts only after a write of a watched key', async () => {
     const options = { seed: 1, steps: 1_000, plan: [], seedClass: 'transactions' }
     const once = await simulateProduction(options)

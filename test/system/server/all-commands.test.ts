@@ -40,9 +40,8 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
       expect(ours).toEqual(expect.arrayContaining(theirs.filter((name) => !refused.includes(name))))
       expect(namesOf(refusedOfOthers).filter((name) => theirs.includes(name) || ours.includes(name))).toEqual([])
       await varve('SET 1 v')
-      expect(await varve('OBJECT FREQ 1')).toContain('An LFU maxmemory policy is not selected')
       expect(await varve('CLUSTER COUNTKEYSINSLOT 1')).toContain('cluster support disabled')
-      for (const name of refused.filter((each) => !/freq|countkeysinslot/.test(each))) {
+      for (const name of refused.filter((each) => !/countkeysinslot/.test(each))) {
         const reply = await varve(`${name.replace('|', ' ')}${name === 'config|rewrite' ? '' : ' 1'}`)
         expect(reply, name).toContain(`is not supported, because ${refusalNamed(name)?.reason}`)
       }

@@ -135,11 +135,9 @@ function eviction(survey: Survey): Finding[] {
   const policies = survey.nodes.flatMap(({ info }) => info.get('maxmemory_policy') ?? [])
   const evicted = sumOf(numbersOf(survey, 'evicted_keys'))
   const policy = policies.find((one) => one !== 'noeviction')
-  const advice =
-    'varve evicts nothing, and refuses writes above storage.max_size. Give the keys of a cache an expiry time'
-  if (evicted > 0) return [bad('eviction', `this server has evicted ${plural(evicted, 'key')}. ${advice}`)]
-  if (policy !== undefined && sumOf(numbersOf(survey, 'maxmemory')) > 0) {
-    return [warning('eviction', `the policy is ${policy}, and no key is evicted yet. ${advice}`)]
+  if (evicted > 0 || (policy !== undefined && sumOf(numbersOf(survey, 'maxmemory')) > 0)) {
+    const advice = `Set storage.eviction: ${policy ?? 'allkeys-lru'}, and storage.max_size, which may exceed the memory`
+    return [warning('eviction', `this server is a cache, and has evicted ${plural(evicted, 'key')}. ${advice}`)]
   }
   return policies.length === 0 ? [] : [well('eviction', 'none')]
 }

@@ -1,0 +1,88 @@
+// Deletes the keys that the evictor has chosen. The deletes are decisions in the store's queue, so they never fall into
+// a script or transaction, and watches, tracking, feeds and followers see them like those of DEL.
+import { deleteSubEntriesAt, RemovalStore } from '../../../lib/internal/collections.ts'
+import type { Victim } from '../../../lib/internal/eviction.ts'
+import type { Workspace } from '../../../lib/internal/workspace.ts'
+import { ownershipIn } from '../../store/shard-state.ts'
+import { databaseIndexes, type Key, type Store, systemDatabase } from '../../store/store.ts'
+import { slotOf } from '../../topology/slots.ts'
+import type { Notifications } from '../notifications/notifications.ts'
+
+export interface RemovalContext {
+  readonly store: Store
+  readonly notifications: Notifications
+  readonly statistics: { readonly counts: { keysEvicted: number } }
+}
+
+type Guard = (workspace: Workspace) => boolean
+
+/** The work of a delete and the limit for a decision, in units of about a microsecond. */
+const units = { key: 4, collection: 100, decision: 500 } as const
+
+/** Victims of one space. */
+interface Group {
+  readonly space: string
+  readonly victims: Victim[]
+  units: number
+}
+
+/** Resolves to the number of deleted keys. `mayEvict` is asked at the place of each decision in the log. */
+export async function removeVictims(
+  context: RemovalContext,
+  victims: readonly Victim[],
+  mayEvict: Guard
+): Promise<number> {
+  const { store, statistics } = context
+  const decisions = groupsOf(victims).map(async (group) => {
+    const count = await store.decide({
+      database: databaseOf(store, group.space),
+      keys: group.victims.map(({ key }) => key),
+      count: group.victims.length,
+      units: group.units,
+      decide: ({ workspace }) => (mayEvict(workspace) ? remove(context, group, workspace) : 0)
+    })
+    statistics.counts.keysEvicted += count
+    return count
+  })
+  return (await Promise.all(decisions)).reduce((sum, count) => sum + count, 0)
+}
+
+function groupsOf(victims: readonly Victim[]): Group[] {
+  const groups: Group[] = []
+  for (const victim of victims) {
+    let group = groups.findLast(({ space }) => space === victim.space)
+    if (group === undefined || group.units >= units.decision) {
+      group = { space: victim.space, victims: [], units: 0 }
+      groups.push(group)
+    }
+    group.victims.push(victim)
+    group.units += victim.collectionId === undefined ? units.key : units.collection
+  }
+  return groups
+}
+
+/** SWAPDB changes the result. It ends its batch, so no decision sees a swap that is not stored. */
+const databaseOf = ({ library, databases }: Store, space: string): number =>
+  databaseIndexes.findIndex((database) => (library?.spaceOf(database) ?? databases.nameOf(database)) === space)
+
+function remove({ store, notifications }: RemovalContext, { space, victims }: Group, workspace: Workspace): number {
+  const database = databaseOf(store, space)
+  const ownership = ownershipIn(workspace)
+  const isServed = (key: Key): boolean => ownership?.serves(slotOf(key)) ?? true
+  const effects = { database, afterWrite: (call: () => void) => workspace.afterWrite(call) }
+  const leadMs = store.cluster?.time?.leadMs ?? 0
+  const collections = new RemovalStore({ workspace, systemSpace: systemDatabase, leadMs }, units.decision)
+  collections.space = database
+  collections.spaceName = space
+  let count = 0
+  for (const { key, sequence } of victims) {
+    const entry = isServed(key) ? workspace.get(database, key, false) : undefined
+    // A key that was written after its choice is in use, and may have lost its expiry time.
+    if (entry?.sequence !== sequence) continue
+    if (entry.isTyped) deleteSubEntriesAt(collections, key)
+    workspace.del(database, key)
+    notifications.notified('evicted', key, effects)
+    count++
+  }
+  return count
+}
