@@ -100,6 +100,7 @@ export class ExclusiveWriter {
   /** `checkGoesOn` throws to end the work. */
   constructor(database: Database<unknown, unknown>, checkGoesOn?: () => void) {
     this.#components = Database.componentsOf(database)
+    this.#components.orphanGc.endFieldGc()
     this.#loader = new Loader(this.#components)
     this.#checkGoesOn = checkGoesOn
     const stored = (): StoredSource => {

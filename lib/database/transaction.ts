@@ -4,7 +4,6 @@
 import { invalid } from '../base/errors.ts'
 import { textOf } from '../base/key-text.ts'
 import { warnOfIgnored, warnOfIgnoredBounds } from '../base/known-options.ts'
-import { putFlags } from '../base/source.ts'
 import { describeType, encodeKey, encodeValue, keyBytes, textOfKey } from '../bytes/codec.ts'
 import {
   type CallEncodings,

@@ -63,6 +63,7 @@ export {
   keyExpiryOf,
   shiftedHead,
   trailerOf,
+  withTimerFor,
   withKeyExpiry
 } from '../collections/structures/field-expiry/trailer.ts'
 export { fieldOf, type HashField, StoredHash } from '../collections/structures/hash.ts'

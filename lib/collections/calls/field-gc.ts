@@ -21,6 +21,7 @@ export class FieldGc {
     const running: Promise<void> = this.#ring().then(() => void orphanGcPasses.delete(running))
     orphanGcPasses.add(running)
   })
+  #isEnded = false
 
   constructor(context: CollectionsContext, isServed: (spaceName: string) => boolean) {
     this.#context = context
@@ -34,6 +35,7 @@ export class FieldGc {
   }
 
   end(): void {
+    this.#isEnded = true
     this.#alarm.end()
   }
 
@@ -52,7 +54,7 @@ export class FieldGc {
   async #decide(from: Uint8Array): Promise<RemovalStep | undefined> {
     const step = await this.#context.decisions.run([], (tier) => {
       try {
-        return this.#context.isClosed ? undefined : this.#remove(from, tier === tiers.mayBlock)
+        return this.#isEnded || this.#context.isClosed ? undefined : this.#remove(from, tier === tiers.mayBlock)
       } catch (error) {
         if (error instanceof CacheMiss) return error
         throw error

@@ -32,7 +32,7 @@ export class OrphanGc {
     orphanGcPasses.add(running)
   })
   #isStarted = false
-  #isEnded = false
+  #removesFields = true
   #fieldGc: FieldGc | undefined
   #pass: OrphanPass | undefined
   /** For how long the last step has occupied the event loop. */
@@ -44,16 +44,21 @@ export class OrphanGc {
 
   /** Does nothing before the database has the format for collections. In a cluster, the leader deletes orphans. */
   start(): void {
-    if (this.#isEnded || this.#context.dataFormat < 3 || this.#context.applier !== undefined) return
+    if (this.#context.dataFormat < 3 || this.#context.applier !== undefined) return
     if (!this.#isStarted) this.#alarm.set(passMs)
     this.#isStarted = true
-    if (this.#context.dataFormat >= 4)
+    if (this.#removesFields && this.#context.dataFormat >= 4)
       this.#fieldGc ??= new FieldGc(this.#context, (name) => this.servedSpaces.includes(name))
   }
 
   end(): void {
-    this.#isEnded = true
     this.#alarm.end()
+    this.endFieldGc()
+  }
+
+  /** Leaves expired fields to the next process that opens the database. */
+  endFieldGc(): void {
+    this.#removesFields = false
     this.#fieldGc?.end()
   }
 

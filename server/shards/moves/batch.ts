@@ -24,7 +24,7 @@ import {
   ownerOf,
   ownerValue,
   shiftedHead,
-  trailerOf
+  withTimerFor
 } from '../../../lib/internal/collections.ts'
 import { Batch, type LoggedOperation, movedBrackets, operationsOf } from '../../../lib/internal/store.ts'
 import type { Workspace } from '../../../lib/internal/workspace.ts'
@@ -99,6 +99,7 @@ export interface Destination {
   readonly workspace: Workspace
   readonly databases: StoredDatabases
   readonly record: ShardRecord
+  readonly leadMs: number
 }
 
 /** Applies a batch within a decision of the target. It may throw a CacheMiss, after which the decision runs again. */
@@ -112,15 +113,16 @@ export function writeBatch(bytes: Uint8Array, destination: Destination): void {
       else if (space === systemDatabase && isOwnerKey(operation.key))
         writeOwner(Buffer.from(operation.key), operation.type === 'put' ? operation.value : undefined, destination)
       else if (operation.type === 'del') workspace.del(space, operation.key)
-      else {
-        const { key, value, expiresAt, isTyped } = operation
-        workspace.put(space, key, value as Uint8Array, expiresAt, isTyped ? putFlags.typed : 0)
-        const timer = trailerOf(operation)?.timer
-        if (timer !== undefined)
-          workspace.put(systemDatabase, timer, ownerValue(destination.databases.nameOf(space), key))
-      }
+      else if (operation.isTyped) writeHead(operation, destination)
+      else workspace.put(space, operation.key, operation.value as Uint8Array, operation.expiresAt)
     }
   })
+}
+
+function writeHead({ space, key, value, expiresAt }: LoggedOperation & { type: 'put' }, { workspace, databases, leadMs }: Destination): void {
+  const { head, timer } = withTimerFor(value as Uint8Array, leadMs)
+  workspace.put(space, key, head, expiresAt, putFlags.typed)
+  if (timer !== undefined) workspace.put(systemDatabase, timer, ownerValue(databases.nameOf(space), key))
 }
 
 /** A batch may write only keys of clients and entries of collections, and may delete ranges only of the latter. */

@@ -116,7 +116,7 @@ export class MoveTarget {
         const isWanted = isReceiving(move, name) && header?.number === received.pieces
         if (isWanted && header !== undefined && bytes !== undefined) {
           const { workspace } = view
-          writeBatch(bytes, { workspace, record, databases: store.databases })
+          writeBatch(bytes, { workspace, record, databases: store.databases, leadMs: store.time.leadMs })
           received = receivedWith(received, header, store.time.leadMs)
           workspace.put(systemDatabase, receivedKey, Buffer.from(JSON.stringify(received)))
         }

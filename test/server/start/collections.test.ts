@@ -47,7 +47,23 @@ async function hashes(db: Host, size: number): Promise<void> {
   await expect(hash.increment('m0000')).rejects.toThrow("key 'h'")
   expect([await hash.getMany(['x', 'y']), await hash.getMany([])]).toEqual([['7', undefined], []])
   expect([await hash.delete('x'), await hash.delete('x'), await hash.has('x')]).toEqual([true, false, false])
+  await expiringFields(db, entries)
   expect([await hash.deleteMany([...names(size), 'n', 'y']), await db.type('h')]).toEqual([size + 1, undefined])
+}
+
+async function expiringFields(db: Host, entries: readonly [string, string][]): Promise<void> {
+  const [hash, ttl] = [db.hash('expiring'), 3_600_000]
+  const sets = [hash.set('x', '1', { ttl }), hash.set('x', '2', { ttl }), hash.set('x', '3', { ttl, only: 'new' })]
+  expect([await Promise.all(sets), await hash.setMany(entries, { ttl })]).toEqual([[true, false, false], entries.length])
+  expect([await hash.increment('x'), await hash.touch('m0001', { ttl: 2 * ttl })]).toEqual([3, true])
+  expect([await hash.persist('m0002'), await hash.persist('m0002'), await hash.set('m0003', '')]).toEqual([true, true, false])
+  const left = await Promise.all(['x', 'm0001', 'm0002', 'm0003', 'y'].map((field) => hash.ttl(field)))
+  expect(left.map((ms) => ms && Math.round(ms / ttl))).toEqual([1, 2, Infinity, Infinity, undefined])
+  expect([await hash.touch('y', { ttl }), await hash.persist('y')]).toEqual([false, false])
+  expect([await hash.touch('x', { expiresAt: new Date(5) }), await hash.has('x')]).toEqual([true, false])
+  for (const options of [{}, { ttl: 0 }, { ttl, expiresAt: 5 }, { expiresAt: 2 ** 46 }])
+    await expect(hash.touch('x', options)).rejects.toThrow("hash 'expiring' takes")
+  await hash.clear()
 }
 
 async function lists(db: Host, size: number): Promise<void> {

@@ -9,7 +9,7 @@ import type { Entry } from '../../../base/source.ts'
 import { damaged, hasFieldExpiry, headFlags, knownTypeOf, sizeAt } from '../head.ts'
 import { concatenated, writeUint32 } from '../items.ts'
 import { allocateKey, viewOf } from '../memory.ts'
-import { isTimerKey, timerKeyBytes } from '../sub-entries.ts'
+import { isTimerKey, timerKeyBytes, timerKey, tokenOf } from '../sub-entries.ts'
 
 /** Times are milliseconds since 1970, and Infinity for never. */
 export interface Trailer {
@@ -102,6 +102,14 @@ export function withKeyExpiry(head: Buffer, expiresAt: number | undefined): Pick
   if (before === undefined) return { value: head, expiresAt }
   const trailer = { ...before, keyMs: expiresAt ?? never }
   return { value: writeTrailer(Buffer.from(head), trailer), expiresAt: entryExpiryOf(trailer) }
+}
+
+/** The head of any collection as another shard stores it, whose log time is `leadMs` ahead of the times in the head. */
+export function withTimerFor(head: Uint8Array, leadMs: number): { head: Uint8Array; timer?: Buffer } {
+  const trailer = trailerOf({ value: head, isTyped: true })
+  if (trailer === undefined) return { head }
+  const timer = timerKey(trailer.firstMs + leadMs, tokenOf(trailer.timer))
+  return { head: writeTrailer(Buffer.from(head), { ...trailer, timer }), timer }
 }
 
 /** The head of any collection, with all times in it moved to another clock. Its timer stays. */

@@ -8,6 +8,7 @@ import { campaign, seedOf } from '../../../support/campaign.ts'
 import { randomOf } from '../../../support/random.mjs'
 import type { Ask } from '../../support/ask.ts'
 import { batchOf, type Call, endsScan, isFenced, isSecondBatch, Shards, words } from './support/shards.ts'
+import { allTimers } from '../../../../lib/collections/structures/sub-entries.ts'
 
 const back = { sourceId: 'b', targetId: 'a' }
 const nothing = { keys: 0, subEntries: 0 }
@@ -373,6 +374,23 @@ describe('expiry', () => {
   test.each([-60_000, 60_000])('forbids a move to a shard whose clock is off by %i ms', async (ms) => {
     const shards = await Shards.start({ wallMs: (id, trueMs) => trueMs + (id === 2 ? ms : 0) })
     expect(await shards.end(await shards.begin())).toMatchObject(abortedFor(/differ by 60 s/))
+  })
+
+  test('of hash fields keeps its time between shards whose log times differ, and the target removes them', async () => {
+    let aheadMs = 3_600_000
+    const { shards, a, b } = await filled({ wallMs: (id, trueMs) => trueMs + (id === 1 ? aheadMs : 0) })
+    aheadMs = 0
+    await shards.members.until(() => shards.store('a').time.leadMs > 0)
+    const timersIn = (shard: string) => shards.store(shard).database.systemBytes.count(allTimers)
+    await a('HSETEX {b}many EX 1000 FIELDS 200', ...Array.from({ length: 400 }, (_, i) => i))
+    await a('HSETEX {b}few EX 1000 FIELDS 2 0 v 2 v')
+    for (const key of ['{b}many', '{b}few']) await a(`HEXPIRE ${key} 10 FIELDS 1 0`)
+    await shards.move()
+    expect([await timersIn('a'), await timersIn('b')]).toEqual([0, 2])
+    await shards.members.pass(12 * 40)
+    expect(await b('INFO stats')).toContain('expired_subkeys:2 ')
+    await shards.move(back)
+    for (const key of ['{b}many', '{b}few']) expect(await a(`HTTL ${key} FIELDS 2 0 2`)).toMatch(/^\*2 :-2 :9\d\d$/)
   })
 
   test('keeps its time between shards whose log times differ', async () => {
