@@ -1,6 +1,6 @@
 // SELECT, SWAPDB, MOVE and COPY: the commands that name one of the numbered databases, as in Redis.
 
-import { collectionOf, copyPagedTo, copyTo, isPaged } from '../../../lib/internal/collections.ts'
+import { collectionOf, copyPagedTo, copyTo, isPaged, trailerOf } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply } from '../../protocol/reply.ts'
 import { putMovedEntry } from '../base/collections.ts'
@@ -94,8 +94,8 @@ export const copy: Command = {
     const collection = collectionOf(db.collections, from, entry)
     let existed = false
     if (isPaged(entry)) existed = yield* copyPagedTo(bitmapOf(db, from, entry), target.collections, to)
-    else if (collection?.id !== undefined) existed = yield* copyTo(collection, target.collections, to)
-    // The head of a packed collection is all of it.
+    else if (collection !== undefined && (collection.id !== undefined || trailerOf(entry) !== undefined)) existed = yield* copyTo(collection, target.collections, to)
+    // The head of a packed collection is all of it, unless it names a timer.
     else putMovedEntry(target, to, entry)
     if (existed) target.notify('new', to)
     target.notify('copy_to', to)

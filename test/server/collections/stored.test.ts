@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import native from '#native'
 import { operationsOf } from '../../../lib/bytes/batch-reader.ts'
 import { idOf } from '../../../lib/collections/structures/head.ts'
-import { isSubEntryKey, ownerOf } from '../../../lib/collections/structures/sub-entries.ts'
+import { isSubEntryKey, ownerOf, isTimerKey } from '../../../lib/collections/structures/sub-entries.ts'
 import { Database } from '../../../lib/database/database.ts'
 import { repair, restore, verify } from '../../../lib/index.ts'
 import { Backups } from '../../../server/backup/backups.ts'
@@ -186,7 +186,7 @@ test('every record that writes sub-entries also names the key of their head', as
         keys.add(`${key}`)
         hasHead = true
         if (value !== undefined) name(idOf(value), `${key}`)
-      } else if (isSubEntryKey(key)) {
+      } else if (isSubEntryKey(key) && !isTimerKey(key)) {
         ids.add(idOfSubEntry(key))
         const owner = key[0] === 2 && value !== undefined ? ownerOf(key, value) : undefined
         if (owner !== undefined) keys.add(`${owner.key}`) && name(owner.id, `${owner.key}`)

@@ -45,6 +45,7 @@ export function examplesOf(group: string, key: string, stored = 'stored'): Words
       if (i === 0 && name.endsWith('STORE')) return stored
       if (/^(key\d?|source|src|destination)$/.test(word)) return key
       if (name.includes('LEX') && /^(min|max)$/.test(word)) return word === 'min' ? '-' : '+'
+      if (word.endsWith('seconds')) return '9000000000'
       return word === 'cursor' ? '0' : /^[A-Z]+$/.test(word) ? word : '1'
     }
     return [name, ...words.map(argumentOf)]
