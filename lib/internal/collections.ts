@@ -53,6 +53,7 @@ export {
 export type { Collection } from '../collections/structures/collection.ts'
 export {
   type AnyElement,
+  earliestExpiryOf,
   itemsOf,
   type PlainElement,
   portionedCountOf,

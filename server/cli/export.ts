@@ -5,7 +5,7 @@ import { Counts } from '../transfer/export/counts.ts'
 import { checkSpaces, type Dataset, datasetOfDirectory, datasetOfServer } from '../transfer/export/dataset.ts'
 import { formatOf, linesOf, type TextFormat } from '../transfer/export/format.ts'
 import { type Chunks, writeExport } from '../transfer/export/output.ts'
-import type { RdbNotes } from '../transfer/export/rdb.ts'
+import type { RdbContent, RdbNotes } from '../transfer/export/rdb.ts'
 import { withDatasetOfShards } from '../transfer/export/shards.ts'
 import { type Pages, pagesOfServer, pagesOfSpace } from '../transfer/export/sources.ts'
 import type { ClientFlags } from './connection/address.ts'
@@ -127,7 +127,13 @@ async function withPages(flags: ExportFlags, use: (pages: Pages) => Promise<Done
           nameOthers((await Promise.all(shards.map(({ wire }) => filledDatabases(wire)))).flat())
         const pin = async (wire: Wire): Promise<Dataset> => {
           const pages = await pagesOfServer(wire, range, true)
-          return { databases: [], libraries: [], estimatedKeys: undefined, open: async () => pages }
+          return {
+            databases: [],
+            libraries: [],
+            estimatedKeys: undefined,
+            mayExpireFields: true,
+            open: async () => pages
+          }
         }
         return await withDatasetOfShards(shards, range, pin, async ({ open }) => use(await open(flags.db ?? 0)))
       }
@@ -227,16 +233,22 @@ async function exportText(file: string, format: TextFormat, flags: ExportFlags, 
 }
 
 async function exportRdb(file: string, flags: ExportFlags, dataset: Dataset): Promise<Done> {
-  const { rdbOf } = await import('../transfer/export/rdb.ts')
+  const { firstExpiringHash, rdbOf } = await import('../transfer/export/rdb.ts')
   const [run, range] = [new Run(file, flags), rangeOf(flags)]
   async function* pages() {
+    let { limit } = range
     for (const database of dataset.databases) {
-      const rest = { ...range, limit: range.limit - run.counts.entries }
-      for await (const page of run.pagesOf(await dataset.open(database), rest)) yield { database, page }
+      for await (const page of run.pagesOf(await dataset.open(database), { ...range, limit })) {
+        limit -= page.length
+        yield { database, page }
+      }
     }
   }
+  // The version precedes the entries, so it takes a pass over them to find a field that expires.
+  const expiring = dataset.mayExpireFields && !flags.skipCollections ? await firstExpiringHash(pages()) : undefined
+  const version: RdbContent['version'] = expiring === undefined ? 'redis70' : versionForExpiry(expiring, flags)
   const { libraries, estimatedKeys } = dataset
-  const content = { libraries, hasNewFraming: (flags.for ?? loaders[0]) !== loaders[0], pages: pages() }
+  const content = { libraries, version, hasNewFraming: (flags.for ?? loaders[0]) !== loaders[0], pages: pages() }
   const notes: RdbNotes = { databases: [] }
   await run.write(rdbOf(content, run.counts, notes), flags.limit ?? estimatedKeys)
   if (notes.boundKey !== undefined && flags.for === undefined) {
@@ -246,4 +258,16 @@ async function exportRdb(file: string, flags: ExportFlags, dataset: Dataset): Pr
     )
   }
   return run.done({ databases: notes.databases, libraries: libraries.length, bytes: run.bytes })
+}
+
+function versionForExpiry(key: Buffer, { for: loader }: ExportFlags): RdbContent['version'] {
+  const fact = `The hash ${printable(key)} has fields that expire`
+  if (loader === 'redis-7.0')
+    throw exit(
+      exitCodes.failed,
+      `${fact}, which Redis 7.0 cannot load. Remove their expiry with HPERSIST, or leave out --for.`
+    )
+  if (loader === undefined)
+    say(`${fact}, so the file needs Redis 7.4 or later. For Valkey, export with --for valkey-9.1.`)
+  return loader === 'valkey-9.1' ? 'valkey9' : 'redis74'
 }

@@ -2,7 +2,7 @@
 // its progress, and reports at the end what it assumed and skipped.
 import { Command, Option } from 'commander'
 import { refuseShard } from '../shards/copies/directory.ts'
-import { type FileEntry, isLastPart, type Mapping, shown, timeUnits } from '../transfer/import/entry.ts'
+import { type FileEntry, isFirstPart, isLastPart, type Mapping, shown, timeUnits } from '../transfer/import/entry.ts'
 import type { Input } from '../transfer/import/input.ts'
 import { Preview } from '../transfer/import/preview.ts'
 import { type ImportFormat, importFormats, isEntry } from '../transfer/import/read.ts'
@@ -263,10 +263,19 @@ async function load(input: Input, target: Target, reading: Reading): Promise<Sum
  * of its key.
  */
 function counted(entry: FileEntry, types: TypeCounts, input: Input, { nowMs, report }: Reading): boolean {
-  const isExpired = entry.expiresAt !== undefined && entry.expiresAt <= nowMs
-  if (!isExpired) types.elements += entry.part?.elements.length ?? 0
+  let isExpired = entry.expiresAt !== undefined && entry.expiresAt <= nowMs
+  const { part } = entry
+  const place = () => (input.placeOf === undefined ? entry.line : shown(entry.key))
+  let live = part?.elements.length ?? 0
+  for (const field of part?.type === 'hash' && !isExpired ? part.elements : []) {
+    if (!('expiresAt' in field) || field.expiresAt > nowMs) continue
+    live--
+    report.skip('hash fields that had expired', place())
+  }
+  if (!isExpired) types.addElements(live, isFirstPart(entry))
   if (!isLastPart(entry)) return true
-  if (isExpired) report.skip('entries that had expired', input.placeOf === undefined ? entry.line : shown(entry.key))
+  isExpired ||= part?.type === 'hash' && types.elementsOfKey === 0
+  if (isExpired) report.skip('entries that had expired', place())
   else types.add(entry.part?.type ?? 'string')
   return !isExpired
 }

@@ -51,3 +51,7 @@ export function* portionOf(collection: Collection<unknown>, from: number): Steps
   } while (cursor !== 0 && elements.length < portionMax.elements && bytes < portionMax.bytes)
   return { elements: elements as AnyElement[], cursor }
 }
+
+/** No field expires before this time. Undefined unless it is a hash in which a field expires. */
+export const earliestExpiryOf = (collection: Collection<unknown> | undefined): number | undefined =>
+  collection instanceof StoredHash && collection.hasExpiries ? collection.earliestExpiry : undefined

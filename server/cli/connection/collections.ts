@@ -4,6 +4,7 @@ import {
   type AnyElement,
   bytesOfElement,
   elementAt,
+  fieldOf,
   formOf,
   itemsOf,
   type StreamElement,
@@ -22,6 +23,8 @@ export interface StoredCollection {
   readonly size: number
   /** The number of elements in `portions`. That of a stream is more than its size. */
   readonly elementCount: number
+  /** Only for a hash in which fields expire: none does before this time. Such a hash is read by `portions` alone. */
+  readonly earliestExpiry?: number | undefined
   /** All elements in portions. It needs pages with expiry times from a snapshot. */
   portions(): AsyncIterable<readonly AnyElement[]> | Iterable<readonly AnyElement[]>
   /** The chunks of its type and value in the RDB format. It needs pages of that format from a snapshot. */
@@ -68,6 +71,13 @@ export function elementsIn(type: RedisType, reply: readonly ReplyValue[]): reado
   })
 }
 
+/** The fields in a reply with FIELDTIMES. */
+export const timedFieldsIn = (items: readonly ReplyValue[]): readonly AnyElement[] =>
+  Array.from({ length: items.length / 3 }, (_, i) => {
+    const time = Number(items[3 * i + 2])
+    return fieldOf(items[3 * i] as Buffer, items[3 * i + 1] as Buffer, time < 0 ? undefined : time)
+  })
+
 function streamElementsIn(words: readonly Buffer[]): StreamElement[] {
   const elements: StreamElement[] = []
   for (let at = 0; at < words.length; ) {
@@ -85,10 +95,11 @@ export const scoreOf = (text: string): number =>
 
 export { scoreText }
 
-/** Text is a string, other bytes are {"base64": …}, and an element of two parts is an array. */
+/** Text is a string, other bytes are {"base64": …}, and an element of several parts is an array. */
 export function elementJson(element: AnyElement): string {
   if ('kind' in element) return streamElementJson(element)
   const parts = itemsOf(element).map(itemJson)
+  if ('expiresAt' in element) parts.push(String(element.expiresAt))
   return parts.length === 1 ? (parts[0] as string) : `[${parts.join(',')}]`
 }
 
@@ -117,6 +128,13 @@ export class TypeCounts {
   readonly #keys = { string: 0, hash: 0, list: 0, set: 0, zset: 0, stream: 0 }
   /** The number of elements in all collections. */
   elements = 0
+  /** The number that `addElements` has counted for the latest key. */
+  elementsOfKey = 0
+
+  addElements(count: number, beginsKey: boolean): void {
+    this.elements += count
+    this.elementsOfKey = beginsKey ? count : this.elementsOfKey + count
+  }
 
   add(type: RedisType | 'string'): void {
     this.#keys[type]++

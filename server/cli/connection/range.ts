@@ -7,7 +7,7 @@ import type { RequestArgument } from '../../protocol/resp-requests.ts'
 import type { RedisType } from '../../protocol/type-names.ts'
 import type { Framing } from '../../transfer/rdb/output.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
-import { elementJson, elementsIn, type Part, type StoredCollection } from './collections.ts'
+import { elementJson, elementsIn, type Part, type StoredCollection, timedFieldsIn } from './collections.ts'
 import { bytesIn, itemsIn } from './replies.ts'
 import { isReplyError, type Wire } from './wire.ts'
 
@@ -81,17 +81,24 @@ function entriesOf(wire: Wire, items: readonly ReplyValue[], content: PageConten
 
 function collectionIn(
   wire: Wire,
-  [name, typeName, size, elementCount = size]: readonly ReplyValue[],
+  [name, typeName, size, elementCount = size, earliest]: readonly ReplyValue[],
   packed: ReplyValue | undefined
 ): { readonly key: Buffer; readonly collection: StoredCollection } {
   const [key, type] = [bytesIn(name) ?? noBytes, String(typeName) as RedisType]
-  const stored = { type, size: Number(size), elementCount: Number(elementCount) }
+  const hasTimes = earliest !== undefined
+  const stored = {
+    type,
+    size: Number(size),
+    elementCount: Number(elementCount),
+    earliestExpiry: hasTimes ? Number(earliest) : undefined
+  }
+  const decode = (items: readonly ReplyValue[]) => (hasTimes ? timedFieldsIn(items) : elementsIn(type, items))
   if (Array.isArray(packed)) {
     const encoded = () => packed as readonly Buffer[]
-    return { key, collection: { ...stored, portions: () => [elementsIn(type, packed)], encoded } }
+    return { key, collection: { ...stored, portions: () => [decode(packed)], encoded } }
   }
   async function* portions() {
-    for await (const [items] of portionsAt(wire, key)) yield elementsIn(type, itemsIn(items))
+    for await (const [items] of portionsAt(wire, key, ...(hasTimes ? ['FIELDTIMES'] : []))) yield decode(itemsIn(items))
   }
   async function* encoded(framing: Framing) {
     for await (const [chunks, matters] of portionsAt(wire, key, framing.isNew ? 'NEWRDB' : 'RDB')) {

@@ -13,8 +13,15 @@ import { malformed, RdbFault } from '../../transfer/rdb/fault.ts'
 import { bytesOf, RdbInput } from '../../transfer/rdb/input.ts'
 import { RdbOutput } from '../../transfer/rdb/output.ts'
 import { opcodes } from '../../transfer/rdb/read-file.ts'
-import { fillFrom, type RdbCollection, readValue, stringType, typeIn } from '../../transfer/rdb/read-value.ts'
-import { writeLibrary, writeValue, writtenVersion } from '../../transfer/rdb/write-value.ts'
+import {
+  fillFrom,
+  type RdbCollection,
+  readValue,
+  redisHashType,
+  stringType,
+  typeIn
+} from '../../transfer/rdb/read-value.ts'
+import { writeLibrary, writeValue, writtenVersions } from '../../transfer/rdb/write-value.ts'
 import { refuse } from '../base/arguments.ts'
 import type { Steps } from '../base/keyspace.ts'
 
@@ -46,7 +53,7 @@ export function* encodeDump(value: Uint8Array | Collection<unknown>, bytesMax = 
     countWritten(chunk.length)
   }, countContent)
   yield* writeValue(output, value)
-  return yield* withFooter(chunks)
+  return yield* withFooter(chunks, writtenVersions[chunks[0]?.[0] === redisHashType ? 'redis74' : 'redis70'])
 }
 
 export function encodeLibraries(codes: readonly Buffer[]): Steps<Buffer> {
@@ -54,10 +61,10 @@ export function encodeLibraries(codes: readonly Buffer[]): Steps<Buffer> {
   const output = new RdbOutput((chunk) => chunks.push(chunk))
   for (const code of codes) writeLibrary(output, code)
   output.flush()
-  return withFooter(chunks)
+  return withFooter(chunks, writtenVersions.redis70)
 }
 
-function* withFooter(chunks: readonly Uint8Array[]): Steps<Buffer> {
+function* withFooter(chunks: readonly Uint8Array[], version: number): Steps<Buffer> {
   const payload = Buffer.allocUnsafe(chunks.reduce((sum, { length }) => sum + length, footerBytes))
   let [at, pausedAt] = [0, 0]
   for (const chunk of chunks) {
@@ -70,7 +77,7 @@ function* withFooter(chunks: readonly Uint8Array[]): Steps<Buffer> {
       yield
     }
   }
-  payload.writeUInt16LE(writtenVersion, at)
+  payload.writeUInt16LE(version, at)
   payload.set(yield* checksumOf(payload.subarray(0, -8)), payload.length - 8)
   return payload
 }

@@ -33,7 +33,7 @@ export const dump: Command = {
     if (entry === undefined) return missing
     return valueReply(
       yield* encodeDump(
-        collectionOf(db.collections, key, entry) ?? db.whole(key, entry).value,
+        (yield* fetched(db.collections, () => collectionOf(db.collections, key, entry))) ?? db.whole(key, entry).value,
         valueBytesMax(db.caller)
       )
     )
@@ -96,7 +96,7 @@ function* restoreCollection(
   const hasExpired = expiresAt !== undefined && expiresAt <= db.workspace.nowMs
   const target: Collection<unknown> = new classes[dumped.type](store, key, undefined)
   const fault = yield* dumped.fill(target)
-  if (fault === undefined && !hasExpired) {
+  if (fault === undefined && !hasExpired && (dumped.type !== 'hash' || target.size > 0)) {
     target.expiresAt = expiresAt
     yield* saveOver(target)
     db.notify('restore', key)

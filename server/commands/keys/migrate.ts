@@ -3,7 +3,7 @@
 // command is for administrators. It is not forwarded: the address may mean another machine at the leader, and the
 // command may take longer than a follower waits.
 
-import { collectionOf, deleteAllSubEntries, fetched, idOf } from '../../../lib/internal/collections.ts'
+import { collectionOf, deleteAllSubEntries, fetched, idOf, keyExpiryOf } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, shownText, wordOf } from '../../protocol/description.ts'
 import { errorReply, ok, type Reply } from '../../protocol/reply.ts'
 import { PinnedDatabase } from '../../store/reading.ts'
@@ -95,7 +95,8 @@ async function run({ host, port, timeoutMs, database, keys, login, words }: Migr
         if (login.length > 0) await target.call('AUTH', ...login)
         await target.call('SELECT', String(database))
       }
-      const ttlMs = entry.expiresAt === undefined ? 0 : Math.max(1, entry.expiresAt - nowMs)
+      const expiresAt = keyExpiryOf(entry)
+      const ttlMs = expiresAt === undefined ? 0 : Math.max(1, expiresAt - nowMs)
       const replace = words.has('REPLACE') ? ['REPLACE'] : []
       const refusal = await target
         .call('RESTORE', key, String(ttlMs), payload, ...replace)
@@ -134,10 +135,11 @@ async function dumpOf(
     checkKeys(checked, await pinned.ownership(), caller)
     return await pinned.run(function* (store) {
       const entry = yield* fetched(store, () => store.get(key))
+      const collection = yield* fetched(store, () => collectionOf(store, key, entry))
       return (
         entry && {
           entry,
-          payload: yield* encodeDump(collectionOf(store, key, entry) ?? entry.value, valueBytesMax(caller))
+          payload: yield* encodeDump(collection ?? entry.value, valueBytesMax(caller))
         }
       )
     })

@@ -13,6 +13,10 @@
 // the selected database also from a snapshot that was taken in another one, so an export of all databases shows one moment.
 // ELEMENTS adds 1 to its reply once the `Framing` matters, else 0, and NEWRDB asks for the new one.
 //
+// TIMES and RDB refuse a hash in which fields expire, unless FIELDTIMES says that the client keeps their times. Its list
+// then ends with the number of its elements and a time before which none expires. Its elements are never encoded, and
+// each has its time as a third item, also in ELEMENTS with FIELDTIMES. With FORMAT the reply is only the data format.
+//
 // Pages are small whatever the size of the range. A client continues from the last key of the previous page. With PIN,
 // the connection keeps the snapshot of this page, and pages with PINNED read the same one. Other pages show the moment
 // at which they are read. A shard shows the slots that it owned at that moment. WITHSLOTS adds them as the last item;
@@ -22,7 +26,9 @@ import type { Pair, Steps } from '../../../lib/internal/base.ts'
 import {
   type AnyElement,
   collectionOf,
+  earliestExpiryOf,
   fetched,
+  type HashField,
   isPaged,
   itemsOf,
   portionedCountOf,
@@ -59,6 +65,8 @@ import { rangeOf } from './range.ts'
 const entriesMax = 1_000
 const bytesMax = 256 * 2 ** 10
 
+const needsFieldTimes = errorReply('a hash has fields that expire: export it with a later varve, or add FIELDTIMES')
+
 interface Options extends PageLimits {
   readonly reverse: boolean
   readonly values: boolean
@@ -66,6 +74,8 @@ interface Options extends PageLimits {
   readonly collections: boolean
   readonly isEncoded: boolean
   readonly withSlots: boolean
+  readonly fieldTimes: boolean
+  readonly isFormat: boolean
   /** Whether the page takes a snapshot for the connection, reads that of the connection, or has its own. */
   readonly snapshot: 'taken' | 'kept' | 'own'
 }
@@ -77,10 +87,12 @@ export const page: Command = {
   rangesIn: (args) => [rangeOf(argument(args, 0), argument(args, 1))],
   group: 'varve',
   summary: 'Some entries of a range, in order, and whether there may be more.',
-  usage: 'from to [REV] [KEYS | TIMES | RDB] [COLLECTIONS] [PIN | PINNED] [COUNT entries] [BYTES bytes] [WITHSLOTS]',
+  usage:
+    'from to [REV] [KEYS | TIMES | RDB] [COLLECTIONS] [PIN | PINNED] [COUNT entries] [BYTES bytes] [WITHSLOTS] [FIELDTIMES] [FORMAT]',
   serve: (caller, args) => {
     const options = optionsOf(args)
     if ('kind' in options) return options
+    if (options.isFormat) return integerReply(caller.server.store.databases.dataFormat)
     const { reverse, values, collections, snapshot } = options
     const range = { ...rangeOf(argument(args, 0), argument(args, 1)), reverse, values, collections }
     const database = options.isEncoded ? caller.database : undefined
@@ -91,6 +103,7 @@ export const page: Command = {
       if (snapshot === 'own' || ownership?.isFenced !== true) checkAllSlots(ownership)
       if (snapshot !== 'kept' && !options.withSlots && lacksSlots(ownership)) return onlyWith('WITHSLOTS')
       const items = await pinned.run((store) => pageItems(store, entries, options), database)
+      if (items === undefined) return needsFieldTimes
       return arrayReply(options.withSlots ? [...items, slotsReply(ownership)] : items)
     }
     return pastFence(caller, () => withSnapshot(caller, snapshot, read))
@@ -104,22 +117,25 @@ export const elements: Command = {
   keys: oneKey,
   group: 'varve',
   summary: 'The next cursor and some elements of a collection, in the snapshot that PAGE has taken with PIN.',
-  usage: 'key cursor [RDB | NEWRDB]',
+  usage: 'key cursor [RDB | NEWRDB | FIELDTIMES]',
   serve: (caller, args) => {
     const [key, from = -1] = [argument(args, 0), smallNumberOf(argument(args, 1))]
     if (from < 0) return invalidCursor
     const form = args[2] && wordOf(args[2])
-    if (args.length > 3 || (form !== undefined && form !== 'RDB' && form !== 'NEWRDB')) return syntaxError
-    if (form !== undefined) {
+    if (args.length > 3 || (form !== undefined && !['RDB', 'NEWRDB', 'FIELDTIMES'].includes(form))) return syntaxError
+    if (form === 'RDB' || form === 'NEWRDB') {
       const place = { database: caller.database, key: Buffer.from(key), cursor: from }
       return withKey(caller, key, (pinned) => encodedPortion(pinned, place, form === 'NEWRDB'))
     }
     function* read(store: SnapshotStore): Steps<Reply> {
       const entry = yield* fetched(store, () => store.getAny(key))
-      const collection = collectionOf(store, key, entry)
+      const collection = yield* fetched(store, () => collectionOf(store, key, entry))
       if (collection === undefined) return entry === undefined ? missing : wrongType
       const { elements, cursor } = yield* portionOf(collection, from)
-      return arrayReply([integerReply(cursor), elementsReply(elements)])
+      return arrayReply([
+        integerReply(cursor),
+        elementsReply(elements, form === 'FIELDTIMES' && collection.type === 'hash')
+      ])
     }
     return withKey(caller, key, (pinned) => pinned.run(read))
   }
@@ -145,7 +161,7 @@ function encodedPortion(
     let encoding: Encoding
     if (from === 0) {
       const entry = yield* fetched(store, () => store.getAny(key))
-      const collection = collectionOf(store, key, entry)
+      const collection = yield* fetched(store, () => collectionOf(store, key, entry))
       if (collection === undefined) return entry === undefined ? missing : wrongType
       encoding = new Encoding(collection, { isNew, matters: false })
     } else if (last?.cursor === from && last.database === database && last.key.equals(key)) encoding = last.encoding
@@ -160,8 +176,18 @@ function encodedPortion(
 
 const chunksReply = (chunks: readonly Uint8Array[]): Reply => arrayReply(chunks.map((chunk) => valueReply(chunk)))
 
-const elementsReply = (all: readonly AnyElement[]): Reply =>
-  arrayReply(all.flatMap(itemsOf).map((item) => (typeof item === 'number' ? doubleReply(item) : valueReply(item))))
+const timedField = ({ 0: name, 1: value, expiresAt = -1 }: HashField): Reply[] => [
+  valueReply(name),
+  valueReply(value),
+  integerReply(expiresAt)
+]
+
+const elementsReply = (all: readonly AnyElement[], hasTimes: boolean): Reply =>
+  arrayReply(
+    hasTimes
+      ? (all as readonly HashField[]).flatMap(timedField)
+      : all.flatMap(itemsOf).map((item) => (typeof item === 'number' ? doubleReply(item) : valueReply(item)))
+  )
 
 function withKey(caller: Caller, key: Buffer, read: (pinned: PinnedDatabase) => Promise<Reply>): Promise<Reply> {
   return withSnapshot(caller, 'kept', async (pinned) => {
@@ -193,7 +219,8 @@ async function withSnapshot(
   return reply ?? errorReply('this connection has no snapshot: begin again with PIN')
 }
 
-function* pageItems(store: SnapshotStore, entries: readonly Pair[], options: Options): Steps<Reply[]> {
+/** Undefined if the client would lose the expiry of a field. */
+function* pageItems(store: SnapshotStore, entries: readonly Pair[], options: Options): Steps<Reply[] | undefined> {
   const { values, times, isEncoded, ...limits } = options
   const items: Reply[] = []
   let bytes = 0
@@ -203,7 +230,7 @@ function* pageItems(store: SnapshotStore, entries: readonly Pair[], options: Opt
     const entry =
       times || isTyped ? yield* fetched(store, () => (values ? store.get(key) : store.getAny(key))) : undefined
     const value = isPaged({ value: stored, isTyped }) ? (entry?.value ?? stored) : stored
-    const collection = collectionOf(store, key, entry)
+    const collection = isTyped && (yield* fetched(store, () => collectionOf(store, key, entry)))
     if (collection === undefined) {
       items.push(valueReply(key))
       if (values) items.push(valueOrMissing(times ? entry?.value : value))
@@ -211,13 +238,18 @@ function* pageItems(store: SnapshotStore, entries: readonly Pair[], options: Opt
       const { type, size, id } = collection
       const counts =
         times && type === 'stream' ? [size, yield* fetched(store, () => portionedCountOf(collection))] : [size]
+      const earliestMs = times ? earliestExpiryOf(collection) : undefined
+      const hasTimes = earliestMs !== undefined
+      if (hasTimes && !options.fieldTimes) return undefined
+      if (hasTimes) counts.push(size, earliestMs)
       items.push(arrayReply([valueReply(key), textValue(redisNameOf(type)), ...counts.map(integerReply)]))
-      if (isEncoded && id === undefined) items.push(chunksReply(yield* new Encoding(collection).next()))
-      else if (times && id === undefined) items.push(elementsReply((yield* portionOf(collection, 0)).elements))
+      if (isEncoded && !hasTimes && id === undefined) items.push(chunksReply(yield* new Encoding(collection).next()))
+      else if (times && id === undefined)
+        items.push(elementsReply((yield* portionOf(collection, 0)).elements, hasTimes))
       else if (values) items.push(missing)
       store.spend(id === undefined ? size : 1)
     }
-    if (times) items.push(integerReply(entry?.expiresAt ?? -1))
+    if (times) items.push(integerReply((collection ?? entry)?.expiresAt ?? -1))
     bytes += key.length + (values ? value.length : 0)
     if (entry !== undefined) store.spend(1)
     if (store.isSliceOver) yield
@@ -233,6 +265,8 @@ function optionsOf(args: Arguments): Options | Reply {
   let collections = false
   let isEncoded = false
   let withSlots = false
+  let fieldTimes = false
+  let isFormat = false
   let snapshot: Options['snapshot'] = 'own'
   const limits = { entriesMax, bytesMax }
   for (let i = 2; i < args.length; i++) {
@@ -243,6 +277,8 @@ function optionsOf(args: Arguments): Options | Reply {
     else if (word === 'RDB' && values) isEncoded = times = true
     else if (word === 'COLLECTIONS') collections = true
     else if (word === 'WITHSLOTS') withSlots = true
+    else if (word === 'FIELDTIMES') fieldTimes = true
+    else if (word === 'FORMAT') isFormat = true
     else if (word === 'PIN') snapshot = 'taken'
     else if (word === 'PINNED') snapshot = 'kept'
     else if ((word === 'COUNT' || word === 'BYTES') && i + 1 < args.length) {
@@ -252,5 +288,5 @@ function optionsOf(args: Arguments): Options | Reply {
       limits[limit] = number < limits[limit] ? Number(number) : limits[limit]
     } else return syntaxError
   }
-  return { reverse, values, times, collections, isEncoded, withSlots, snapshot, ...limits }
+  return { reverse, values, times, collections, isEncoded, withSlots, fieldTimes, isFormat, snapshot, ...limits }
 }

@@ -68,7 +68,8 @@ const sync: Command = {
       }
       const databases = options.isFunctionsOnly ? [] : databaseIndexes
       caller.isSyncing = true
-      return await sendFile({ pinned, fields, databases }, options, caller, output)
+      const { dataFormat } = caller.server.store.databases
+      return await sendFile({ pinned, fields, databases, dataFormat }, options, caller, output)
     } finally {
       caller.isSyncing = false
       await pinned.close()

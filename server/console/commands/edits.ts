@@ -99,6 +99,26 @@ const plain = (command: string, argumentsOf: (fields: Fields) => Words): Edit =>
 const isAtIndex = (key: Buffer, fields: Fields): Check =>
   equals(['LINDEX', key, countIn(fields, 'index')], bytesIn(fields, 'oldValue'))
 
+/** A change gives the field the time to live `ttlMs`, or keeps the time `expiresAt` that the page showed. */
+function withFieldExpiry(edits: Record<string, Edit>): Record<string, Edit> {
+  const change = edits['change'] as Edit
+  const plan: Edit['plan'] = (key, fields) => {
+    const { checks = [], writes } = change.plan(key, fields)
+    const expiring = (command: string, ms: number) => [
+      ...writes,
+      [command, key, ms, 'FIELDS', 1, bytesIn(fields, 'name')]
+    ]
+    const ttlMs = ttlIn(fields)
+    if (ttlMs !== undefined) return { checks, writes: expiring('HPEXPIRE', ttlMs) }
+    if (fields['expiresAt'] === undefined) return { checks, writes }
+    const atMs = countIn(fields, 'expiresAt')
+    const read = ['HPEXPIRETIME', key, 'FIELDS', 1, bytesIn(fields, 'oldName')]
+    const isAsShown: Check = { read, holds: (reply) => Number(reply) === atMs, fault: changed }
+    return { checks: [...checks, isAsShown], writes: expiring('HPEXPIREAT', atMs) }
+  }
+  return { ...edits, change: { ...change, plan } }
+}
+
 const editsByType: Readonly<Record<KeyType, Readonly<Record<string, Edit>>>> = {
   string: {
     change: {
@@ -109,15 +129,17 @@ const editsByType: Readonly<Record<KeyType, Readonly<Record<string, Edit>>>> = {
       })
     }
   },
-  hash: namedEdits(
-    ['HSET', 'HEXISTS', 'HDEL'],
-    'field',
-    (name, fields) => [name, bytesIn(fields, 'value')],
-    // A value that is too long to be shown can still be removed.
-    (key, name, fields) =>
-      fields['edit'] === 'remove' && fields['oldValue'] === undefined
-        ? undefined
-        : equals(['HGET', key, name], bytesIn(fields, 'oldValue'))
+  hash: withFieldExpiry(
+    namedEdits(
+      ['HSET', 'HEXISTS', 'HDEL'],
+      'field',
+      (name, fields) => [name, bytesIn(fields, 'value')],
+      // A value that is too long to be shown can still be removed.
+      (key, name, fields) =>
+        fields['edit'] === 'remove' && fields['oldValue'] === undefined
+          ? undefined
+          : equals(['HGET', key, name], bytesIn(fields, 'oldValue'))
+    )
   ),
   set: namedEdits(
     ['SADD', 'SISMEMBER', 'SREM'],

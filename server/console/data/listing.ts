@@ -163,7 +163,7 @@ class Listing {
     if (entry === undefined) return
     this.#measuredBytes += entry.value.length
     store.spend(10 + (entry.value.length >>> 10))
-    const summary = summaryOf(entry, rights)
+    const summary = yield* summaryOf({ store, rights }, key, entry)
     this.#items.push({ key: key.toString('base64'), ...summary, size: wantsValue ? summary.size : undefined })
   }
 

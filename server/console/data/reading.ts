@@ -1,6 +1,14 @@
 // What the reads of the view of keys share: their context, and the summary of a key.
 import type { Entry, Source, Steps } from '../../../lib/internal/base.ts'
-import { type CollectionStore, sizeOf, typeOf } from '../../../lib/internal/collections.ts'
+import {
+  type CollectionStore,
+  fetched,
+  keyExpiryOf,
+  StoredHash,
+  sizeOf,
+  trailerOf,
+  typeOf
+} from '../../../lib/internal/collections.ts'
 import { HttpError } from '../../http/answer.ts'
 import { type Glob, globOf } from '../../protocol/glob.ts'
 import { type RedisType, redisNameOf } from '../../protocol/type-names.ts'
@@ -31,13 +39,19 @@ const sizeCommands = { string: 'STRLEN', hash: 'HLEN', list: 'LLEN', set: 'SCARD
 export const keyTypeOf = (entry: Entry): KeyType => redisNameOf(typeOf(entry))
 
 /** It leaves out what the visitor could not ask for with commands. REQUIRES: the entry was read with its value. */
-export function summaryOf(entry: Entry, rights: Rights): Summary {
+export function* summaryOf(
+  { store, rights }: Pick<Reading, 'store' | 'rights'>,
+  key: Buffer,
+  entry: Entry
+): Steps<Summary> {
   const type = keyTypeOf(entry)
-  const size = entry.isTyped === true ? sizeOf(entry.value) : entry.value.length
+  let size = entry.isTyped === true ? sizeOf(entry.value) : entry.value.length
+  // The head also counts the fields that have expired.
+  if (trailerOf(entry) !== undefined) size = yield* fetched(store, () => new StoredHash(store, key, entry).size)
   return {
     type,
     size: rights.mayRun(sizeCommands[type]) ? size : undefined,
-    expiresAt: rights.mayRun('PTTL') ? entry.expiresAt : undefined
+    expiresAt: rights.mayRun('PTTL') ? keyExpiryOf(entry) : undefined
   }
 }
 

@@ -1,16 +1,18 @@
 // Reads one page of the value of a `key`, from the cursor `from` on. A string has `bytes`. A collection has `rows`:
 //
-//   hash     name, value          list   index, value          set   name          zset   index, name, score
+//   hash     name, value, expiresAt    list   index, value          set   name          zset   index, name, score
 //   stream   id, fields           with `part`: its groups, or the consumers or pending entries of a `group`
 //
 // `find` is a pattern for names, or for the values of a list; in a stream it is the id at which to begin. `reverse` turns
 // the order of lists, sorted sets and streams. Like a listing, a call does bounded work and returns `next` if there is more.
-import type { Pair, Steps } from '../../../lib/internal/base.ts'
+import type { Steps } from '../../../lib/internal/base.ts'
 import {
   type AnyCollection,
   Bitmap,
   collectionOf,
   fetched,
+  fieldOf,
+  type HashField,
   type Scanned,
   type Scored,
   type Sequence,
@@ -45,12 +47,12 @@ export function* readValue({ source, space, store, rights }: Reading, fields: Fi
   const entry = yield* fetched(store, () => source.get(space, key, true))
   if (entry === undefined) throw new HttpError(404, 'The key was deleted or has expired.')
   checkMayRun(rights, readCommands[keyTypeOf(entry)])
-  const collection = collectionOf(store, key, entry)
+  const collection = yield* fetched(store, () => collectionOf(store, key, entry))
   const page =
     collection === undefined
       ? yield* stringPage(new Bitmap(store, key, entry), countIn(fields, 'from'))
       : yield* rowsOf(collection, fields, rights)
-  return { ...summaryOf(entry, rights), ...page, nowMs: source.nowMs }
+  return { ...(yield* summaryOf({ store, rights }, key, entry)), ...page, nowMs: source.nowMs }
 }
 
 /** Of a paged string, it reads only the bytes that are shown. */
@@ -76,11 +78,17 @@ function* rowsOf(collection: AnyCollection, fields: Fields, rights: Reading['rig
   // A name without wildcards is looked up.
   const exact = glob !== undefined && !/[*?[]/.test(pattern.toString('latin1').replace(/\\./gs, '')) && glob.prefix
   if (collection instanceof StoredHash) {
-    const add = ([name, value]: Pair) =>
-      rows.matches(name) && rows.add({ name: rows.cell(name), value: rows.cell(value) })
-    if (!exact) return yield* scanned(collection, from, rows, add)
+    const showsTimes = rights.mayRun('HPEXPIRETIME')
+    const add = ({ 0: name, 1: value, expiresAt }: HashField) =>
+      rows.matches(name) &&
+      rows.add({
+        name: rows.cell(name),
+        value: rows.cell(value),
+        ...(showsTimes && expiresAt !== undefined && { expiresAt })
+      })
+    if (!exact) return yield* scanned(collection.withExpiries(), from, rows, add)
     const value = yield* fetched(store, () => collection.get(exact))
-    if (value !== undefined) add([exact, value])
+    if (value !== undefined) add(fieldOf(exact, value, yield* fetched(store, () => collection.expiryOf(exact))))
   } else if (collection instanceof StoredSet) {
     const add = (name: Buffer) => rows.matches(name) && rows.add({ name: rows.cell(name) })
     if (!exact) return yield* scanned(collection, from, rows, add)

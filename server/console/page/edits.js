@@ -80,7 +80,19 @@ export function askAdd(detail) {
 export function askChange(detail, row) {
   const { type } = detail.value
   const title = [`Edit the ${types[type].nouns?.[0] ?? 'value'}`]
-  askEdit(detail, { edit: 'change', title, fields: asShown(row), inputs: elementInputs(type, row) })
+  const inputs = { ...elementInputs(type, row), ...(type === 'hash' && fieldExpiryInputs(row)) }
+  askEdit(detail, { edit: 'change', title, fields: asShown(row), inputs })
+}
+
+/** The input shows a rounded time, so the field keeps its exact one unless the user changes it. */
+function fieldExpiryInputs({ expiresAt }) {
+  const input = ttlInput(expiresAt && expiresAt - serverNowMs())
+  const shownMs = input.read()
+  const isKept = () => input.read() === shownMs
+  return {
+    ttlMs: { element: input.element, read: () => (isKept() ? undefined : input.read()) },
+    expiresAt: { element: '', read: () => (isKept() ? expiresAt?.toString() : undefined) }
+  }
 }
 
 const deletion = { verb: 'Delete', isDangerous: true }

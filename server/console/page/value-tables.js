@@ -1,6 +1,6 @@
 // The page of a value for each type: a table of its elements, and the tools above it. `detail` is that of key-detail.js.
 import { bytesOf, patternOf, shown } from './bytes.js'
-import { button, dateText, iconButton, switcher, types } from './controls.js'
+import { button, countdown, dateText, iconButton, switcher, types } from './controls.js'
 import { tell } from './dialog.js'
 import { askAdd, askAddGroup, askChange, askRemove, askStreamEdit, isWhole } from './edits.js'
 import { count, element } from './shared.js'
@@ -26,6 +26,7 @@ const value = { title: 'Value', className: '', textOf: (row) => preview(row.valu
 const id = (title) => ({ title, className: 'id', textOf: (row) => element('code', {}, row.id) })
 const time = (title, msOf) => ({ title, className: 'date optional', textOf: (row) => dateText(msOf(row)) })
 const pending = figure('Pending', (row) => count(row.pending))
+const expiry = figure('Expires', ({ expiresAt }) => (expiresAt === undefined ? '' : countdown(expiresAt)))
 
 const columnsOf = {
   hash: [named('Field', 'third'), value],
@@ -102,7 +103,8 @@ export function bodyOf(detail) {
     const none = page.next === undefined ? 'Nothing matches.' : 'Nothing matches so far.'
     return element('p', { className: 'empty' }, options.find ? none : `There are no ${things} here.`)
   }
-  const columns = columnsOf[options.part ?? page.type]
+  const hasExpiry = page.rows.some((row) => row.expiresAt !== undefined)
+  const columns = [...columnsOf[options.part ?? page.type], ...(hasExpiry ? [expiry] : [])]
   const rowOf = (row) => {
     const actions = element('td', { className: 'row-actions' }, ...actionsOf(detail, row).filter(Boolean))
     const onclick = ({ target }) =>

@@ -9,7 +9,7 @@ import { spaceOf } from '../../cli/local/directory.ts'
 import { exit, exitCodes } from '../../cli/terminal/exit.ts'
 import { say } from '../../cli/terminal/output.ts'
 import { databaseIndexes } from '../../store/store.ts'
-import { type Pages, pagesOfServer, pagesOfSpace, pin } from './sources.ts'
+import { type Pages, pagesOfServer, pagesOfSpace, pin, pinnedOptions } from './sources.ts'
 
 export interface Choice {
   /** Undefined for all. */
@@ -26,6 +26,8 @@ export interface Dataset {
   readonly libraries: readonly Buffer[]
   /** Undefined if it is unknown. */
   readonly estimatedKeys: number | undefined
+  /** Whether its format allows hash fields with an expiry. */
+  readonly mayExpireFields: boolean
   /** The pages of the former database must not be used any more. */
   open(database: number): Promise<Pages>
 }
@@ -53,11 +55,12 @@ export async function datasetOfServer(wire: Wire, choice: Choice, isShard = fals
   const databases = hasSnapshot || choice.database !== undefined ? databasesOf(choice) : await filledDatabases(wire)
   if (!hasSnapshot && databases.length > 1)
     say('This server is older than the command: each database is exported as it is at a moment of its own.')
+  const options = hasSnapshot ? await pinnedOptions(wire, choice.range) : []
   const open = async (database: number): Promise<Pages> => {
     if (choice.database === undefined) await wire.call('SELECT', database)
-    return hasSnapshot ? (range) => pagesOf(wire, range, 'rdb', ['PINNED']) : await pagesOfServer(wire, choice.range)
+    return hasSnapshot ? (range) => pagesOf(wire, range, 'rdb', options) : await pagesOfServer(wire, choice.range)
   }
-  return { databases, libraries: libraries ?? [], estimatedKeys, open }
+  return { databases, libraries: libraries ?? [], estimatedKeys, mayExpireFields: options.includes('FIELDTIMES'), open }
 }
 
 /** Undefined if the server has no functions, or does not show them to this user. */
@@ -100,14 +103,22 @@ export async function checkSpaces(
 export async function datasetOfDirectory(db: Database<Buffer, Buffer>, choice: Choice): Promise<Dataset> {
   await checkSpaces(db, choice)
   const open = async (database: number) => pagesOfSpace(db, await spaceOf(db, choice.space, database))
-  if (choice.space !== undefined) return { databases: [0], libraries: [], estimatedKeys: undefined, open }
+  const mayExpireFields = db.dataFormat >= 4
+  if (choice.space !== undefined)
+    return { databases: [0], libraries: [], estimatedKeys: undefined, mayExpireFields, open }
   const [{ storedLibraries }, { Databases }] = await Promise.all([
     import('../../lua/function-store.ts'),
     import('../../store/databases.ts')
   ])
   const databases = databasesOf(choice)
-  if (!isWhole(choice)) return { databases, libraries: [], estimatedKeys: undefined, open }
+  if (!isWhole(choice)) return { databases, libraries: [], estimatedKeys: undefined, mayExpireFields, open }
   const summaries = (await new Databases(db, () => false).summaries()).filter((one) => databases.includes(one.database))
   const libraries = (await storedLibraries(db.system)).map(({ code }) => Buffer.from(code, 'latin1'))
-  return { databases, libraries, estimatedKeys: summaries.reduce((sum, { keys }) => sum + keys, 0), open }
+  return {
+    databases,
+    libraries,
+    estimatedKeys: summaries.reduce((sum, { keys }) => sum + keys, 0),
+    mayExpireFields,
+    open
+  }
 }

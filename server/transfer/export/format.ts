@@ -55,7 +55,7 @@ export async function* linesOf(pages: ReturnType<AllPages>, format: Format, coun
   }
 }
 
-const damaged = (key: Buffer, size: number, found: number): Error =>
+export const damaged = (key: Buffer, size: number, found: number): Error =>
   exit(exitCodes.damaged, `${printable(key)} should have ${size} elements, but has ${found}. Run "varve verify".`)
 
 /** With `isRaw`, CSV is not protected from spreadsheets. */

@@ -44,7 +44,8 @@ export async function withDatasetOfShards<T>(
   const touch = ({ wire }: ShardWire) => wire.call('PAGE', from, to, 'KEYS', 'PINNED', 'COUNT', 1)
   const timer = setInterval(() => Promise.allSettled(shards.map(touch)), touchMs)
   const estimatedKeys = taken.reduce((sum, { estimatedKeys = 0 }) => sum + estimatedKeys, 0) || undefined
-  return use({ databases, libraries, estimatedKeys, open }).finally(() => clearInterval(timer))
+  const mayExpireFields = taken.some((dataset) => dataset.mayExpireFields)
+  return use({ databases, libraries, estimatedKeys, mayExpireFields, open }).finally(() => clearInterval(timer))
 }
 
 /** The snapshot of a target can show a takeover shortly before the member reports it. */

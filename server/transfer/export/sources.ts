@@ -5,6 +5,7 @@ import type { Page, PageRange, Source } from '../../../lib/internal/base.ts'
 import {
   type Collection,
   collectionOf,
+  earliestExpiryOf,
   fetched,
   portionedCountOf,
   portionOf
@@ -29,7 +30,18 @@ export async function pagesOfServer(wire: Wire, range: KeyRange, isShard = false
   const hasSnapshot = await pin(wire, range, 'KEYS', isShard)
   if (!hasSnapshot)
     say('This server is older than the command and has no snapshots: writes during the export may appear in part.')
-  return (part) => pagesOf(wire, part, 'times', hasSnapshot ? ['PINNED'] : [])
+  const options = hasSnapshot ? await pinnedOptions(wire, range) : []
+  return (part) => pagesOf(wire, part, 'times', options)
+}
+
+/** The options of PAGE for the snapshot that `pin` has taken. They have FIELDTIMES only if fields may expire in it. */
+export async function pinnedOptions(wire: Wire, { from, to }: KeyRange): Promise<string[]> {
+  try {
+    if (Number(await wire.call('PAGE', from, to, 'FORMAT')) >= 4) return ['PINNED', 'FIELDTIMES']
+  } catch (error) {
+    if (!isUnknownOption(error)) throw error
+  }
+  return ['PINNED']
 }
 
 /**
@@ -79,17 +91,18 @@ export async function pagesOfSpace(db: Database<Buffer, Buffer>, space: KeySpace
     const entry = await inTurns(fetched(store, () => store.get(key)))
     if (entry === undefined) return []
     const { value, expiresAt } = entry
-    const found = collectionOf(store, key, entry)
+    const found = entry.isTyped && (await inTurns(fetched(store, () => collectionOf(store, key, entry))))
     if (found === undefined) return [{ key, value, expiresAt }]
     const [type, elementCount] = [redisNameOf(found.type), portionedCountOf(found)]
     const collection = {
       type,
       size: found.size,
       elementCount,
+      earliestExpiry: earliestExpiryOf(found),
       portions: () => portions(found),
       encoded: (framing: Framing) => encoded(found, framing)
     }
-    return [{ key, value: undefined, expiresAt, collection }]
+    return [{ key, value: undefined, expiresAt: found.expiresAt, collection }]
   }
   return async function* ({ from, to, limit }) {
     let rest: PageRange | undefined = { gte: from, ...(to.length === 0 ? {} : { lt: to }), collections: true }

@@ -1,11 +1,12 @@
 // Reads the records of hashes, lists, sets, sorted sets and streams, as an export writes them (`jsonPart`).
-import { type AnyElement, elementAt, formOf } from '../../../lib/internal/collections.ts'
+import { type AnyElement, elementAt, fieldExpiryMax, fieldOf, formOf } from '../../../lib/internal/collections.ts'
 import { type Part, scoreOf } from '../../cli/connection/collections.ts'
 import { printable } from '../../cli/connection/range.ts'
 import { badLine } from '../../cli/terminal/exit.ts'
 import { isRedisType, type RedisType } from '../../protocol/type-names.ts'
 import { bytesOf, type FileEntry, isFirstPart, isLastPart, type Mapping, type Reading } from './entry.ts'
 import type { ExactJson } from './exact-json.ts'
+import { expiryOf } from './expiry.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 
@@ -20,7 +21,7 @@ export const isCollectionRecord = (fields: Fields, { key, value }: Mapping): boo
   !('value' in fields || 'valueBase64' in fields)
 
 const forms: Readonly<Record<RedisType, string>> = {
-  hash: '["field", "value"]',
+  hash: '["field", "value"] or ["field", "value", expiresAt]',
   list: 'a text or {"base64": …}',
   set: 'a text or {"base64": …}',
   zset: '["member", score]',
@@ -40,6 +41,12 @@ export function partOf(json: ExactJson, fields: Fields, line: number, reading: R
     return typeof text === 'string' ? bytesOf(text, 'base64', line, reading) : misshapen()
   }
   const pairOf = (pair: unknown): unknown[] => (Array.isArray(pair) && pair.length === 2 ? pair : misshapen())
+  const expiryOfField = (time: unknown): number | undefined => {
+    const atMs = time === null ? undefined : expiryOf('time', 'expiresAt', json.textOf(time), reading)
+    if (typeof atMs === 'object') return refuse(`in the third item of a field, ${atMs.wrong}`)
+    if (atMs !== undefined && atMs > fieldExpiryMax) refuse('a field cannot expire after the year 4199: check the unit')
+    return atMs === undefined ? undefined : Math.max(1, atMs)
+  }
   const elements = given.map((element): AnyElement => {
     if (type === 'list' || type === 'set') return itemOf(element)
     if (type === 'stream') {
@@ -47,6 +54,8 @@ export function partOf(json: ExactJson, fields: Fields, line: number, reading: R
       const found = elementAt(streamItemsOf(element as Fields, pairOf).map(itemOf), 0)
       return typeof found === 'string' ? refuse(found) : found[0]
     }
+    if (type === 'hash' && Array.isArray(element) && element.length === 3)
+      return fieldOf(itemOf(element[0]), itemOf(element[1]), expiryOfField(element[2]))
     const [first, second] = pairOf(element)
     if (type === 'hash') return [itemOf(first), itemOf(second)]
     const score = scoreOf(json.textOf(second))

@@ -39,6 +39,7 @@ const keyPlaces: Readonly<Record<string, keyof typeof isKeyAt>> = {
       ...['INCR', 'DECR', 'INCRBY', 'DECRBY', 'INCRBYFLOAT', 'DELEX', 'DELIFEQ'],
       ...['EXPIRE', 'PEXPIRE', 'EXPIREAT', 'PEXPIREAT', 'PERSIST', 'RESTORE'],
       ...['HSET', 'HSETNX', 'HMSET', 'HDEL', 'HINCRBY', 'HINCRBYFLOAT', 'SADD', 'SREM', 'SPOP'],
+      ...['HEXPIRE', 'HPEXPIRE', 'HEXPIREAT', 'HPEXPIREAT', 'HPERSIST', 'HSETEX', 'HGETEX', 'HGETDEL'],
       ...['LPUSH', 'RPUSH', 'LPUSHX', 'RPUSHX', 'LPOP', 'RPOP', 'LSET', 'LINSERT', 'LREM', 'LTRIM'],
       ...['ZADD', 'ZINCRBY', 'ZREM', 'ZPOPMIN', 'ZPOPMAX', 'ZREMRANGEBYRANK', 'ZREMRANGEBYSCORE', 'ZREMRANGEBYLEX'],
       ...['XADD', 'XDEL', 'XDELEX', 'XACKDEL', 'XTRIM', 'XSETID', 'XACK', 'XCLAIM', 'XAUTOCLAIM']

@@ -6,12 +6,14 @@
 //   quicklist   count · ziplists; from Redis 7.0 on, count · { 1 · one element | 2 · listpack }
 //   stream      see read-stream.ts
 //
-// Hashes whose fields can expire have a time beside each field. They are read as long as no field has one.
+// Hashes whose fields can expire have a time beside each field. Fields that have expired are read too.
 import { noBytes, type Steps } from '../../../lib/internal/base.ts'
 import {
   type AnyElement,
   type Collection,
   type CollectionType,
+  fieldExpiryMax,
+  fieldOf,
   mapped,
   type PlainElement,
   type Reader,
@@ -45,13 +47,15 @@ interface Encoding {
   readonly hasTextScores?: boolean
   /** The time of a field is a length before it, an int64 after its value, or a third item. */
   readonly fieldTime?: 'before' | 'after' | 'item'
-  /** The earliest time of all fields precedes the value. */
+  /** The earliest time of all fields precedes the value. A time before a field then counts from it, plus 1. */
   readonly hasEarliestTime?: boolean
 }
 
 export const stringType = 0
 /** The plain encodings, which every version of Redis from 4.0 on reads. */
 export const plainTypes = { list: 1, set: 2, hash: 4, sortedSet: 5 } as const
+/** The plain hash with times, from Redis 7.4 on. */
+export const redisHashType = 24
 /** Valkey writes its hash with times under the number 22, which has another meaning in Redis. */
 export const valkeyHashType = 256 + 22
 
@@ -76,7 +80,7 @@ const encodings = new Map<number, Encoding>([
   [20, { type: 'set', items: Listpack, nodes: 'one' }],
   [22, { type: 'hash', fieldTime: 'before' }],
   [23, { type: 'hash', items: Listpack, nodes: 'one', fieldTime: 'item' }],
-  [24, { type: 'hash', fieldTime: 'before', hasEarliestTime: true }],
+  [redisHashType, { type: 'hash', fieldTime: 'before', hasEarliestTime: true }],
   [25, { type: 'hash', items: Listpack, nodes: 'one', fieldTime: 'item', hasEarliestTime: true }],
   [valkeyHashType, { type: 'hash', fieldTime: 'after' }]
 ])
@@ -116,6 +120,8 @@ class ElementReader implements RdbCollection {
   readonly #input: RdbInput
   readonly #encoding: Encoding
   readonly #isCheck: boolean
+  /** What has to be added to a time before a field. */
+  readonly #baseMs: number
   #nodesLeft: number
   /** The rest of the present node. */
   #items: Items | undefined
@@ -127,7 +133,7 @@ class ElementReader implements RdbCollection {
     this.type = encoding.type
     this.#input = input
     this.#encoding = encoding
-    if (encoding.hasEarliestTime === true) input.skip(8)
+    this.#baseMs = encoding.hasEarliestTime === true ? input.time() - 1 : 0
     this.#nodesLeft = encoding.nodes === 'one' ? 1 : input.length()
     input.expect(this.#nodesLeft)
   }
@@ -147,14 +153,13 @@ class ElementReader implements RdbCollection {
       }
       this.#nodesLeft--
       const hasItems = items !== undefined && (nodes !== 'marked' || hasItemsByMark(input.length()))
-      if (fieldTime === 'before' && input.length() !== 0) expiringField()
+      const before = fieldTime === 'before' ? input.length() : 0
       const first = input.isCompressed ? yield* input.pacedString() : input.string()
       if (hasItems) this.#items = new items(first)
       else if (type === 'hash') {
         if (this.#isCheck) input.checkString()
         const value = this.#isCheck ? noBytes : input.isCompressed ? yield* input.pacedString() : input.string()
-        elements.push(this.#elementOf(first, value))
-        if (fieldTime === 'after' && input.time() !== -1) expiringField()
+        elements.push(this.#elementOf(first, value, fieldTime && this.#expiryOfField(before)))
       } else elements.push(this.#elementOf(first, type === 'sortedSet' ? this.#score() : undefined))
     }
     return elements
@@ -172,13 +177,19 @@ class ElementReader implements RdbCollection {
         break
       }
       const second = isPair ? ((passesSecond ? items.pass() : items.next()) ?? malformed(unpaired)) : undefined
-      if (this.#encoding.fieldTime === 'item' && (items.next() ?? malformed(unpaired)) !== 0) expiringField()
-      elements.push(this.#elementOf(bytesOfItem(first), second))
+      const time = this.#encoding.fieldTime === 'item' ? (items.next() ?? malformed(unpaired)) : 0
+      elements.push(this.#elementOf(bytesOfItem(first), second, time === 0 ? undefined : expiryIn(time)))
     }
     return count
   }
 
-  #elementOf(first: Buffer, second: Item | undefined): PlainElement {
+  #expiryOfField(before: number): number | undefined {
+    if (this.#encoding.fieldTime === 'before') return before === 0 ? undefined : expiryIn(this.#baseMs + before)
+    const after = this.#input.time()
+    return after === -1 ? undefined : expiryIn(after)
+  }
+
+  #elementOf(first: Buffer, second: Item | undefined, expiresAt?: number): PlainElement {
     this.#bytes += first.length
     if (second === undefined) return first
     const score = this.type === 'sortedSet' ? scoreOf(second) : undefined
@@ -186,7 +197,7 @@ class ElementReader implements RdbCollection {
     if (score !== undefined) return { member: first, score }
     const value = bytesOfItem(second)
     this.#bytes += value.length
-    return [first, value]
+    return fieldOf(first, value, expiresAt)
   }
 
   #score(): Item {
@@ -199,7 +210,11 @@ class ElementReader implements RdbCollection {
 
 const unpaired = 'the last member lacks its value'
 
-const expiringField = (): never => unsupported('varve has no expiry of hash fields')
+/** Valkey allows later times than Redis and varve. */
+const expiryIn = (time: Item): number =>
+  typeof time === 'number' && time >= 0
+    ? Math.min(Math.max(time, 1), fieldExpiryMax)
+    : malformed('the expiry time of a field is invalid')
 
 const hasItemsByMark = (mark: number): boolean =>
   mark === 1 || mark === 2 ? mark === 2 : malformed('a node of a list has an unknown form')
@@ -219,7 +234,8 @@ export const repeatedMember = 'a member occurs twice'
 
 /**
  * Adds the elements to a collection that was opened without an entry. The caller saves it, or deletes its sub-entries
- * after an error. @throws RdbFault, also for a member that occurs twice, and if there is none and it is no stream.
+ * after an error. A hash stays empty if all its fields have expired.
+ * @throws RdbFault, also for a member that occurs twice, and if there is none and it is no stream.
  */
 export function* fillFrom(target: Collection<unknown>, source: RdbCollection): Steps<void> {
   const { store } = target
@@ -230,12 +246,13 @@ export function* fillFrom(target: Collection<unknown>, source: RdbCollection): S
   }
   if (source.type === 'stream')
     return yield* new StreamFiller(target as StoredStream).fill(paced as Reader<StreamElement>)
-  let count = 0
+  let [count, expired] = [0, 0]
   const counted = (element: AnyElement): AnyElement => {
     count++
+    if ('expiresAt' in element && element.expiresAt <= store.nowMs) expired++
     return element
   }
   yield* target.addAsWhole(mapped(paced, counted))
-  if (target.size < count) malformed(repeatedMember)
-  if (target.size === 0) malformed('the collection is empty')
+  if (target.size < count - expired) malformed(repeatedMember)
+  if (count === 0) malformed('the collection is empty')
 }

@@ -1,10 +1,9 @@
-// RdbFileWriter: writes an RDB file of the version of Redis 7.0, which later versions of Redis and Valkey also load
-// (read-file.ts).
+// RdbFileWriter: writes an RDB file (read-file.ts).
 import { Checksum } from './checksum.ts'
 import { RdbOutput } from './output.ts'
 import { opcodes } from './read-file.ts'
 import { stringType } from './read-value.ts'
-import { writeLibrary, writtenVersion } from './write-value.ts'
+import { writeLibrary, writtenVersions } from './write-value.ts'
 
 /** A long value is split, because its checksum would block the event loop. */
 export const chunkBytesMax = 2 ** 18
@@ -20,9 +19,13 @@ export class RdbFileWriter {
     this.bytesHeld += chunk.length
   })
 
-  constructor(fields: Readonly<Record<string, string | number>>, libraries: readonly Uint8Array[]) {
+  constructor(
+    fields: Readonly<Record<string, string | number>>,
+    libraries: readonly Uint8Array[],
+    version: number = writtenVersions.redis70
+  ) {
     const output = this.#output
-    output.raw(Buffer.from(`REDIS${String(writtenVersion).padStart(4, '0')}`))
+    output.raw(Buffer.from(version === writtenVersions.valkey9 ? `VALKEY0${version}` : `REDIS00${version}`))
     for (const field of Object.entries(fields)) {
       output.byte(opcodes.field)
       for (const part of field) output.string(Buffer.from(String(part)))

@@ -1,15 +1,24 @@
 // Writes values of the RDB format, in the plain encodings and without compression. Redis chooses its own encoding when
 // it loads them.
 import type { Steps } from '../../../lib/internal/base.ts'
-import { announce, type Collection, type PlainElement, StoredStream } from '../../../lib/internal/collections.ts'
+import {
+  announce,
+  type Collection,
+  earliestExpiryOf,
+  type HashField,
+  type PlainElement,
+  type StoredHash,
+  StoredStream
+} from '../../../lib/internal/collections.ts'
 import { type Framing, RdbOutput } from './output.ts'
 import { opcodes } from './read-file.ts'
 import { streamTypes } from './read-stream.ts'
 import { plainTypes, stringType } from './read-value.ts'
+import { beginRedisHash } from './write-expiring-hash.ts'
 import { writeStream } from './write-stream.ts'
 
-/** The version of Redis 7.0. */
-export const writtenVersion = 10
+/** Data gets the version of Redis 7.0, unless a field of a hash expires. */
+export const writtenVersions = { redis70: 10, redis74: 12, valkey9: 80 } as const
 
 export function writeLibrary(output: RdbOutput, code: Uint8Array): void {
   output.byte(opcodes.library)
@@ -21,25 +30,37 @@ export function* writeValue(output: RdbOutput, value: Uint8Array | Collection<un
   if (value instanceof Uint8Array) {
     output.byte(stringType)
     output.string(value)
-  } else {
-    output.byte(value.type === 'stream' ? streamTypes.withCounters : plainTypes[value.type])
-    yield* value instanceof StoredStream ? writeStream(output, value) : writeElements(output, value)
-  }
+  } else if (value instanceof StoredStream) {
+    output.byte(streamTypes.withCounters)
+    yield* writeStream(output, value)
+  } else yield* writeElements(output, value)
   output.flush()
 }
 
 function* writeElements(output: RdbOutput, collection: Collection<unknown>): Steps<void> {
   announce(collection.store, collection.size)
-  output.length(collection.size)
+  const write = begin(output, collection)
   const reader = collection.reader()
   for (let all = yield* reader(); all !== undefined; all = yield* reader()) {
     let bytes = 0
     for (const element of all) {
-      writeElement(output, element as PlainElement)
+      write(element)
       bytes += collection.bytesOf(element)
     }
     collection.store.spend(all.length + (bytes >>> 10))
   }
+}
+
+/** Writes the type and the size, and returns the function that writes an element. */
+function begin(output: RdbOutput, collection: Collection<unknown>): (element: unknown) => void {
+  const earliestMs = earliestExpiryOf(collection)
+  if (earliestMs !== undefined) {
+    const write = beginRedisHash(output, (collection as StoredHash).withExpiries().size, earliestMs)
+    return (field) => write(field as HashField)
+  }
+  output.byte(plainTypes[collection.type as keyof typeof plainTypes])
+  output.length(collection.size)
+  return (element) => writeElement(output, element as PlainElement)
 }
 
 function writeElement(output: RdbOutput, element: PlainElement): void {

@@ -84,8 +84,6 @@ test.each<[MockOptions, number, RegExp]>([
     0,
     /^warning limits: .*an element.*"b".*limits\.bulk/
   ],
-  [{ info: { db0: 'keys=3,subexpiry=2' } }, 1, /^bad field expiry: .*: 2\./],
-  [{ info: { db0: 'keys=3,keys_with_volatile_items=1' } }, 1, /^bad field expiry: .*: 1\./],
   [{ keys: [{ database: 20, key: 'a', value: 'v' }] }, 1, /^bad databases: .*: 20\..*--source-db 20 --db/],
   [{ info: { module: 'name=search,ver=1\r\nmodule:name=vectorset,ver=1' } }, 0, /^warning modules: .* has search\./],
   [{ info: { maxmemory: 100, maxmemory_policy: 'allkeys-lru' } }, 0, /^warning eviction: .*eviction: allkeys-lru/],

@@ -6,7 +6,7 @@ import { valueBytesForMemory } from '../../../protocol/long-arguments.ts'
 import { redisRelease, redisVersionNumber } from '../../../protocol/redis-version.ts'
 import { redisTypes } from '../../../protocol/type-names.ts'
 import { databaseIndexes, keyBytesMax } from '../../../store/store.ts'
-import { nodesOf, partOf, productOf } from '../../../transfer/import/redis/live/nodes.ts'
+import { nodesOf, productOf } from '../../../transfer/import/redis/live/nodes.ts'
 import type { Source } from '../../../transfer/import/redis/live/source.ts'
 import { plural } from '../../local/copying.ts'
 import { sizeText } from '../../terminal/output.ts'
@@ -15,7 +15,7 @@ import { type Survey, surveyOf, type Tally } from './survey.ts'
 
 export async function serverFindings(source: Source, sampleKeys: number, isSingle = false): Promise<Finding[]> {
   const survey = await surveyOf(await nodesOf(source, isSingle), sampleKeys)
-  const checks = [version, commands, types, limits, fieldExpiry, databases, modules, eviction, topology, settings, gaps]
+  const checks = [version, commands, types, limits, databases, modules, eviction, topology, settings, gaps]
   return checks.flatMap((check) => check(survey))
 }
 
@@ -99,17 +99,6 @@ function limits({ longKeys, longStrings, largeCollections, sampled }: Survey): F
   return findings.length > 0 || sampled === 0
     ? findings
     : [well('limits', 'no key of the sample is found to exceed one')]
-}
-
-function fieldExpiry({ nodes, databases: counts }: Survey): Finding[] {
-  const lines = nodes.flatMap(({ info }) => [...counts.keys()].map((database) => info.get(`db${database}`) ?? ''))
-  // Redis and Valkey have different names for the count.
-  const hashes = sumOf(
-    lines.map((line) => Number(partOf(line, 'subexpiry') ?? partOf(line, 'keys_with_volatile_items') ?? 0))
-  )
-  if (!(hashes > 0)) return []
-  const advice = 'Use a key for each such field, or remove the times with HPERSIST'
-  return [bad('field expiry', `in varve only whole keys expire; hashes with fields that expire: ${hashes}. ${advice}`)]
 }
 
 function databases({ databases: counts, nodes }: Survey): Finding[] {

@@ -159,8 +159,10 @@ export class DirectoryTarget implements Target {
     if (rest.length > 0) yield* each(store, rest, (element) => insert(collection, element))
     if (isLastPart(entry)) collection.expiresAt = entry.expiresAt
     collection.isChanged = true
-    collection.save()
+    yield* fetched(store, () => collection.save())
     if (!isLastPart(entry)) return
+    // Like an entry that has expired, a hash whose fields have all expired deletes its key.
+    if (type === 'hash' && collection.size === 0) store.delHead(bufferOf(entry.key))
     this.#keys++
     this.#open = undefined
   }

@@ -1,6 +1,6 @@
 // ServerTarget: an import writes to a server over one connection, with many requests unanswered at a time.
 import { setImmediate } from 'node:timers/promises'
-import { type AnyElement, itemsOf } from '../../../../lib/internal/collections.ts'
+import { type AnyElement, type HashField, itemsOf } from '../../../../lib/internal/collections.ts'
 import { type Part, scoreText } from '../../../cli/connection/collections.ts'
 import { isReplyError, replyError, type Wire } from '../../../cli/connection/wire.ts'
 import { ReplyError } from '../../../protocol/resp-replies.ts'
@@ -88,12 +88,25 @@ export function requestsOf(entry: FileEntry): WriteRequest[] {
   const [{ key, part }, expiresAt] = [entry, expiryOfPart(entry)]
   if (part === undefined) return [setOf(entry)]
   const requests: WriteRequest[] = part.offset === 0 ? [['DEL', key]] : []
-  requests.push([adders[part.type], key, ...inOrder(part).flatMap(wordsOf)])
+  if (part.type === 'hash') addFields(requests, key, part.elements as readonly HashField[])
+  else requests.push([adders[part.type], key, ...inOrder(part).flatMap(wordsOf)])
   if (expiresAt !== undefined) requests.push(['PEXPIREAT', key, expiresAt])
   return requests
 }
 
-const adders = { hash: 'HSET', list: 'RPUSH', set: 'SADD', zset: 'ZADD', stream: 'XIMPORT' } as const
+/** Consecutive fields with the same expiry share a request. */
+function addFields(requests: WriteRequest[], key: RequestArgument, fields: readonly HashField[]): void {
+  for (let start = 0, end = 0; start < fields.length; start = end) {
+    const atMs = fields[start]?.expiresAt
+    while (end < fields.length && fields[end]?.expiresAt === atMs) end++
+    const words = fields.slice(start, end).flat()
+    requests.push(
+      atMs === undefined ? ['HSET', key, ...words] : ['HSETEX', key, 'PXAT', atMs, 'FIELDS', end - start, ...words]
+    )
+  }
+}
+
+const adders = { list: 'RPUSH', set: 'SADD', zset: 'ZADD', stream: 'XIMPORT' } as const
 
 /**
  * Each part sets the expiry, because the key may have expired since the one before. The parts of a stream refer to

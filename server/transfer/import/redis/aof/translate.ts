@@ -60,20 +60,26 @@ const msetex: Translation = (args) => {
   return Array.from({ length: count }, (_, i) => request('SET', args.slice(1 + 2 * i, 3 + 2 * i), options))
 }
 
-const fieldExpiry = 'varve has no expiry of hash fields'
-
-/** key … FIELDS count field … with options on either side. Each field takes `width` arguments. */
-function fieldsOf(args: Arguments, width: number): { fields: Arguments; expires: boolean } {
-  const at = args.findIndex((word, i) => i > 0 && wordOf(word) === 'FIELDS')
-  const end = at + 2 + width * countAt(args, at + 1)
-  const options = [...args.slice(1, at), ...args.slice(end)]
-  return { fields: args.slice(at + 2, end), expires: options.some((word) => /^[EP]X(AT)?$/.test(wordOf(word))) }
-}
-
-const hsetex: Translation = (args) => {
-  const { fields, expires } = fieldsOf(args, 2)
-  return expires ? fieldExpiry : [request('HSET', args.slice(0, 1), fields)]
-}
+/**
+ * key … FIELDS count field … with options on either side. Each field takes `width` arguments. The conditions of HSETEX
+ * are left out, because they have held, and may have depended on a field that had expired but was not removed yet.
+ */
+const withFields =
+  (name: string, width: number): Translation =>
+  (args) => {
+    const at = args.findIndex((word, i) => i > 0 && wordOf(word) === 'FIELDS')
+    if (at < 0) return undefined
+    const end = at + 2 + width * countAt(args, at + 1)
+    const options = setOptionsOf([...args.slice(1, at), ...args.slice(end)], 0)
+    return [
+      request(
+        name,
+        args.slice(0, 1),
+        options.filter((word) => !/^F?[NX]X$/.test(wordOf(word))),
+        args.slice(at, end)
+      )
+    ]
+  }
 
 /** Redis turns `MAXLEN ~` into `MAXLEN =` and keeps the LIMIT, which has no meaning then. */
 const trimming =
@@ -130,18 +136,18 @@ const translations: ReadonlyMap<string, Translation> = new Map([
   ['MSETEX', msetex],
   ['EXPIREAT', expireAt('EXPIREAT')],
   ['PEXPIREAT', expireAt('PEXPIREAT')],
-  ['HSETEX', hsetex],
-  ['HGETEX', (args) => (fieldsOf(args, 1).expires ? fieldExpiry : [])],
-  ['HGETDEL', (args) => [request('HDEL', args.slice(0, 1), fieldsOf(args, 1).fields)]],
+  ['HEXPIREAT', expireAt('HEXPIREAT')],
+  ['HPEXPIREAT', expireAt('HPEXPIREAT')],
+  ['HSETEX', withFields('HSETEX', 2)],
+  ['HGETEX', withFields('HGETEX', 1)],
   ['XADD', trimming('XADD')],
   ['XTRIM', trimming('XTRIM')],
   ['XCLAIM', xclaim],
   ['XGROUP', xgroup],
   ['XNACK', () => 'varve has no pending entries without a consumer'],
   ...all('DELEX DELIFEQ', (args) => [request('DEL', args.slice(0, 1))]),
-  ...all('HEXPIRE HPEXPIRE HEXPIREAT HPEXPIREAT', () => fieldExpiry),
   // These change nothing that varve stores.
-  ...all('HPERSIST XCFGSET XIDMPRECORD PUBLISH SPUBLISH PING DISCARD', () => [])
+  ...all('XCFGSET XIDMPRECORD PUBLISH SPUBLISH PING DISCARD', () => [])
 ])
 
 /** Returns the requests that have the effect of the command, or the reason why there are none. */
