@@ -22,12 +22,14 @@ export const needsClusterVersion = (subject: string, version: number): ReturnTyp
 export const notFinalized = needsClusterVersion('hashes, lists, sets, sorted sets and streams need', 3)
 const noFieldExpiry = needsClusterVersion('the expiry of hash fields needs', 5)
 
-/** A leader of varve 0.2.0 does not know the commands of collections. Its refusal gets the advice of this version. */
-export const withUpgradeAdvice = (reply: Reply): Reply =>
-  reply.kind === 'error' &&
-  /^varve holds strings only, and \w+ is for a (hash|list|set|sorted|stream)/.test(reply.message)
+/** A leader of varve 0.2.0 lacks collections, and one of 0.3.0 the expiry of fields. Its refusal gets the advice of this version. */
+export function withUpgradeAdvice(reply: Reply): Reply {
+  if (reply.kind !== 'error') return reply
+  if (reply.message.endsWith('because varve has no expiry of hash fields')) return noFieldExpiry
+  return /^varve holds strings only, and \w+ is for a (hash|list|set|sorted|stream)/.test(reply.message)
     ? notFinalized
     : reply
+}
 
 export class CommandCollections extends WorkspaceStore implements CollectionStore {
   readonly #db: View
