@@ -201,6 +201,29 @@ export const productionClasses: readonly [ProductionClass, ...ProductionClass[]]
       shrink: 2
     }
   },
+  // Hash fields that expire, on the servers of all nodes.
+  {
+    name: 'fields',
+    tuning: {
+      transactionClients: 6,
+      workload: 'fields',
+      faultEveryMs: 400,
+      bulkEvery: 50,
+      memtableBytes: 64 * 1024,
+      client: { count: 3, thinkMsMax: 100, attemptTimeoutMs: 400, readPercent: 25 }
+    },
+    weights: {
+      clock: 5,
+      clockAll: 2,
+      transfer: 4,
+      isolate: 2,
+      leaveBehind: 2,
+      pause: 1,
+      kill: 3,
+      power: 2,
+      powerAll: 1
+    }
+  },
   // Lists, sorted sets, sets and hashes on the servers of all nodes. No member joins: under these writes a learner may
   // need one snapshot after another, which takes minutes to simulate.
   {

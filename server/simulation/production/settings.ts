@@ -66,7 +66,7 @@ export interface ProductionTuning {
   /** The number of clients that send transactions and scripts to the servers of the nodes. */
   readonly transactionClients?: number
   /** What those clients work on instead. */
-  readonly workload?: 'collections' | 'queues' | 'cache'
+  readonly workload?: 'collections' | 'fields' | 'queues' | 'cache'
   readonly keepEntries?: number
   readonly faultEveryMs?: number
   readonly voters?: number

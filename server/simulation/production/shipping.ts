@@ -49,7 +49,7 @@ export async function receiveTables(member: Member, host: Host, shipped: Shipped
       tables.push({ level, table, path })
     }
     await disk.syncDirectory(incoming)
-    return { flushed: shipped.version.flushed, tables }
+    return { flushed: shipped.version.flushed, tables, dataFormat: shipped.version.dataFormat }
   } finally {
     native.release(executor)
   }

@@ -13,6 +13,7 @@
 import { Cache } from '../cache.ts'
 import { Clients } from '../clients.ts'
 import { Collections } from '../collections.ts'
+import { ExpiringFields } from '../expiring-fields.ts'
 import { checkHistories, checkVerdicts } from '../histories.ts'
 import { classOf, drawPlan, type Fault } from '../plan.ts'
 import { Queues } from '../queues.ts'
@@ -72,7 +73,7 @@ export interface ProductionTotals {
   readonly oldCopies: number
   readonly clones: number
   readonly recoveries: number
-  /** Number of reads that have found an entry expired. */
+  /** Number of reads that have found an entry or a hash field expired. */
   readonly expired: number
   readonly applied: number
   /** Number of histories whose check was given up because the search took too long. */
@@ -145,7 +146,13 @@ class ProductionScenario implements AsyncScenario<ProductionTotals, ProductionFa
   #clientsOfServers(random: Random): TransactionClients<NodeConnection> {
     const scheduler = this.#scheduler
     const kind = this.#seedClass.tuning.workload ?? 'transactions'
-    const workload = new { transactions: Transactions, collections: Collections, queues: Queues, cache: Cache }[kind]({
+    const workload = new {
+      transactions: Transactions,
+      collections: Collections,
+      fields: ExpiringFields,
+      queues: Queues,
+      cache: Cache
+    }[kind]({
       random,
       groupsInUse: 3,
       now: () => scheduler.events,
@@ -172,7 +179,7 @@ class ProductionScenario implements AsyncScenario<ProductionTotals, ProductionFa
       verified: this.#verified,
       faults: this.#faults.happened,
       ...counts,
-      expired: this.#expiry.expired,
+      expired: this.#expiry.expired + (workload instanceof ExpiringFields ? workload.expired : 0),
       applied: appliedLast,
       undecided: this.#undecided
     }

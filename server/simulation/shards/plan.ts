@@ -37,7 +37,15 @@ export const shardFaultKinds = [
 ] as const
 
 export type ShardFaultKind = (typeof shardFaultKinds)[number]
-export type WorkloadName = 'registers' | 'counters' | 'locks' | 'stock' | 'transactions' | 'collections' | 'queues'
+export type WorkloadName =
+  | 'registers'
+  | 'counters'
+  | 'locks'
+  | 'stock'
+  | 'transactions'
+  | 'collections'
+  | 'queues'
+  | 'fields'
 
 export interface ShardClass {
   readonly name: string
@@ -81,7 +89,8 @@ export const shardClasses: readonly [ShardClass, ...ShardClass[]] = [
     weights: { oldDisk: 6, replacedDisk: 3, clone: 6, kill: 1, power: 1, pause: 1, isolate: 1, transfer: 2 },
     clients: { registers: 1, counters: 1 },
     hasLinks: true
-  }
+  },
+  { name: 'fields', weights: { ...mixed, skew: 6 }, clients: { fields: 4 }, skewMsMax: 400 }
 ]
 
 export function drawGroupSettings(random: Random, { clients }: ShardClass): ProductionSettings {

@@ -6,6 +6,7 @@
 //   outage     all machines lose power at once, and then the clients read all their keys
 //   checks     the members of a shard agree, each key is only in its shard, and the histories are linearizable
 import { Collections } from '../collections.ts'
+import { ExpiringFields } from '../expiring-fields.ts'
 import { checkVerdicts } from '../histories.ts'
 import { classOf, drawPlan, type Fault } from '../plan.ts'
 import { checkContents, digestOf, hasConverged, verifyCollectionsOf } from '../production/agreement.ts'
@@ -64,7 +65,8 @@ const workloads = {
   stock: Stock,
   transactions: Transactions,
   collections: Collections,
-  queues: Queues
+  queues: Queues,
+  fields: ExpiringFields
 }
 const faultsMin = 4
 const faultEveryMs = 200

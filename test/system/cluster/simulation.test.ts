@@ -57,6 +57,10 @@ describe('simulation of production code', () => {
     expect(sum?.collections).toBeGreaterThanOrEqual(isLong ? 100 : 1)
   })
 
+  test('hash fields expire, and do not return', async () => {
+    expect((await checkedRun({ seed: 1, steps, seedClass: 'fields' })).expired).toBeGreaterThan(10)
+  })
+
   test('the same seed gives the same trace hash', async () => {
     const reruns = campaign('simulation of production reruns', { short: 2, long: 100, instrumented: 2 })
     const first = seedOf('simulation of production reruns')
