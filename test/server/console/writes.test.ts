@@ -60,6 +60,25 @@ afterAll(async () => {
   await local[Symbol.asyncDispose]()
 })
 
+test('a hash field shows its expiry, which an edit keeps, changes or removes', async () => {
+  const [a, b, expiresAt] = [bytes('a'), bytes('b'), '4000000000000']
+  await ask('HSETEX', 'PXAT', expiresAt, 'FIELDS', 1, a, a)
+  for (const find of [bytes(''), a]) {
+    const shown = await call('value', { key, find })
+    expect([shown.expiresAt, shown.size, shown.rows[0].expiresAt]).toEqual([undefined, 1, Number(expiresAt)])
+  }
+  const change = async (fields: Sent): Promise<string> => {
+    await edit('hash', 'change', { oldName: b, oldValue: a, name: b, value: a, ...fields })
+    return ask('HPEXPIRETIME', 'FIELDS', 1, b)
+  }
+  expect(await change({ oldName: a, expiresAt })).toBe(expiresAt)
+  const changed = await change({ ttlMs: '86400000' })
+  expect(Math.round((Number(changed) - Date.now()) / 3_600_000)).toBe(24)
+  // The page shows an outdated time.
+  expect(await change({ expiresAt })).toBe(changed)
+  expect(await change({})).toBe('-1')
+})
+
 describe('an edit', () => {
   const [a, b, c] = [bytes('a\xfe'), bytes('b\r\n'), bytes('')]
   /** For each type: its only element, a change of it, another client's change, and what they lead to. */

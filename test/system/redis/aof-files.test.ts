@@ -137,7 +137,7 @@ test('a key that varve cannot hold stops the import, or is left out with all tha
   const long = 'k'.repeat(70_000)
   const base = rdbOf(records.module('used'), records.module('deleted'), records.string('fine', '1'))
   const log = logOf(
-    ...['HSET h a 1', `HPEXPIREAT h ${later} FIELDS 1 a`, 'HSET h b 2', 'RENAME h renamed', 'SET h new'],
+    ...['HSET h a 1', 'HFUTURE h a', 'HSET h b 2', 'RENAME h renamed', 'SET h new'],
     ...['RESTORE z 0 nonsense', 'ZADD z 1 a', 'ZUNIONSTORE union 1 z', 'JSON.SET json $ 1', 'SET json replaced'],
     ...['RPUSH l 1', 'SORT l GET unio* STORE sorted', 'DEL l'],
     ...['RPUSH used x', 'DEL deleted', `MSET ${long} 1 short 2`]
@@ -145,7 +145,7 @@ test('a key that varve cannot hold stops the import, or is left out with all tha
   const directory = directoryOf(partsOf(base, log))
   const { code, stderr } = await importing(directory)
   expect(stderr).toContain(
-    '"renamed" (a.aof.1.incr.aof, offset 35): HPEXPIREAT cannot be replayed: varve has no expiry of hash'
+    '"renamed" (a.aof.1.incr.aof, offset 35): HFUTURE cannot be replayed: varve does not have it'
   )
   expect(stderr).toMatch(/"union" \(a.aof.1.incr.aof, offset \d+\) and 1 more: RESTORE cannot be replayed/)
   expect(stderr).toMatch(/"used" \(a.aof.1.base.rdb, offset 9\): /)

@@ -41,24 +41,6 @@ describe.each(products.map((product) => [product.name, product] as const))('%s',
     expect(stdout).toContain(`all ${Object.keys(content.keys).length} keys`)
     expect(stdout).not.toMatch(/BAD +(types|limits|databases)|not checked/)
   })
-
-  if (product === redis7) return
-
-  test.runIf(product.isThere())('fields that expire are found by doctor, and stop the import', async () => {
-    await using redis = await product.start()
-    await using wire = await connectTo(redis)
-    await wire.call('SET', 'plain', 1)
-    await wire.call('HSETEX', 'session', 'EX', 1_000, 'FIELDS', 1, 'token', 1)
-    expect(await varve(['doctor', urlOf(redis)])).toMatchObject({
-      code: 1,
-      stdout: expect.stringMatching(/BAD +commands +HSETEX \(1 call\).*BAD +field expiry/s)
-    })
-    for (const method of ['replica', 'scan']) {
-      const check = (...flags: string[]) => varve(['import', urlOf(redis), '--method', method, '--dry-run', ...flags])
-      expect(await check()).toMatchObject({ code: 1, stderr: expect.stringContaining('session') })
-      expect(await check('--skip-unsupported')).toMatchObject({ code: 0, stdout: expect.stringContaining('plain') })
-    }
-  })
 })
 
 describe.runIf(redis7.isThere())('Redis 7.0', () => {

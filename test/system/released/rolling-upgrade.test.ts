@@ -1,34 +1,17 @@
 // Upgrades a cluster of 0.2.0 (commit 07e1ac3) member by member under load, and finalizes it for collections.
 // RELEASED_VARVE_0_2 names a checkout of that commit in which `npm run build` has run.
-import { createHash } from 'node:crypto'
-import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { Wire } from '../../../server/cli/connection/wire.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { ClusterProcesses, type Node } from '../cluster/support/nodes.ts'
 import { expectAll, writeKeys } from '../cluster/support/written-keys.ts'
 import { expectCollectionsRefused, expectCollectionsServed, formatOf } from './support/collections.ts'
+import { ask, hashesOf, lead } from './support/members.ts'
 
 const checkout = process.env['RELEASED_VARVE_0_2']
 const released = join(checkout ?? '', 'dist', 'server', 'cli.js')
 const patiently = { timeout: 120_000, interval: 100 }
-
-function hashesOf({ directory }: Node): Record<string, string> {
-  const files = readdirSync(directory, { withFileTypes: true }).filter((one) => one.isFile() && one.name !== 'LOCK')
-  const hashOf = (name: string) =>
-    createHash('sha1')
-      .update(readFileSync(join(directory, name)))
-      .digest('hex')
-  return Object.fromEntries(files.map(({ name }) => [name, hashOf(name)]))
-}
-
-async function ask({ port }: Node, ...request: string[]): Promise<string> {
-  await using wire = await Wire.connect({ host: '127.0.0.1', port })
-  return await wire.call(...request).then(String, String)
-}
 
 test.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELEASED_VARVE_0_2'))(
   'a rolling upgrade from 0.2.0 loses no write, and collections work once it is finalized',
@@ -40,10 +23,6 @@ test.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELEASED
     const writing = writeKeys(cluster.nodes, keys, ending.signal)
     const more = () => expect.poll(() => keys.length, patiently).toBeGreaterThan(keys.length + 200)
     const finalize = () => varve(['cluster', 'upgrade', 'finalize', '--port', String(first.port)])
-    const lead = async (node: Node): Promise<void> => {
-      for (let leader = await cluster.leader(); leader !== node; leader = await cluster.leader())
-        await ask(leader, 'VARVE.CLUSTER', 'TRANSFER', String(node.id)).then(() => sleep(100))
-    }
     try {
       await more()
       expect((await varve(['shards', 'check', '--port', String(first.port)])).stderr).toContain('too old for shards')
@@ -53,7 +32,7 @@ test.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELEASED
         await more()
         // Under a leader of 0.2.0 as long as there is one, and under an upgraded one.
         for (const leader of [third, first]) {
-          await lead(leader)
+          await lead(cluster, leader)
           for (const upgraded of cluster.nodes.slice(0, i + 1)) await expectCollectionsRefused(upgraded)
         }
         if (node === second) expect((await finalize()).stderr).toContain('3 runs an older varve')

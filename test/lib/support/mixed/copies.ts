@@ -5,6 +5,7 @@ import { repair } from '../../../../lib/index.ts'
 import { repairIn } from '../../../../lib/repair/repair.ts'
 import { run } from '../../../server/cli/support/in-process.ts'
 import { levelIn, stateOf } from '../../../support/other-stores.ts'
+import { hashSpace } from './hashes.ts'
 import type { Image } from './host.ts'
 import type { Mirror } from './mirror.ts'
 import { applied, entryOf, lineOf, liveIn, type Operation, type State, type Stored } from './model.ts'
@@ -198,6 +199,12 @@ export class Copies {
       const isRefused = world.refuses(next)
       await this.#varve(['import', input, ...place], [isRefused ? 1 : 0])
       if (!isRefused) world.state = next
+      if (world.state.has(hashSpace)) {
+        // The next open compares the hashes, which have replaced themselves.
+        const file = `${directory}-hashes.${world.oneOf(['jsonl', 'rdb'])}`
+        for (const verb of ['export', 'import'])
+          await this.#varve([verb, file, '--dir', directory, '--space', hashSpace])
+      }
       if (!world.state.has(space)) return
       await this.#varve(['export', output, ...place])
       const exported = readFileSync(output, 'utf8').split('\n').filter(Boolean)

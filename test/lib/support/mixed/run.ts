@@ -2,6 +2,7 @@
 import { openIn } from '../../../../lib/database/open.ts'
 import { Archiving } from './archive.ts'
 import { Copies } from './copies.ts'
+import { changeField, setFields } from './hashes.ts'
 import { checkIndex, declare, dropIndex, transact } from './indexes.ts'
 import type { Mirror } from './mirror.ts'
 import { type Stored, spaceIn } from './model.ts'
@@ -35,6 +36,8 @@ const KiB = 1024
 const works: readonly (readonly [weight: number, name: string, work: Work])[] = [
   [45, 'write', burst],
   [3, 'touch or persist', changeExpiry],
+  [6, 'set fields of a hash', setFields],
+  [4, 'touch, persist or delete a field', changeField],
   [1, 'delete a large range', deleteLargeRange],
   [1, 'clear a space', clear],
   [3, 'drop a space', dropSpace],

@@ -1,5 +1,6 @@
 // The steps in which several processes share the database. They need a socket, so they run on real files.
 import { isSuspension, openRelease, whenRestored } from '../releases.ts'
+import { changeField, fieldsIn, hashSpace, setFields } from './hashes.ts'
 import { checkIndex, transact } from './indexes.ts'
 import { asText, type Db, spaceOf } from './mirror.ts'
 import { entryOf, fieldIndexes, functionIndexes, type Index, liveIn, type Person, spaceIn, withSpace } from './model.ts'
@@ -43,7 +44,10 @@ async function declareIn(world: World, db: Db, space: string, index: Index): Pro
 
 async function checkProcess(world: World, db: Db): Promise<void> {
   for (const name of world.state.keys()) {
-    const found = await spaceOf(db, name).iterator(asText).all()
+    const found =
+      name === hashSpace
+        ? (await fieldsIn(db)).map(([key, { text }]) => [key, text])
+        : await spaceOf(db, name).iterator(asText).all()
     const wanted = liveIn(world.state, name).map(([key, { text }]) => [key, text])
     checkSame('the database equals the model', `The space '${name}' in a process`, found.flat(), wanted.flat())
     for (const index of world.indexesOf(name)) await checkIndex(world, db, name, index)
@@ -59,7 +63,10 @@ export function shareProcesses(world: World): Promise<void> {
     for (let turn = 0; turn < 6; turn++) {
       const db = world.oneOf(processes)
       world.tell(db === owner ? 'in the owner:' : 'in the other process:')
-      await world.through(db, world.oneOf([burst, burst, burst, transact, transact, changeExpiry, clear]))
+      await world.through(
+        db,
+        world.oneOf([burst, burst, burst, transact, transact, changeExpiry, clear, setFields, changeField])
+      )
     }
     await checkProcess(world, other)
     world.tell('the owner ends')

@@ -6,6 +6,7 @@ import { openIn } from '../../../../lib/database/open.ts'
 import type { OpenOptions } from '../../../../lib/index.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 import { idsOf } from '../databases.ts'
+import { fieldsIn, hashSpace } from './hashes.ts'
 import { Host } from './host.ts'
 import { asText, type Db, Mirror, type MirrorPlan, spaceOf } from './mirror.ts'
 import {
@@ -273,6 +274,7 @@ async function describe(db: Db): Promise<string[]> {
   for (const name of ['', ...db.spaces()]) {
     const space = spaceOf(db, name)
     lines.push(...headOf(name, space.indexes(), compressions?.[ids.get(name) ?? -1]))
+    if (name === hashSpace) lines.push(...(await fieldsIn(db)).map(lineOf))
     const entries = await space.iterator(asText).all()
     const withExpiry = await Promise.all(entries.map(([key]) => space.getEntry(key, asText)))
     lines.push(...entries.map(([key, text], i) => lineOf([key, { ...entryOf('', withExpiry[i]?.expiresAt), text }])))

@@ -23,12 +23,13 @@ async function start(options: MembersOptions = {}) {
   }
   /** `other` misses the writes, and gets them by a snapshot. */
   const bySnapshot = async (write: () => Promise<unknown>) => {
+    const installed = members.installed.length
     members.isolate(other.raftStatus.id)
     await write()
     for (let i = 0; i < 10; i++) await leader.write([put(`filler${i}`, 'v'.repeat(20_000))])
     await members.cutLog(members.node(leader.raftStatus.id), other.raftStatus.lastIndex + 1)
     members.mend()
-    await members.until(() => members.installed.length > 0)
+    await members.until(() => members.installed.length > installed)
   }
   return { members, leader, other, handOver, bySnapshot }
 }
@@ -151,7 +152,7 @@ test('with readFrom follower, a client reads its own writes, and uses the leader
   expect(await client.get('n')).toBe('5')
 })
 
-test('members get format 3 with the first collection, from the log or from a snapshot', async () => {
+test('members get formats 3 and 4 with the first data that needs them, from the log or from a snapshot', async () => {
   const { members, leader, other, bySnapshot } = await start(small)
   const ask = await askAt(leader)
   const formats = () => members.nodes.map(({ store }) => store?.databases.dataFormat)
@@ -160,5 +161,8 @@ test('members get format 3 with the first collection, from the log or from a sna
   await bySnapshot(() => ask('HSET h f v'))
   await other.refresh()
   expect(formats()).toEqual([3, 3, 3])
+  await bySnapshot(() => ask('HEXPIRE h 86400 FIELDS 1 f'))
+  await other.refresh()
+  expect(formats()).toEqual([4, 4, 4])
   expect(await (await askAt(other))('HGET h f')).toBe('$1 v')
 })

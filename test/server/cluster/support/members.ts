@@ -431,7 +431,7 @@ export class Members {
         }
       }
       await disk.syncDirectory(directoryOf(to))
-      return { flushed: version.flushed, tables }
+      return { flushed: version.flushed, tables, dataFormat: version.dataFormat }
     } finally {
       native.release(executor)
     }

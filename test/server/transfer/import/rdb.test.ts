@@ -3,7 +3,7 @@
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { itemsOf } from '../../../../lib/collections/structures/elements.ts'
+import { type AnyElement, itemsOf } from '../../../../lib/collections/structures/elements.ts'
 import { open } from '../../../../lib/index.ts'
 import { Wire } from '../../../../server/cli/connection/wire.ts'
 import { isExit } from '../../../../server/cli/terminal/exit.ts'
@@ -40,6 +40,8 @@ function fileWith(bytes: Buffer, directory = scratch(), name = 'dump.rdb'): stri
   return join(directory, name)
 }
 
+const wordsOf = (one: AnyElement) => [...itemsOf(one), ...('expiresAt' in one ? [`@${one.expiresAt}`] : [])]
+
 /** The entries and then the report, or the message with which the check has refused the file. */
 async function read(bytes: Buffer, options: Partial<RdbOptions> = {}, directory?: string): Promise<string[] | string> {
   const report = new Report()
@@ -53,7 +55,7 @@ async function read(bytes: Buffer, options: Partial<RdbOptions> = {}, directory?
     for (const item of items) {
       if (!isEntry(item)) continue
       const { db, key, part, value, expiresAt } = item
-      const content = part === undefined ? value : `${part.type}: ${part.elements.flatMap(itemsOf).join(' ')}`
+      const content = part === undefined ? value : `${part.type}: ${part.elements.flatMap(wordsOf).join(' ')}`
       lines.push(`${db ?? '-'} ${key} ${content}${expiresAt === undefined ? '' : ` until ${expiresAt}`}`)
     }
   }
@@ -101,15 +103,32 @@ test('one database can be chosen, and has to be for one target', async () => {
   expect(await read(bytes)).toMatch(/"b": varve has no database 20; import that one with --source-db 20 --db/)
 })
 
+describe('the times of hash fields', () => {
+  const time = 'a00f000000000000'
+  const listpack = `1e 1e000000 0600 816102 0101 f4${time}09 816202 817802 0001 ff`
+  test.each([
+    ['a table of Redis 7.4 RC1', '16 02 4fa0 0161 c001 00 0162 0178'],
+    ['a listpack of Redis 7.4 RC1', `17 ${listpack}`],
+    ['a table of Redis', '18 9c0f000000000000 02 05 0161 c001 00 0162 0178'],
+    ['a listpack of Redis', `19 ${time} ${listpack}`],
+    ['a table of Valkey', `16 02 0161 c001 ${time} 0162 0178 ${'ff'.repeat(8)}`, 'VALKEY080']
+  ])('are read from %s, also if they have passed', async (_, value, header = undefined) => {
+    expect(await read(rdb(record('h', value), header))).toEqual(['0 h hash: a 1 @4000 b x'])
+  })
+
+  test('end in the year 4199, and cannot be negative', async () => {
+    const withTime = (bytes: string) => read(rdb(record('h', `16 01 0161 c001 ${bytes}`), 'VALKEY080'))
+    expect(await withTime('ffffffffffffff7f')).toEqual([`0 h hash: a 1 @${2 ** 46 - 1}`])
+    expect(await withTime('feffffffffffffff')).toMatch(/the expiry time of a field is invalid/)
+  })
+})
+
 describe('what varve cannot hold', () => {
   const moduleId = '81bde72da2bb1eb400'
   const time = 'cb9721b4a2010000'
   test.each([
     ['varve has no types of modules, such as vectorset', `07 ${moduleId} 0201 03${'00'.repeat(4)} 04${time} 050165 00`],
     ['varve has no arrays', `1c 03 01 00 00 03 0178 01 01 ${time} 43e8 00 0161`],
-    ['varve has no expiry of hash fields', `18 ${time} 02 00 0162 0178 01 0161 c001`],
-    ['varve has no expiry of hash fields', `19 ${time} 16 16000000 0300 816102 0101 f4${time}09 ff`],
-    ['varve has no expiry of hash fields', `16 01 0161 c001 ${time}`, 'VALKEY080'],
     ['a key has at most 65535 bytes', '000161', undefined, 65_536]
   ])('stops the import with its key, or is skipped: %s', async (reason, value, header = undefined, keyBytes = 1) => {
     const bytes = rdb(string('a') + record('k'.repeat(keyBytes), value).repeat(2) + string('b'), header)

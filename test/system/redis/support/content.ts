@@ -66,7 +66,7 @@ async function valueIn(wire: Wire, key: Buffer, type: string, options: ContentOp
     case 'set':
       return (await texts('SMEMBERS')).sort()
     case 'hash':
-      return pairsOf(await texts('HGETALL')).sort(([a], [b]) => (a < b ? -1 : 1))
+      return hashOf(wire, key)
     case 'zset':
       return pairsOf(await texts('ZRANGE', 0, -1, 'WITHSCORES')).map(([member, score]) => [member, scoreOf(score)])
     case 'stream':
@@ -74,6 +74,18 @@ async function valueIn(wire: Wire, key: Buffer, type: string, options: ContentOp
     default:
       throw new Error(`${textOf(key)} has the type ${type}, which Redis 7.0 lacks`)
   }
+}
+
+/** A field that expires has its time as a third item. */
+async function hashOf(wire: Wire, key: Buffer): Promise<unknown> {
+  const pairs = pairsOf((await wire.call('HGETALL', key)) as Buffer[])
+  const asked = wire.request(['HPEXPIRETIME', key, 'FIELDS', pairs.length, ...pairs.map(([name]) => name)])
+  const times = (await asked.catch((error: Error) => {
+    if (/unknown command|has no expiry of hash fields/.test(error.message)) return []
+    throw error
+  })) as number[]
+  const fields = pairs.map((pair, i) => [...pair.map(textOf), ...((times[i] ?? -1) === -1 ? [] : [`${times[i]}`])])
+  return fields.sort(([a = ''], [b = '']) => (a < b ? -1 : 1))
 }
 
 /** The versions print a score with different digits. */

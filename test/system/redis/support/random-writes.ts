@@ -17,7 +17,9 @@ BITOP AND|OR|XOR|DIFF|DIFF1|ANDOR|ONE $bits $bits $bits|$string $bits|; PFADD $l
 DEL|UNLINK $any; EXPIRE $any 90000|90001|-1 NX|XX|GT|LT|; PEXPIRE $any 2; PERSIST $any; EXPIREAT $any 4000000000
 RENAME|RENAMENX $any renamed; COPY $any copied DB,1| REPLACE|; MOVE $any 0|1; SELECT 0|0|0|0|0|1
 HSET|HSETNX|HINCRBY|HINCRBYFLOAT $hash $member $n; HMSET $hash $member $n $member $n; HDEL $hash $member
-HGETDEL $hash FIELDS 1 $member; HSETEX $hash FNX|FXX| KEEPTTL| FIELDS 2 $member $n $member $n
+HGETDEL $hash FIELDS 1 $member; HSETEX $hash FNX|FXX| ${ttl} FIELDS 2 $member $n $member $n
+HEXPIRE $hash 90000|80000|0 NX|XX|GT|LT| FIELDS 2 $member $member; HPEXPIRE|HPEXPIREAT $hash 2|3000000000000 FIELDS 1 $member
+HEXPIREAT $hash 4000000000 FIELDS 1 $member; HPERSIST $hash FIELDS 1 $member; HGETEX $hash PERSIST|EX,90000|PX,2| FIELDS 1 $member
 LPUSH|RPUSH|LPUSHX|RPUSHX $list $n $n $n; LPOP|RPOP $list 2|; LSET $list 1 $n; LREM $list -1|1 $n
 LINSERT $list BEFORE|AFTER $n $n; LTRIM $list 1 -2; RPOPLPUSH $list $list; LMOVE $list $list LEFT|RIGHT LEFT|RIGHT
 LMPOP 2 $list $list LEFT|RIGHT COUNT 2; SORT $list|$set DESC| ALPHA| LIMIT,0,5 STORE $list
