@@ -5,6 +5,7 @@
 // entries, and is meant for a memory limit of 512 MB that includes the page cache, as in a container.
 
 import { spawnSync } from 'node:child_process'
+import { connect } from 'node:net'
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { availableMemoryBytes } from '../dist/lib/base/memory.js'
@@ -13,15 +14,14 @@ import { startRedisProcess } from '../scripts/support/servers.mjs'
 import { keyBytes, keyOf, makeRandom, makeRandomBytes, scattered } from './support/data.mjs'
 import { floor, hundredths, limit, median, printRows, thousandths } from './support/report.mjs'
 import { sized } from './support/trial.mjs'
-import { withServer } from './support/watched-server.mjs'
+import { encode, withServer } from './support/watched-server.mjs'
 
 const valueBytes = 1000
-const readsAtOnce = 100
+const atOnce = 100
 const writers = 4
 const memoryBytesMax = 512 * 2 ** 20
 
 const nextBytes = makeRandomBytes(makeRandom(), valueBytes)
-const nextText = () => nextBytes().toString('latin1')
 const boundOf = (entries) => entries * (keyBytes + valueBytes)
 const cacheOf = (entries, storage) => ({
   storage: { max_size: `${boundOf(entries)}B`, eviction: 'allkeys-lru', ...storage }
@@ -44,8 +44,8 @@ async function figureOf(redis, section, name) {
 /** Reads keys and stores the missing ones. Returns the percentage of hits. */
 async function useAsCache(redis, nextKey, count) {
   let misses = 0
-  for (let done = 0; done < count; done += readsAtOnce) {
-    const keys = Array.from({ length: readsAtOnce }, nextKey)
+  for (let done = 0; done < count; done += atOnce) {
+    const keys = Array.from({ length: atOnce }, nextKey)
     const values = await redis.mgetBuffer(keys)
     const missing = keys.filter((_, i) => values[i] === null)
     if (missing.length > 0) await redis.mset(missing.flatMap((key) => [key, nextBytes()]))
@@ -98,10 +98,30 @@ async function hits(directory, entries) {
   }
 }
 
+/** It fills one buffer again and again, because encoding the requests would take longer than the server needs for them. */
+async function sendSets(port, count, nextKey) {
+  const request = encode(['SET', 'k'.repeat(keyBytes), 'v'.repeat(valueBytes)])
+  const [keyAt, valueAt] = [request.indexOf('k'), request.indexOf('v')]
+  const [requests, expected] = [Buffer.from(request.repeat(atOnce)), '+OK\r\n'.repeat(atOnce)]
+  const socket = connect({ port, host: '127.0.0.1', noDelay: true }).setEncoding('latin1')
+  const chunks = socket[Symbol.asyncIterator]()
+  for (let done = 0; done < count; done += atOnce) {
+    for (let at = 0; at < requests.length; at += request.length) {
+      requests.write(nextKey(), at + keyAt, 'latin1')
+      requests.set(nextBytes(), at + valueAt)
+    }
+    socket.write(requests)
+    let replies = ''
+    while (replies.length < expected.length) replies += (await chunks.next()).value ?? 'no reply\n'
+    if (replies !== expected) throw new Error(`A SET has failed: ${/^[^+\n].*/m.exec(replies)}`)
+  }
+  socket.destroy()
+}
+
 /** Returns the SETs a second. */
-async function write(server, count, nextKey) {
+async function write({ port }, count, nextKey) {
   const startMs = performance.now()
-  const load = () => server.load(Math.ceil(count / writers), () => ['SET', nextKey(), nextText()], 100)
+  const load = () => sendSets(port, count / writers, nextKey)
   await Promise.all(Array.from({ length: writers }, load))
   return Math.round((1000 * count) / (performance.now() - startMs))
 }
@@ -115,15 +135,18 @@ function newKeys() {
 async function withPeaks(server, entries, work) {
   const peaks = { files: 0, live: 0, residentMB: 0 }
   const note = (name, value) => Object.assign(peaks, { [name]: Math.max(peaks[name], hundredths(value)) })
+  const files = []
   const sample = async () => {
-    note('files', (server.diskBytes() - server.diskBytes('.wal')) / boundOf(entries))
+    files.push((server.diskBytes() - server.diskBytes('.wal')) / boundOf(entries))
+    note('files', files.at(-1))
     note('live', (await figureOf(server.redis, 'memory', 'used_memory_dataset')) / boundOf(entries))
     note('residentMB', (await figureOf(server.redis, 'memory', 'used_memory_rss')) >>> 20)
   }
   const timer = setInterval(sample, 100)
   const result = await work().finally(() => clearInterval(timer))
   await sample()
-  return { ...result, ...peaks, evicted: await figureOf(server.redis, 'stats', 'evicted_keys') }
+  const evicted = await figureOf(server.redis, 'stats', 'evicted_keys')
+  return { ...result, medianFiles: hundredths(median(files)), ...peaks, evicted }
 }
 
 const filesLimit = (name, { files }) => limit(`${name}: files without the log`, files, 2, 'times the bound')
@@ -158,7 +181,7 @@ async function get(directory, entries) {
   const rounds = policies.map(() => [])
   const keys = Array.from({ length: sized(100_000, 100) }, zipfianKeys(entries))
   const measure = async (server) => {
-    const read = (count) => server.load(count, (i) => ['GET', keys[i]], readsAtOnce)
+    const read = (count) => server.load(count, (i) => ['GET', keys[i]], atOnce)
     await write(server, entries, newKeys())
     for (let round = 0; round < sized(21, 1); round++) {
       for (const i of round % 2 === 0 ? [0, 1] : [1, 0]) {
