@@ -33,7 +33,6 @@ export class LocalAdmin implements Admin {
     const { evictors, writer, scheduler } = this.#components
     if (evictors !== undefined) {
       await writer.drain()
-      await scheduler.drainFlushes()
       await evictors.settled()
     }
     await scheduler.drain()

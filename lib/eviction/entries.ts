@@ -2,7 +2,9 @@
 
 import native from '#native'
 import { keyHash } from '../base/hash.ts'
+import { trailerOf } from '../collections/structures/field-expiry/trailer.ts'
 import { headFlags, idAt, nextPageAt } from '../collections/structures/head.ts'
+import { viewOf } from '../collections/structures/memory.ts'
 import { attempt } from '../disk/fs.ts'
 import { outcome } from '../disk/jobs.ts'
 import type { EvictionContext, SizedEntry } from './types.ts'
@@ -24,6 +26,11 @@ export function collectionIdAt(source: Buffer, start: number, headBytes: number)
   return isLarge ? source.latin1Slice(start + idAt, start + nextPageAt) : undefined
 }
 
+export function keyExpiryAt(source: Buffer, start: number, headBytes: number, expiresAt: number): number {
+  if (headBytes === 0 || ((source[start + 1] as number) & headFlags.expiring) === 0) return expiresAt
+  return trailerOf({ value: viewOf(source, start, start + headBytes), isTyped: true })?.keyMs ?? expiresAt
+}
+
 /** The page shows the state at the time of the call. */
 export async function readPage(
   { engine, time }: EvictionContext,
@@ -36,8 +43,9 @@ export async function readPage(
   const facts = new Float64Array(new Uint8Array(page.facts).buffer)
   const entries: SizedEntry[] = []
   for (let at = 0, keyStart = 0; at < facts.length; at += factsPerEntry) {
-    const keyEnd = keyStart + (facts[at] as number)
+    const keyEnd = (keyStart + (facts[at] as number)) | 0
     const headBytes = (facts[at + 1] as number) | 0
+    const expiresAt = facts[at + 4] || Number.POSITIVE_INFINITY
     entries.push({
       space,
       source,
@@ -46,8 +54,8 @@ export async function readPage(
       hash: keyHash(source, keyStart, keyEnd),
       bytes: keyEnd - keyStart + (facts[at + 2] as number) + entryOverheadBytes,
       sequence: facts[at + 3] as number,
-      isVolatile: facts[at + 4] !== 0,
-      expiresAt: facts[at + 4] || Number.POSITIVE_INFINITY,
+      keyExpiresAt: keyExpiryAt(source, keyEnd, headBytes, expiresAt),
+      expiresAt,
       collectionId: collectionIdAt(source, keyEnd, headBytes)
     })
     keyStart = keyEnd + headBytes
@@ -56,4 +64,4 @@ export async function readPage(
   return { entries, next: last === undefined ? null : Buffer.concat([keyOf(last), Buffer.of(0)]) }
 }
 
-export const keyOf = ({ source, keyStart, keyEnd }: SizedEntry): Buffer => source.subarray(keyStart, keyEnd)
+export const keyOf = ({ source, keyStart, keyEnd }: SizedEntry): Buffer => viewOf(source, keyStart, keyEnd)

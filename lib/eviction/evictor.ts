@@ -13,9 +13,10 @@ import { mixed } from '../base/hash.ts'
 import { keepAliveTimers, timers } from '../base/timers.ts'
 import { FileBound } from './file-bound.ts'
 import { Hand } from './hand.ts'
+import { RecentWrites } from './recent-writes.ts'
 import { isDecidable, Sample, type SampledCollection, type TextRange } from './sample.ts'
 import { Survey } from './survey.ts'
-import type { EvictionBound, EvictionContext, EvictorOptions, SizedEntry } from './types.ts'
+import type { EvictionBound, EvictionContext, EvictorOptions, SizedEntry, Victim } from './types.ts'
 import { Usage } from './usage.ts'
 
 /** The size of the sample of a full cache. The standard error of the estimate is then 1.1 %. */
@@ -35,6 +36,8 @@ const backoff = { firstMs: 100, mostMs: 5_000 } as const
 export interface Registry {
   /** Whether a record is read in part. The collections of the sample must stay until its end. */
   readonly isReading: boolean
+  /** The last sequence of the last record that was read. */
+  readonly sequence: number
   remove(evictor: Evictor, ended: Promise<unknown>): void
 }
 
@@ -50,6 +53,7 @@ export class Evictor {
   readonly #context: EvictionContext
   readonly #registry: Registry
   readonly #files: FileBound
+  readonly #writes = new RecentWrites()
   readonly #closing = new WakeSignal()
   readonly #relieved = new WakeSignal()
   #bound: EvictionBound
@@ -79,11 +83,12 @@ export class Evictor {
     this.usage = new Usage(clock, random, () => native.visibleSequence(context.engine))
     this.usage.setPolicy(options.policy)
     const data = () => {
-      if (this.#isClosed || this.#start !== undefined) return undefined
+      if (this.#isClosed || this.#start !== undefined || !Number.isFinite(this.maxBytes)) return undefined
       const { bytes, hasCollections } = this.sample
-      return { bytes: Math.max(bytes, this.maxBytes), spaces: this.spaces.keys(), hasCollections }
+      return { bytes: Math.max(bytes / (1 + shares.slack), this.maxBytes), spaces: this.spaces.keys(), hasCollections }
     }
     this.#files = new FileBound(context, data, () => this.#relieve())
+    context.scheduler.spaceLimits.add(this.#files)
   }
 
   get maxBytes(): number {
@@ -119,11 +124,23 @@ export class Evictor {
     return this.#relief
   }
 
+  /**
+   * Returns a test that holds until the next applied write. If it is true, the applied entry of the key is certainly
+   * the victim. Otherwise the host has to look the key up.
+   */
+  unchangedTest(): (victim: Victim) => boolean {
+    const { engine, time } = this.#context
+    if (this.#isClosed || this.#registry.sequence !== native.visibleSequence(engine)) return () => false
+    const nowMs = time.now()
+    return ({ epoch, hash, expiresAt }) => expiresAt > nowMs && this.#writes.isUnwrittenSince(epoch, hash)
+  }
+
   configure({ maxBytes, policy }: EvictionBound): void {
     if (maxBytes === this.maxBytes && policy === this.#bound.policy) return
     this.#bound = { maxBytes, policy }
     this.usage.setPolicy(policy)
     this.#hand = this.#newHand()
+    this.#files.refresh()
     this.wake()
   }
 
@@ -138,14 +155,15 @@ export class Evictor {
 
   /** Resolves when nothing is left to do, or a step has failed. */
   async settled(): Promise<void> {
-    this.#files.check()
-    while ((this.#running ?? this.#files.running) !== undefined) await (this.#running ?? this.#files.running)
+    while (this.#running !== undefined) await this.#running
   }
 
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
     this.usage.close()
+    this.#hand.close()
+    this.#context.scheduler.spaceLimits.delete(this.#files)
     this.#closing.wake()
     this.#relieved.wake()
     this.#registry.remove(this, this.#reading)
@@ -155,6 +173,7 @@ export class Evictor {
 
   /** Estimates anew from the stored keys. `knownBytes` is reported meanwhile. */
   restart(knownBytes: number): void {
+    this.#writes.noteAll()
     this.#start = { bytes: knownBytes, putBytes: 0 }
     this.sample = new Sample(Number.isFinite(this.maxBytes) ? Math.ceil(this.maxBytes / sampleSize) : 1)
     this.survey = new Survey(this.#context, this.sample)
@@ -166,7 +185,8 @@ export class Evictor {
 
   notePut(entry: SizedEntry): SampledCollection | undefined {
     this.#record.putBytes += entry.bytes
-    this.#record.hasVolatile ||= entry.isVolatile
+    this.#record.hasVolatile ||= entry.keyExpiresAt !== Number.POSITIVE_INFINITY
+    this.#writes.note(entry.hash)
     this.usage.notePut(entry)
     this.survey.noteWritten(entry)
     const collection = this.sample.put(entry)
@@ -182,12 +202,14 @@ export class Evictor {
   }
 
   noteDelete(entry: SizedEntry): void {
+    this.#writes.note(entry.hash)
     this.usage.noteDelete(entry.hash)
     this.survey.noteWritten(entry)
     this.sample.delete(entry)
   }
 
   noteDeleteRange(range: TextRange): void {
+    this.#writes.noteAll()
     const isWhole = range.gte === '' && range.lt === undefined
     if (!isWhole) this.#record.ranges += isDecidable(range) ? 1 : Number.POSITIVE_INFINITY
     if (this.#record.ranges > rangesMax) return
@@ -238,7 +260,9 @@ export class Evictor {
     const { spaces, sample, usage } = this
     const { maxBytes, policy } = this.#bound
     const accepts = this.options.accepts?.bind(this.options)
-    return new Hand({ database: this.#context, spaces, sample, usage, accepts, maxBytes, policy })
+    const [database, writes, track] = [this.#context, this.#writes, this.#track]
+    this.#hand?.close()
+    return new Hand({ database, writes, track, spaces, sample, usage, accepts, maxBytes, policy })
   }
 
   #expire(): void {
@@ -297,7 +321,11 @@ export class Evictor {
   }
 
   async #step(): Promise<void> {
-    if (!this.survey.isDone) await this.#read(this.survey.step())
+    if (!this.survey.isDone) {
+      const reading = this.survey.step()
+      this.#track(reading.catch(noop))
+      await reading
+    }
     if (this.#isClosed) return
     this.#limitSample()
     this.#expire()
@@ -305,14 +333,14 @@ export class Evictor {
     if (this.#start !== undefined && this.survey.isDone) {
       this.#start = undefined
       this.#ceiling = this.#highestCeiling
+      this.#files.refresh()
     }
     if (this.#start === undefined && this.#isSampleCoarse) this.restart(this.sample.bytes)
     else if (this.#mustEvict) await this.#evict()
   }
 
-  #read(reading: Promise<void>): Promise<void> {
-    this.#reading = reading.catch(noop)
-    return reading
+  readonly #track = (reading: Promise<unknown>): void => {
+    this.#reading = this.#reading.then(() => reading).then(noop)
   }
 
   async #evict(): Promise<void> {
@@ -334,7 +362,7 @@ export class Evictor {
   async #search(hand: Hand): Promise<void> {
     const takesAll = hand.laps >= fruitlessLaps.takesAll
     if (!takesAll) this.#hasNewKeys = false
-    if (hand.laps < fruitlessLaps.givesUp) await this.#read(hand.advance(takesAll))
+    if (hand.laps < fruitlessLaps.givesUp) await hand.advance(takesAll)
     else if (this.#hasNewKeys) hand.laps = fruitlessLaps.takesAll - 1
     else this.#hasGivenUp = true
   }

@@ -20,6 +20,7 @@ interface WrittenHead {
 }
 
 export class Evictors implements RecordMeter, Registry {
+  sequence = 0
   readonly #context: EvictionContext
   readonly #all = new Set<Evictor>()
   readonly #bySpace = new Map<number, Evictor[]>()
@@ -192,6 +193,7 @@ export class Evictors implements RecordMeter, Registry {
   #endRecord(sequence: number): void {
     if (this.#heads.size + this.#owners.size > 0) this.#surveyArrivals()
     this.#delay = undefined
+    this.sequence = sequence
     for (let evictor = this.#concerned.pop(); evictor !== undefined; evictor = this.#concerned.pop()) {
       const hasPuts = evictor.endRecord(sequence)
       if (hasPuts && evictor.options.delaysPuts === true && evictor.isBehind) this.#delay = evictor.relief()

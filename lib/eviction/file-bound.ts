@@ -1,20 +1,26 @@
-// FileBound: keeps the files of a cache within twice its bound. Ordinary compactions do that for a large cache. In a
-// smaller one, level 0 alone may hold several times the bound, so this requests compactions earlier.
+// FileBound: keeps the files of a cache within twice its bound, including the output of the running compaction.
+// Ordinarily level 0 may grow to several times the size of a small cache, and its merge copies all tables at once. So
+// this flushes and compacts earlier, merges in small pieces, and tells when writers have to wait for that.
 
 import native from '#native'
 import { noBytes } from '../base/empty.ts'
-import { toVarveError } from '../base/errors.ts'
 import { spaceEnd, storedKey } from '../bytes/codec.ts'
 import { allSubEntries } from '../collections/structures/sub-entries.ts'
 import { LeveledPicker } from '../engine/compaction/leveled.ts'
 import { type Compaction, outputBytesOf } from '../engine/compaction/picker.ts'
+import type { SpaceLimit } from '../engine/compaction/scheduler.ts'
 import type { LsmTree } from '../engine/tree/lsm-tree.ts'
-import { bytesOf, overlaps } from '../engine/tree/version.ts'
+import { bytesOf, keyLevelsOf, overlaps } from '../engine/tree/version.ts'
 import { systemSpace } from '../engine/write/spaces/space-records.ts'
+import { limits } from '../options/options.ts'
 import type { EvictionContext } from './types.ts'
 
-/** Multiples of the bound. */
-const factors = { compacts: 1.5, delaysWriters: 2, retries: 0.25 } as const
+/** Compactions begin when the cache's files, with a copy of the upper levels, exceed this multiple of the bound. */
+const compactsFrom = 1.55
+/** Limits as multiples of the *scale*, which is the bound plus the files of other spaces. */
+const most = { files: 1.95, level0: 0.4, merge: 0.45, piece: 0.25, memtable: 0.16, table: 0.1 } as const
+/** A smaller scale would cause too many flushes and files. */
+const scaleBytesMin = 16 << 20
 /** A compaction also rewrites other spaces. Garbage below this share of their size is not worth that. */
 const otherShare = 0.1
 const garbageBytesMin = 32 << 10
@@ -26,87 +32,110 @@ export interface BoundedData {
   readonly hasCollections: boolean
 }
 
-export class FileBound {
-  /** Resolves when the requested compactions have ended. */
-  running: Promise<void> | undefined
+interface Sizes {
+  readonly scale: number
+  readonly all: number
+  readonly own: number
+  /** The tables above the last level. */
+  readonly upper: number
+  readonly isExcessive: boolean
+}
+
+export class FileBound implements SpaceLimit {
   readonly #context: EvictionContext
   /** Undefined while the size is unknown or has no bound. */
   readonly #data: () => BoundedData | undefined
   readonly #onProgress: () => void
+  readonly #picker: LeveledPicker
   #viewNumber = -1
+  #memtable: native.Memtable | undefined
   /** The size that compactions could not reduce, for example because of a snapshot. */
   #irreducibleBytes = 0
-  /** How much may still be written before the flush of it would exceed the limit. */
-  #roomBytes = 0
+  /** How much may still be put before writers have to wait, and before the memtable is flushed. */
+  #roomBytes = Number.POSITIVE_INFINITY
+  #memtableRoomBytes = Number.POSITIVE_INFINITY
 
   constructor(context: EvictionContext, data: () => BoundedData | undefined, onProgress: () => void) {
     this.#context = context
     this.#data = data
     this.#onProgress = onProgress
+    this.#picker = new LeveledPicker(context.settings)
   }
 
   get isBehind(): boolean {
-    return this.running !== undefined && this.#roomBytes < 0
+    return this.#roomBytes < 0 && this.#context.scheduler.isWorking
   }
 
   noteWritten(bytes: number): void {
     this.#roomBytes -= bytes
-    if (this.#viewNumber !== this.#context.tree.viewNumber) this.check()
+    if (this.#viewNumber !== this.#context.tree.viewNumber) this.#measure()
+    this.#memtableRoomBytes -= bytes
+    if (this.#memtableRoomBytes >= 0) return
+    this.#memtableRoomBytes = Number.POSITIVE_INFINITY
+    // The caller is in the middle of a write.
+    void Promise.resolve().then(() => this.#context.flushSoon())
   }
 
-  check(): void {
-    this.#viewNumber = this.#context.tree.viewNumber
-    if (this.#oversize() === undefined) return
-    this.running ??= this.#compact().then(() => {
-      this.running = undefined
+  /** The bound or the estimate has changed without a write. */
+  refresh(): void {
+    this.#memtable = undefined
+    if (this.#measure()?.isExcessive === true) this.#context.scheduler.wake()
+  }
+
+  pick(timeMs: number, oldestSnapshot: number, spaceBytes: number): Compaction | undefined {
+    const { tree, settings } = this.#context
+    const sizes = this.#measure()
+    // By then the scheduler has started the compaction, if there is one.
+    void Promise.resolve().then(() => {
+      this.#viewNumber = -1
       this.#onProgress()
     })
-  }
-
-  /** Returns the size of the cache's files if that calls for a compaction. */
-  #oversize(): number | undefined {
-    const { tree } = this.#context
-    const data = this.#data()
-    const allBytes = bytesOf(tree.version.levels.flat())
-    if (data === undefined || allBytes <= factors.compacts * data.bytes) {
-      this.#irreducibleBytes = 0
+    if (sizes === undefined) return undefined
+    const { scale, all, own, isExcessive } = sizes
+    const mergeBytes = Math.min(spaceBytes, Math.max(most.merge * scale, (most.files - most.level0) * scale - all))
+    const picked = isExcessive
+      ? (this.#deepen(sizes, mergeBytes) ??
+        this.#deepen(sizes, spaceBytes) ??
+        this.#picker.reclaim(tree.version, tree.busy, timeMs, oldestSnapshot, spaceBytes))
+      : this.#picker.pick(tree.version, tree.busy, timeMs, oldestSnapshot, mergeBytes)
+    if (picked === undefined || outputBytesOf(picked) > spaceBytes) {
+      if (isExcessive) this.#irreducibleBytes = own
       return undefined
     }
-    const ownBytes = fileBytesOf(tree, data)
-    const tolerated = Math.max(garbageBytesMin, otherShare * (allBytes - ownBytes))
-    this.#irreducibleBytes = Math.min(this.#irreducibleBytes, ownBytes)
-    const needed = Math.max(factors.compacts * data.bytes, (1 + factors.retries) * this.#irreducibleBytes)
-    const allowed = Math.max(factors.delaysWriters * Math.max(data.bytes, this.#irreducibleBytes), 2 * tolerated)
-    this.#roomBytes = allowed - ownBytes - tree.unflushedBytes()
-    return ownBytes > Math.max(needed, data.bytes + tolerated) ? ownBytes : undefined
+    const outputBytesMax = Math.min(picked.outputBytesMax ?? settings.tableBytes, Math.ceil(most.table * scale))
+    return { ...picked, outputBytesMax, isUrgent: isExcessive || this.#roomBytes < most.memtable * scale }
   }
 
-  async #compact(): Promise<void> {
-    try {
-      let picked: Compaction | undefined
-      do {
-        await this.#context.scheduler.runExclusive(() => {
-          picked = this.#pick()
-          this.#onProgress()
-          return picked
-        })
-      } while (picked !== undefined)
-    } catch (error) {
-      if (this.#data() !== undefined)
-        this.#context.emit('background-error', { what: 'compaction', error: toVarveError(error) })
-    }
-    this.#irreducibleBytes = this.#oversize() ?? this.#irreducibleBytes
+  // The levels below level 0 are emptied first, because its merge would copy them, unless it is due and they are small.
+  #deepen({ scale, upper }: Sizes, spaceBytes: number): Compaction | undefined {
+    const { version, busy } = this.#context.tree
+    const deeper = { ...version, levels: version.levels.with(0, []) }
+    const isDue = (version.levels[0]?.length ?? 0) >= limits.level0Trigger && upper <= most.merge * scale
+    const takesLevel0 = isDue || upper === bytesOf(version.levels[0] ?? [])
+    return this.#picker.deepen(takesLevel0 ? version : deeper, busy, spaceBytes)
   }
 
-  #pick(): Compaction | undefined {
-    const { tree, settings, health, scheduler, writer } = this.#context
-    if (this.#oversize() === undefined || writer.failure !== undefined) return undefined
-    const picker = new LeveledPicker(settings)
-    const { timeMs, sequence } = scheduler.horizon
-    const picked =
-      picker.deepen(tree.version, tree.busy, health.spaceBytes) ??
-      picker.reclaim(tree.version, tree.busy, timeMs, sequence, health.spaceBytes)
-    return picked !== undefined && outputBytesOf(picked) <= health.spaceBytes ? picked : undefined
+  #measure(): Sizes | undefined {
+    const { tree } = this.#context
+    const data = this.#data()
+    this.#viewNumber = tree.viewNumber
+    this.#roomBytes = Number.POSITIVE_INFINITY
+    if (data === undefined) return undefined
+    const [all, own] = [bytesOf(tree.version.levels.flat()), fileBytesOf(tree, data)]
+    const upper = bytesOf(keyLevelsOf(tree.version).slice(0, -1).flat())
+    if (own < this.#irreducibleBytes) this.#irreducibleBytes = 0
+    const needed = Math.max(data.bytes, this.#irreducibleBytes)
+    const scale = Math.max(scaleBytesMin, needed) + all - own
+    const level0 = tree.version.levels[0] ?? []
+    const waiting = level0.filter(({ number }) => !tree.busy.has(number))
+    const output = waiting.length < level0.length ? upper - bytesOf(waiting) : most.piece * scale
+    this.#roomBytes =
+      Math.min(most.files * scale - all - output, most.level0 * scale - bytesOf(waiting)) - tree.unflushedBytes()
+    if (this.#memtable !== tree.memtable) this.#memtableRoomBytes = most.memtable * scale
+    this.#memtable = tree.memtable
+    const isWorthwhile = own - needed > Math.max(garbageBytesMin, otherShare * (all - own))
+    const isExcessive = isWorthwhile && own * (1 + upper / all) > compactsFrom * needed
+    return { scale, all, own, upper, isExcessive }
   }
 }
 

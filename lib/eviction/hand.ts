@@ -2,15 +2,17 @@
 // those that rank among the lowest fifth of the bytes. The sample tells up to which rank that is. So a lap frees at
 // least a fifth of the bytes, in whatever order the keys were written.
 
+import { noop } from '../base/empty.ts'
 import { bytesOf } from '../base/key-text.ts'
 import { keyOf, pageEntries, readPage } from './entries.ts'
-import type { Sample } from './sample.ts'
+import type { RecentWrites } from './recent-writes.ts'
+import type { Sample, SampledKey } from './sample.ts'
 import type { EvictionBound, EvictionContext, Rankable, SizedEntry, Victim } from './types.ts'
 import type { Usage } from './usage.ts'
 
 const candidateShare = 0.2
-/** The quantile is taken from this many ranks. */
-const probes = 256
+/** The quantile is taken from this many keys of the sample, until this share of the bytes has been evicted. */
+const probes = { count: 256, share: 1 / 32 } as const
 const victimsMax = 256
 
 export interface HandContext extends EvictionBound {
@@ -19,6 +21,9 @@ export interface HandContext extends EvictionBound {
   readonly spaces: ReadonlyMap<number, string>
   readonly sample: Sample
   readonly usage: Usage
+  readonly writes: RecentWrites
+  /** Makes closing wait for a read. */
+  readonly track: (reading: Promise<unknown>) => void
   readonly accepts: ((key: Buffer) => boolean) | undefined
 }
 
@@ -26,6 +31,12 @@ interface Candidate {
   readonly entry: SizedEntry
   readonly rank: number
   readonly mark: number
+}
+
+interface Stretch {
+  readonly entries: readonly SizedEntry[]
+  readonly epoch: number
+  readonly endsLap: boolean
 }
 
 /** Infinity: the policy never evicts the key. */
@@ -37,6 +48,12 @@ export class Hand {
   readonly #context: HandContext
   /** The next victim is last. */
   #candidates: Candidate[] = []
+  #epoch = 0
+  #isClosed = false
+  /** The next keys, which are read while the candidates are evicted. */
+  #ahead: Promise<Stretch> | undefined
+  #probes: SampledKey[] = []
+  #probesLeftBytes = 0
   #spaceIndex = 0
   #start: Uint8Array | null = null
 
@@ -55,7 +72,9 @@ export class Hand {
       if (space === undefined || (sparesRead && usage.markOf(entry.hash) !== mark)) continue
       const bytes = sample.bytesOf(entry)
       const collectionId = entry.collectionId === undefined ? undefined : bytesOf(entry.collectionId)
-      victims.push({ space, key: keyOf(entry), sequence: entry.sequence, bytes, collectionId })
+      const { sequence, hash, expiresAt } = entry
+      victims.push({ space, key: keyOf(entry), sequence, bytes, collectionId, hash, epoch: this.#epoch, expiresAt })
+      this.#probesLeftBytes -= bytes
       left -= bytes
     }
     return victims
@@ -63,12 +82,20 @@ export class Hand {
 
   dropCandidates(): void {
     this.#candidates = []
+    this.#probesLeftBytes = 0
   }
 
   /** Finds the candidates in the next page of keys. With `takesAll`, each evictable key is one. */
   async advance(takesAll: boolean): Promise<void> {
     const { sample, usage, accepts } = this.#context
-    const entries = await this.#nextEntries()
+    const reading = this.#ahead ?? this.#read()
+    this.#ahead = undefined
+    const { entries, epoch, endsLap } = await reading
+    if (this.#isClosed) return
+    if (endsLap) this.laps++
+    else this.#ahead = this.#read()
+    if (endsLap || this.#probesLeftBytes <= 0) this.#chooseProbes()
+    this.#epoch = epoch
     const rankOf = this.#ranking()
     const rankMax = takesAll ? Number.MAX_VALUE : this.#rankMax(rankOf)
     const found: Candidate[] = []
@@ -80,21 +107,31 @@ export class Hand {
     this.#candidates = found.sort((a, b) => b.rank - a.rank || b.entry.sequence - a.entry.sequence)
   }
 
+  close(): void {
+    this.#isClosed = true
+  }
+
+  #read(): Promise<Stretch> {
+    const reading = this.#nextStretch()
+    this.#context.track(reading.catch(noop))
+    return reading
+  }
+
   /** Small spaces are read together, so that their keys are evicted in the order of their ranks. */
-  async #nextEntries(): Promise<readonly SizedEntry[]> {
+  async #nextStretch(): Promise<Stretch> {
+    const epoch = this.#context.writes.beginEpoch()
     const ids = [...this.#context.spaces.keys()]
     let entries: readonly SizedEntry[] = []
     while (this.#spaceIndex < ids.length) {
-      if (entries.length >= pageEntries) return entries
+      if (entries.length >= pageEntries) return { entries, epoch, endsLap: false }
       const page = await readPage(this.#context.database, ids[this.#spaceIndex] as number, this.#start, null)
       entries = entries.concat(page.entries)
       this.#start = page.next
-      if (page.next !== null) return entries
+      if (page.next !== null) return { entries, epoch, endsLap: false }
       this.#spaceIndex++
     }
     this.#spaceIndex = 0
-    this.laps++
-    return entries
+    return { entries, epoch, endsLap: true }
   }
 
   // A key that exceeds the bound by itself goes first, or all others would go in vain.
@@ -102,22 +139,28 @@ export class Hand {
     const { usage, policy, maxBytes } = this.#context
     const [rankOf, takesLasting] = [usage.ranking(policy), policy.startsWith('allkeys-')]
     return (key, bytes) => {
-      if (!takesLasting && !key.isVolatile) return Number.POSITIVE_INFINITY
+      if (!takesLasting && key.keyExpiresAt === Number.POSITIVE_INFINITY) return Number.POSITIVE_INFINITY
       return bytes > maxBytes ? Number.MIN_SAFE_INTEGER : rankOf(key)
     }
   }
 
+  /** Each probe stands for the same number of bytes. */
+  #chooseProbes(): void {
+    const { sample } = this.#context
+    const probeBytes = Math.max(1, sample.bytes / probes.count)
+    let bytes = probeBytes / 2
+    this.#probes = []
+    this.#probesLeftBytes = probes.share * sample.bytes
+    sample.forEach((key) => {
+      for (bytes += sample.weightOfKey(key); bytes >= probeBytes; bytes -= probeBytes) this.#probes.push(key)
+    })
+  }
+
   #rankMax(rankOf: Ranking): number {
     const { sample, maxBytes } = this.#context
-    const probeBytes = Math.max(1, sample.bytes / probes)
-    const ranks: number[] = []
-    let bytes = probeBytes / 2
-    sample.forEach((key) => {
-      for (bytes += sample.weightOfKey(key); bytes >= probeBytes; bytes -= probeBytes)
-        ranks.push(rankOf(key, key.bytes + (key.collection?.bytes ?? 0)))
-    })
+    const ranks = this.#probes.map((key) => rankOf(key, key.bytes + (key.collection?.bytes ?? 0)))
     const evictable = Float64Array.from(ranks.filter(Number.isFinite)).sort()
-    const wanted = Math.max(candidateShare * evictable.length, (sample.bytes - maxBytes) / probeBytes - 1)
+    const wanted = Math.max(candidateShare * evictable.length, (1 - maxBytes / sample.bytes) * ranks.length - 1)
     return evictable[Math.floor(wanted)] ?? Number.MAX_VALUE
   }
 }

@@ -5,7 +5,7 @@ import { keyHash } from '../base/hash.ts'
 import { textOf } from '../base/key-text.ts'
 import { batchHeaderBytes, kinds } from '../bytes/batch-reader.ts'
 import { splitKey } from '../bytes/codec.ts'
-import { collectionIdAt, entryOverheadBytes } from './entries.ts'
+import { collectionIdAt, entryOverheadBytes, keyExpiryAt } from './entries.ts'
 import type { TextRange } from './sample.ts'
 import type { SizedEntry } from './types.ts'
 
@@ -19,7 +19,7 @@ export class RecordCursor implements SizedEntry {
   hash = 0
   bytes = 0
   sequence: number
-  isVolatile = false
+  keyExpiresAt = Number.POSITIVE_INFINITY
   expiresAt = Number.POSITIVE_INFINITY
   collectionId: string | undefined = undefined
   #valueStart = 0
@@ -53,7 +53,7 @@ export class RecordCursor implements SizedEntry {
     const headBytes = kind === kinds.typed || kind === kinds.typedExpiring ? valueBytes : 0
     this.type = isDelete ? 'del' : kind === kinds.rangeTombstone ? 'deleteRange' : 'put'
     this.bytes = this.keyEnd - this.keyStart + valueBytes + entryOverheadBytes
-    this.isVolatile = hasTime
+    this.keyExpiresAt = keyExpiryAt(source, this.#at, headBytes, this.expiresAt)
     this.collectionId = collectionIdAt(source, this.#at, headBytes)
     this.#valueStart = this.#at
     this.#at += valueBytes

@@ -79,10 +79,10 @@ export class Sample {
   /** Returns the collection of a head with sub-entries. */
   put(entry: SizedEntry): SampledCollection | undefined {
     this.delete(entry)
-    const { space, hash, bytes, sequence, isVolatile, expiresAt, collectionId } = entry
+    const { space, hash, bytes, sequence, keyExpiresAt, expiresAt, collectionId } = entry
     if (collectionId === undefined && this.#weightOf(hash, bytes) === 0) return undefined
     const collection = collectionId === undefined ? undefined : this.#collection(collectionId)
-    const key = { space, name: nameOf(entry), hash, bytes, sequence, isVolatile, expiresAt, collection }
+    const key = { space, name: nameOf(entry), hash, bytes, sequence, keyExpiresAt, expiresAt, collection }
     if (collection !== undefined) collection.head = key
     if (!this.#spaces.has(space)) this.#spaces.set(space, new Map())
     this.#spaces.get(space)?.set(key.name, key)

@@ -125,7 +125,10 @@ export class SpaceCaches implements CacheBounds {
   #unchanged(space: KnownSpace, victims: readonly Victim[], tier: Tier): Victim[] | CacheMiss {
     const { checker } = this.#context.decisions
     const missed: KeyCheck[] = []
-    const unchanged = victims.filter(({ key, sequence }) => {
+    const isCertain = this.#evictors.get(space)?.unchangedTest()
+    const unchanged = victims.filter((victim) => {
+      if (isCertain?.(victim) === true) return true
+      const { key, sequence } = victim
       const check = { type: 'key', space: space.id, key, expected: { sequence } } as const
       const holds = checker.holds(check, tier)
       if (holds === diskNeeded) missed.push(check)

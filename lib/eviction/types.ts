@@ -8,7 +8,6 @@ import type { PickerOptions } from '../engine/compaction/picker.ts'
 import type { Scheduler } from '../engine/compaction/scheduler.ts'
 import type { Time } from '../engine/log/time.ts'
 import type { Turn } from '../engine/read/turn.ts'
-import type { Health } from '../engine/tree/health.ts'
 import type { LsmTree } from '../engine/tree/lsm-tree.ts'
 import type { KnownSpace, Spaces } from '../engine/write/spaces/spaces.ts'
 import type { Writer } from '../engine/write/writer.ts'
@@ -19,12 +18,12 @@ export interface EvictionContext {
   readonly settings: PickerOptions
   readonly tree: LsmTree
   readonly scheduler: Scheduler
-  readonly health: Health
   readonly writer: Writer
   readonly spaces: Spaces
   readonly time: Time
   readonly turn: Turn
   readonly emit: Emit
+  flushSoon(): unknown
 }
 
 export interface Victim {
@@ -36,6 +35,10 @@ export interface Victim {
   readonly bytes: number
   /** Only a large collection and a paged string have one. */
   readonly collectionId: Buffer | undefined
+  /** These three serve `Evictor.unchangedTest`. */
+  readonly hash: number
+  readonly epoch: number
+  readonly expiresAt: number
 }
 
 export interface EvictionBound {
@@ -69,8 +72,8 @@ export interface EvictorOptions extends EvictionBound {
 export interface Rankable {
   readonly hash: number
   readonly sequence: number
-  /** Whether the key has a time to live. */
-  readonly isVolatile: boolean
+  /** The expiry of the key itself, or Infinity. A hash may expire earlier, with its last field. */
+  readonly keyExpiresAt: number
   /** Infinity if the entry does not expire. */
   readonly expiresAt: number
 }

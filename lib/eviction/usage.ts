@@ -78,7 +78,7 @@ export class Usage {
 
   /** Keys of a lower rank are evicted first. Ranks are comparable only until the next read or write. */
   ranking(policy: EvictionPolicy): (key: Rankable) => number {
-    if (policy === 'volatile-ttl') return ({ expiresAt }) => expiresAt
+    if (policy === 'volatile-ttl') return ({ keyExpiresAt }) => keyExpiresAt
     if (policy.endsWith('-lru')) return ({ hash, sequence }) => this.#lastTick(this.#marks.get(hash), sequence)
     if (policy.endsWith('-lfu')) {
       const [nowMs, end] = [this.#clock.monotonicMs(), this.#lastSequence() + 1]

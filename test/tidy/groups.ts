@@ -47,8 +47,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     lib(`base bytes options collections/structures collections/api engine/tree engine/read engine/write
     collections/waits`),
   'lib/eviction':
-    lib(`base bytes disk collections/structures engine/log engine/tree engine/compaction engine/read engine/write
-    collections/calls`),
+    lib(`base bytes disk options collections/structures engine/log engine/tree engine/compaction engine/read
+    engine/write collections/calls`),
   'lib/backup/buckets': lib('base disk options'),
   'lib/backup/copies': lib('base disk options engine/tree backup/buckets'),
   'lib/backup/archive': lib(

@@ -12,6 +12,8 @@ export interface Compaction {
   readonly isMove: boolean
   /** Size at which the next output table is started, if it differs from the usual one. */
   readonly outputBytesMax?: number
+  /** Writers will soon wait for it, so it is not slowed down for them. */
+  readonly isUrgent?: boolean
 }
 
 export interface PickerOptions {

@@ -66,7 +66,7 @@ export class CompactionRunner {
     const isValueGc = compaction.outputLevel === valueLevel
     const { job, files } = (isValueGc ? startValueGc : startMerge)(compaction, options, this.#context)
     const done = outcome(job)
-    this.#pacing.begin(job)
+    this.#pacing.begin(job, compaction.isUrgent)
     const result = await done
     const { garbage, bytesIn } = result
     const tables = writtenTables(files, result)

@@ -23,6 +23,11 @@ export interface SchedulerContext extends CompactionRunnerContext, FlusherContex
   readonly poison: (error: Error) => Error
 }
 
+/** Chooses compactions ahead of the picker, to keep the files of a cache small. @see Picker.pick */
+export interface SpaceLimit {
+  pick(timeMs: number, oldestSnapshot: number, spaceBytes: number): Compaction | undefined
+}
+
 export interface BackgroundCounts {
   readonly flushes: number
   readonly compactions: number
@@ -41,6 +46,7 @@ const followingMax = 3
 const firstWakeMs = 50
 
 export class Scheduler {
+  readonly spaceLimits = new Set<SpaceLimit>()
   readonly #context: SchedulerContext
   readonly #flusher: Flusher
   readonly #compactions: CompactionRunner
@@ -82,6 +88,11 @@ export class Scheduler {
     return this.#pacing.yields
   }
 
+  /** Whether a flush or a compaction is running. */
+  get isWorking(): boolean {
+    return (this.#flushing ?? this.#compacting) !== undefined
+  }
+
   get #failure(): Error | undefined {
     return this.#context.installer.failure ?? this.#permanentFailure
   }
@@ -108,7 +119,7 @@ export class Scheduler {
 
   #wakeCompaction(): void {
     if (this.#closing || this.#paused > 0 || this.#compacting !== undefined || this.#failure !== undefined) return
-    const picked = this.#pick(this.#context.health.spaceBytes)
+    const picked = this.#pick(this.#context.health.spaceBytes, this.spaceLimits)
     this.#isShort = false
     if (picked === undefined) {
       this.#checkShortage()
@@ -121,16 +132,12 @@ export class Scheduler {
     })
   }
 
-  #pick(spaceBytes: number): Compaction | undefined {
-    const { tree, picker } = this.#context
-    const { timeMs, sequence } = this.horizon
-    return picker.pick(tree.version, tree.busy, timeMs, sequence, spaceBytes)
-  }
-
-  /** A compaction may drop what has expired or was replaced up to here. */
-  get horizon(): { readonly timeMs: number; readonly sequence: number } {
-    const { expiredMs, snapshots } = this.#context
-    return { timeMs: expiredMs(), sequence: snapshots()[0] ?? Number.MAX_SAFE_INTEGER }
+  #pick(spaceBytes: number, spaceLimits: Iterable<SpaceLimit> = []): Compaction | undefined {
+    const { tree, picker, expiredMs, snapshots } = this.#context
+    const oldest = snapshots()[0] ?? Number.MAX_SAFE_INTEGER
+    const wishes = [...spaceLimits].map((limit) => limit.pick(expiredMs(), oldest, spaceBytes))
+    const wished = wishes.find((wish) => wish?.isUrgent) ?? wishes.find((wish) => wish !== undefined)
+    return wished ?? picker.pick(tree.version, tree.busy, expiredMs(), oldest, spaceBytes)
   }
 
   // If a compaction is due but does not fit on the disk, writers are refused before they would wait for it in vain.

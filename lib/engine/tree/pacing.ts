@@ -21,6 +21,7 @@ export class Pacing {
   readonly #tree: LsmTree
   readonly #alarm = new Alarm(() => this.#goOn())
   #job: number | undefined
+  #isUrgent = false
   /** The longest rest that was requested since the alarm was set, and the rest that was last applied. */
   #asked = 0
   #granted = 0
@@ -55,7 +56,7 @@ export class Pacing {
     const { frozen } = this.#tree
     const { level0Trigger } = limits
     const backlog = this.#tree.backlog / level0Trigger
-    const next = frozen.length > 1 ? 0 : Math.round(rest * Math.min(1, Math.max(0, 2 - backlog)))
+    const next = frozen.length > 1 || this.#isUrgent ? 0 : Math.round(rest * Math.min(1, Math.max(0, 2 - backlog)))
     if (this.#job === undefined || next === this.#restUs) return
     if (next > restUs.writes && this.#restUs <= restUs.writes) this.yields++
     this.#restUs = next
@@ -63,7 +64,8 @@ export class Pacing {
   }
 
   /** Controls this compaction until `end`. */
-  begin(job: number): void {
+  begin(job: number, isUrgent = false): void {
+    this.#isUrgent = isUrgent
     this.#job = job
     this.#restUs = 0
     this.#pace(this.#granted)
