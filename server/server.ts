@@ -403,12 +403,12 @@ export class Server {
     else socket.destroy()
   }
 
-  /** `identity` is that of a client that has logged in elsewhere, as in the console. */
-  accept(socket: Connection, socketPath?: string, identity?: Identity): void {
+  /** `identity` is that of a client that has logged in elsewhere, as over HTTP. Undefined if it is rejected. */
+  accept(socket: Connection, socketPath?: string, identity?: Identity): Caller | undefined {
     this.#statistics.counts.connectionsReceived++
     if (this.#connections.size >= this.#limits.connectionsMax) {
       this.#reject(socket)
-      return
+      return undefined
     }
     const seconds = Math.min(this.#limits.keepAliveSeconds, keepAliveSecondsMax)
     if (socketPath === undefined && seconds > 0) socket.setKeepAlive(true, seconds * 1_000)
@@ -427,6 +427,7 @@ export class Server {
     this.#connections.set(id, connection)
     this.#callers.set(id, connection.caller)
     void connection.closed.then(() => this.#connections.delete(id) && this.#callers.delete(id))
+    return connection.caller
   }
 
   #reject(socket: Connection): void {

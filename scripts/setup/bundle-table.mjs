@@ -108,7 +108,7 @@ const rules = [
   ['cli-$1', /^server\/(?:cli|transfer)\/(bench|doctor|export|import|shell)\b/],
   ['cli-commands', /^server\/cli\//],
   ['rdb', /^server\/transfer\/rdb\//],
-  ['http', /^server\/console\//],
+  ['http', /^server\/(console|rest)\//],
   ['$1', /^server\/(auth|backup|client|config|start|http|logging|lua|protocol|simulation)\/.*/],
   ['raft', /^server\/cluster\/raft\//],
   ['cluster', /^server\/cluster\//],

@@ -93,6 +93,8 @@ export interface ServerConfig {
   readonly http: {
     readonly host: string
     readonly port: number | undefined
+    readonly rest: boolean
+    readonly restToken: string | undefined
     readonly console: boolean
     readonly consoleWrites: 'local' | 'all' | 'none'
   }
@@ -174,6 +176,8 @@ export function configOf(values: Values): ServerConfig {
     http: {
       host: bareHost(values['http.host']),
       port: values['http.port'],
+      rest: values['http.rest'],
+      restToken: values['http.rest_token'],
       console: values['http.console'],
       consoleWrites: values['http.console_writes']
     },

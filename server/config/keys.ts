@@ -207,6 +207,9 @@ const keys = {
     'local',
     'which browsers may [edit keys and run commands](server/console.md#who-may-write): those on this machine, `all` or `none`'
   ),
+  'http.rest': key(trueOrFalse, false, 'whether this port serves [Redis over HTTP](server/http.md)'),
+  'http.rest_token': secret('token for Redis over HTTP on a server without users'),
+  'http.rest_token_file': optional(path, 'file that contains that token'),
   'auth.user': key(text, 'default', 'name of the administrator that `auth.password` sets up at every start'),
   'auth.password': secret('password of `auth.user`'),
   'auth.password_file': optional(path, 'file that contains the password'),

@@ -60,7 +60,7 @@ export function loadConfig({
   if (expiries?.value === true && !settings.get('storage.history')?.value) {
     faults.push(`${expiries.origin}: storage.log_expiries needs storage.history, for example 256MiB.`)
   }
-  faults.push(...listeningFaults(settings, program === undefined), ...etcdFaults(settings))
+  faults.push(...listeningFaults(settings, program === undefined), ...etcdFaults(settings), ...restFaults(settings))
   if (faults.length > 0) return { ok: false, faults }
   const values = Object.fromEntries([...settings].map(([name, { value }]) => [name, value]))
   const notes = [...fromFile.notes, ...fromEnv.notes]
@@ -78,6 +78,18 @@ function listeningFaults(settings: ReadonlyMap<KeyName, Setting>, mustListen: bo
       : []
   const fault = socketPathFault(socket.value)
   return fault === undefined ? [] : [`${socket.origin}: ${fault}`]
+}
+
+function restFaults(settings: ReadonlyMap<KeyName, Setting>): string[] {
+  const [rest, token] = [settings.get('http.rest'), settings.get('http.rest_token')]
+  if (rest?.value !== true) return []
+  if (settings.get('http.port')?.value === undefined)
+    return [`${rest.origin}: http.rest needs http.port (--http-port).`]
+  if (token?.value === undefined) return []
+  if (settings.get('auth.password')?.value !== undefined)
+    return [`${token.origin}: with auth.password, a token is <user>:<password>. Leave http.rest_token out.`]
+  if (/^[\x21-\x7e]{1,1024}$/.test(String(token.value))) return []
+  return [`${token.origin}: http.rest_token must have 1 to 1024 printable ASCII characters, without spaces.`]
 }
 
 function etcdFaults(settings: ReadonlyMap<KeyName, Setting>): string[] {

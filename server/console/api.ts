@@ -19,9 +19,10 @@ import { Caller } from '../commands/base/caller.ts'
 import { accept } from '../execute/accept.ts'
 import { dispatch } from '../execute/dispatch.ts'
 import { HttpError } from '../http/answer.ts'
+import { type Accept, connectAs } from '../http/clients.ts'
 import type { Checks } from '../http/metrics/all.ts'
 import type { Store } from '../store/store.ts'
-import { type Accept, type Connect, PageConnection } from './commands/connection.ts'
+import { type Connect, PageConnection } from './commands/connection.ts'
 import { allowedEdits, creatableTypes, planOf } from './commands/edits.ts'
 import { Sessions } from './commands/sessions.ts'
 import { runEdit } from './commands/transaction.ts'
@@ -163,7 +164,7 @@ export class ConsoleApi {
 
   #connector({ identity, writeObstacle }: Visitor, request: IncomingMessage): Connect {
     if (identity === undefined || writeObstacle !== undefined) throw new HttpError(403, writeObstacle ?? '')
-    return (events) => new PageConnection(this.#sources.accept, identity, request, events)
+    return (events) => new PageConnection(connectAs(identity, request, this.#sources.accept), events)
   }
 
   async #act({ action = '', member = '' }: Fields, user: Identity): Promise<string> {

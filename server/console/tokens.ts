@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import type { Identity, Users } from '../auth/users.ts'
 import { HttpError } from '../http/answer.ts'
+import { logIn } from '../http/clients.ts'
 
 interface Login {
   readonly name: string
@@ -22,25 +23,11 @@ export class Tokens {
     this.#users = users
   }
 
-  /** Failed attempts count towards the same limit as those on the port for clients. */
   async logIn(name: string, password: string, address: string): Promise<string> {
     if (this.#users.isOpen)
       throw new HttpError(403, 'The server has no users. Set auth.password to create an administrator.')
-    const login = await this.#users.login(name, Buffer.from(password), address)
-    if ('fault' in login) {
-      const client = `addr=${address} name=console`
-      this.#users.denials.add({
-        reason: 'auth',
-        object: 'auth',
-        context: 'toplevel',
-        user: name,
-        client,
-        atMs: Date.now()
-      })
-    }
-    if ('waitMs' in login)
-      throw new HttpError(429, `Too many logins have failed. Try again in ${Math.ceil(login.waitMs / 1_000)} s.`)
-    if ('fault' in login) throw new HttpError(401, 'The user name or the password is wrong.')
+    const identity = await logIn(this.#users, { user: name, password: Buffer.from(password) }, address, 'console')
+    if (identity === undefined) throw new HttpError(401, 'The user name or the password is wrong.')
     for (const token of this.#logins.keys()) if (this.identityOf(token) === undefined) this.logOut(token)
     const own = [...this.#logins].filter(([, each]) => each.name === name)
     for (const [token] of own.slice(0, 1 - loginsPerUserMax)) this.logOut(token)

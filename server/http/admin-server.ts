@@ -7,6 +7,7 @@
 //   /clusterz  like /readyz: 200 if each slot has one owner, which all shards reach
 //   /metrics   all metrics in the text format of Prometheus
 //   /          the console (console/routes.ts)
+//   all else   the REST API, if it is on (rest/api.ts)
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { createServer } from 'node:http'
 import type { Socket } from 'node:net'
@@ -27,9 +28,16 @@ export interface AdminOptions {
   readonly metrics?: () => Promise<string>
   /** Resolves with undefined for requests that are not for the console. */
   readonly console?: ((request: IncomingMessage) => Promise<Answer | undefined>) | undefined
+  readonly rest?: RestRoute | undefined
   /** Adds HTTPS. The port still accepts plain HTTP, which probes use. */
   readonly tls?: TlsOptions | undefined
   readonly onFault: (error: unknown) => void
+}
+
+export interface RestRoute {
+  /** The number of clients that the server accepts at present. */
+  clientsMax(): number
+  serve(request: IncomingMessage, response: ServerResponse): void
 }
 
 const plain = 'text/plain; charset=utf-8'
@@ -39,7 +47,15 @@ const exposition = 'text/plain; version=0.0.4; charset=utf-8'
 /** Probes and scrapes need few connections; Node.js closes further ones. */
 const connectionsMax = 100
 const timeoutMs = 5_000
+/** A request of the REST API may have a long body. */
+const restTimeoutMs = 60_000
 const headerBytesMax = 8 * 2 ** 10
+
+const ownPaths = /^\/(livez|readyz|canstop|clusterz|metrics|console(\/.*)?)(\?|$)/
+const restIsOff = JSON.stringify({ error: 'ERR Redis over HTTP is off. Turn it on with http.rest (--http-rest).' })
+
+const isForRest = ({ method, url = '/' }: IncomingMessage): boolean =>
+  /^\/(\?|$)/.test(url) ? method !== 'GET' && method !== 'HEAD' : !ownPaths.test(url)
 
 export class AdminServer {
   readonly #http: Server
@@ -48,13 +64,17 @@ export class AdminServer {
 
   private constructor(options: AdminOptions) {
     this.#options = options
+    const requestTimeout = options.rest === undefined ? timeoutMs : restTimeoutMs
     this.#http = createServer(
-      { maxHeaderSize: headerBytesMax, requestTimeout: timeoutMs, headersTimeout: timeoutMs, ...keepAliveOptions },
+      { maxHeaderSize: headerBytesMax, requestTimeout, headersTimeout: timeoutMs, ...keepAliveOptions },
       (request, response) => void this.#serve(request, response)
     )
     this.#http.maxConnections = connectionsMax
     this.#http.keepAliveTimeout = timeoutMs
     this.#tls = options.tls && this.#acceptTls(options.tls)
+    this.#http.on('connection', () => {
+      this.#http.maxConnections = connectionsMax + (options.rest?.clientsMax() ?? 0)
+    })
   }
 
   /** Puts a TlsAcceptor between the listening socket and the HTTP parser of Node.js. */
@@ -102,6 +122,8 @@ export class AdminServer {
   }
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { rest } = this.#options
+    if (rest !== undefined && isForRest(request)) return rest.serve(request, response)
     let answer: Answer
     try {
       answer = (await this.#options.console?.(request)) ?? (await this.#answer(request))
@@ -120,9 +142,11 @@ export class AdminServer {
     response.end(request.method === 'HEAD' ? undefined : body)
   }
 
-  async #answer({ method, url = '/' }: IncomingMessage): Promise<Answer> {
+  async #answer(request: IncomingMessage): Promise<Answer> {
+    const { method, url = '/', headers } = request
     const { checks, metrics } = this.#options
     if (checks === undefined || metrics === undefined) return { status: 404, type: plain, body: 'not found\n' }
+    if (headers.authorization !== undefined && isForRest(request)) return { status: 404, type: json, body: restIsOff }
     if (method !== 'GET' && method !== 'HEAD') return { status: 405, type: plain, body: 'GET or HEAD\n' }
     const [path, query = ''] = url.split('?', 2)
     const isVerbose = new URLSearchParams(query).has('verbose')

@@ -39,7 +39,15 @@ export function scriptText(script: Script): Buffer {
 
 export const sha1Of = (data: Buffer): string => createHash('sha1').update(data).digest('hex')
 
-export const knownFlags = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys']
+/** `allow-key-locking` lets Upstash run scripts side by side, and has no effect here. */
+export const knownFlags = [
+  'no-writes',
+  'allow-oom',
+  'allow-stale',
+  'no-cluster',
+  'allow-cross-slot-keys',
+  'allow-key-locking'
+]
 /** For the scripts that are not pinned. */
 const cacheBytesMax = 64 * 2 ** 20
 /** V8 hashes only the length of a longer string. */

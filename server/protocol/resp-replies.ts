@@ -113,6 +113,8 @@ const types = {
 
 /** @internal */
 export class ReplyParser {
+  /** The number of values so far, with those inside of aggregates. */
+  valueCount = 0
   readonly #limits: ReplyLimits
   readonly #keepsTypes: boolean
   #held = Buffer.alloc(0)
@@ -254,6 +256,7 @@ export class ReplyParser {
 
   /** Adds a complete value to the innermost open aggregate, or to the replies if there is none. */
   #add(value: ReplyValue): void {
+    this.valueCount++
     const open = this.#open.at(-1)
     if (open === undefined) {
       this.#done.push(value)

@@ -4,14 +4,15 @@ import { invalid, messageOf } from '../../lib/internal/base.ts'
 import type { ServerConfig } from '../config/config.ts'
 import { version } from '../config/version.ts'
 import type { ConsoleApi } from '../console/api.ts'
-import type { AdminServer } from '../http/admin-server.ts'
 import { upgradeAdvice } from '../services/quota.ts'
+import type { AdminServer, RestRoute } from '../http/admin-server.ts'
 import type { MetricSources } from '../http/metrics/all.ts'
 import type { Log } from '../logging/log.ts'
 import { scriptLogger } from '../logging/script-messages.ts'
 import { slowCommandLogger } from '../logging/slow-commands.ts'
 import type { Address } from '../net/connection.ts'
 import type { TlsOptions } from '../net/tls.ts'
+import type { RestApi } from '../rest/api.ts'
 import type { Server, ServerOptions } from '../server.ts'
 import { shardNameOf } from '../topology/shards/figures.ts'
 import { clusterPortsOf } from './cluster-port.ts'
@@ -99,6 +100,7 @@ export async function listenHttp(
     readonly served?: ServedStore
     readonly stalls?: MetricSources['stalls']
     readonly console?: ConsoleApi | undefined
+    readonly rest?: RestApi | undefined
   },
   waiting: () => string,
   config: ServerConfig,
@@ -111,6 +113,12 @@ export async function listenHttp(
   const { checksOf, clusterChecksOf, exposeAll, stopChecksOf } = await import('../http/metrics/all.ts')
   const { ProcessMetrics } = await import('../http/metrics/process.ts')
   const { answerConsole } = await import('../console/routes.ts')
+  const { refuse } = await import('../rest/response.ts')
+  const rest: RestRoute = {
+    clientsMax: () => started.server?.view.limits.connectionsMax ?? 0,
+    serve: (request, response) =>
+      started.rest?.serve(request, response) ?? refuse(response, 503, `LOADING ${waiting()}`)
+  }
   const process = new ProcessMetrics()
   const sources = (): MetricSources => ({
     server: started.server,
@@ -134,6 +142,7 @@ export async function listenHttp(
       clusterChecks: () => clusterChecksOf(sources()),
       stopChecks: () => stopChecksOf(sources()),
       console: config.http.console ? (request) => answerConsole(request, started.console ?? waiting()) : undefined,
+      rest: config.http.rest ? rest : undefined,
       // The port for clients logs when the files change.
       tls: tls && { ...tls, onReload: () => {} },
       metrics: () => exposeAll(sources()),
@@ -164,6 +173,25 @@ export async function openConsole(
     accept: (socket, identity) => (server.isStopping ? socket.destroy() : server.accept(socket, undefined, identity)),
     checks,
     onAction
+  })
+}
+
+export async function openRest(
+  server: Server,
+  { http, tls, cluster }: ServerConfig,
+  log: Log
+): Promise<RestApi | undefined> {
+  if (!http.rest) return undefined
+  const { RestApi } = await import('../rest/api.ts')
+  const { RestTokens } = await import('../rest/tokens.ts')
+  const { users } = server.view
+  if (!users.isOpen) log.info('This server has users, so a token for Redis over HTTP is <user>:<password>.')
+  return new RestApi({
+    server,
+    tokens: await RestTokens.open(users, http.restToken),
+    needsTls: tls.cert !== undefined && tls.mode === 'require',
+    forwardsWrites: cluster.writes !== 'reject',
+    hasStaleReads: cluster.reads.reads === 'local'
   })
 }
 

@@ -1,5 +1,6 @@
 // The options of `serve`, and the configuration that follows from them. Environment variables are not read: they belong
 // to the program.
+import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import type { Database } from '../../lib/index.ts'
 import { checkOptions, invalid } from '../../lib/internal/base.ts'
@@ -39,6 +40,8 @@ export interface ServeOptions {
   readonly port?: number | undefined
   /** The path of a Unix socket to listen on. */
   readonly socket?: string | undefined
+  /** Serves Redis over HTTP, on a free port unless `config.http` names one. `server.rest` has the URL and the token. */
+  readonly rest?: boolean | undefined
   readonly config?: Config | undefined
   /** Without a logger, the server prints nothing. */
   readonly logger?: ServerLogger | undefined
@@ -46,8 +49,13 @@ export interface ServeOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-const optionNames = ['temporary', 'path', 'db', 'port', 'socket', 'config', 'logger', 'signal']
-const keysOfOptions = { path: 'storage.data_dir', port: 'server.port', socket: 'server.socket' } as const
+const optionNames = ['temporary', 'path', 'db', 'port', 'socket', 'rest', 'config', 'logger', 'signal']
+const keysOfOptions = {
+  path: 'storage.data_dir',
+  port: 'server.port',
+  socket: 'server.socket',
+  rest: 'http.rest'
+} as const
 
 /** The keys that only a server with a database of its own can apply. */
 const isOfOpen = (name: KeyName): boolean =>
@@ -71,10 +79,21 @@ export function effectiveOf(options: ServeOptions): Effective {
   }
   if (faults.length === 0) faults.push(...dataFaults(options, layer))
   if (!layer.has('server.tcp')) layer.set('server.tcp', { value: layer.has('server.port'), origin: 'default' })
+  if (layer.get('http.rest')?.value === true) addRestDefaults(layer)
   const program = { layer, faults, notes: read?.notes ?? [] }
   const result = loadConfig({ program, readSecret: (path) => readFileSync(path, 'utf8') })
   if (!result.ok) throw invalid(result.faults.join('\n'))
   return result
+}
+
+/** A port that is opened only for the REST API has no console. */
+function addRestDefaults(layer: Map<KeyName, Setting>): void {
+  const add = (name: KeyName, value: unknown): unknown =>
+    layer.has(name) || layer.set(name, { value, origin: 'default' })
+  if (!layer.has('http.port')) add('http.console', false)
+  add('http.port', 0)
+  const secrets: KeyName[] = ['auth.password', 'auth.password_file', 'http.rest_token_file']
+  if (!secrets.some((name) => layer.has(name))) add('http.rest_token', randomBytes(24).toString('hex'))
 }
 
 function checkTypes(options: ServeOptions): void {

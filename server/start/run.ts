@@ -13,11 +13,12 @@ import type { AdminServer } from '../http/admin-server.ts'
 import { logEngineEvents } from '../logging/engine-events.ts'
 import type { Log } from '../logging/log.ts'
 import type { Address } from '../net/connection.ts'
+import type { RestApi } from '../rest/api.ts'
 import type { Server, ServerOptions } from '../server.ts'
 import type { Sharding } from '../shards/sharding.ts'
 import { codeOf, failure, rejectable, untilAborted } from './errors.ts'
 import { drainAtRemoval } from './leaving.ts'
-import { listen, listenHttp, openConsole, type SettingNames } from './listen.ts'
+import { listen, listenHttp, openConsole, openRest, type SettingNames } from './listen.ts'
 import { type WatchedStalls, watchStalls } from './stalls.ts'
 import { logWaiting, waitingReason } from './starting.ts'
 import { openServedStore, type ServedStore, type StoreContext } from './store.ts'
@@ -56,6 +57,7 @@ interface ServerComponents {
   sharding?: Sharding | undefined
   server?: Server
   console?: ConsoleApi | undefined
+  rest?: RestApi | undefined
   stopLogging?: () => void
   stopRequests?: () => Promise<void>
 }
@@ -111,6 +113,7 @@ export async function runServer(host: Host): Promise<void> {
     stopLoggingWaits()
     const stopped = host.onListening(users)
     components.console = await openConsole(server, served, config, log)
+    components.rest = await openRest(server, config, log)
     const [address, socket] = [config.server.hasTcp ? server.address : undefined, server.view.socket?.path]
     const http = components.http?.address
     log.info({ dataDir, ...address, socket, clusterPort: server.cluster?.ports.own, http }, 'listening')
@@ -135,6 +138,7 @@ export async function runServer(host: Host): Promise<void> {
 async function stop(components: ServerComponents): Promise<void> {
   components.stalls?.stop()
   await Promise.all([components.server?.stop(), components.backups?.close(), components.stopRequests?.()])
+  await components.rest?.close()
   await components.sharding?.close()
   await components.http?.stop()
   await components.served?.close().finally(components.stopLogging)

@@ -14,7 +14,9 @@ import type { ClientOptions } from '../client/options.ts'
 import type { Effective } from '../config/load.ts'
 import { type Log, logToLogger } from '../logging/log.ts'
 import { endpointText } from '../net/addresses.ts'
+import type { Address } from '../net/connection.ts'
 import { MemorySocket } from '../net/memory-socket.ts'
+import { tokenOf } from '../rest/tokens.ts'
 import { codeOf, untilAborted } from './errors.ts'
 import { type ConnectionOptions, connectionOptionsOf } from './ioredis.ts'
 import { keysAsNames } from './listen.ts'
@@ -74,6 +76,7 @@ export class EmbeddedServer {
   /** @internal */
   readonly started: Promise<void>
   readonly #isTls: boolean
+  readonly #http: Effective['config']['http']
   readonly #login: { readonly user: string; readonly password: string } | undefined
   readonly #stopping = new AbortController()
   /** Rejects only with an error that nothing else has reported. */
@@ -87,8 +90,9 @@ export class EmbeddedServer {
 
   /** @internal */
   constructor(effective: Effective, log: Log, db: unknown, temporary: string | undefined) {
-    const { tls, auth } = effective.config
+    const { tls, auth, http } = effective.config
     const { user, password } = auth
+    this.#http = http
     this.#isTls = tls.cert !== undefined
     this.#login = password === undefined ? undefined : { user, password }
     this.connection = {
@@ -121,13 +125,25 @@ export class EmbeddedServer {
    */
   get url(): string {
     const { address, socket } = this.#serving as Serving
-    if (address !== undefined) {
-      const host = { '0.0.0.0': '127.0.0.1', '::': '::1' }[address.host] ?? address.host
-      return `${this.#isTls ? 'rediss' : 'redis'}://${endpointText({ host, port: address.port })}`
-    }
+    if (address !== undefined) return this.#urlOf('redis', address)
     if (socket !== undefined) return `unix://${socket}`
     throw invalid(
       'This server has no url, because nothing listens. Give serve { port: 0 }, or use server.connection or server.client().'
+    )
+  }
+
+  /**
+   * The options for `@upstash/redis` and `@vercel/kv`. The token is that of the administrator of `config.auth`, or on a
+   * server without users `config.http.rest_token` or a random one. Throws without the option `rest`.
+   */
+  get rest(): { readonly url: string; readonly token: string } {
+    const { http, server } = this.#serving as Serving
+    if (!this.#http.rest || http === undefined) throw invalid('Redis over HTTP is off. Give serve { rest: true }.')
+    const login = this.#login
+    const token = server.view.users.isOpen ? this.#http.restToken : login && tokenOf(login.user, login.password)
+    if (token !== undefined) return { url: this.#urlOf('http', http), token }
+    throw invalid(
+      'This server has users. Give serve config.auth, or use server.httpPort and the token <user>:<password>.'
     )
   }
 
@@ -190,6 +206,11 @@ export class EmbeddedServer {
 
   get #isClosed(): boolean {
     return this.#closed !== undefined || this.#hasFailed
+  }
+
+  #urlOf(scheme: 'redis' | 'http', address: Address): string {
+    const host = { '0.0.0.0': '127.0.0.1', '::': '::1' }[address.host] ?? address.host
+    return `${scheme}${this.#isTls ? 's' : ''}://${endpointText({ host, port: address.port })}`
   }
 
   #checkOpen(): void {

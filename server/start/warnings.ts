@@ -43,10 +43,13 @@ export function reportDataDirectory(path: string, restrictsClients: boolean, log
 
 /** `file` is the configuration file, which is a secret if it contains one. */
 export function warnOfReadableSecrets({ settings, config }: Effective, file: string | undefined, log: Log): void {
-  const pathOf = (name: 'auth.password' | 'archive.secret_access_key' | 'archive.encryption_key'): unknown =>
+  const pathOf = (
+    name: 'auth.password' | 'http.rest_token' | 'archive.secret_access_key' | 'archive.encryption_key'
+  ): unknown =>
     settings.get(`${name}_file`)?.value ?? (settings.get(name)?.origin.startsWith(`${file}:`) ? file : undefined)
   const secrets = {
     password: pathOf('auth.password'),
+    token: pathOf('http.rest_token'),
     'access key': pathOf('archive.secret_access_key'),
     'encryption key': pathOf('archive.encryption_key'),
     'private key': config.tls.key

@@ -171,7 +171,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...server('protocol peers topology store services execute connection'),
     ...commands('base pubsub cluster')
   ],
-  'server/http': ['lib', ...server('net topology backup services')],
+  'server/http': ['lib', ...server('net topology backup auth services')],
+  'server/rest': [...internal('base'), ...server('protocol net topology store auth client http'), ...commands('base')],
   'server/console': [
     'lib',
     ...internal('base collections'),
@@ -205,7 +206,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'server',
     ...internal('base store tools'),
     ...server(`protocol net topology backup store shards/copies auth config logging cluster/member client
-      connection http console shards`)
+      connection http rest console shards`)
   ],
   'server/cli/terminal': ['lib', ...internal('base'), ...server('net start')],
   'server/cli/local': [

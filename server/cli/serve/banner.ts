@@ -13,10 +13,11 @@ export interface Banner {
   /** Undefined if the HTTP port is off. */
   readonly http: Address | undefined
   readonly hasConsole: boolean
+  readonly hasRest?: boolean
   readonly isTls: boolean
 }
 
-export function printBanner({ address, socket, dataDir, http, hasConsole, isTls }: Banner): void {
+export function printBanner({ address, socket, dataDir, http, hasConsole, hasRest, isTls }: Banner): void {
   const onPort = address && `${endpointText(address)}${isTls ? ' with TLS' : ''}`
   print(`varve ${version()} listening on ${onPort ?? socket}`)
   if (address !== undefined && socket !== undefined) print(`  socket ${socket}`)
@@ -24,6 +25,7 @@ export function printBanner({ address, socket, dataDir, http, hasConsole, isTls 
   if (http !== undefined) print(`  http   ${urlOf(http)}/readyz and ${urlOf(http)}/metrics`)
   else if (hasConsole) print('  http   off; --http-port 9080 serves the console, health checks and metrics')
   if (http !== undefined && hasConsole) print(`  open   ${urlOf(http)}/ in a browser for the console`)
+  if (http !== undefined && hasRest) print(`  rest   ${urlOf(http, isTls)} for @upstash/redis and @vercel/kv`)
   const commands =
     address === undefined
       ? [`redis-cli -s ${socket} set hello world`, `npx varve set hello world --socket ${socket}`]
@@ -46,4 +48,5 @@ function exampleCommands(host: string, port: number, isTls: boolean): string[] {
 }
 
 const reachableHost = (host: string): string => (host === '0.0.0.0' || host === '::' ? 'localhost' : host)
-const urlOf = ({ host, port }: Address): string => `http://${endpointText({ host: reachableHost(host), port })}`
+const urlOf = ({ host, port }: Address, isTls = false): string =>
+  `http${isTls ? 's' : ''}://${endpointText({ host: reachableHost(host), port })}`

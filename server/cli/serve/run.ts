@@ -38,7 +38,7 @@ export async function run(configured: Omit<Reloading, 'users'>, stopExitingAtSig
       },
       onServing: (serving) => {
         isServing = true
-        printBanner({ ...serving, hasConsole: http.console, isTls: tls.cert !== undefined })
+        printBanner({ ...serving, hasConsole: http.console, hasRest: http.rest, isTls: tls.cert !== undefined })
         // V8 optimizes the access to a property for up to four shapes of objects, but there are five types of collections.
         // This comes last, because Node.js cannot use the cached code of its own modules once a flag has changed.
         setV8Flag('--max-valid-polymorphic-map-count=10')

@@ -20,6 +20,7 @@ interface ServeFlags {
   readonly advertise?: string
   readonly dataDir?: string
   readonly httpPort?: number
+  readonly httpRest?: boolean
   readonly insecure?: boolean
   readonly logLevel?: LogLevel
 }
@@ -52,6 +53,7 @@ export const serveCommand = (): Command =>
       'port for health checks, metrics and the console; 0 chooses a free one (default: none)',
       parsePort
     )
+    .option('--http-rest', 'serve @upstash/redis and @vercel/kv on that port; needs users or VARVE_HTTP_REST_TOKEN')
     .option('--insecure', 'accept clients from other machines without a password')
     .addOption(new Option('--log-level <level>', 'lowest level that is logged').choices([...levels]))
     .addHelpText(
@@ -78,6 +80,7 @@ const flagValues = (flags: ServeFlags): FlagValues => ({
   'server.advertise': flags.advertise,
   'storage.data_dir': flags.dataDir,
   'http.port': flags.httpPort,
+  'http.rest': flags.httpRest,
   'server.insecure': flags.insecure,
   'logging.level': flags.logLevel
 })

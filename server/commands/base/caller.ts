@@ -97,6 +97,8 @@ export class Caller implements Subscriber, ObservedClient {
   isSentinelClient = false
   /** Set by READONLY: reads may return the possibly stale data of this member, if the configuration allows that. */
   readsLocally = false
+  /** Its reads are linearizable, whatever the configuration says. */
+  readsLatest = false
   /** Set by CLIENT CAPA REDIRECT: the client understands REDIRECT errors. */
   knowsRedirect = false
   /** SYNC is sending its file. */
@@ -147,6 +149,7 @@ export class Caller implements Subscriber, ObservedClient {
   }
 
   get reads(): Reads {
+    if (this.readsLatest) return this.server.store.reads
     return this.readsLocally ? this.server.localReads : this.server.reads
   }
 

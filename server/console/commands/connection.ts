@@ -1,13 +1,7 @@
-// PageConnection: a connection of the console to its own server, within the process. The server treats it like that of
-// any client, so the page gets the same rights, limits, forwarding and observers.
-import type { IncomingMessage } from 'node:http'
-import type { Identity } from '../../auth/users.ts'
-import type { Connection } from '../../net/connection.ts'
-import { MemorySocket } from '../../net/memory-socket.ts'
+// PageConnection: a connection of the console to its own server (http/clients.ts). It cuts long replies.
+import type { MemorySocket } from '../../net/memory-socket.ts'
 import { ReplyParser, type ReplyValue } from '../../protocol/resp-replies.ts'
 import { encodeRequest, type RequestArgument } from '../../protocol/resp-requests.ts'
-
-export type Accept = (socket: Connection, identity: Identity) => void
 
 export interface ConnectionEvents {
   /** `isCut`: this is only the beginning of a long reply. The connection closes instead of reading the rest. */
@@ -26,16 +20,12 @@ export class PageConnection {
   readonly #parser = new ReplyParser({ itemsMax: 2 ** 33 }, true)
   #unfinishedBytes = 0
 
-  /** The server sees the address of the browser. */
-  constructor(accept: Accept, identity: Identity, { socket }: IncomingMessage, events: ConnectionEvents) {
-    const { client, server } = MemorySocket.pair()
-    const { remoteAddress, remotePort, localAddress, localPort } = socket
-    this.#socket = client.unref()
+  constructor(socket: MemorySocket, events: ConnectionEvents) {
+    this.#socket = socket
     this.#events = events
-    client.on('data', (chunk: Buffer) => this.#receive(chunk))
-    client.on('error', () => {})
-    client.on('close', () => events.onClose())
-    accept(Object.assign(server, { remoteAddress, remotePort, localAddress, localPort }), identity)
+    socket.on('data', (chunk: Buffer) => this.#receive(chunk))
+    socket.on('error', () => {})
+    socket.on('close', () => events.onClose())
   }
 
   send(words: readonly RequestArgument[]): void {

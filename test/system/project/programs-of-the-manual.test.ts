@@ -33,7 +33,7 @@ test.each(withVersions)('%s', async (_, text, bullmq) => {
   const cwd = directory.path
   mkdirSync(join(cwd, 'node_modules'))
   symlinkSync(root, join(cwd, 'node_modules', 'varve'), 'junction')
-  for (const peer of ['bullmq', 'ioredis', 'keyv', 'unstorage']) {
+  for (const peer of ['@upstash', 'bullmq', 'ioredis', 'keyv', 'unstorage']) {
     symlinkSync(
       join(root, 'node_modules', peer === 'bullmq' ? bullmq : peer),
       join(cwd, 'node_modules', peer),
