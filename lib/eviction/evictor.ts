@@ -27,8 +27,8 @@ const shares = { slack: 1 / 16, undershoot: 1 / 256, tick: 1 / 512 } as const
 const surveyShare = 1 / 8
 /** After two ends of a lap, the hand has passed every key. */
 const fruitlessLaps = { takesAll: 2, givesUp: 3 } as const
-/** Each deleted range costs a pass over the sample. After more of them in one record, a new survey begins. */
-const rangesMax = 16
+/** The deleted ranges of a record are applied to the sample together, up to this number. */
+const rangesMax = 1_000
 const delayMsMax = 1_000
 const backoff = { firstMs: 100, mostMs: 5_000 } as const
 
@@ -60,10 +60,13 @@ export class Evictor {
   #ceiling = 0
   /** Until the first survey of the sample ends: the estimate before it, and the bytes that were put since. */
   #start: { readonly bytes: number; putBytes: number } | undefined
-  readonly #record = { putBytes: 0, ranges: 0, hasVolatile: false }
+  readonly #record = { putBytes: 0, hasVolatile: false, needsSurvey: false }
+  readonly #ranges: TextRange[] = []
   #tickBytes = 0
   /** Whether an evictable key was written since the hand began to take all keys. */
   #hasNewKeys = false
+  /** Whether the sample may have keys that a range with very long bounds has deleted. */
+  #isSampleStale = false
   #hasGivenUp = false
   #failures = 0
   #isClosed = false
@@ -174,6 +177,7 @@ export class Evictor {
   /** Estimates anew from the stored keys. `knownBytes` is reported meanwhile. */
   restart(knownBytes: number): void {
     this.#writes.noteAll()
+    this.#isSampleStale = false
     this.#start = { bytes: knownBytes, putBytes: 0 }
     this.sample = new Sample(Number.isFinite(this.maxBytes) ? Math.ceil(this.maxBytes / sampleSize) : 1)
     this.survey = new Survey(this.#context, this.sample)
@@ -210,20 +214,19 @@ export class Evictor {
 
   noteDeleteRange(range: TextRange): void {
     this.#writes.noteAll()
-    const isWhole = range.gte === '' && range.lt === undefined
-    if (!isWhole) this.#record.ranges += isDecidable(range) ? 1 : Number.POSITIVE_INFINITY
-    if (this.#record.ranges > rangesMax) return
+    this.#record.needsSurvey ||= !isDecidable(range)
     this.survey.noteDeleted(range)
-    this.sample.deleteRange(range)
+    if (this.#ranges.push(range) >= rangesMax) this.sample.deleteRanges(this.#ranges.splice(0))
   }
 
   /** Returns whether the record has put entries into the spaces. */
   endRecord(sequence: number): boolean {
-    const { putBytes, ranges, hasVolatile } = this.#record
-    this.#record.putBytes = this.#record.ranges = 0
-    this.#record.hasVolatile = false
+    const { putBytes, hasVolatile, needsSurvey } = this.#record
+    this.#record.putBytes = 0
+    this.#record.hasVolatile = this.#record.needsSurvey = false
     if (this.#isClosed) return false
-    if (ranges > rangesMax) this.restart(0)
+    if (this.#ranges.length > 0) this.sample.deleteRanges(this.#ranges.splice(0))
+    this.#isSampleStale ||= needsSurvey
     if (this.#start !== undefined) this.#start.putBytes += putBytes
     if (putBytes > this.maxBytes) this.#hand.dropCandidates()
     if (hasVolatile || (putBytes > 0 && this.#bound.policy.startsWith('allkeys-'))) {
@@ -288,7 +291,9 @@ export class Evictor {
 
   get #hasWork(): boolean {
     if (this.#isClosed || this.#pause !== undefined) return false
-    return this.#start !== undefined || !this.survey.isDone || this.#isSampleCoarse || this.#mustEvict
+    return (
+      this.#start !== undefined || !this.survey.isDone || this.#isSampleCoarse || this.#isSampleStale || this.#mustEvict
+    )
   }
 
   // The steps begin in a microtask, because the caller may be in the middle of a write.
@@ -337,6 +342,7 @@ export class Evictor {
     }
     if (this.#start === undefined && this.#isSampleCoarse) this.restart(this.sample.bytes)
     else if (this.#mustEvict) await this.#evict()
+    else if (this.#start === undefined && this.#isSampleStale) this.restart(this.sample.bytes)
   }
 
   readonly #track = (reading: Promise<unknown>): void => {
@@ -351,9 +357,8 @@ export class Evictor {
     if (victims.length === 0) return this.#search(hand)
     const removed = await this.options.remove(victims).catch(() => undefined)
     if (removed === undefined) return this.#pauseAfterFailure()
-    this.#failures = 0
     this.evictedKeys += removed
-    if (removed > 0) hand.laps = 0
+    if (removed > 0) hand.laps = this.#failures = 0
     const freedBytes = (victims.reduce((sum, { bytes }) => sum + bytes, 0) * removed) / victims.length
     const lowered = Math.min(this.#ceiling - freedBytes / 2, this.#highestCeiling)
     this.#ceiling = Math.max(lowered, (1 + shares.slack) * this.maxBytes)
@@ -361,9 +366,11 @@ export class Evictor {
 
   async #search(hand: Hand): Promise<void> {
     const takesAll = hand.laps >= fruitlessLaps.takesAll
-    if (!takesAll) this.#hasNewKeys = false
+    if (!takesAll) this.#hasNewKeys = hand.hasFound = false
     if (hand.laps < fruitlessLaps.givesUp) await hand.advance(takesAll)
     else if (this.#hasNewKeys) hand.laps = fruitlessLaps.takesAll - 1
+    // The candidates were in use, or the host has refused them. That may pass without a write.
+    else if (hand.hasFound) this.#pauseAfterFailure()
     else this.#hasGivenUp = true
   }
 }

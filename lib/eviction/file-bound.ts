@@ -13,16 +13,19 @@ import type { LsmTree } from '../engine/tree/lsm-tree.ts'
 import { bytesOf, keyLevelsOf, overlaps } from '../engine/tree/version.ts'
 import { systemSpace } from '../engine/write/spaces/space-records.ts'
 import { limits } from '../options/options.ts'
+import { aligned, halved } from './pieces.ts'
 import type { EvictionContext } from './types.ts'
 
 /** Compactions begin when the cache's files, with a copy of the upper levels, exceed this multiple of the bound. */
 const compactsFrom = 1.55
 /** Limits as multiples of the *scale*, which is the bound plus the files of other spaces. */
-const most = { files: 1.95, level0: 0.4, merge: 0.45, piece: 0.25, memtable: 0.16, table: 0.1 } as const
+const most = { files: 1.95, level0: 0.4, merge: 0.45, overlap: 0.35, piece: 0.25, memtable: 0.16, table: 0.1 } as const
 /** A smaller scale would cause too many flushes and files. */
 const scaleBytesMin = 16 << 20
 /** A compaction also rewrites other spaces. Garbage below this share of their size is not worth that. */
 const otherShare = 0.1
+/** A table may be impossible to cut, so it is merged after this many attempts. */
+const cutsMax = 4
 const garbageBytesMin = 32 << 10
 
 export interface BoundedData {
@@ -48,6 +51,7 @@ export class FileBound implements SpaceLimit {
   readonly #onProgress: () => void
   readonly #picker: LeveledPicker
   #viewNumber = -1
+  #cuts = 0
   #memtable: native.Memtable | undefined
   /** The size that compactions could not reduce, for example because of a snapshot. */
   #irreducibleBytes = 0
@@ -92,18 +96,23 @@ export class FileBound implements SpaceLimit {
     })
     if (sizes === undefined) return undefined
     const { scale, all, own, isExcessive } = sizes
+    if (!isExcessive && own < otherShare * all) return undefined
     const mergeBytes = Math.min(spaceBytes, Math.max(most.merge * scale, (most.files - most.level0) * scale - all))
     const picked = isExcessive
       ? (this.#deepen(sizes, mergeBytes) ??
         this.#deepen(sizes, spaceBytes) ??
         this.#picker.reclaim(tree.version, tree.busy, timeMs, oldestSnapshot, spaceBytes))
-      : this.#picker.pick(tree.version, tree.busy, timeMs, oldestSnapshot, mergeBytes)
+      : (this.#picker.pick(tree.version, tree.busy, timeMs, oldestSnapshot, mergeBytes) ??
+        this.#picker.pick(tree.version, tree.busy, timeMs, oldestSnapshot, spaceBytes))
     if (picked === undefined || outputBytesOf(picked) > spaceBytes) {
       if (isExcessive) this.#irreducibleBytes = own
       return undefined
     }
-    const outputBytesMax = Math.min(picked.outputBytesMax ?? settings.tableBytes, Math.ceil(most.table * scale))
-    return { ...picked, outputBytesMax, isUrgent: isExcessive || this.#roomBytes < most.memtable * scale }
+    const cut = this.#cuts < cutsMax ? halved(picked, tree, most.overlap * scale) : undefined
+    this.#cuts = cut === undefined ? 0 : this.#cuts + 1
+    const shaped = cut ?? aligned(picked, tree.version)
+    const outputBytesMax = Math.min(shaped.outputBytesMax ?? settings.tableBytes, Math.ceil(most.table * scale))
+    return { ...shaped, outputBytesMax, isUrgent: isExcessive || this.#roomBytes < most.memtable * scale }
   }
 
   // The levels below level 0 are emptied first, because its merge would copy them, unless it is due and they are small.

@@ -45,6 +45,8 @@ type Ranking = (key: Rankable, bytes: number) => number
 export class Hand {
   /** How often it has passed the last key since the evictor reset this. */
   laps = 0
+  /** Whether it has found a candidate since the evictor reset this. */
+  hasFound = false
   readonly #context: HandContext
   /** The next victim is last. */
   #candidates: Candidate[] = []
@@ -104,6 +106,7 @@ export class Hand {
       if (rank <= rankMax && accepts?.(keyOf(entry)) !== false)
         found.push({ entry, rank, mark: usage.markOf(entry.hash) })
     }
+    this.hasFound ||= found.length > 0
     this.#candidates = found.sort((a, b) => b.rank - a.rank || b.entry.sequence - a.entry.sequence)
   }
 

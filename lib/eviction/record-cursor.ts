@@ -70,10 +70,10 @@ export class RecordCursor implements SizedEntry {
   }
 
   get range(): TextRange {
-    const { space, source } = this
+    const { space, source, sequence } = this
     const end = splitKey(this.value)
     const lt = end.space === space ? textOf(end.key) : undefined
-    return { space, gte: source.latin1Slice(this.keyStart, this.keyEnd), lt }
+    return { space, sequence, gte: source.latin1Slice(this.keyStart, this.keyEnd), lt }
   }
 
   #varint(): number {

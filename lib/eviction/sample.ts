@@ -12,6 +12,7 @@ import type { Rankable, SizedEntry } from './types.ts'
 /** Of a longer key only this many bytes are kept, and its hash. */
 const nameBytesMax = 256
 const filterMask = 0xffff
+const unsortedRangesMax = 12
 const expiryPauseMs = 20
 
 export interface SampledKey extends Rankable {
@@ -31,9 +32,10 @@ export interface SampledCollection {
   state: 'new' | 'queued' | 'complete'
 }
 
-/** Keys as latin1 text. Without `lt` it reaches to the end of the space. */
+/** A deleted range, with its keys as latin1 text. Without `lt` it reaches to the end of the space. */
 export interface TextRange {
   readonly space: number
+  readonly sequence: number
   readonly gte: string
   readonly lt: string | undefined
 }
@@ -47,6 +49,19 @@ export const nameOf = ({ source, keyStart, keyEnd, hash }: SizedEntry): string =
 
 /** Whether the kept parts of keys suffice to tell which ones are in the range. */
 export const isDecidable = ({ gte, lt = '' }: TextRange): boolean => Math.max(gte.length, lt.length) <= nameBytesMax
+
+/** Removes the names of the range from the list, and returns them. */
+function takeRange(sorted: string[], range: TextRange): string[] {
+  let start = 0
+  for (let high = sorted.length; start < high; ) {
+    const middle = (start + high) >>> 1
+    if ((sorted[middle] as string) < range.gte) start = middle + 1
+    else high = middle
+  }
+  let end = start
+  while (end < sorted.length && isIn(range, sorted[end] as string)) end++
+  return sorted.splice(start, end - start)
+}
 
 export class Sample {
   /** The estimates. */
@@ -97,8 +112,19 @@ export class Sample {
     if (key !== undefined) this.#remove(key)
   }
 
-  deleteRange(range: TextRange): void {
-    for (const key of this.#spaces.get(range.space)?.values() ?? []) if (isIn(range, key.name)) this.#remove(key)
+  /** Removes the keys that were written before a range over them. Many ranges share one sort of the keys. */
+  deleteRanges(ranges: readonly TextRange[]): void {
+    for (const [space, keys] of this.#spaces) {
+      const own = ranges.filter((range) => range.space === space)
+      const sorted = own.length > unsortedRangesMax ? [...keys.keys()].sort() : undefined
+      // The newest range comes first, so a key that it spares need not be seen again.
+      for (const range of own.reverse()) {
+        for (const name of sorted === undefined ? keys.keys() : takeRange(sorted, range)) {
+          const key = isIn(range, name) ? keys.get(name) : undefined
+          if (key !== undefined && key.sequence < range.sequence) this.#remove(key)
+        }
+      }
+    }
   }
 
   putSubEntry(collection: SampledCollection, entry: SizedEntry): void {

@@ -12,6 +12,8 @@ export interface Compaction {
   readonly isMove: boolean
   /** Size at which the next output table is started, if it differs from the usual one. */
   readonly outputBytesMax?: number
+  /** The keys after which outputs should end. Default: the last keys of the tables on the next level. */
+  readonly cutAfter?: Buffer[]
   /** Writers will soon wait for it, so it is not slowed down for them. */
   readonly isUrgent?: boolean
 }

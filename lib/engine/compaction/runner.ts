@@ -154,7 +154,7 @@ function startMerge(compaction: Compaction, table: native.TableOptions, context:
     runs: runsOf(compaction.inputs, tree),
     outputs: files,
     outputBytesMax,
-    cutAfter: below.map(({ keyLast }) => keyLast),
+    cutAfter: compaction.cutAfter ?? below.map(({ keyLast }) => keyLast),
     table,
     facts: factsOf(compaction, context),
     values: tree.valueHandles(),

@@ -8,6 +8,7 @@ const extraRunsMax = 10
 const outcomes = [
   'a flush',
   'a compaction',
+  'a key is evicted',
   'a crash loses writes',
   'a crash interrupts an open',
   'the files are replaced by an older copy',

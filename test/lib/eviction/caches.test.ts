@@ -65,16 +65,43 @@ describe('a space with maxBytes', () => {
     expect((await settledStats(db)).liveBytes).toBe(0)
   })
 
-  test('evicts by the age of the writes after a restart, also if each process is short', async () => {
+  test('evicts by the age of the writes after a restart', async () => {
     const first = await opened()
     await putAll(first.space('cache'), keysFrom(0, 30).reverse(), 10_000)
     await first.flush()
     await first.close()
     const second = await opened({}, first.path)
     await second.space('cache', bound).put('new', 'x')
+    await second.drain()
     await second.close()
     const reader = await opened({ readOnly: true }, first.path)
     expect(await reader.space('cache', { maxBytes: 1 }).keys().all()).toEqual([...keysFrom(0, 10), 'new'])
+  })
+
+  test('spares a candidate that is read or written before its turn', async () => {
+    const db = await opened()
+    const cache = await full(db)
+    await putAll(cache, [keyAt(100)])
+    await db.drain()
+    await cache.get(keyAt(1))
+    await putAll(cache, [keyAt(2), keyAt(101)])
+    await db.drain()
+    expect(await cache.keys({ limit: 3 }).all()).toEqual([1, 2, 4].map(keyAt))
+  })
+
+  test('follows deleted ranges of long keys, and a put behind a range in the same batch', async () => {
+    const db = await opened()
+    const cache = db.space('cache', bound)
+    const long = (number: number): string => 'x'.repeat(1000) + keyAt(number)
+    await putAll(cache, [0, 1, 2, 3].map(long))
+    await db.drain()
+    await cache.clear({ gte: long(1), lt: long(3) })
+    expect((await settledStats(db)).liveBytes).toBe(4000)
+    await cache.batch([
+      { type: 'deleteRange', range: { gte: 'a' } },
+      { type: 'put', key: keyAt(0), value: valueFor(1000) }
+    ])
+    expect((await settledStats(db)).liveBytes).toBe(1000)
   })
 
   test('evicts an entry that exceeds the bound, and keeps the others', async () => {

@@ -72,6 +72,23 @@ test.each(['volatile-lru', 'volatile-lfu', 'volatile-random', 'volatile-ttl'] as
   }
 )
 
+test('a hash whose fields expire is not volatile unless its key expires', async () => {
+  const { db, evictor } = await hosted({
+    policy: 'volatile-lru',
+    maxBytes: 100,
+    remove: async (victims) => {
+      for (const { key } of victims) await db.del(key.toString())
+      return victims.length
+    }
+  })
+  await db.hash('hash').set('field', 'x'.repeat(500), { ttl: hourMs })
+  await evictor.settled()
+  expect([evictor.evictedKeys, evictor.isExhausted]).toEqual([0, true])
+  await db.touch('hash', { ttl: 2 * hourMs })
+  await evictor.settled()
+  expect([evictor.evictedKeys, evictor.isExhausted]).toEqual([1, false])
+})
+
 test('volatile-ttl evicts the keys that expire first', async () => {
   const { db, evictor } = await hosted({ policy: 'volatile-ttl' })
   await putAll(db, keysFrom(0, 100), 1000, 2 * hourMs)

@@ -8,6 +8,7 @@ export type Promised =
   | 'a declared index holds or rejects'
   | 'a transaction is serializable'
   | 'stored options stay in force'
+  | 'a cache keeps its bound'
   | 'the files follow the data'
   | 'an archive restores its moments'
   | 'a tool does its work'

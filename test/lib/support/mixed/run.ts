@@ -2,6 +2,7 @@
 import { openIn } from '../../../../lib/database/open.ts'
 import { Archiving } from './archive.ts'
 import { Copies } from './copies.ts'
+import { evict } from './eviction.ts'
 import { changeField, setFields } from './hashes.ts'
 import { checkIndex, declare, dropIndex, transact } from './indexes.ts'
 import type { Mirror } from './mirror.ts'
@@ -57,6 +58,7 @@ const interrupted: typeof works = [
 const steps: readonly Step[] = [
   ...works.map(([weight, name, work]): Step => [weight, name, (world) => world.host.run(work(world))]),
   [10, 'transaction', (world) => world.host.run(transact(world))],
+  [2, 'evict', (world) => world.host.run(evict(world))],
   [2, 'load', load],
   [1, 'load without history', loadWithoutHistory],
   [2, 'compress a space', compressSpace],
