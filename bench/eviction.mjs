@@ -175,24 +175,22 @@ async function set(directory, entries) {
   }
 }
 
-/** One server changes its policy between the rounds, so that both policies read the same tables. */
+/** Two servers with the same keys are measured in turn, in many short rounds. */
 async function get(directory, entries) {
   const policies = ['noeviction', 'allkeys-lru']
   const rounds = policies.map(() => [])
-  const keys = Array.from({ length: sized(100_000, 100) }, zipfianKeys(entries))
-  const measure = async (server) => {
-    const read = (count) => server.load(count, (i) => ['GET', keys[i]], atOnce)
-    await write(server, entries, newKeys())
-    for (let round = 0; round < sized(21, 1); round++) {
-      for (const i of round % 2 === 0 ? [0, 1] : [1, 0]) {
-        await server.redis.config('SET', 'maxmemory-policy', policies[i])
-        // A new policy first estimates the size of the data.
-        await read(keys.length / 2)
-        rounds[i].push((await read(keys.length)).cpuUs)
-      }
+  const nextKey = zipfianKeys(entries)
+  const measure = async (servers) => {
+    for (const { port } of servers) await sendSets(port, entries, newKeys())
+    for (let round = 0; round < sized(100, 1); round++) {
+      const keys = Array.from({ length: sized(10_000, 100) }, nextKey)
+      for (const i of round % 2 === 0 ? [0, 1] : [1, 0])
+        rounds[i].push((await servers[i].load(keys.length, (at) => ['GET', keys[at]], atOnce)).cpuUs)
     }
   }
-  await withServer(join(directory, 'get'), measure, cacheOf(2 * entries))
+  await withServer(join(directory, 'plain'), (plain) =>
+    withServer(join(directory, 'cache'), (cache) => measure([plain, cache]), cacheOf(2 * entries))
+  )
   const ratio = median(rounds[1].map((us, i) => us / rounds[0][i]))
   return {
     rows: policies.map((policy, i) => ({ name: `GET, ${policy}`, processorUs: thousandths(median(rounds[i])) })),
