@@ -21,6 +21,9 @@ export interface EvictionContext extends RemovalContext {
 const importKey = Buffer.from('import')
 const hasImport = (source: Source): boolean => source.get(systemDatabase, importKey, false) !== undefined
 
+/** A shard's bound is so much higher while it stores keys that it has given away, or its own would go in their place. */
+const leavingFactor = 1.5
+
 export const hashOf = (key: Key): number => keyHash(key, 0, key.length)
 
 export class Eviction {
@@ -41,7 +44,7 @@ export class Eviction {
     this.#context = context
     this.#bound = bound
     this.evictor = store.databases.newEvictor({
-      ...bound,
+      ...this.#effectiveBound,
       clock: context.clock,
       mayEvict: () => {
         this.#isHeld ||= !this.#mayEvict
@@ -58,8 +61,17 @@ export class Eviction {
     })
     this.#reports = store.cluster && new ReadReports(store.cluster, (hash) => this.evictor.usage.touch(hash))
     this.#stopWatchingRole = store.cluster?.onChange(() => this.#noteRole())
-    this.#stopWatchingSlots = store.shard?.onChange(() => this.evictor.isExhausted && this.evictor.wake())
+    this.#stopWatchingSlots = store.shard?.onChange(() => {
+      this.evictor.configure(this.#effectiveBound)
+      if (this.evictor.isExhausted) this.evictor.wake()
+    })
     this.#noteRole()
+  }
+
+  get #effectiveBound(): EvictionBound {
+    const step = this.#context.store.shard?.record?.move?.step
+    const { maxBytes, policy } = this.#bound
+    return { maxBytes: step === 'fenced' || step === 'cleaning' ? leavingFactor * maxBytes : maxBytes, policy }
   }
 
   get #mayEvict(): boolean {
@@ -78,7 +90,7 @@ export class Eviction {
   configure(bound: EvictionBound): void {
     if (bound.maxBytes === this.#bound.maxBytes && bound.policy === this.#bound.policy) return
     this.#bound = bound
-    this.evictor.configure(bound)
+    this.evictor.configure(this.#effectiveBound)
   }
 
   touch(hash: number): void {

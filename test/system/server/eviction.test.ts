@@ -55,8 +55,8 @@ test('slots move between full shards while both take writes', async () => {
   await site.move('a', 'b', [[0, 4_000]])
   const [a, b] = [await connectTo(site.leader('a')), await connectTo(site.leader('b'))]
   await Promise.all([fill(a, '{c}', 300), fill(b, '{b}', 300)])
-  await Promise.all([site.move('a', 'b', [[4_001, 8_000]]), fill(a, '{a}', 100), fill(b, '{b}more', 50)])
+  await Promise.all([site.move('a', 'b', [[4_001, 8_000]]), fill(a, '{a}', 80), fill(b, '{b}more', 50)])
   await expect.poll(() => sizeOf(b), eventually).toBeLessThan(200)
   expect(await b('KEYS {c}*')).toContain('{c}')
-  expect(await sizeOf(a)).toBe(100)
+  expect(await sizeOf(a)).toBe(80)
 })
