@@ -4,7 +4,7 @@
 // Every member of a cluster has an evictor, because each bounds its own files and may become the leader. Only that of
 // the leader removes keys.
 import { type Clock, keyHash, type Source } from '../../../lib/internal/base.ts'
-import type { EvictionBound, Evictor } from '../../../lib/internal/eviction.ts'
+import type { EvictionBound, Evictor, Victim } from '../../../lib/internal/eviction.ts'
 import { type Key, systemDatabase } from '../../store/store.ts'
 import { leaderOf } from '../../topology/view.ts'
 import { slotOf } from '../../topology/slots.ts'
@@ -51,13 +51,7 @@ export class Eviction {
         return this.#mayEvict
       },
       accepts: (key) => store.shard?.ownership?.serves(slotOf(key)) ?? true,
-      remove: (victims) => {
-        const chosenBy = this.#bound
-        return removeVictims(context, victims, (workspace) => {
-          this.#isImporting = hasImport(workspace)
-          return this.#mayEvict && this.#bound === chosenBy
-        })
-      }
+      remove: (victims) => this.#remove(victims)
     })
     this.#reports = store.cluster && new ReadReports(store.cluster, (hash) => this.evictor.usage.touch(hash))
     this.#stopWatchingRole = store.cluster?.onChange(() => this.#noteRole())
@@ -126,6 +120,16 @@ export class Eviction {
     this.#stopWatchingSlots?.()
     this.#reports?.close()
     this.evictor.close()
+  }
+
+  /** Victims are spared if the bound or the policy changes before their turn. */
+  #remove(victims: readonly Victim[]): Promise<number> {
+    const chosenBy = this.#bound
+    const mayEvict = (source: Source): boolean => {
+      this.#isImporting = hasImport(source)
+      return this.#mayEvict && this.#bound === chosenBy
+    }
+    return removeVictims({ ...this.#context, evictor: this.evictor, mayEvict }, victims)
   }
 
   #noteRole(): void {

@@ -1,7 +1,7 @@
 // Deletes the keys that the evictor has chosen. The deletes are decisions in the store's queue, so they never fall into
 // a script or transaction, and watches, tracking, feeds and followers see them like those of DEL.
 import { deleteSubEntriesAt, RemovalStore } from '../../../lib/internal/collections.ts'
-import type { Victim } from '../../../lib/internal/eviction.ts'
+import type { Evictor, Victim } from '../../../lib/internal/eviction.ts'
 import type { Workspace } from '../../../lib/internal/workspace.ts'
 import { ownershipIn } from '../../store/shard-state.ts'
 import { databaseIndexes, type Key, type Store, systemDatabase } from '../../store/store.ts'
@@ -14,7 +14,11 @@ export interface RemovalContext {
   readonly statistics: { readonly counts: { keysEvicted: number } }
 }
 
-type Guard = (workspace: Workspace) => boolean
+interface Removal extends RemovalContext {
+  readonly evictor: Evictor
+  /** It is asked at the place of each decision in the log. */
+  readonly mayEvict: (workspace: Workspace) => boolean
+}
 
 /** The work of a delete and the limit for a decision, in units of about a microsecond. */
 const units = { key: 4, collection: 100, decision: 500 } as const
@@ -26,13 +30,9 @@ interface Group {
   units: number
 }
 
-/** Resolves to the number of deleted keys. `mayEvict` is asked at the place of each decision in the log. */
-export async function removeVictims(
-  context: RemovalContext,
-  victims: readonly Victim[],
-  mayEvict: Guard
-): Promise<number> {
-  const { store, statistics } = context
+/** Resolves to the number of deleted keys. */
+export async function removeVictims(context: Removal, victims: readonly Victim[]): Promise<number> {
+  const { store, statistics, mayEvict } = context
   const decisions = groupsOf(victims).map(async (group) => {
     const count = await store.decide({
       database: databaseOf(store, group.space),
@@ -65,7 +65,7 @@ function groupsOf(victims: readonly Victim[]): Group[] {
 const databaseOf = ({ library, databases }: Store, space: string): number =>
   databaseIndexes.findIndex((database) => (library?.spaceOf(database) ?? databases.nameOf(database)) === space)
 
-function remove({ store, notifications }: RemovalContext, { space, victims }: Group, workspace: Workspace): number {
+function remove({ store, notifications, evictor }: Removal, { space, victims }: Group, workspace: Workspace): number {
   const database = databaseOf(store, space)
   const ownership = ownershipIn(workspace)
   const isServed = (key: Key): boolean => ownership?.serves(slotOf(key)) ?? true
@@ -75,11 +75,17 @@ function remove({ store, notifications }: RemovalContext, { space, victims }: Gr
   collections.space = database
   collections.spaceName = space
   let count = 0
-  for (const { key, sequence } of victims) {
-    const entry = isServed(key) ? workspace.get(database, key, false) : undefined
-    // A key that was written after its choice is in use, and may have lost its expiry time.
-    if (entry?.sequence !== sequence) continue
-    if (entry.isTyped) deleteSubEntriesAt(collections, key)
+  // The evictor knows only applied writes, and a leader decides on top of those that it has proposed.
+  const isUnchanged = store.cluster === undefined ? evictor.unchangedTest() : () => false
+  for (const victim of victims) {
+    const { key, sequence, collectionId } = victim
+    if (!isServed(key) || workspace.hasWriteOf(database, key)) continue
+    if (collectionId !== undefined || !isUnchanged(victim)) {
+      const entry = workspace.get(database, key, false)
+      // A key that was written after its choice is in use, and may have lost its expiry time.
+      if (entry?.sequence !== sequence) continue
+      if (entry.isTyped) deleteSubEntriesAt(collections, key)
+    }
     workspace.del(database, key)
     notifications.notified('evicted', key, effects)
     count++

@@ -100,7 +100,6 @@ test.each([
   ['requirepass hunter2', 'auth.password_file'],
   ['appendfsync always', 'storage.durability'],
   ['loglevel debug', 'logging.level'],
-  ['maxmemory-policy allkeys-lru', 'storage.eviction'],
   ['save "60 1"', 'backup.every']
 ])('CONFIG SET %s names the equivalent', async (words, equivalent) => {
   const { code, stdout } = await varve('shell', `CONFIG SET ${words}`)

@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { evictionPolicies } from '../../../lib/base/eviction-policies.ts'
 import { allSubEntries } from '../../../lib/collections/structures/sub-entries.ts'
 import type { Server, ServerOptions } from '../../../server/server.ts'
+import type { Store } from '../../../server/store/store.ts'
 import { waitingCluster } from '../cluster/support/waits.ts'
 import { eventually } from '../scripts/support.ts'
 import { recordAt } from '../shards/ownership/support.ts'
@@ -160,15 +161,37 @@ test.each(['a pause', 'an import'])('nothing is evicted during %s', async (cause
   expect(await ask('DBSIZE')).toBe(':0')
 })
 
+/** Keeps all decisions but those of clients out of the queue until `release`. */
+function holdDeletes(store: Store) {
+  const decide = store.decide.bind(store)
+  const held: (() => void)[] = []
+  store.decide = (decision) =>
+    'caller' in decision ? decide(decision) : new Promise((resolve) => held.push(() => resolve(decide(decision))))
+  const release = (): void => {
+    store.decide = decide
+    for (const call of held) call()
+  }
+  return { held, release }
+}
+
+test('a chosen key stays if it loses its expiry time, also in the batch of its delete', async () => {
+  const { server, store, ask } = await start({ evictionPolicy: 'volatile-ttl' })
+  await fill(ask, ['earlier', 'same', 'unchanged'], ' EX 100')
+  await fill(ask, keysOf('lasting', 10))
+  await settled(server)
+  const { held, release } = holdDeletes(store)
+  await ask('CONFIG SET maxmemory 5000')
+  await expect.poll(() => held.length, eventually).toBe(1)
+  await ask('PERSIST earlier')
+  await Promise.all([store.write([{ type: 'put', key: Buffer.from('same'), value: Buffer.from('1') }]), release()])
+  await settled(server)
+  expect([await ask('EXISTS earlier same'), await ask('EXISTS unchanged')]).toEqual([':2', ':0'])
+})
+
 test.each(['SET', 'APPEND'])('the reply to %s waits while eviction is behind', async (command) => {
   const { server, store, ask, other } = await start({ ...lru, clock: new FakeClock() })
   await settled(server)
-  const decide = store.decide.bind(store)
-  let release = (): void => {}
-  const released = new Promise<void>((resolve) => {
-    release = resolve
-  })
-  store.decide = (decision) => ('caller' in decision ? decide(decision) : released.then(() => decide(decision)))
+  const { release } = holdDeletes(store)
   await fill(ask, keysOf('k', 190))
   let reply: string | undefined
   const replied = ask(`${command} last`, value.repeat(30)).then((text) => {

@@ -24,6 +24,7 @@ const statistics: StatisticsView = {
     hits: 7,
     misses: 3,
     keysExpired: 2,
+    keysEvicted: 4,
     messagesPublished: 0
   },
   tallies: new Map([['CLIENT ID', { calls: 3, rejected: 1, failed: 0, micros: 2_000_000, durations }]]),

@@ -156,6 +156,11 @@ export class Workspace implements Source {
     }
   }
 
+  /** Whether one of the writes covers the key. */
+  hasWriteOf(space: number, key: Uint8Array): boolean {
+    return this.#set.find(this.#inSource(space), key) !== undefined
+  }
+
   getMany(space: number, keys: readonly Uint8Array[]): Values | undefined {
     const own = this.#inSource(space)
     const stored = this.#source.getMany?.(own, keys)
