@@ -205,7 +205,7 @@ async function memory(directory, smallEntries) {
     console.log('The page cache is not limited. To limit it, begin with: systemd-run --scope -p MemoryMax=512M')
   const measure = (server) =>
     withPeaks(server, entries, async () => {
-      const perSecond = await write(server, 2 * entries, newKeys())
+      const perSecond = await write(server, 1.25 * entries, newKeys())
       await useAsCache(server.redis, zipfianKeys(10 * entries), smallEntries)
       return { perSecond }
     })
