@@ -8,6 +8,8 @@ export interface WaitedKey<Waiter> {
   readonly space: string
   readonly key: Buffer
   readonly queues: Map<string, WaitQueue<Waiter>>
+  /** The number of its waiters that need the key to exist. */
+  needing: number
 }
 
 export interface WaitQueue<Waiter> {
@@ -24,7 +26,9 @@ export interface QueueNode<Waiter> {
   after: QueueNode<Waiter> | undefined
 }
 
-export class WaitQueues<Waiter extends { readonly number: number }> {
+export class WaitQueues<Waiter extends { readonly number: number; readonly wait: { readonly needsKey: boolean } }> {
+  /** The numbers of all awaited keys, and of those that a waiter needs to exist. */
+  readonly keyCounts = { all: 0, needed: 0 }
   /** The keys by their hash. A map by the keys themselves would need a string for each written key. */
   readonly #byHash = new Map<number, WaitedKey<Waiter>[]>()
 
@@ -51,6 +55,7 @@ export class WaitQueues<Waiter extends { readonly number: number }> {
     const at = this.find(space, key) ?? this.#addKey(space, key)
     const queue = at.queues.get(name) ?? { at, name, first: undefined, last: undefined }
     at.queues.set(name, queue)
+    if (waiter.wait.needsKey && at.needing++ === 0) this.keyCounts.needed++
     // A new waiter goes to the end. One that is put back, as after a failed batch, belongs near the front, so the
     // search begins there.
     let after = (queue.last?.waiter.number ?? -1) <= waiter.number ? undefined : queue.first
@@ -64,7 +69,8 @@ export class WaitQueues<Waiter extends { readonly number: number }> {
   }
 
   /** Also removes the queue and its key if they become empty. */
-  remove({ queue, before, after }: QueueNode<Waiter>): void {
+  remove({ waiter, queue, before, after }: QueueNode<Waiter>): void {
+    if (waiter.wait.needsKey && --queue.at.needing === 0) this.keyCounts.needed--
     if (before === undefined) queue.first = after
     else before.after = after
     if (after === undefined) queue.last = before
@@ -73,13 +79,15 @@ export class WaitQueues<Waiter extends { readonly number: number }> {
     const { key, queues } = queue.at
     queues.delete(queue.name)
     if (queues.size > 0) return
+    this.keyCounts.all--
     const others = this.candidates(key)?.filter((at) => at !== queue.at) ?? []
     if (others.length === 0) this.#byHash.delete(hashOf(key, 0, key.length))
     else this.#byHash.set(hashOf(key, 0, key.length), others)
   }
 
   #addKey(space: string, key: Buffer): WaitedKey<Waiter> {
-    const at = { space, key, queues: new Map() }
+    const at = { space, key, queues: new Map(), needing: 0 }
+    this.keyCounts.all++
     this.#byHash.set(hashOf(key, 0, key.length), [...(this.candidates(key) ?? []), at])
     return at
   }

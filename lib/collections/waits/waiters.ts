@@ -119,6 +119,11 @@ export class Waiters {
     return this.#entries.size
   }
 
+  /** @see WaitQueues.keyCounts */
+  get keyCounts(): { readonly all: number; readonly needed: number } {
+    return this.#queues.keyCounts
+  }
+
   /** Whether `serve` has something to do. */
   get isReady(): boolean {
     return this.#ready.size > 0

@@ -61,7 +61,9 @@ function clients(view: ServerView): Fields {
     ['blocked_clients', view.activity.pause.waitingCount + view.waits.count],
     ['clients_in_timeout_table', view.waits.timedCount],
     ['tracking_clients', sumOf(view, ({ tracking }) => (tracking === undefined ? 0 : 1))],
-    ['cluster_connections', view.cluster?.view.peers.filter(({ isConnected }) => isConnected).length ?? 0]
+    ['cluster_connections', view.cluster?.view.peers.filter(({ isConnected }) => isConnected).length ?? 0],
+    ['total_blocking_keys', view.waits.waiters.keyCounts.all],
+    ['total_blocking_keys_on_nokey', view.waits.waiters.keyCounts.needed]
   ]
 }
 

@@ -301,8 +301,11 @@ describe('streams', () => {
     const { ask, block } = await start()
     await ask('XGROUP CREATE s g $ MKSTREAM')
     const all = [await block(group), await block(group)]
+    await block('BLPOP other 0')
+    expect(await ask('INFO clients')).toContain('total_blocking_keys:2 total_blocking_keys_on_nokey:1')
     await ask(line)
     for (const { reply } of all) expect(await reply).toContain(error)
+    expect(await ask('INFO clients')).toContain('total_blocking_keys:1 total_blocking_keys_on_nokey:0')
   })
 
   test('end the wait of a consumer when they expire', async () => {
