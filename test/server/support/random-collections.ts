@@ -301,7 +301,7 @@ const makers: Readonly<Record<string, readonly [weight: number, make: Maker]>> =
   HINCRBY: [3, withKey('hash', (r) => [r.member(), r.pick(integers)])],
   HINCRBYFLOAT: [3, withKey('hash', (r) => [r.member(), r.pick(floats)])],
   HRANDFIELD: [1, withKey('hash', sampled('WITHVALUES'))],
-  HSCAN: [1, withKey('hash', (r) => r.scan())],
+  HSCAN: [1, withKey('hash', (r) => [...r.scan(), ...r.maybe('NOVALUES')])],
   HEXPIRE: [2, expiring('EX')],
   HPEXPIRE: [2, expiring('PX')],
   HEXPIREAT: [2, expiring('EXAT')],

@@ -55,6 +55,14 @@ function setOption(random: Random): readonly Word[] {
   }
 }
 
+const comparison = (random: Random): readonly Word[] => [random.pick(['IFEQ', 'IFNE']), value(random)]
+
+/** A comparison comes last, because Redis overlooks a conflicting NX or XX after it. */
+const setOptions = (random: Random): readonly Word[] => [
+  ...times(random, 3, () => setOption(random)).flat(),
+  ...(random.below(4) === 0 ? comparison(random) : [])
+]
+
 function expiryOption(random: Random): readonly Word[] {
   switch (random.below(9)) {
     case 0:
@@ -148,7 +156,9 @@ const lcsOption = (random: Random): readonly Word[] =>
 const makers: Readonly<Record<string, readonly [weight: number, make: Maker]>> = {
   GET: [8, (r) => [key(r)]],
   MGET: [3, (r) => [key(r), ...times(r, 5, () => key(r))]],
-  SET: [14, (r) => [key(r), value(r), ...(r.below(3) === 0 ? times(r, 3, () => setOption(r)).flat() : [])]],
+  SET: [14, (r) => [key(r), value(r), ...(r.below(3) === 0 ? setOptions(r) : [])]],
+  DELEX: [2, (r) => [key(r), ...times(r, 1, () => comparison(r)).flat()]],
+  MSETEX: [2, (r) => [r.pick(['2', '2', '2', '0', '9']), key(r), value(r), key(r), value(r), ...setOptions(r)]],
   SETNX: [3, (r) => [key(r), value(r)]],
   SETEX: [2, (r) => [key(r), r.pick([...relativeSeconds, ...badSeconds, '0', '-1']), value(r)]],
   PSETEX: [2, (r) => [key(r), r.pick([...relativeMs, '0', '-1', 'abc', '9223372036854775807']), value(r)]],

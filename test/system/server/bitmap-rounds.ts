@@ -95,7 +95,12 @@ export class BitmapRound {
       () =>
         random.below(3) === 0
           ? ['BITOP', 'NOT', random.pick(keys), key]
-          : ['BITOP', random.pick(['AND', 'or', 'XOR']), random.pick(keys), ...some(() => [this.#key()])]
+          : [
+              'BITOP',
+              random.pick(['AND', 'or', 'XOR', 'DIFF', 'DIFF1', 'andor', 'ONE']),
+              random.pick(keys),
+              ...some(() => [this.#key()])
+            ]
     ])()
   }
 

@@ -19,12 +19,12 @@ import { bulkRequests } from './bulk-requests.ts'
 import { eventsOf, type Pair, Rounds } from './collection-rounds.ts'
 import { areAlike, GeoRound } from './geo-rounds.ts'
 import { HyperLogLogRound } from './hyperloglog-rounds.ts'
-import { bulkCommands, likeRedis7, likeRedis8, StreamRound } from './stream-rounds.ts'
+import { bulkCommands, comparable, StreamRound } from './stream-rounds.ts'
 
 const seed = seedOf('differential')
 const commandsMin = campaign('differential', { short: 20_000, long: 5_000_000, instrumented: 10_000 })
 const collectionCommandsMin = campaign('differential collections', { short: 0, long: 1_000_000 })
-const streamCommandsMin = campaign('differential streams', { short: 6_000, long: 1_000_000, instrumented: 5_000 })
+const streamCommandsMin = campaign('differential streams', { short: 9_000, long: 1_000_000, instrumented: 5_000 })
 const bitmapRounds = campaign('differential bitmaps', { short: bitmapSpans.length, long: 700 })
 const geoRoundsMin = campaign('differential geo', { short: 5, long: 2_000 })
 const sketchRoundsMin = campaign('differential HyperLogLogs', { short: 6, long: 1_000, instrumented: 3 })
@@ -196,14 +196,19 @@ describe.runIf(redis8.isThere())('varve and Redis', () => {
         requestOf('FLUSHALL'),
         requestOf('SET', 'string', 's')
       ])
-      const commands = [...Array.from({ length: 600 + 8 * span }, () => round.next()), ...round.contents()]
+      const lags = span < 100 ? [['XINFO', 'GROUPS', 'x0']] : []
+      const commands = Array.from({ length: 600 + 8 * span }, () => [round.next(), ...lags]).flat()
+      commands.push(...round.contents())
       const requests = commands.map((words) => [
         ...(random.below(15) === 0 ? callingScript : []),
         ...requestOf(...words)
       ])
-      const replies = await askBoth(pair, requests)
-      for (const [at, words] of commands.entries()) {
-        const [theirs, ours] = replies.map((all) => likeRedis7(words, all[at] as string))
+      const ofRedis = await pair.redis.ask(requests)
+      // Like Redis 7.0, varve accepts an id of XSETID below one that was deleted.
+      const kept = [...commands.entries()].filter(([at]) => !ofRedis[at]?.includes('current max_deleted_entry_id'))
+      const ofVarve = await pair.varve.ask(kept.map(([at]) => requests[at] as Request))
+      for (const [index, [at, words]] of kept.entries()) {
+        const [theirs, ours] = [ofRedis[at], ofVarve[index]].map((reply) => comparable(words, reply as string))
         if (ours !== theirs) expect(ours, `seed ${seed}, round ${i}: ${words.map(shown).join(' ')}`).toBe(theirs)
       }
       expect(await eventsOf(pair.varve, listeners.varve)).toEqual(await eventsOf(pair.redis, listeners.redis))
@@ -220,33 +225,10 @@ describe.runIf(redis8.isThere())('varve and Redis', () => {
       commands.map((words) => requestOf(...words))
     )
     for (const [at, words] of commands.entries()) {
-      const [theirs, ours] = replies.map((all) => likeRedis7(words, all[at] as string))
+      const [theirs, ours] = replies.map((all) => comparable(words, all[at] as string))
       if (ours !== theirs) expect(ours, shown(words.join(' '))).toBe(theirs)
     }
     for (const peer of [pair.redis, pair.varve]) peer[Symbol.dispose]()
-  })
-
-  test.runIf(redis8.isThere())('answer random commands for streams like Redis 8.8, with its lag', async () => {
-    await using newer = await redis8.start()
-    using redis = await RawClient.connect({ port: newer.port })
-    using varve = await RawClient.connect({ port: server.address.port })
-    const random = randomOf(seed)
-    for (let i = 0; 1_000 * i < streamCommandsMin; i++) {
-      const round = new StreamRound(random, [4, 8, 40][i % 3] as number, 0)
-      const commands = Array.from({ length: 400 }, () => [round.next(), ['XINFO', 'GROUPS', 'x0']]).flat()
-      commands.unshift(['FLUSHALL'], ['SET', 'string', 's'])
-      const theirs = await redis.ask(commands.map((words) => requestOf(...words)))
-      // Like Redis 7.0, varve accepts an id of XSETID below one that was deleted.
-      const kept = [...commands.entries()].filter(([at]) => !theirs[at]?.includes('current max_deleted_entry_id'))
-      const ours = await varve.ask(kept.map(([, words]) => requestOf(...words)))
-      for (const [index, [at, words]] of kept.entries()) {
-        // Only Redis reports a negative lag, after ENTRIESREAD or ENTRIESADDED was set wrongly.
-        const [own, other] = [ours[index], theirs[at]?.replace(/(?<=\nlag\r\n:)-\d+/g, '0')].map((reply) =>
-          likeRedis8(words, reply as string)
-        )
-        if (own !== other) expect(own, `seed ${seed}, round ${i}: ${commands[at - 1]}; ${words}`).toBe(other)
-      }
-    }
   })
 
   test('answer random commands for bitmaps alike, plain and paged, also in scripts and transactions', async () => {

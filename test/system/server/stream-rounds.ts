@@ -91,6 +91,8 @@ export class StreamRound {
   #group = (): string => (this.#random.below(4) === 0 ? this.#name('g', 2) : 'g0')
   #ids = (): Words =>
     Array.from({ length: 1 + this.#random.below(this.#random.pick([1, 1, 8, 8, this.#span / 4])) }, this.#id)
+  #policy = (): Words => this.#random.pick([[], ['KEEPREF'], ['DELREF'], ['ACKED']])
+  #removal = (ids: Words): Words => [...this.#policy(), 'IDS', String(ids.length), ...ids]
   #bound = (end: string): string => this.#random.pick([end, this.#id(), `(${this.#id()}`])
   #idle = (): string => this.#random.pick(['0', '0', String(ageMs / 2), String(1.5 * ageMs)])
 
@@ -103,7 +105,9 @@ export class StreamRound {
       ['MAXLEN', keep] as const,
       ['MINID', Math.max(0, this.#ms - keep)] as const
     ])
-    return [word, ...this.#maybe('='), String(threshold)]
+    // Where MAXLEN with ACKED stops depends on the nodes of Redis.
+    const policy = this.#policy().filter((one) => one !== 'ACKED' || word === 'MINID')
+    return [word, ...this.#maybe('='), String(threshold), ...policy]
   }
 
   #add(key: string): Words {
@@ -131,6 +135,8 @@ export class StreamRound {
     if (this.#random.below(this.#span) < 4) return this.#random.pick(rare)
     return this.#random.pick([
       ['XDEL', key, this.#id()],
+      ['XDELEX', key, ...this.#removal(this.#ids().slice(0, 6))],
+      ['XACKDEL', key, this.#group(), ...this.#removal(this.#ids())],
       ['XTRIM', key, ...this.#trim()],
       ['XLEN', key]
     ])
@@ -172,6 +178,9 @@ export class StreamRound {
   }
 
   #claim(key: string): Words {
+    // With COUNT, the choice would depend on which deliveries share a millisecond.
+    if (this.#random.below(10) === 0)
+      return ['XREADGROUP', 'GROUP', this.#group(), this.#name('c', 4), 'CLAIM', this.#idle(), 'STREAMS', key, '>']
     const start = [key, this.#group(), this.#name('c', 4), this.#idle()]
     if (this.#random.below(2) === 0)
       return [
@@ -230,34 +239,33 @@ export function bulkCommands(): Words[] {
 function isRepeatable(words: Words): boolean {
   const [name] = words
   const isIdle = (word = '0'): boolean => !/^[1-9]\d{0,5}$/.test(word)
+  if (words.includes('ACKED') && words.includes('MAXLEN')) return false
   if (name === 'XADD' || name === 'XTRIM') return !words.includes('*') && !words.includes('~')
-  const idleAt = words.flatMap((word, i) => (word === 'IDLE' ? [i + 1] : []))
+  const idleAt = words.flatMap((word, i) => (word === 'IDLE' || word === 'CLAIM' ? [i + 1] : []))
   return [...idleAt, ...(name?.endsWith('CLAIM') === true ? [4] : [])].every((at) => isIdle(words[at]))
 }
 
-/** What varve answers like Redis 7.0: all but the counters of groups, `+` as an id, and the text of one error. */
-export function likeRedis7(words: Words, reply: string): string {
-  if (words[0]?.startsWith('XREAD') === true && words.includes('+')) return ''
-  return comparable(words, reply)
-    .replace(/(?<=\n(entries-read|lag)\r\n).*/g, '')
-    .replace(/(?<=^-ERR Unbalanced).*/, '')
-}
+/** varve lacks the fields for IDMP and XNACK, and keeps one time for a consumer. */
+const otherFields = /\$\d+\r\n(idmp-\w+|[pi]ids-\w+|nacked-count|inactive|active-time|radix-tree-\w+)\r\n.*\r\n/g
 
-/**
- * What varve answers like Redis 8.8. That describes streams and consumers with more fields, and creates a consumer also
- * if it gets no entry.
- */
-export function likeRedis8(words: Words, reply: string): string {
-  if (words[0] === 'XINFO') return String(reply.match(/(?<=\n(last-delivered-id\r\n.*|entries-read|lag)\r\n).*/g))
-  return words[1] === 'CREATECONSUMER' ? '' : comparable(words, reply)
-}
-
-/** A reply without the nodes of Redis, and with its times rounded. */
-function comparable([name]: Words, reply: string): string {
+/** A reply without those fields, and with its times rounded. */
+export function comparable(words: Words, reply: string): string {
   const ages = (ms: number): string => `${Math.abs(Math.round(ms / ageMs))} ages`
-  if (name === 'XPENDING') return reply.replace(/:(\d+)(?=\r\n:)/g, (_, ms) => ages(Number(ms)))
-  return reply
-    .replace(/(radix-tree-\w+\r\n):\d+/g, '$1')
-    .replace(/(?<=\nidle\r\n):(\d+)/g, (_, ms) => ages(Number(ms)))
-    .replace(/:(\d{13})(?=\r)/g, (_, time) => ages(Date.now() - Number(time)))
+  const withAges = (): string => reply.replace(/:(\d+)(?=\r\n:)/g, (_, ms) => ages(Number(ms)))
+  if (words[0] === 'XPENDING') return withAges()
+  if (words.includes('CLAIM'))
+    return withAges()
+      .split(/(?=\*4\r\n\$\d+\r\n\d)/)
+      .sort()
+      .join('')
+  if (words[0] !== 'XINFO') return reply
+  return (
+    reply
+      .replace(otherFields, '')
+      .replace(/(?<=[*%])\d+(?=\r\n\$\d\r\n(length|name)\r)/g, '')
+      // Only Redis reports a negative lag, after ENTRIESREAD or ENTRIESADDED was set wrongly.
+      .replace(/(?<=\nlag\r\n:)-\d+/g, '0')
+      .replace(/(?<=\nidle\r\n):(\d+)/g, (_, ms) => ages(Number(ms)))
+      .replace(/:(\d{13})(?=\r)/g, (_, time) => ages(Date.now() - Number(time)))
+  )
 }
