@@ -64,8 +64,8 @@ export {
   keyExpiryOf,
   shiftedHead,
   trailerOf,
-  withTimerFor,
-  withKeyExpiry
+  withKeyExpiry,
+  withTimerFor
 } from '../collections/structures/field-expiry/trailer.ts'
 export { fieldOf, type HashField, StoredHash } from '../collections/structures/hash.ts'
 export {

@@ -88,6 +88,10 @@ export class CommandCollections extends WorkspaceStore implements CollectionStor
     throw new CacheMiss(() => databases.prepareFormat(format))
   }
 
+  expectRemoval(units: number): void {
+    this.#db.caller.server.activity.fieldExpiry.expect(units)
+  }
+
   expectWrites(): void {
     if (this.#execution.mode === 'snapshot') this.countWrite(0)
   }

@@ -9,12 +9,14 @@ import {
   removalUnits
 } from '../../lib/internal/collections.ts'
 import type { Workspace } from '../../lib/internal/workspace.ts'
-import { databaseIndexes, type Key, type Store, systemDatabase } from '../store/store.ts'
+import { type Decision, databaseIndexes, type Key, type Store, systemDatabase } from '../store/store.ts'
 import { isInTransit, ownsKey } from '../topology/shards/move-steps.ts'
 import { leads } from '../topology/view.ts'
 import type { Notifications } from './notifications/notifications.ts'
 import type { ObservedKeyspace } from './observers.ts'
 import type { Pause } from './pause.ts'
+
+const stepsAtOnceMax = 64
 
 export class FieldExpiry {
   /** Is called with the number of expired fields whose removal is stored. */
@@ -26,6 +28,8 @@ export class FieldExpiry {
   #stopWatchingSlots: (() => void) | undefined
   #cancelTimer: (() => void) | undefined
   #isClosed = false
+  /** The work that clients have added since the last step. */
+  #addedUnits = 0
 
   constructor(store: Store, clock: Pick<Clock, 'after' | 'dateMs'>, notifications?: Notifications, pause?: Pause) {
     this.#store = store
@@ -40,13 +44,18 @@ export class FieldExpiry {
     if (this.#cancelTimer !== undefined || this.#isClosed || store.databases.dataFormat < 4) return
     const time = store.cluster?.time
     const pass = new RemovalPass({
-      decide: (from) =>
-        store.decide({ keys: [], units: removalUnits, decide: ({ workspace }) => this.#remove(workspace, from) }),
+      decide: (from) => this.#decide(from),
       logPosition: () => store.status().commitIndex,
       nowMs: () => (time === undefined ? this.#clock.dateMs() : time.clientMs() + time.leadMs)
     })
     this.#stopWatchingSlots = store.shard?.onChange(() => pass.restart())
     this.#runLater(pass)
+  }
+
+  /** @see CollectionStore.expectRemoval */
+  expect(units: number): void {
+    this.#addedUnits += units
+    this.start()
   }
 
   /** Reports expired fields that a decision removes or overwrites. */
@@ -68,6 +77,7 @@ export class FieldExpiry {
 
   async #run(pass: RemovalPass): Promise<void> {
     const { cluster } = this.#store
+    this.#addedUnits = 0
     try {
       if (cluster !== undefined && !leads(cluster)) pass.restart()
       else
@@ -77,6 +87,23 @@ export class FieldExpiry {
       // The store reports a lost leadership, a full disk and a damaged table itself. The step is repeated.
     }
     this.#runLater(pass)
+  }
+
+  /** A step waits behind the writes of all clients. To keep up with them, it brings as many others as they have caused. */
+  async #decide(from: Uint8Array): Promise<RemovalStep | undefined> {
+    const length = Math.min(stepsAtOnceMax, 1 + Math.ceil(this.#addedUnits / removalUnits))
+    this.#addedUnits = 0
+    const steps: RemovalStep[] = []
+    const decisionAt = (i: number): Decision => ({
+      keys: [],
+      units: removalUnits,
+      decide: ({ workspace }) => {
+        const before = steps[i - 1] ?? { next: from, dueMs: 0 }
+        steps[i] = before.next === undefined ? before : this.#remove(workspace, before.next)
+      }
+    })
+    await Promise.all(Array.from({ length }, (_, i) => this.#store.decide(decisionAt(i))))
+    return steps.at(-1)
   }
 
   #remove(workspace: Workspace, from: Uint8Array): RemovalStep {

@@ -1,4 +1,6 @@
 // FieldGc: runs the RemovalPass (field-removal.ts) of a stand-alone database on a timer.
+
+import { noop } from '../../base/empty.ts'
 import { toVarveError } from '../../base/errors.ts'
 import { CacheMiss } from '../../base/source.ts'
 import { tiers } from '../../engine/read/reader.ts'
@@ -11,6 +13,8 @@ import { RemovalPass, type RemovalStep, removalPauseMs, removalStep } from './fi
 import { sourceOf } from './store.ts'
 
 const retryMs = 10_000
+/** If each step waited for its own sync, concurrent writers could add fields faster than they are removed. */
+const unstoredMax = 16
 
 export class FieldGc {
   readonly #context: CollectionsContext
@@ -21,6 +25,7 @@ export class FieldGc {
     const running: Promise<void> = this.#ring().then(() => void orphanGcPasses.delete(running))
     orphanGcPasses.add(running)
   })
+  readonly #unstored: Promise<void>[] = []
   #isEnded = false
 
   constructor(context: CollectionsContext, isServed: (spaceName: string) => boolean) {
@@ -46,6 +51,7 @@ export class FieldGc {
       this.#alarm.set((await this.#pass.step()) ? 1 : removalPauseMs)
     } catch (error) {
       if (context.isClosed) return
+      this.#pass.restart()
       context.emit('background-error', { what: 'removing expired fields', error: toVarveError(error) })
       this.#alarm.set(retryMs)
     }
@@ -60,7 +66,11 @@ export class FieldGc {
         throw error
       }
     })
-    await step?.written
+    if (step?.written !== undefined) {
+      step.written.catch(noop)
+      this.#unstored.push(step.written)
+    }
+    if (step?.next === undefined || this.#unstored.length === unstoredMax) await Promise.all(this.#unstored.splice(0))
     return step
   }
 

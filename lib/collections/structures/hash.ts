@@ -34,6 +34,9 @@ interface Expiring {
   bounds: readonly [number, number] | undefined
 }
 
+/** The first field of a command may be removed by itself, with a save of the hash. */
+const removalCost = { firstField: 50, field: 8 } as const
+
 const zero = Buffer.from('0')
 const never = Number.POSITIVE_INFINITY
 
@@ -282,6 +285,7 @@ export class StoredHash extends Table<HashField> {
       this.#expiring ??= expiringOf(new FieldTimes(this), this.store.nowMs)
       this.grow()
       this.#expiring.times.setTime(field, atMs)
+      this.store.expectRemoval?.(this.isChanged ? removalCost.field : removalCost.firstField)
     } else if (this.#expiring?.times.remove(field) !== true) return
     this.#expiring.bounds = undefined
     this.isChanged = true

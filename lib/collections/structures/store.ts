@@ -54,6 +54,8 @@ export interface CollectionStore {
   requireFormat(format: DataFormat): void
   /** Is called before work that ends in writes. A host that begins again at the first write does so here, which is sooner. */
   expectWrites?(): void
+  /** A field gets an expiry time. Its removal will take about this many units. */
+  expectRemoval?(units: number): void
   get(key: Uint8Array, wantsValue?: boolean): Entry | undefined
   putHead(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void
   delHead(key: Uint8Array): void

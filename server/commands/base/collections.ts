@@ -102,11 +102,8 @@ export function* saveInSlices(
 
 function notify(db: Keyspace, collection: Collection<unknown>, event: string | undefined, nextEvent?: string): void {
   const { key, exists } = collection
-  if (collection instanceof StoredHash && collection.times !== undefined) {
-    const { fieldExpiry } = db.caller.server.activity
-    fieldExpiry.start()
-    fieldExpiry.report(collection.takeRemovedCount(), key, db)
-  }
+  if (collection instanceof StoredHash && collection.times !== undefined)
+    db.caller.server.activity.fieldExpiry.report(collection.takeRemovedCount(), key, db)
   if (event !== undefined) db.notify(event, key)
   if (nextEvent !== undefined) db.notify(nextEvent, key)
   if (!exists) db.notify('del', key)

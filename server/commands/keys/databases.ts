@@ -94,7 +94,8 @@ export const copy: Command = {
     const collection = collectionOf(db.collections, from, entry)
     let existed = false
     if (isPaged(entry)) existed = yield* copyPagedTo(bitmapOf(db, from, entry), target.collections, to)
-    else if (collection !== undefined && (collection.id !== undefined || trailerOf(entry) !== undefined)) existed = yield* copyTo(collection, target.collections, to)
+    else if (collection !== undefined && (collection.id !== undefined || trailerOf(entry) !== undefined))
+      existed = yield* copyTo(collection, target.collections, to)
     // The head of a packed collection is all of it, unless it names a timer.
     else putMovedEntry(target, to, entry)
     if (existed) target.notify('new', to)

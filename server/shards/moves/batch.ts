@@ -119,7 +119,10 @@ export function writeBatch(bytes: Uint8Array, destination: Destination): void {
   })
 }
 
-function writeHead({ space, key, value, expiresAt }: LoggedOperation & { type: 'put' }, { workspace, databases, leadMs }: Destination): void {
+function writeHead(
+  { space, key, value, expiresAt }: LoggedOperation & { type: 'put' },
+  { workspace, databases, leadMs }: Destination
+): void {
   const { head, timer } = withTimerFor(value as Uint8Array, leadMs)
   workspace.put(space, key, head, expiresAt, putFlags.typed)
   if (timer !== undefined) workspace.put(systemDatabase, timer, ownerValue(databases.nameOf(space), key))

@@ -145,7 +145,8 @@ test('the roles of users that varve 0.2.0 has stored, and the categories, cover 
     const replies = await Promise.all(requests.map((words) => call('ACL', 'DRYRUN', 'ada', ...words)))
     return namesOf(requests.filter((_, i) => replies[i] === 'OK'))
   }
-  const changing = /SET|DEL|INCR|PUSH|POP|MOVE|INSERT|TRIM|ADD|STORE|^[LSZ]REM|^X(READ)?GROUP|XACK|CLAIM|EXPIRE(AT)?$|PERSIST|GETEX/
+  const changing =
+    /SET|DEL|INCR|PUSH|POP|MOVE|INSERT|TRIM|ADD|STORE|^[LSZ]REM|^X(READ)?GROUP|XACK|CLAIM|EXPIRE(AT)?$|PERSIST|GETEX/
   expect(await allowedBy('+@read')).toEqual(namesOf(requests).filter((name) => !changing.test(name)))
   expect([await allowedBy('+@write'), await allowedBy('+@string')]).toEqual([namesOf(requests), []])
   // A role without rules is all that a record of version 1 has.

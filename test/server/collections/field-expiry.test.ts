@@ -4,7 +4,7 @@ import { allTimers } from '../../../lib/collections/structures/sub-entries.ts'
 import { systemClock } from '../../../server/net/clock.ts'
 import { stopClock } from '../../support/clock.ts'
 import { lead, startCluster } from '../cluster/support/steered-cluster.ts'
-import { type Ask, connectTo } from '../support/ask.ts'
+import { type Ask, askLines, connectTo } from '../support/ask.ts'
 import { databaseStore, served } from '../support/served.ts'
 
 async function started(keyspaceEvents = '') {
@@ -27,7 +27,8 @@ async function expectEvents(subscriber: Ask, names: string): Promise<void> {
   for (const name of names.split(' ')) expect((await subscriber.next()).split(' ').at(-1)).toBe(name)
 }
 
-const fieldsOf = (count: number): string => `FIELDS ${count} ${Array.from({ length: count }, (_, i) => `f${i} v`).join(' ')}`
+const fieldsOf = (count: number): string =>
+  `FIELDS ${count} ${Array.from({ length: count }, (_, i) => `f${i} v`).join(' ')}`
 
 test('the replies and events of the commands', async () => {
   const { ask, connect } = await started('KA')
@@ -99,6 +100,16 @@ describe.each([3, 300])('a hash with %i fields that expire', (count) => {
   })
 })
 
+test('many hashes lose their fields once each, while a client sets further expiries', async () => {
+  const { ask, pass } = await started()
+  const setMany = (prefix: string, ms: number) =>
+    askLines(ask.peer, ...Array.from({ length: 500 }, (_, i) => `HSETEX ${prefix}${i} PX ${ms} FIELDS 1 a 1`))
+  await setMany('due', 100)
+  pass(100)
+  while (/expired_subkeys:[1-4]?\d?\d /.test(await ask('INFO stats'))) await setMany('later', 10_000)
+  expect(await ask('INFO stats')).toContain('expired_subkeys:500 ')
+})
+
 test('the removal notifies, invalidates and fails a WATCH, and the last field sends no `expired`', async () => {
   const { ask, pass, connect } = await started('KA')
   const [subscriber, tracker] = [await connect(), await connect()]
@@ -122,7 +133,8 @@ test('a follower hides a field once the log has reached its time, and the next l
   const [first, second] = [await group.connect(leader), await group.connect(follower)]
   const { members } = group
   const atMs = clock.dateMs() + 1_500
-  for (const line of ['HSET h stays 1', `HSETEX h PXAT ${atMs} FIELDS 1 a 1`, 'CLIENT PAUSE 1000000 WRITE']) await first(line)
+  for (const line of ['HSET h stays 1', `HSETEX h PXAT ${atMs} FIELDS 1 a 1`, 'CLIENT PAUSE 1000000 WRITE'])
+    await first(line)
   expect(await second('HLEN h')).toBe(':2')
   clock.pass(2)
   expect(await second('HKEYS h')).toBe('*1 $5 stays')

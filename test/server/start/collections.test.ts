@@ -54,9 +54,16 @@ async function hashes(db: Host, size: number): Promise<void> {
 async function expiringFields(db: Host, entries: readonly [string, string][]): Promise<void> {
   const [hash, ttl] = [db.hash('expiring'), 3_600_000]
   const sets = [hash.set('x', '1', { ttl }), hash.set('x', '2', { ttl }), hash.set('x', '3', { ttl, only: 'new' })]
-  expect([await Promise.all(sets), await hash.setMany(entries, { ttl })]).toEqual([[true, false, false], entries.length])
+  expect([await Promise.all(sets), await hash.setMany(entries, { ttl })]).toEqual([
+    [true, false, false],
+    entries.length
+  ])
   expect([await hash.increment('x'), await hash.touch('m0001', { ttl: 2 * ttl })]).toEqual([3, true])
-  expect([await hash.persist('m0002'), await hash.persist('m0002'), await hash.set('m0003', '')]).toEqual([true, true, false])
+  expect([await hash.persist('m0002'), await hash.persist('m0002'), await hash.set('m0003', '')]).toEqual([
+    true,
+    true,
+    false
+  ])
   const left = await Promise.all(['x', 'm0001', 'm0002', 'm0003', 'y'].map((field) => hash.ttl(field)))
   expect(left.map((ms) => ms && Math.round(ms / ttl))).toEqual([1, 2, Infinity, Infinity, undefined])
   expect([await hash.touch('y', { ttl }), await hash.persist('y')]).toEqual([false, false])

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import native from '#native'
+import { allTimers } from '../../../../lib/collections/structures/sub-entries.ts'
 import { deleteReplies } from '../../../../server/services/sessions/member-session.ts'
 import { systemDatabase } from '../../../../server/store/store.ts'
 import { mergeRanges } from '../../../../server/topology/shards/map.ts'
@@ -8,7 +9,6 @@ import { campaign, seedOf } from '../../../support/campaign.ts'
 import { randomOf } from '../../../support/random.mjs'
 import type { Ask } from '../../support/ask.ts'
 import { batchOf, type Call, endsScan, isFenced, isSecondBatch, Shards, words } from './support/shards.ts'
-import { allTimers } from '../../../../lib/collections/structures/sub-entries.ts'
 
 const back = { sourceId: 'b', targetId: 'a' }
 const nothing = { keys: 0, subEntries: 0 }
