@@ -155,7 +155,13 @@ export class Server {
     )
     this.#tlsAcceptor = options.tls && this.#makeTlsAcceptor(options.tls)
     this.#clusterClients = this.#makeClusterClients(options)
-    this.#activity = new Activity(this.#store, this.#broker, this.#clock, this.#statistics, this.#clusterClients?.deliveries)
+    this.#activity = new Activity(
+      this.#store,
+      this.#broker,
+      this.#clock,
+      this.#statistics,
+      this.#clusterClients?.deliveries
+    )
     this.#activity.notifications.setting = options.keyspaceEvents ?? ''
     this.#activity.quota.bytesMax = options.dataBytesMax ?? 0
     this.#activity.quota.policy = options.evictionPolicy ?? 'noeviction'
@@ -197,8 +203,9 @@ export class Server {
       queueMicrotask(() => this.quota.eviction?.resume())
     }
     this.#stopCountingExpiries = this.#statistics.expiring.watch(store, this.#clock.dateMs)
-    this.#activity.fieldExpiry.onExpired = (count) => {
+    this.#activity.fieldExpiry.onExpired = (count, isInBackground) => {
       this.#statistics.counts.fieldsExpired += count
+      if (isInBackground) this.#statistics.counts.fieldsExpiredInBackground += count
     }
     this.#statistics.samples.take(this.#view)
   }

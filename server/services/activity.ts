@@ -34,6 +34,8 @@ export class Activity {
   sparseSketchBytesMax = 3_000
   /** CONFIG keeps them for programs that tune the lists and sets of Redis. No reply depends on them. */
   readonly tuning = { listSize: -2, listCompressDepth: 0, setEntries: 128, setValueBytes: 64 }
+  /** As of the last `summarize`. @see StoredDatabases.expiringHashes */
+  expiringHashes: readonly number[] = []
   readonly #store: Store
   #summaries: readonly DatabaseSummary[] = []
 
@@ -56,6 +58,7 @@ export class Activity {
 
   /** A store that cannot be read has no summaries, because INFO is needed most in that case. */
   async summarize(): Promise<void> {
+    this.expiringHashes = await this.#store.databases.expiringHashes().catch(() => [])
     this.#summaries = await this.#store.databases.summaries().catch(() => [])
   }
 

@@ -20,7 +20,7 @@ const stepsAtOnceMax = 64
 
 export class FieldExpiry {
   /** Is called with the number of expired fields whose removal is stored. */
-  onExpired: (count: number) => void = () => {}
+  onExpired: (count: number, isInBackground: boolean) => void = () => {}
   readonly #store: Store
   readonly #clock: Pick<Clock, 'after' | 'dateMs'>
   readonly #notifications: Notifications | undefined
@@ -59,9 +59,9 @@ export class FieldExpiry {
   }
 
   /** Reports expired fields that a decision removes or overwrites. */
-  report(count: number, key: Key, db: Pick<ObservedKeyspace, 'database' | 'afterWrite'>): void {
+  report(count: number, key: Key, db: Pick<ObservedKeyspace, 'database' | 'afterWrite'>, isInBackground = false): void {
     if (count === 0) return
-    db.afterWrite(() => this.onExpired(count))
+    db.afterWrite(() => this.onExpired(count, isInBackground))
     this.#notifications?.notified('hexpired', key, db)
   }
 
@@ -126,7 +126,7 @@ export class FieldExpiry {
         expiredHead: (database, key) => databases.expiredHead(stored(database), key),
         onRemoved: (database, key, count, isLast) => {
           const db = { database, afterWrite: (call: () => void) => workspace.afterWrite(call) }
-          this.report(count, key, db)
+          this.report(count, key, db, true)
           if (isLast) this.#notifications?.notified('del', key, db)
         }
       },

@@ -12,9 +12,18 @@ import type { DataFormat, Spans } from '../../lib/internal/base.ts'
 import { type Evictor, type EvictorOptions, evictorOf } from '../../lib/internal/eviction.ts'
 import { Batch, type SourceOptions, type StoredSource } from '../../lib/internal/store.ts'
 import { addWrite, type Workspace, type Write } from '../../lib/internal/workspace.ts'
+import { countExpiringHashes } from './expiring-hashes.ts'
 import { isRecordWrite } from './shard-state.ts'
 import { eachLogged } from './sliced-commit.ts'
-import { countedKeysMax, type DatabaseSummary, databaseIndexes, type Entry, type Key, systemDatabase } from './store.ts'
+import {
+  countedKeysMax,
+  type DatabaseSummary,
+  databaseIndexes,
+  type Entry,
+  type Key,
+  type Range,
+  systemDatabase
+} from './store.ts'
 
 export type KeySpace = Space<Buffer, Buffer>
 
@@ -257,6 +266,15 @@ export class Databases {
       summaries.push({ database, ...(counted ?? (await estimated(this.spaceOf(database), estimate))) })
     }
     return summaries.filter(({ keys }) => keys > 0)
+  }
+
+  async expiringHashes(): Promise<readonly number[]> {
+    if (this.dataFormat < 4) return []
+    const names = databaseIndexes.map((database) => this.nameOf(database))
+    const source = this.source(true)
+    const estimate = ({ gte, lt }: Range): number =>
+      this.#engine.systemBytes.estimateCount({ gte: gte as Buffer, lt: lt as Buffer })
+    return countExpiringHashes(source, names, estimate).finally(() => source.close())
   }
 
   async #counted(database: number, readMax: number): Promise<Summary | undefined> {

@@ -233,6 +233,8 @@ export interface StoredDatabases {
   /** The stored head at a key even if it has expired, unless a compaction has dropped it. */
   expiredHead(database: number, key: Key): Entry | undefined
   randomBytes(count: number): Uint8Array
+  /** The number of hashes with a field that expires, by database. Above about a thousand it is an estimate. */
+  expiringHashes(): Promise<readonly number[]>
   summaries(): Promise<DatabaseSummary[]>
   flush(): Promise<void>
   /** Whether the database may have the key. It may wait for the disk. */

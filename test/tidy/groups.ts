@@ -41,7 +41,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ),
   'lib/engine/load': lib('base bytes disk options engine/log engine/tree engine/compaction engine/write'),
   'lib/indexes': lib('base bytes disk engine/log engine/read engine/write engine/load'),
-  'lib/changes': lib('base bytes disk engine/log engine/tree engine/read engine/write indexes'),
+  'lib/changes': lib('base bytes disk collections/structures engine/log engine/tree engine/read engine/write indexes'),
   'lib/collections/waits': lib('base engine/write'),
   'lib/collections/calls':
     lib(`base bytes options collections/structures collections/api engine/tree engine/read engine/write

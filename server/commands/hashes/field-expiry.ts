@@ -6,6 +6,7 @@ import { hashes, saveInSlices } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import type { ExpiryWord } from '../base/expiry.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
+import { removeExpired } from './expired-fields.ts'
 import { accessOptionsOf, expireOptionsOf, plainFieldsOf, timeAt } from './field-arguments.ts'
 
 const common = { keys: oneKey, group: 'hash' } as const
@@ -15,7 +16,7 @@ const timesUsage = 'EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT
 const noField = integerReply(-2)
 const noExpiry = integerReply(-1)
 
-/** Replies with one item for each field, and saves what `replyOf` has changed. Each call of it is one step. */
+/** Replies with one item for each field, and saves what `replyOf` has changed. Only a write has an `event`. */
 function* eachField(
   db: Keyspace,
   hash: StoredHash,
@@ -23,6 +24,7 @@ function* eachField(
   replyOf: (field: Buffer) => Reply,
   event?: string
 ): Steps<Reply> {
+  if (event !== undefined) removeExpired(db, hash)
   const array = db.array(fields.length)
   announce(db.collections, fields.length)
   yield* each(db.collections, fields, (field) => array.add(replyOf(field)))
@@ -150,6 +152,7 @@ const hsetex: Command = {
   *run(db, args) {
     const { fields, atMs, hasKeyword, condition, countsNew } = accessOptionsOf(args, 'HSETEX', db.nowMs)
     const hash = hashes.get(db, argument(args, 0))
+    removeExpired(db, hash)
     const count = fields.length / 2
     if (condition !== undefined) {
       const existing = yield* hash.changeInSlices(count, (i) => hash.has(argument(fields, 2 * i)))

@@ -18,6 +18,7 @@ import { notANumber } from '../base/expiry.ts'
 import type { Keyspace, ReplyOrSteps } from '../base/keyspace.ts'
 import { formatLongDouble, longDoubleOf, sumOf } from '../base/long-double.ts'
 import { addIntegers, bytesOfNumber, integerOf } from '../base/number.ts'
+import { removeExpired } from './expired-fields.ts'
 
 const two = ([field, value]: Pair) => [valueReply(field), valueReply(value)] as const
 const zero = Buffer.from('0')
@@ -26,6 +27,7 @@ function setCommand(name: string, summary: string, reply: (added: number) => Rep
   const run = (db: Keyspace, args: Arguments): ReplyOrSteps => {
     if (args.length % 2 === 0) return errorReply(`wrong number of arguments for '${name.toLowerCase()}' command`)
     const hash = hashes.get(db, argument(args, 0))
+    removeExpired(db, hash)
     const added = hash.putMany(
       args.length >>> 1,
       (i) => argument(args, 2 * i + 1),

@@ -162,7 +162,7 @@ function threadUsage(): NodeJS.CpuUsage | undefined {
 const keyspace = ({ activity }: ServerView): Fields =>
   activity.summaries.map(({ database, keys, expiring, meanTtlMs }) => [
     `db${database}`,
-    `keys=${keys},expires=${expiring},avg_ttl=${meanTtlMs}`
+    `keys=${keys},expires=${expiring},avg_ttl=${meanTtlMs},subexpiry=${Math.min(keys, activity.expiringHashes[database] ?? 0)}`
   ])
 
 const sections: readonly Section[] = [

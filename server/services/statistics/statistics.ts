@@ -47,6 +47,7 @@ interface Counts {
   misses: number
   keysExpired: number
   fieldsExpired: number
+  fieldsExpiredInBackground: number
   keysEvicted: number
   commands: number
   errors: number
@@ -66,6 +67,7 @@ const noCounts = (): Counts => ({
   misses: 0,
   keysExpired: 0,
   fieldsExpired: 0,
+  fieldsExpiredInBackground: 0,
   keysEvicted: 0,
   commands: 0,
   errors: 0,

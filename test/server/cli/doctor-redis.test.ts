@@ -47,8 +47,8 @@ ok    eviction      none
 
 test('commands that varve lacks come with their calls, and those of operators only warn', async () => {
   const calls = {
-    hexpire: 5,
-    httl: 9,
+    vadd: 5,
+    vsim: 9,
     'JSON.SET': 1,
     psync: 2,
     'config|rewrite': 1,
@@ -61,14 +61,12 @@ test('commands that varve lacks come with their calls, and those of operators on
   const { code, findings, lines } = await checkMock({ info })
   expect(code).toBe(1)
   expect(findings.filter(({ calls }) => calls).map(({ state, calls }) => [state, calls])).toEqual([
-    ['bad', { HTTL: 9, HEXPIRE: 5 }],
+    ['bad', { VSIM: 9, VADD: 5 }],
     ['warning', { PSYNC: 2 }],
     ['bad', { 'JSON.SET': 1 }],
     ['warning', { 'CONFIG REWRITE': 1 }]
   ])
-  expect(lines).toContainEqual(
-    expect.stringContaining('HTTL (9 calls), HEXPIRE (5 calls): varve has no expiry of hash')
-  )
+  expect(lines).toContainEqual(expect.stringContaining('VSIM (9 calls), VADD (5 calls): varve has no vector sets'))
 })
 
 const typeOfB = (type: string) => ({ TYPE: ([key]: readonly string[]) => (key === 'b' ? `+${type}\r\n` : undefined) })
@@ -124,13 +122,13 @@ test('what a service forbids is named, and the rest is checked', async () => {
 })
 
 test('all masters of a cluster are added up', async () => {
-  const info = { cmdstat_httl: 'calls=2' }
+  const info = { cmdstat_vsim: 'calls=2' }
   const nodes = await mockCluster({ keys: keysNamed('a'), info }, { keys: keysNamed('b', 'c'), info })
   using one = nodes[0]
   using _other = nodes[1]
   const { lines, findings } = await check(one.url)
   expect(lines).toEqual(expect.arrayContaining(['ok types: all 3 keys: 3 string', expect.stringContaining('2 nodes')]))
-  expect(findings.find(({ calls }) => calls)?.calls).toEqual({ HTTL: 4 })
+  expect(findings.find(({ calls }) => calls)?.calls).toEqual({ VSIM: 4 })
 })
 
 test('the options for a server are refused with a directory', async () => {

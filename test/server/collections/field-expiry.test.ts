@@ -5,7 +5,7 @@ import { systemClock } from '../../../server/net/clock.ts'
 import { stopClock } from '../../support/clock.ts'
 import { lead, startCluster } from '../cluster/support/steered-cluster.ts'
 import { type Ask, askLines, connectTo } from '../support/ask.ts'
-import { databaseStore, served } from '../support/served.ts'
+import { databaseStore, FakeClock, served } from '../support/served.ts'
 
 async function started(keyspaceEvents = '') {
   const pass = stopClock()
@@ -94,10 +94,26 @@ describe.each([3, 300])('a hash with %i fields that expire', (count) => {
     await ask(`HSETEX h PX 100 ${fieldsOf(count)}`)
     for (const line of ['HSET h stays 1', 'COPY h c', 'RENAME h r', 'MOVE r 1', 'SWAPDB 1 2']) await ask(line)
     expect(await store.database.systemBytes.count(allTimers)).toBe(2)
+    expect(await ask('INFO keyspace')).toMatch(/db0:\S+subexpiry=1 db2:\S+subexpiry=1 /)
     pass(100)
     await vi.waitFor(async () => expect(await ask('INFO stats')).toContain(`expired_subkeys:${2 * count} `), 20_000)
     expect(await store.database.systemBytes.count(allTimers)).toBe(0)
   })
+})
+
+test('a write reports the fields that have expired before it, once', async () => {
+  const pass = stopClock()
+  // The timers of this clock do not fire, so nothing is removed in the background.
+  const { address } = await served({ store: await databaseStore(), keyspaceEvents: 'KA', clock: new FakeClock() })
+  const [ask, subscriber] = [await connectTo(address), await connectTo(address)]
+  await askLines(ask.peer, 'HSETEX h PX 100 FIELDS 1 a 1', 'HSET h b 1')
+  await subscriber('PSUBSCRIBE *')
+  pass(100)
+  expect(await ask('HGETEX h PX 100 FIELDS 2 a b')).toBe('*2 $-1 $1 1')
+  pass(100)
+  expect(await askLines(ask.peer, 'HSETEX h FXX FIELDS 1 b 2', 'HSET h b 3')).toEqual([':0', ':1'])
+  await expectEvents(subscriber, 'hexpired hexpire hexpired del hset')
+  expect(await ask('INFO stats')).toContain('expired_subkeys:2 expired_subkeys_active:0 ')
 })
 
 test('many hashes lose their fields once each, while a client sets further expiries', async () => {
@@ -125,7 +141,7 @@ test('the removal notifies, invalidates and fails a WATCH, and the last field se
   }
   await ask('SET end 1')
   await expectEvents(subscriber, 'set')
-  expect(await ask('INFO stats')).toContain('expired_subkeys:2 expired_keys:0 ')
+  expect(await ask('INFO stats')).toContain('expired_subkeys:2 expired_subkeys_active:2 expired_keys:0 ')
 })
 
 test('a follower hides a field once the log has reached its time, and the next leader removes it', async () => {

@@ -260,7 +260,7 @@ test('SCAN with TYPE, KEYS, RANDOMKEY, DBSIZE and INFO count each collection as 
   for (const type of types)
     expect(await call('SCAN', 0, 'TYPE', type, 'COUNT', 20)).toEqual(['0', [`${type}:large`, `${type}:packed`]])
   expect(await call('SCAN', 0, 'TYPE', 'string', 'COUNT', 20)).toEqual(['0', ['text']])
-  expect(await call('INFO', 'keyspace')).toMatch(/^# Keyspace\r\ndb0:keys=11,expires=1,avg_ttl=\d+\r\n$/)
+  expect(await call('INFO', 'keyspace')).toMatch(/^# Keyspace\r\ndb0:keys=11,expires=1,avg_ttl=\d+,subexpiry=0\r\n$/)
   await call('DEL', 'text')
   expect(sampleKeys).toContain(await call('RANDOMKEY'))
 })

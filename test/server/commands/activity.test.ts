@@ -148,7 +148,9 @@ test('OBJECT IDLETIME counts the seconds since the last read or write', async ()
 test('INFO counts the keys of each database, and those that expire', async () => {
   const { admin } = await start()
   for (const line of ['SET a 1', 'SELECT 5', 'SET a 1', 'SET b 1 EX 9999']) await admin(line)
-  expect(await admin('INFO keyspace')).toMatch(/db0:keys=1,expires=0,avg_ttl=0 db5:keys=2,expires=1,avg_ttl=9\d{6} $/)
+  expect(await admin('INFO keyspace')).toMatch(
+    /db0:keys=1,expires=0,avg_ttl=0,subexpiry=0 db5:keys=2,expires=1,avg_ttl=9\d{6},subexpiry=0 $/
+  )
 })
 
 test('INFO estimates the expiring keys of a large database from its tables', async () => {

@@ -207,7 +207,7 @@ describe('information about the server', () => {
     expect(await ask(peer, 'INFO clients')).toContain('connected_clients:1\r\n')
     expect(await ask(peer, 'INFO varve')).toMatch(/\r\nhealth:ok\r\n(.*\r\n)*tables:\d+\r\n/)
     await ask(peer, 'SET there 1')
-    expect(await ask(peer, 'INFO keyspace')).toMatch(/\r\ndb0:keys=\d+,expires=0,avg_ttl=0\r\n/)
+    expect(await ask(peer, 'INFO keyspace')).toMatch(/\r\ndb0:keys=\d+,expires=0,avg_ttl=0,subexpiry=0\r\n/)
     expect(await ask(peer, 'INFO persistence')).toContain('loading:0\r\n')
   })
 

@@ -42,6 +42,8 @@ export class MemoryStore implements Store {
     directory: '',
     dataFormat: 4,
     prepareFormat: async () => {},
+    expiredHead: () => undefined,
+    expiringHashes: async () => [],
     nameOf: String,
     randomBytes,
     summaries: async () => [],

@@ -1,0 +1,27 @@
+// A write of a hash may come between the expiry of its fields and their removal (services/field-expiry.ts).
+import { endsWithFields, type StoredHash, sizeOf, trailerOf } from '../../../lib/internal/collections.ts'
+import { save } from '../base/collections.ts'
+import type { Keyspace } from '../base/keyspace.ts'
+
+const removedMax = 16
+
+/** Removes a few expired fields, so that their events precede those of the command. REQUIRES: its arguments are valid. */
+export function removeExpired(db: Keyspace, hash: StoredHash): void {
+  if (hash.hiddenCount > 0) {
+    hash.removeExpired(removedMax)
+    save(db, hash)
+  } else if (!hash.isStored && db.caller.server.store.databases.dataFormat >= 4) reportEnd(db, hash)
+}
+
+/** The timer of a hash that has ended with its last field exists until that is reported. */
+function reportEnd(db: Keyspace, { store, key }: StoredHash): void {
+  const { server } = db.caller
+  const head = server.store.databases.expiredHead(db.workspace.beneath(db.database).space, key)
+  if (head === undefined || !endsWithFields(head) || (head.expiresAt as number) > store.nowMs + (store.leadMs ?? 0))
+    return
+  const timer = trailerOf(head)?.timer as Buffer
+  if (store.getSubEntry(timer, false) === undefined) return
+  store.delSubEntry(timer)
+  server.activity.fieldExpiry.report(sizeOf(head.value), key, db)
+  db.notify('del', key)
+}
