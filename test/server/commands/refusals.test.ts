@@ -29,10 +29,10 @@ test.each([
 
 test('supportOf takes the names of INFO commandstats', () => {
   for (const name of ['get', 'CLIENT|LIST', 'object']) expect(supportOf(name)).toEqual({ isOffered: true })
-  const reasons = ['object|freq', 'vadd', 'json.set', 'hotkeys|get', 'get|x', 'other.command'].map((name) =>
+  const reasons = ['vadd', 'json.set', 'hotkeys|get', 'get|x', 'other.command'].map((name) =>
     Object.values(supportOf(name)).join()
   )
-  const parts = [/LFU/, /vector sets/, /JSON/, /traffic/, /no command of Redis 8.2/, /no command of Redis 8.2/]
+  const parts = [/vector sets/, /JSON/, /traffic/, /no command of Redis 8.2/, /no command of Redis 8.2/]
   expect(reasons).toEqual(parts.map((part) => expect.stringMatching(new RegExp(`^false,.*${part.source}`))))
 })
 
