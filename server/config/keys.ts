@@ -52,7 +52,7 @@ const milliseconds = integer(0, 2 ** 31 - 1)
 
 const eventClasses: Reader<string> = {
   what: 'letters from KEAg$xnm that include K or E',
-  read: (value) => (typeof value === 'string' && /^(?=.*[KE])[Ag$lshzxeKEtmdn]+$/.test(value) ? value : undefined)
+  read: (value) => (typeof value === 'string' && /^(?=.*[KE])[Ag$lshzxeKEtmdnoc]+$/.test(value) ? value : undefined)
 }
 
 const keys = {

@@ -7,7 +7,7 @@ import type { Write } from '../../lib/internal/workspace.ts'
 import type { CommandDescription, CommandRequest, KeyPositions } from '../protocol/description.ts'
 import type { Reply } from '../protocol/reply.ts'
 import type { Burst } from '../protocol/resp-bursts.ts'
-import type { Key } from '../store/store.ts'
+import type { Entry, Key } from '../store/store.ts'
 
 export interface ObservedCommand extends CommandDescription {
   /** The keys whose idle time it resets. */
@@ -37,6 +37,7 @@ export interface ObservedKeyspace {
   /** The size of the request's writes and deferred calls so far. */
   readonly heldBytes: number
   get(key: Key, wantsValue: boolean): unknown
+  getAny(key: Key): Entry | undefined
   afterWrite(call: () => void, bytes?: number): void
 }
 

@@ -40,7 +40,7 @@ type TextSetting = (text: string, server: ServerView) => Change | string
 const keyspaceEvents: Parameter = {
   get: ({ activity }) => activity.notifications.setting,
   set: (text) => {
-    if (!isNotificationSetting(text)) return "Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
+    if (!isNotificationSetting(text)) return "Invalid event class character. Use 'Ag$lshzxeKEtmdnoc'."
     return ({ activity }) => {
       activity.notifications.setting = text
     }

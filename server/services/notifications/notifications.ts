@@ -4,6 +4,7 @@
 // Each member of a cluster has its own setting, but only the leader knows which command made a write. So a member
 // tells the others every second which classes of events it wants, and the leader sends it these events.
 
+import { Overwrites } from './overwrites.ts'
 import { type Fields, fieldsOf } from '../../../lib/internal/base.ts'
 import { canObserveKey } from '../../auth/access.ts'
 import { encodePeerMessage } from '../../peers/messages.ts'
@@ -34,7 +35,9 @@ const eventsByClass: Readonly<Record<string, string>> = {
   x: 'expired',
   e: 'evicted',
   m: 'keymiss',
-  n: 'new'
+  n: 'new',
+  o: 'overwritten',
+  c: 'type_changed'
 }
 const classes: ReadonlyMap<string, string> = new Map(
   Object.entries(eventsByClass).flatMap(([flag, names]) => names.split(' ').map((name) => [name, flag] as const))
@@ -43,7 +46,7 @@ const classes: ReadonlyMap<string, string> = new Map(
 const collectionEvents = ['hchange', 'lchange', 'schange', 'zchange', 'xchange', 'set']
 const classOf = (name: string): string => classes.get(name) ?? 'g'
 
-export const isNotificationSetting = (text: string): boolean => /^[Ag$lshzxeKEtmdn]*$/.test(text)
+export const isNotificationSetting = (text: string): boolean => /^[Ag$lshzxeKEtmdnoc]*$/.test(text)
 
 /** A member that has not repeated its setting for this many ticks gets no more events. */
 const wantedTicks = 10
@@ -56,6 +59,7 @@ export class Notifications implements Observer {
   readonly #stopMessages: (() => void) | undefined
   readonly #members = new Map<string, { readonly flags: string; ticksLeft: number }>()
   readonly #libraryChanges: Changes | undefined
+  readonly #overwrites = new Overwrites()
   #stopExpiries: (() => void) | undefined
   #stopLibraryChanges: (() => void) | undefined
   /** Events that go to the other members in one message. */
@@ -87,7 +91,7 @@ export class Notifications implements Observer {
   set setting(text: string) {
     if (text === this.#setting) return
     const named = text.replace('A', () => allClasses)
-    const flags = [...`${allClasses}nKEm`].filter((flag) => named.includes(flag)).join('')
+    const flags = [...`${allClasses}nocKEm`].filter((flag) => named.includes(flag)).join('')
     this.#setting = flags.replace(allClasses, 'A')
     this.#flags = /[KE]/.test(flags) ? flags : ''
     if (this.#flags.includes('x')) {
@@ -134,15 +138,27 @@ export class Notifications implements Observer {
   }
 
   ignores(_: ObservedClient, { flags }: CommandDescription): boolean {
-    return !this.#isOn() || ![...(flags.includes('write') ? '$gn' : 'm')].some((flag) => this.#wants(flag))
+    return !this.#isOn() || ![...(flags.includes('write') ? '$gnoc' : 'm')].some((flag) => this.#wants(flag))
   }
 
   putting(key: Key, db: ObservedKeyspace): void {
-    if (this.#isOn() && this.#wants('n') && db.get(key, false) === undefined) this.notified('new', key, db)
+    if (!this.#isOn()) return
+    if (this.#wantsOverwrites()) this.#overwrites.putting(key, db)
+    if (this.#wants('n') && db.get(key, false) === undefined) this.notified('new', key, db)
   }
 
   notified(name: string, key: Key, db: Pick<ObservedKeyspace, 'database' | 'afterWrite'>): void {
-    if (!this.#isOn() || !this.#wants(classOf(name))) return
+    if (!this.#isOn()) return
+    if (!this.#wantsOverwrites()) this.#report(name, key, db)
+    else for (const each of this.#overwrites.eventsWith(name, key, db)) this.#report(each, key, db)
+  }
+
+  #wantsOverwrites(): boolean {
+    return this.#wants('o') || this.#wants('c')
+  }
+
+  #report(name: string, key: Key, db: Pick<ObservedKeyspace, 'database' | 'afterWrite'>): void {
+    if (!this.#wants(classOf(name))) return
     const event = { name, database: db.database, key }
     db.afterWrite(() => {
       this.#publish(event)

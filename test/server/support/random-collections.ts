@@ -327,7 +327,8 @@ const makers: Readonly<Record<string, readonly [weight: number, make: Maker]>> =
   LINSERT: [4, withKey('list', (r) => [r.pick(['BEFORE', 'AFTER']), r.member(), r.member()])],
   // Redis 8.8 cuts the index of a short list to 32 bits.
   LSET: [3, withKey('list', (r) => [r.index().slice(0, 9), r.oneIn(4) ? r.value() : r.member()])],
-  LREM: [3, withKey('list', (r) => [r.count(), r.member()])],
+  // Unlike Redis 7.0 and varve, it refuses the count -2^63.
+  LREM: [3, withKey('list', (r) => [r.count().replace(/(?<=^-\d{18})8$/, '7'), r.member()])],
   LTRIM: [2, withKey('list', (r) => (r.oneIn(5) ? r.indexes() : [r.pick(['0', '1', '4']), r.pick(['-1', '-3'])]))],
   LPOS: [
     3,

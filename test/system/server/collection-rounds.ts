@@ -60,7 +60,7 @@ export class Rounds {
     this.#place = `seed ${seed}, after ${this.count} commands, ${round.shape.name}, size ${round.size}`
     this.#keepsOrder = round.shape.keepsOrder
     await this.#compare([
-      ['CONFIG', 'SET', 'notify-keyspace-events', round.pick(['', '', 'KAn', 'KA', 'Kh', 'El', 'Ksz'])],
+      ['CONFIG', 'SET', 'notify-keyspace-events', round.pick(['', '', 'KAnoc', 'KAo', 'Khc', 'El', 'Ksz'])],
       ...round.opening()
     ])
     for (let left = batches; left > 0; left--) {

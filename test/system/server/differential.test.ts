@@ -235,7 +235,7 @@ describe.runIf(redis8.isThere())('varve and Redis', () => {
     const random = randomOf(seed)
     const [pair, listeners] = [await connectBoth(), await connectBoth()]
     await askBoth(listeners, [requestOf('PSUBSCRIBE', '*')])
-    await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', 'Kg$n')])
+    await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', 'Kg$noc')])
     for (let i = 0; i < bitmapRounds; i++) {
       const span = bitmapSpans[i % bitmapSpans.length] as number
       const round = new BitmapRound(random, span)
@@ -273,7 +273,7 @@ describe.runIf(redis8.isThere())('varve and Redis', () => {
     const random = randomOf(seed)
     const [pair, listeners] = [await connectBoth(), await connectBoth()]
     await askBoth(listeners, [requestOf('PSUBSCRIBE', '*')])
-    await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', 'K$gz')])
+    await askBoth(pair, [requestOf('CONFIG', 'SET', 'notify-keyspace-events', 'K$gzoc')])
     for (let i = 0; i < count; i++) {
       const round = roundOf(random, i)
       await askBoth(pair, [requestOf('HELLO', String(2 + (i % 2))), requestOf('FLUSHALL')])
