@@ -45,8 +45,7 @@ export function lineOf(caller: Caller, server: ServerView): string {
     ['resp', caller.link.language === 'resp' ? caller.version : 0],
     ['lib-name', caller.libraryName],
     ['lib-ver', caller.libraryVersion],
-    ['watch', caller.watched.size],
-    ['io-thread', 0]
+    ['watch', caller.watched.size]
   ]
   return fields.map(([name, value]) => `${name}=${value}`).join(' ')
 }
