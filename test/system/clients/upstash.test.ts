@@ -1,120 +1,92 @@
-// Redis over HTTP with `varve serve`, TLS, followers and shards.
-import { join } from 'node:path'
-import { Ratelimit } from '@upstash/ratelimit'
+// The clients of Upstash and Vercel KV, unmodified.
+import { MultiRegionRatelimit, Ratelimit } from '@upstash/ratelimit'
 import { Redis } from '@upstash/redis'
 import { expect, test, vi } from 'vitest'
-import { steadyPorts } from '../../../scripts/support/ports.mjs'
-import { run } from '../../server/cli/support/in-process.ts'
-import { call, type Rest, servedRest } from '../../server/rest/support.ts'
-import { type ServedMember, ServedShards, until } from '../../server/shards/support/served-shards.ts'
-import { scratch } from '../../support/directory.ts'
-import { runNode, startServerProcess, varve } from '../../support/varve.ts'
+import { servedRest } from '../../server/rest/support.ts'
+import { until } from '../../server/shards/support/served-shards.ts'
+import { redisOf } from '../../server/start/support.ts'
+import { atEnd } from '../../support/cleanup.ts'
 
-const config = { http: { rest: true }, auth: { password: 'secret' } }
-const restOf = ({ serving }: ServedMember): Rest => ({
-  url: `http://127.0.0.1:${serving.http?.port}`,
-  token: 'default:secret'
-})
-const clientOf = (member: ServedMember): Redis => new Redis({ ...restOf(member), retry: false })
-const keys = Array.from({ length: 40 }, (_, i) => `k${10 + i}`)
+/** No window ends during a test. */
+const window = '100000 d'
 
-test('varve serve needs a port and a token', async () => {
-  const [port] = await steadyPorts(1)
-  const flags = ['--port', '0', '--data-dir', scratch(), '--http-rest']
-  expect((await varve(['serve', ...flags])).stderr).toContain('--http-rest: http.rest needs http.port')
-  flags.push('--http-port', String(port))
-  expect((await varve(['serve', ...flags])).stderr).toContain('http.rest needs a token')
-  await startServerProcess(flags, { VARVE_HTTP_REST_TOKEN: 'local' })
-  expect(await new Redis({ url: `http://127.0.0.1:${port}`, token: 'local' }).ping()).toBe('PONG')
-})
-
-test('the replies to one request are limited', async () => {
-  const { rest } = await servedRest({ limits: { output: '64MiB' } })
-  await call(rest, '/set/a', 'x'.repeat(2 ** 20))
-  expect(await call(rest, `/mget${'/a'.repeat(33)}`)).toMatch(/^413 .*longer than 32 MiB/)
+test.each([
+  { responseEncoding: 'base64', enableAutoPipelining: false },
+  { responseEncoding: false, enableAutoPipelining: true }
+] as const)('@upstash/redis with %o', async (options) => {
+  const redis = new Redis({ ...(await servedRest()).rest, ...options })
+  const values = ['OK', '', 'é😀\n"', 1.5, true, { a: [null] }, '€'.repeat(100_000)]
+  expect(await Promise.all(values.map((value, i) => redis.set(`k${i}`, value)))).toEqual(values.map(() => 'OK'))
+  expect(await redis.mget(...values.map((_, i) => `k${i}`), 'missing')).toEqual([...values, null])
+  expect(await redis.multi().hset('h', { a: 1 }).hgetall('h').type('h').exec()).toEqual([1, { a: 1 }, 'hash'])
+  await redis.xadd('s', '1-1', { a: 'b' })
+  expect(await redis.xrange('s', '-', '+')).toEqual({ '1-1': { a: 'b' } })
+  await expect(redis.incr('h')).rejects.toThrow('WRONGTYPE')
+  expect(await redis.pipeline().incr('h').incr('n').exec({ keepErrors: true })).toMatchObject([
+    { error: expect.stringContaining('WRONGTYPE') },
+    { result: 1 }
+  ])
+  const script = redis.createScript("return { redis.call('SET', KEYS[1], 1), { ARGV[1] } }")
+  expect(await script.exec(['a'], ['b'])).toEqual(['OK', ['b']])
 })
 
-test('a client reads its writes on followers with local reads', async () => {
-  const site = await ServedShards.unsharded({ a: 3 }, () => ({ ...config, cluster: { reads: 'local' } }))
-  const [writer, reader] = [clientOf(site.member('a', 2)), clientOf(site.member('a', 3))]
-  const barrier = vi.spyOn(site.member('a', 3).store.reads, 'barrier')
-  for (let i = 1; i <= 30; i++) {
-    expect(await writer.pipeline().incr('n').get('n').exec()).toEqual([i, i])
-    expect(await writer.multi().incr('m').exec()).toEqual([i])
-    expect(await reader.get('m')).toBe(i)
+test('subscriptions of @upstash/redis', async () => {
+  const server = await servedRest()
+  const redis = new Redis(server.rest)
+  const [channel, pattern] = [redis.subscribe('news/é'), redis.psubscribe('news*')]
+  const [byChannel, byPattern]: [unknown[], unknown[]] = [[], []]
+  channel.on('message', ({ message }) => byChannel.push(message))
+  pattern.on('pmessage', ({ message }) => byPattern.push(message))
+  await Promise.all([
+    new Promise((done) => channel.on('subscribe', done)),
+    new Promise((done) => pattern.on('psubscribe', done))
+  ])
+  const messages = ['a,b', 'OK', 'one\n\ndata: message,news,two', { a: 1 }, '€'.repeat(50_000)]
+  for (const message of messages) expect(await redis.publish('news/é', message)).toBe(2)
+  await until(() => byChannel.length + byPattern.length >= 2 * messages.length)
+  expect([byChannel, byPattern]).toEqual([messages, messages])
+  await Promise.all([channel.unsubscribe(), pattern.unsubscribe()])
+  const other = redisOf(server)
+  await until(async () => (await other.publish('news/é', '')) === 0)
+})
+
+test('@vercel/kv scans across requests', async () => {
+  // The package sets this variable when it loads.
+  vi.stubEnv('UPSTASH_DISABLE_TELEMETRY', '1')
+  atEnd(() => vi.unstubAllEnvs())
+  const { createClient } = await import('@vercel/kv')
+  const kv = createClient((await servedRest()).rest)
+  const keys = Array.from({ length: 30 }, (_, i) => `k${10 + i}`)
+  await Promise.all(keys.map((key) => kv.set(key, { key }, { ex: 1_000 })))
+  const found = []
+  for await (const key of kv.scanIterator({ count: 7 })) found.push(key)
+  expect(found).toEqual(keys)
+  expect(await kv.get('k10')).toEqual({ key: 'k10' })
+})
+
+test('all algorithms of @upstash/ratelimit', async () => {
+  const redis = new Redis((await servedRest()).rest)
+  // The package names the class by its declarations for CommonJS.
+  const regions = [redis, new Redis((await servedRest()).rest)] as never[]
+  const limiters = [
+    new Ratelimit({ redis, timeout: 0, limiter: Ratelimit.fixedWindow(3, window), analytics: true }),
+    new Ratelimit({ redis, timeout: 0, limiter: Ratelimit.slidingWindow(3, window), dynamicLimits: true }),
+    new Ratelimit({ redis, timeout: 0, limiter: Ratelimit.tokenBucket(1, window, 3) }),
+    new Ratelimit({ redis, timeout: 0, limiter: Ratelimit.cachedFixedWindow(3, window), ephemeralCache: new Map() }),
+    new MultiRegionRatelimit({ redis: regions, timeout: 0, limiter: MultiRegionRatelimit.fixedWindow(3, window) }),
+    new MultiRegionRatelimit({ redis: regions, timeout: 0, limiter: MultiRegionRatelimit.slidingWindow(3, window) })
+  ]
+  for (const [i, limiter] of limiters.entries()) {
+    const id = `user${i}`
+    const passes = async (): Promise<boolean> => {
+      const { success, pending } = await limiter.limit(id)
+      await pending
+      return success
+    }
+    expect([await passes(), await passes(), await passes(), await passes()], id).toEqual([true, true, true, false])
+    expect((await limiter.getRemaining(id)).remaining, id).toBe(0)
+    await limiter.resetUsedTokens(id)
+    expect(await passes(), id).toBe(true)
   }
-  expect(barrier.mock.calls.length).toBeGreaterThanOrEqual(30)
-})
-
-test('any member serves all shards, while slots move and leaders change', async () => {
-  const site = await ServedShards.start({ a: 2, b: 2 }, () => config)
-  const redis = clientOf(site.member('a', 2))
-  let [rounds, isChanging] = [0, true]
-  const changes = site
-    .move('a', 'b', [[0, 8191]])
-    .then(() => site.handOver('b'))
-    .finally(() => (isChanging = false))
-  while (isChanging) {
-    rounds++
-    expect(await Promise.all(keys.map((key) => redis.incr(key)))).toEqual(keys.map(() => rounds))
-  }
-  await changes
-  await site.agreed()
-  expect(await redis.dbsize()).toBe(keys.length)
-  expect((await redis.keys('*')).sort()).toEqual(keys)
-  expect(keys).toContain(await redis.randomkey())
-  const found: string[] = []
-  let cursor = '0'
-  do {
-    const page: [string, string[]] = await redis.scan(cursor, { count: 7 })
-    cursor = page[0]
-    found.push(...page[1])
-  } while (cursor !== '0')
-  expect(found.sort()).toEqual(keys)
-  const sha = await redis.scriptLoad('return KEYS[1]')
-  expect(await redis.scriptExists(sha, 'f'.repeat(40))).toEqual([1, 0])
-  const limiter = new Ratelimit({ redis, timeout: 0, limiter: Ratelimit.slidingWindow(1, '100000 d') })
-  // Their slots are 15495 and 3300.
-  for (const key of ['{a}', '{b}']) {
-    expect(await redis.evalsha(sha, [key], [])).toBe(key)
-    expect(await redis.multi().incr(key).incr(`${key}2`).exec()).toEqual([1, 1])
-    expect([(await limiter.limit(key)).success, (await limiter.limit(key)).success]).toEqual([true, false])
-  }
-  await expect(redis.mget('a', 'b')).rejects.toThrow('CROSSSLOT')
-  await expect(redis.multi().incr('a').incr('b').exec()).rejects.toThrow('CROSSSLOT')
-  const [outdated] = await redis.scan(0, { count: 1 })
-  await site.move('b', 'a', [[0, 10]])
-  await expect(redis.scan(outdated)).rejects.toThrow('unknown cursor')
-  expect(await redis.pipeline().set('b', 1).flushall().get('b').dbsize().exec()).toEqual(['OK', 'OK', null, 0])
-})
-
-test('another shard applies its own users, and a follower that rejects writes uses its leader', async () => {
-  const site = await ServedShards.start({ a: 2, b: 1 }, () => ({ ...config, cluster: { writes: 'reject' } }))
-  await site.move('a', 'b', [[0, 8191]])
-  const admin = restOf(site.member('a', 2))
-  const ann = { ...admin, token: 'ann:x' }
-  await call(restOf(site.leader('a')), '/acl/setuser/ann/on/>x/~*/+@write')
-  await until(() => site.member('a', 2).serving.server.view.users.get('ann'))
-  expect(await call(ann, '/incr/a')).toBe('200 {"result":1}')
-  expect(await call(admin, '/incr/b')).toBe('200 {"result":1}')
-  expect(await call(ann, '/incr/b')).toMatch(/^400 .*WRONGPASS the shard at/)
-  await call(restOf(site.leader('b')), '/acl/setuser/ann/on/>x/~*/+@read')
-  expect(await call(ann, '/incr/b')).toMatch(/^400 .*NOPERM/)
-})
-
-test('with TLS, @vercel/kv reaches all shards, and a plain request is refused', async () => {
-  const directory = scratch()
-  await run(['certs', directory, '127.0.0.1'])
-  const tls = { cert: join(directory, 'cert.pem'), key: join(directory, 'key.pem'), ca: join(directory, 'ca.pem') }
-  expect((await servedRest({ tls })).rest.url).toMatch(/^https:/)
-  const site = await ServedShards.start({ a: 1, b: 1 }, () => ({ ...config, tls }))
-  const plain = restOf(site.member('b'))
-  expect(await call(plain, '/incr/a')).toMatch(/^403 .*https/)
-  const env = {
-    NODE_EXTRA_CA_CERTS: tls.ca,
-    KV_REST_API_URL: plain.url.replace('http', 'https'),
-    KV_REST_API_TOKEN: plain.token
-  }
-  const program = "require('@vercel/kv').kv.incr('a').then((count) => console.log(String(count)))"
-  expect(await runNode(['-e', program], { env })).toMatchObject({ code: 0, stdout: '1\n' })
+  expect(await redis.keys('@upstash/ratelimit:events:*')).not.toEqual([])
 })
