@@ -58,6 +58,7 @@ export const suites = {
   backlog: { file: './backlog.mjs', names: ['backlog', 'backlog_random', 'backlog_mixed'], entries: 10_000_000 },
   redis_import: { file: './redis-import.mjs', names: ['redis_import'] },
   redis_aof: { file: './redis-aof.mjs', names: ['redis_aof'] },
+  redis_follow: { file: './redis-follow.mjs', names: ['redis_follow'] },
   redis_export: { file: './redis-export.mjs', names: ['redis_export'] },
   everyday: { file: './everyday.mjs', names: ['everyday'], entries: 200_000 },
   structures: { file: './structures.mjs', names: ['structures'], entries: 100_000 },

@@ -72,6 +72,7 @@ export {
   type CollectionType,
   damaged,
   fieldExpiryMax,
+  hasFieldExpiry,
   idOf,
   isPaged,
   memberBytesMax,

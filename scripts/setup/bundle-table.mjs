@@ -103,6 +103,7 @@ const rules = [
   ['shard-copies', /^server\/shards\/copies\//],
   ['cli-copies', /^server\/cli\/copies\//],
   ['shard-moves', /^server\/shards\/moves\//],
+  ['cli-follow', /^server\/transfer\/import\/redis\/follow\//],
   ['cli-aof', /^server\/transfer\/import\/redis\/aof\//],
   ['cli-redis', /^server\/(transfer\/import\/redis\/|cli\/source-options$)/],
   ['cli-$1', /^server\/(?:cli|transfer)\/(bench|doctor|export|import|shell)\b/],

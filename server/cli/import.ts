@@ -6,6 +6,7 @@ import { type FileEntry, isFirstPart, isLastPart, type Mapping, shown, timeUnits
 import type { Input } from '../transfer/import/input.ts'
 import { Preview } from '../transfer/import/preview.ts'
 import { type ImportFormat, importFormats, isEntry } from '../transfer/import/read.ts'
+import type { FollowFlags } from '../transfer/import/redis/follow/import.ts'
 import { type Method, methods, type SourceFlags } from '../transfer/import/redis/live/source.ts'
 import { Report } from '../transfer/import/report.ts'
 import { type FileOptions, mayBeStore, openFile } from '../transfer/import/source.ts'
@@ -24,7 +25,7 @@ import { examples, print, printJson, say } from './terminal/output.ts'
 import { isServerUrl } from './terminal/paths.ts'
 import { Progress, perSecond } from './terminal/progress.ts'
 
-interface ImportFlags extends ClientFlags, SourceFlags, Pick<Mapping, 'value' | 'ttlUnit' | 'timeUnit'> {
+interface ImportFlags extends ClientFlags, SourceFlags, FollowFlags, Pick<Mapping, 'value' | 'ttlUnit' | 'timeUnit'> {
   readonly format?: ImportFormat
   readonly from?: StoreOptions['from']
   readonly compressed?: boolean
@@ -74,6 +75,7 @@ export function importCommand(): Command {
         'varve import commands.redis',
         'varve import dump.rdb --dir ./data',
         'varve import redis://cache.internal:6379 --port 9001',
+        'varve import redis://cache.internal:6379 --port 9001 --follow',
         'varve import --from level ./old --dir ./data',
         'zcat cities.jsonl.gz | varve import - --format jsonl'
       )
@@ -115,7 +117,32 @@ const serverOptions = (): Option[] => [
     'read a running Redis as a replica, or with SCAN and DUMP (default: as a replica if it is allowed)'
   ).choices(methods),
   new Option('--allow-partial', 'import even if a running Redis gives fewer keys than it counts'),
+  ...followOptions(),
   ...sourceOptions()
+]
+
+/** The commands of the source may use any of its keys, so a following import has to keep all, under their names. */
+const notWithFollow = `format from compressed value keyColumn prefix dryRun encoding separator ttlUnit timeUnit
+  skipUnsupported sourceDb db space method allowPartial singleNode`.split(/\s+/)
+
+const followOptions = (): Option[] => [
+  new Option(
+    '--follow',
+    'copy a running Redis into an empty target, and go on applying its writes; resumes by itself'
+  ).conflicts(notWithFollow),
+  new Option('--finish', 'end an import with --follow when it has caught up and both sides are equal').conflicts(
+    notWithFollow
+  ),
+  new Option('--detach', 'end an import with --follow at once, without the source').conflicts([
+    ...notWithFollow,
+    'follow',
+    'finish'
+  ]),
+  new Option('--compare <keys>', 'with --follow or --finish: which keys to compare (default: sample)').choices([
+    'sample',
+    'full',
+    'none'
+  ])
 ]
 
 function parseSeparator(text: string): string {
@@ -130,6 +157,10 @@ function parseSourceDb(text: string): number {
 }
 
 async function run(file: string, flags: ImportFlags): Promise<void> {
+  if (flags.compare !== undefined && !flags.follow && !flags.finish)
+    throw exit(exitCodes.usage, '--compare needs --follow or --finish.')
+  if (isServerUrl(file) && (flags.follow || flags.finish || flags.detach))
+    return (await import('../transfer/import/redis/follow/command.ts')).follow(file, flags)
   if (flags.space !== undefined && flags.dir === undefined) {
     throw exit(exitCodes.usage, spaceNeedsDirectory)
   }

@@ -19,6 +19,7 @@ import { geoSearches } from './geo/search.ts'
 import { fieldExpiryCommands } from './hashes/field-expiry.ts'
 import { hashCommands } from './hashes/hash.ts'
 import { hyperLogLogCommands } from './hyperloglog/commands.ts'
+import { varveImport } from './import/import.ts'
 import { changes } from './keys/changes.ts'
 import { copy, move, select, swapdb } from './keys/databases.ts'
 import { del, flushall, flushdb, unlink } from './keys/delete.ts'
@@ -115,6 +116,7 @@ const own = [
   status,
   varveCluster,
   varveShards,
+  varveImport,
   varveSession,
   varveOnce
 ]

@@ -33,7 +33,7 @@ import {
 import { checkAllSlots, checkKeys } from '../commands/base/slots.ts'
 import type { Invocation } from '../lua/host.ts'
 import { headOf, type Shape } from '../protocol/chunks.ts'
-import type { Arguments } from '../protocol/description.ts'
+import type { Arguments, CommandRequest } from '../protocol/description.ts'
 import { HeldItems } from '../protocol/held-items.ts'
 import { type Reply, valueReply } from '../protocol/reply.ts'
 import { heldBytesMin, requestSetting } from '../protocol/request.ts'
@@ -97,6 +97,7 @@ export interface Runner {
   /** @see Keyspace.following */
   following(): readonly Arguments[]
   runScript(db: DatabaseView, invocation: Invocation, isReadOnly: boolean): ReplyOrSteps
+  runImported(db: DatabaseView, requests: Iterable<CommandRequest>): Steps<void>
 }
 
 export function execute(db: DatabaseView, request: AdmittedRequest): ReplyOrSteps {
@@ -693,6 +694,14 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
 
   runScript(invocation: Invocation, isReadOnly: boolean): ReplyOrSteps {
     return this.execution.runner.runScript(this, invocation, isReadOnly)
+  }
+
+  runImported(requests: Iterable<CommandRequest>): Steps<void> {
+    return this.execution.runner.runImported(this, requests)
+  }
+
+  beforeSystemWrite(): void {
+    this.countWrite(true, 0)
   }
 
   /** Has to precede each write to the workspace. */

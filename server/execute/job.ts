@@ -33,6 +33,7 @@ import { stepOf } from '../services/sessions/request-id.ts'
 import { type Decision, type DecisionView, type Key, StoreError } from '../store/store.ts'
 import { errorReplyTo } from './errors.ts'
 import { DatabaseView, Execution, execute, tooLong, wantsWrite } from './execution.ts'
+import { runImported } from './imported.ts'
 import { areAlike, isJoinable, joinedMax } from './joining.ts'
 import { needsOwnSaves } from './open-collections.ts'
 import { runScript } from './scripts.ts'
@@ -108,6 +109,10 @@ export class Job implements Decision<Reply[]>, SlicedJob {
     if (this.first.kind === 'local') return this.attempt(new Workspace(noSource))
     const replies = this.#begin()
     return Array.isArray(replies) ? replies : this.#complete(replies)
+  }
+
+  get runImported(): typeof runImported {
+    return runImported
   }
 
   get keys(): readonly Key[] {

@@ -142,6 +142,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/commands/hyperloglog': forCommands,
   'server/commands/keys': [...forCommands, ...server('transfer/rdb net')],
   'server/commands/sync': [...forCommands, ...server('transfer/rdb lua')],
+  'server/commands/import': [...forCommands, ...commands('streams')],
   'server/commands/sessions': forCommands,
   'server/commands/pubsub': forCommands,
   'server/commands/cluster': forCommands,
@@ -153,13 +154,13 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/commands': [
     ...forCommands,
     ...commands(`strings bitmaps hashes lists sets sorted-sets streams geo hyperloglog keys sessions pubsub cluster
-      transactions scripting server connection sync`)
+      transactions scripting server connection sync import`)
   ],
   'server/execute': [
     ...forCommands,
     ...internal('workspace store'),
     ...server('lua commands'),
-    ...commands('sessions pubsub connection')
+    ...commands('sessions pubsub connection import')
   ],
   'server/connection': [
     ...internal('base'),
@@ -224,7 +225,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...internal('base collections store tools'),
     ...server(`protocol transfer/rdb files net topology store shards/copies auth config lua commands execute start
       cli/terminal cli/local cli/connection`),
-    ...commands('base streams')
+    ...commands('base import')
   ],
   'server/cli': [
     'lib',

@@ -43,7 +43,7 @@ export class Wire {
   #end: Error | undefined
   #onEnd: ((error: Error) => void) | undefined
 
-  private constructor(socket: Socket) {
+  constructor(socket: Socket) {
     this.#channel = new Channel(socket, {
       clock: realClock,
       silenceMs: timeoutMs,

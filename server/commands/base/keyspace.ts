@@ -15,7 +15,7 @@ import type { Collection, CollectionStore, CollectionType } from '../../../lib/i
 import type { Workspace } from '../../../lib/internal/workspace.ts'
 import type { Invocation } from '../../lua/host.ts'
 import type { Shape } from '../../protocol/chunks.ts'
-import type { Arguments } from '../../protocol/description.ts'
+import type { Arguments, CommandRequest } from '../../protocol/description.ts'
 import type { HeldItems } from '../../protocol/held-items.ts'
 import { errorReply, integerReply, type Reply } from '../../protocol/reply.ts'
 import type { Entry, Key, Range } from '../../store/store.ts'
@@ -127,6 +127,10 @@ export interface Keyspace {
   /** Whether the command has to treat the key as empty: earlier waiters are about to be served, or its client is leaving. */
   mustWait(key: Key, queue: string): boolean
   runScript(invocation: Invocation, isReadOnly: boolean): ReplyOrSteps
+  /** Executes the requests, beginning in database 0. If one fails, it undoes the whole command. */
+  runImported(requests: Iterable<CommandRequest>): Steps<void>
+  /** Has to precede a write to the system space of `workspace`, in a command that may take long. */
+  beforeSystemWrite(): void
 }
 
 export interface Wait {

@@ -3,11 +3,13 @@
 //
 // Every member of a cluster has an evictor, because each bounds its own files and may become the leader. Only that of
 // the leader removes keys.
+
 import { type Clock, keyHash, type Source } from '../../../lib/internal/base.ts'
 import type { EvictionBound, Evictor, Victim } from '../../../lib/internal/eviction.ts'
+import { importRecordKey } from '../../store/import-record.ts'
 import { type Key, systemDatabase } from '../../store/store.ts'
-import { leaderOf } from '../../topology/view.ts'
 import { slotOf } from '../../topology/slots.ts'
+import { leaderOf } from '../../topology/view.ts'
 import type { Pause } from '../pause.ts'
 import { ReadReports } from './read-reports.ts'
 import { type RemovalContext, removeVictims } from './removal.ts'
@@ -17,9 +19,8 @@ export interface EvictionContext extends RemovalContext {
   readonly pause: Pause
 }
 
-/** This record of the system space exists while an import follows its source, which alone decides what is evicted. */
-const importKey = Buffer.from('import')
-const hasImport = (source: Source): boolean => source.get(systemDatabase, importKey, false) !== undefined
+/** While an import follows its source, that alone decides what is evicted. */
+const hasImport = (source: Source): boolean => source.get(systemDatabase, importRecordKey, false) !== undefined
 
 /** A shard's bound is so much higher while it stores keys that it has given away, or its own would go in their place. */
 const leavingFactor = 1.5
@@ -103,7 +104,7 @@ export class Eviction {
   /** Has to be called about once a second. */
   tick(): void {
     this.#reports?.send()
-    this.#isImporting = this.#context.store.databases.holds(systemDatabase, importKey)
+    this.#isImporting = this.#context.store.databases.holds(systemDatabase, importRecordKey)
     this.resume()
   }
 

@@ -98,6 +98,7 @@ test('the commands that read or write without naming keys are those that have a 
     .filter(({ run, rangesIn }) => run !== undefined || rangesIn !== undefined)
     .map(({ name }) => name)
   expect(onData.sort().join(' ')).toBe(
-    'CHANGES DBSIZE DELRANGE FLUSHALL FLUSHDB KEYS PAGE RANDOMKEY RANGE SCAN SWAPDB VARVE.SESSION'
+    'CHANGES DBSIZE DELRANGE FLUSHALL FLUSHDB KEYS PAGE RANDOMKEY RANGE SCAN SWAPDB VARVE.IMPORT APPLY ' +
+      'VARVE.IMPORT CLAIM VARVE.IMPORT END VARVE.IMPORT RELEASE VARVE.IMPORT STATE VARVE.SESSION'
   )
 })

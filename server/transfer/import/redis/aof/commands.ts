@@ -1,13 +1,13 @@
 // The commands of the scratch server: those of varve that work on data, and some that only a replay needs.
 import type { Command } from '../../../../commands/base/command.ts'
+import { replayCommands } from '../../../../commands/import/replay.ts'
 import { commands } from '../../../../commands/table.ts'
 import { markCommand } from './marks.ts'
-import { streamCommands } from './streams.ts'
 
 /** A file must not reach the network or the settings. */
 const isOnData = ({ name, run, group }: Command): boolean =>
   ['FUNCTION', 'SCRIPT', 'XGROUP'].includes(name) || (run !== undefined && group !== 'varve' && name !== 'MIGRATE')
 
 export const scratchCommands: ReadonlyMap<string, Command> = new Map(
-  [...[...commands.values()].filter(isOnData), ...streamCommands, markCommand].map((one) => [one.name, one])
+  [...[...commands.values()].filter(isOnData), ...replayCommands, markCommand].map((one) => [one.name, one])
 )

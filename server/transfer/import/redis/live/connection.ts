@@ -111,6 +111,11 @@ export class SourceConnection {
     return this.#take(Math.min(this.#at + bytesMax, this.#received.length))
   }
 
+  /** Puts back the end of the last chunk. */
+  unread(bytes: number): void {
+    this.#at -= bytes
+  }
+
   /** Passes on exactly `bytes` bytes. */
   async copy(bytes: number, onChunk: (chunk: Buffer) => void): Promise<void> {
     for (let left = bytes; left > 0; ) {

@@ -1,4 +1,4 @@
-// Asks a node for a snapshot as a replica does, and stores it. The stream of later writes is not followed.
+// Asks a node for a snapshot as a replica does, and stores it.
 //
 //   reply to PSYNC = { LF } · "+FULLRESYNC" id offset CRLF · reply to SYNC
 //   reply to SYNC  = { LF } · ( "$" length CRLF · RDB  |  "$EOF:" mark CRLF · RDB · mark )
@@ -17,18 +17,21 @@ import { retryMs, Waiting } from './waiting.ts'
 const wishes = [
   // The source sends the snapshot while it makes it, if it is set up for that.
   ['capa', 'eof'],
-  // It keeps no later writes for this connection.
-  ['rdb-only', '1'],
   // Otherwise Valkey 9 writes an older format, and fails at the first key that does not fit it.
   ['version', '9.0.0']
 ]
+
+export async function introduce(connection: SourceConnection, ownWish: string[]): Promise<void> {
+  for (const wish of wishes.toSpliced(1, 0, ownWish)) await connection.call('REPLCONF', ...wish)
+}
 
 /** Returns undefined if the snapshot is stored. Otherwise nothing is, and it returns why the source gave none. */
 export async function downloadSnapshot(source: Source, download: Download): Promise<string | undefined> {
   using connection = await SourceConnection.open(source)
   let head: string | ReplyError
   try {
-    for (const wish of wishes) await connection.call('REPLCONF', ...wish)
+    // The source then keeps no later writes for this connection.
+    await introduce(connection, ['rdb-only', '1'])
     head = await headWhenLinked(connection)
   } catch (error) {
     if (error instanceof Lost) return error.reason
@@ -49,10 +52,10 @@ export async function downloadSnapshot(source: Source, download: Download): Prom
 async function headWhenLinked(connection: SourceConnection): Promise<string | ReplyError> {
   using waiting = new Waiting(connection, 'reach its master')
   for (const endMs = performance.now() + connection.source.silenceMs; ; await setTimeout(retryMs)) {
-    let head = await headOf(connection, 'PSYNC', '?', '-1')
+    let head = await headOf(connection, ['PSYNC', '?', '-1'])
     if (head instanceof ReplyError && !isUnlinked(head)) {
       // Redis 2.6 has only SYNC, and an ACL may allow either.
-      const second = await headOf(connection, 'SYNC')
+      const second = await headOf(connection, ['SYNC'])
       if (!(second instanceof ReplyError) || isUnlinked(second)) head = second
     }
     if (!(head instanceof ReplyError && isUnlinked(head))) return head
@@ -64,11 +67,15 @@ async function headWhenLinked(connection: SourceConnection): Promise<string | Re
   }
 }
 
-const isUnlinked = ({ code, message }: ReplyError): boolean =>
+export const isUnlinked = ({ code, message }: ReplyError): boolean =>
   ['NOMASTERLINK', 'MASTERDOWN', 'LOADING'].includes(code) || message.includes('not connected with my master')
 
 /** Returns the line before the snapshot. */
-async function headOf(connection: SourceConnection, ...request: string[]): Promise<string | ReplyError> {
+export async function headOf(
+  connection: SourceConnection,
+  request: readonly string[],
+  onResync?: (id: string, offset: number) => void
+): Promise<string | ReplyError> {
   using waiting = new Waiting(connection, 'make a snapshot')
   connection.send(request)
   for (;;) {
@@ -76,11 +83,13 @@ async function headOf(connection: SourceConnection, ...request: string[]): Promi
     if (line.startsWith('-')) return new ReplyError(line.slice(1))
     if (line.startsWith('$')) return line
     if (line !== '' && !line.startsWith('+FULLRESYNC ')) return new ReplyError(`it answers ${request[0]} with ${line}`)
+    const [, id, offset] = /^\+FULLRESYNC (\w{40}) (\d{1,16})/.exec(line) ?? []
+    if (id !== undefined) onResync?.(id, Number(offset))
     waiting.goOn()
   }
 }
 
-async function receive(connection: SourceConnection, head: string, download: Download): Promise<void> {
+export async function receive(connection: SourceConnection, head: string, download: Download): Promise<void> {
   const [, length, mark] = /^\$(?:(\d{1,15})|EOF:([!-~]{40}))$/.exec(head) ?? []
   const total = length === undefined ? undefined : Number(length)
   const progress = new Progress('download')
@@ -106,7 +115,7 @@ async function copyToMark(connection: SourceConnection, mark: Buffer, store: (ch
     // The last bytes may be the beginning of the mark.
     const end = markAt === -1 ? Math.max(0, bytes.length - mark.length) : markAt
     store(bytes.subarray(0, end))
-    if (markAt !== -1) return
+    if (markAt !== -1) return connection.unread(bytes.length - markAt - mark.length)
     held = bytes.subarray(end)
   }
 }

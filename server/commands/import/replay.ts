@@ -1,11 +1,11 @@
-// What earlier versions of Redis do to streams in another way than varve.
-import { findGroup } from '../../../../../lib/internal/collections.ts'
-import { save, streams } from '../../../../commands/base/collections.ts'
-import type { Command } from '../../../../commands/base/command.ts'
-import { wholeNumberOf } from '../../../../commands/base/number.ts'
-import { claimIds, pendingCommands } from '../../../../commands/streams/pending.ts'
-import { argument, oneKey } from '../../../../protocol/description.ts'
-import { ok } from '../../../../protocol/reply.ts'
+// For imports that replay the commands of Redis: what its earlier versions do to streams in another way than varve.
+import { findGroup } from '../../../lib/internal/collections.ts'
+import { argument, oneKey } from '../../protocol/description.ts'
+import { ok } from '../../protocol/reply.ts'
+import { save, streams } from '../base/collections.ts'
+import type { Command } from '../base/command.ts'
+import { wholeNumberOf } from '../base/number.ts'
+import { claimIds, pendingCommands } from '../streams/pending.ts'
 
 const claimOfRedis70: Command = {
   ...(pendingCommands.find(({ name }) => name === 'XCLAIM') as Command),
@@ -32,4 +32,4 @@ const setRead: Command = {
   }
 }
 
-export const streamCommands: readonly Command[] = [claimOfRedis70, setRead]
+export const replayCommands: readonly Command[] = [claimOfRedis70, setRead]

@@ -1,0 +1,90 @@
+// Display: what a following import prints. With --json each event is one line with an object.
+import { plural } from '../../../../cli/local/copying.ts'
+import { print, printJson, sizeText } from '../../../../cli/terminal/output.ts'
+import { type Comparison, type Difference, dumpedBytesMax } from './comparison.ts'
+
+export type EventName =
+  | 'copying'
+  | 'copied'
+  | 'resumed'
+  | 'waiting'
+  | 'compared'
+  | 'ready'
+  | 'releasing'
+  | 'finished'
+  | 'replaced'
+  | 'warning'
+
+export interface Status {
+  readonly lagMs: number
+  readonly lagBytes: number
+  readonly writesPerSecond: number
+  /** The last comparison has found no difference, and the lag is short. */
+  readonly ready: boolean
+}
+
+const clauses: Readonly<Record<Difference, string>> = {
+  missing: 'is missing in the target',
+  extra: 'is only in the target',
+  type: 'has another type',
+  expiry: 'has another expiry time',
+  value: 'has another value'
+}
+/** A log gets every tenth status, and each cause of a wait once in this time. */
+const statusesPerLine = 10
+const repeatMs = 10_000
+const eraseLine = '\r\x1b[K'
+
+export class Display {
+  readonly #isJson: boolean
+  readonly #waits = new Set<string>()
+  #waitsEndMs = 0
+  #statuses = 0
+  #hasOpenLine = false
+
+  constructor(isJson: boolean) {
+    this.#isJson = isJson
+  }
+
+  notice(event: EventName, message: string, fields: object = {}): void {
+    if (event === 'waiting' && !this.#isNewWait(message)) return
+    this.endLine()
+    if (this.#isJson) printJson({ event, ...fields, message })
+    else print(message)
+  }
+
+  status(status: Status): void {
+    const { lagMs, lagBytes, writesPerSecond, ready } = status
+    const lag = `lag ${(lagMs / 1000).toFixed(1)} s (${sizeText(lagBytes)})`
+    const line = `${lag}, ${plural(writesPerSecond, 'write')} a second${ready ? ', ready to switch' : ''}`
+    this.#hasOpenLine = !this.#isJson && process.stdout.isTTY === true
+    if (this.#isJson) printJson({ event: 'status', ...status })
+    else if (this.#hasOpenLine) process.stdout.write(`${eraseLine}${line}`)
+    else if (this.#statuses++ % statusesPerLine === 0) print(line)
+  }
+
+  comparison(comparison: Comparison): void {
+    const { extent, keys, largeKeys, differences, examples } = comparison
+    const outcome = differences === 0 ? 'no differences' : plural(differences, 'difference')
+    const lines = [`Compared ${extent === 'full' ? 'all' : 'a sample of'} ${plural(keys, 'key')}: ${outcome}.`]
+    for (const one of examples) lines.push(`  "${one.key}" in database ${one.database} ${clauses[one.difference]}.`)
+    if (largeKeys > 0)
+      lines.push(
+        `Of ${plural(largeKeys, 'key')} over ${sizeText(dumpedBytesMax)}, only type, length and expiry were compared.`
+      )
+    this.notice('compared', lines.join('\n'), comparison)
+  }
+
+  endLine(): void {
+    if (this.#hasOpenLine) process.stdout.write(eraseLine)
+    this.#hasOpenLine = false
+  }
+
+  #isNewWait(message: string): boolean {
+    if (performance.now() > this.#waitsEndMs) {
+      this.#waits.clear()
+      this.#waitsEndMs = performance.now() + repeatMs
+    }
+    return this.#waits.size < this.#waits.add(message).size
+  }
+}

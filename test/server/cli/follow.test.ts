@@ -1,0 +1,111 @@
+// The parts of `varve import --follow` that need no Redis. test/system/redis/follow.test.ts has the whole.
+import { readdirSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { Wire } from '../../../server/cli/connection/wire.ts'
+import { encodeRequest } from '../../../server/protocol/resp-requests.ts'
+import { heldTime } from '../../../server/store/import-record.ts'
+import { requestsOfCommand } from '../../../server/transfer/import/redis/follow/requests.ts'
+import { Spool } from '../../../server/transfer/import/redis/follow/spool.ts'
+import { UnitReader } from '../../../server/transfer/import/redis/follow/units.ts'
+import { scratch } from '../../support/directory.ts'
+import { run } from './support/in-process.ts'
+import { startServer } from './support/local-server.ts'
+
+async function claimed() {
+  const server = await startServer()
+  const wire = await Wire.connect({ host: '127.0.0.1', port: server.port })
+  await wire.call('VARVE.IMPORT', 'CLAIM', 'me', '')
+  const apply = (batch: number, lines: readonly string[], state = `after ${batch}`) => {
+    const words = lines.map((line) => line.split(' ')).flatMap((one) => [one.length, ...one])
+    return wire.request(['VARVE.IMPORT', 'APPLY', 'me', batch, state, ...words])
+  }
+  const target = ['--host', '127.0.0.1', '--port', String(server.port)]
+  const importing = (...flags: string[]) => run(['import', `redis://127.0.0.1:${server.port}`, ...target, ...flags])
+  return { wire, apply, importing, [Symbol.asyncDispose]: () => wire.close().then(server[Symbol.asyncDispose]) }
+}
+
+test.each([1, 5_000])('a batch of %i commands is stored once and with its state, or not at all', async (count) => {
+  await using target = await claimed()
+  const { wire, apply } = target
+  const pushes = new Array<string>(count).fill('RPUSH list x')
+  await apply(1, pushes)
+  await apply(1, pushes)
+  for (const last of ['INCR list', 'JSON.SET a', 'CONFIG SET maxmemory 1', 'EVAL return 0', 'VARVE.IMPORT END me'])
+    await expect(apply(2, [...pushes, last])).rejects.toMatchObject({ word: 'NOTAPPLIED' })
+  await expect(wire.call('VARVE.IMPORT', 'APPLY', 'me', 2, '', 2, 'DEL', 'list', 9, 'x')).rejects.toThrow('syntax')
+  await expect(apply(3, pushes)).rejects.toMatchObject({ word: 'OUTDATED' })
+  await expect(wire.call('VARVE.IMPORT', 'CLAIM', 'you', '')).rejects.toMatchObject({ word: 'NOTOWNER' })
+  expect(JSON.parse(String(await wire.call('VARVE.IMPORT', 'CLAIM', 'you', 'me'))).state).toBe('after 1')
+  await expect(apply(2, pushes)).rejects.toMatchObject({ word: 'NOTOWNER' })
+  expect([await wire.call('LLEN', 'list'), await wire.call('DBSIZE')]).toEqual([count, 1])
+})
+
+test('an end that was interrupted is completed, and no time is released twice', async () => {
+  await using target = await claimed()
+  const { wire, apply, importing } = target
+  const times = Array.from({ length: 1_500 }, (_, i) => (i % 5 === 0 ? 1_000 : 4e12 + i))
+  const writes = times.flatMap((time, i) => [
+    `SET ${i} v PXAT ${heldTime(time, 'key')}`,
+    `HSETEX hash PXAT ${heldTime(time, 'field')} FIELDS 1 ${i} v`
+  ])
+  await apply(
+    1,
+    [...writes, `HSETEX gone PXAT ${heldTime(1, 'field')} FIELDS 1 f v`],
+    JSON.stringify({ phase: 'ending' })
+  )
+  expect([await wire.call('DBSIZE'), await wire.call('HLEN', 'hash')]).toEqual([1_502, 1_500])
+  expect(await wire.call('VARVE.IMPORT', 'RELEASE', 'me', 0, '', '')).not.toBeNull()
+  expect(await importing('--follow')).toMatchObject({ code: 0, stdout: expect.stringContaining('has ended') })
+  const expected = times.map((time) => (time === 1_000 ? -2 : time))
+  expect(await Promise.all(times.map((_, i) => wire.call('PEXPIRETIME', i)))).toEqual(expected)
+  expect(await wire.request(['HPEXPIRETIME', 'hash', 'FIELDS', times.length, ...times.keys()])).toEqual(expected)
+  expect([await wire.call('EXISTS', 'gone'), await wire.call('VARVE.IMPORT', 'STATE')]).toEqual([0, null])
+})
+
+test('options that would leave keys out or rename them are refused', async () => {
+  await using target = await claimed()
+  for (const flags of ['--follow --prefix a', '--follow --skip-unsupported', '--follow --detach', '--compare full'])
+    expect((await target.importing(...flags.split(' '))).code).toBe(2)
+})
+
+test('a time that cannot be held exactly is refused, and a value is never taken for an option', () => {
+  const sent = (line: string): string[] => {
+    const [name = '', ...words] = line.split(' ')
+    return requestsOfCommand({ name, args: words.map((word) => Buffer.from(word)) }, 12).map(({ args }) =>
+      args.join(' ')
+    )
+  }
+  expect(sent('HSETEX h FIELDS 1 PXAT 5 PXAT 7')[0]).toContain('FIELDS 1 PXAT 5')
+  expect(sent('SET PXAT PXAT PXAT 7')).toEqual([`PXAT PXAT PXAT ${heldTime(7, 'key')}`])
+  expect(() => sent('EXPIRE k 5')).toThrow('not in milliseconds since 1970')
+  expect(() => sent('PEXPIREAT k 35000000000000')).toThrow('year 3079')
+})
+
+test('a transaction is read as a whole, wherever the stream pauses', () => {
+  const stream = Buffer.concat(
+    ['PING', 'MULTI', 'SET a 1', 'DEL b', 'EXEC'].map((line) => encodeRequest(line.split(' ')))
+  )
+  const spool = new Spool(scratch())
+  const reader = new UnitReader(spool, 100)
+  const units = [...stream].flatMap((byte) => {
+    spool.append(Buffer.of(byte))
+    return reader.next() ?? []
+  })
+  expect(units).toMatchObject([
+    { commands: [{ name: 'PING' }], offset: 114 },
+    { commands: [{ name: 'SET' }, { name: 'DEL' }], offset: 100 + stream.length }
+  ])
+  spool.append(Buffer.from('*9999999\r\n'))
+  expect(() => reader.next()).toThrow('a transaction may have')
+  spool.close()
+})
+
+test('a spool keeps its order over several files, which have no names', () => {
+  const directory = scratch()
+  const spool = new Spool(directory)
+  for (let i = 0; i < 40; i++) spool.append(Buffer.alloc(2 ** 20, i))
+  expect(readdirSync(directory)).toEqual([])
+  for (let i = 0; i < 40; i++) expect(spool.take(2 ** 20)?.equals(Buffer.alloc(2 ** 20, i))).toBe(true)
+  expect(spool.take(1)).toBeUndefined()
+  spool.close()
+})
