@@ -106,7 +106,9 @@ export const redisParameters: ReadonlyMap<string, RedisParameter> = new Map(
     maxclients: sameAs('limits.connections'),
     maxmemory: sameAs('storage.max_size', ' to limit the data on disk, or storage.cache_size for the cache', size),
     'maxmemory-clients': { advice: 'Set limits.input and limits.output in the configuration.' },
-    'maxmemory-policy': sameAs('storage.eviction', ' to a policy such as allkeys-lru or noeviction', (text) => text.toLowerCase()),
+    'maxmemory-policy': sameAs('storage.eviction', ' to a policy such as allkeys-lru or noeviction', (text) =>
+      text.toLowerCase()
+    ),
     'notify-keyspace-events': { ...sameAs('server.keyspace_events'), fixed: '' },
     pidfile: foreground,
     port: { advice: 'Set server.port in the configuration.' },

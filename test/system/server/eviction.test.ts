@@ -40,7 +40,11 @@ test('beside a program, its index follows the evictions and its other spaces sta
   const db = await opened<{ kind: string; value: string }>({ valueEncoding: 'json' })
   const byKind = db.index('kind', 'kind')
   const redis = redisOf(await served({ db, config: { storage } }))
-  const puts = Array.from({ length: 400 }, (_, i) => ({ type: 'put' as const, key: `${i}`, value: { kind: 'a', value } }))
+  const puts = Array.from({ length: 400 }, (_, i) => ({
+    type: 'put' as const,
+    key: `${i}`,
+    value: { kind: 'a', value }
+  }))
   await db.space('other').batch(puts)
   await db.batch(puts)
   await expect.poll(() => redis.dbsize(), eventually).toBeLessThan(200)
