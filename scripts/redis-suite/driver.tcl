@@ -232,6 +232,10 @@ proc start_server {options code} { suite::block suite::start_server $options $co
 rename tags suite::tags
 proc tags {options code} { suite::block suite::tags $options $code }
 
+proc start_cluster {masters replicas options code args} {
+  foreach {- name} [regexp -all -inline -line {^\s*test\s+(.*)$} $code] { suite::emit skipped $name "needs the cluster bus of Redis" }
+}
+
 proc suite::cutShort {command} {
   if {$suite::cut eq {}} { set suite::cut $command }
   error "the server has no $command"

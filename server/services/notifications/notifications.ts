@@ -4,7 +4,6 @@
 // Each member of a cluster has its own setting, but only the leader knows which command made a write. So a member
 // tells the others every second which classes of events it wants, and the leader sends it these events.
 
-import { Overwrites } from './overwrites.ts'
 import { type Fields, fieldsOf } from '../../../lib/internal/base.ts'
 import { canObserveKey } from '../../auth/access.ts'
 import { encodePeerMessage } from '../../peers/messages.ts'
@@ -16,6 +15,7 @@ import type { ObservedClient, ObservedKeyspace, Observer } from '../observers.ts
 import type { Broker, Subscriber } from '../pubsub/broker.ts'
 import type { Deliveries } from '../pubsub/deliveries.ts'
 import type { Expiries } from './expiries.ts'
+import { Overwrites } from './overwrites.ts'
 
 export interface KeyEvent {
   readonly name: string

@@ -1,22 +1,25 @@
 // The verdict of scripts/redis-suite.mjs, which it takes from the tables of its page in the manual.
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { judge, page, readKnown } from '../../../scripts/redis-suite/known.mjs'
+import { columns, judge, page, readKnown } from '../../../scripts/redis-suite/known.mjs'
 import { inRoot } from '../../../scripts/support/project.mjs'
 
 const known = readKnown()
 
 test('the row "all" is the sum of the units, and each unit with failures lists some', () => {
-  const sums = [0, 1, 2, 3, 4, 5].map((i) => known.units.reduce((sum, { counts }) => sum + (counts[i] as number), 0))
+  const sums = columns.map((_, i) => known.units.reduce((sum, { counts }) => sum + (counts[i] as number), 0))
   expect(readFileSync(inRoot(page), 'utf8')).toContain(`| all | ${sums.join(' | ')} |`)
-  const failing = known.units.filter(({ counts }) => counts[1] !== 0).map(({ unit }) => unit)
-  expect(new Set(known.failures.map(({ unit }) => unit))).toEqual(new Set(failing))
+  const failing = known.units.filter(({ counts }) => counts[2] !== 0 || counts[3] !== 0).map(({ unit }) => unit)
+  expect(new Set(known.failures.filter(({ column }) => column !== 'spelling').map(({ unit }) => unit))).toEqual(
+    new Set(failing)
+  )
 })
 
 test('a failure has a reason only if its name is listed for its unit', () => {
   const results = [
     { name: 'Try trick global protection 2', outcome: 'failed', detail: 'an error' },
     { name: 'CONFIG GET hidden configs', outcome: 'failed', detail: 'an error' },
+    { name: 'A small list', outcome: 'renamed', detail: 'quicklist instead of listpack' },
     { name: 'Script ACL check', outcome: 'passed' }
   ] as const
   const { failures, outdated } = judge('scripting', [...results], known)
@@ -25,5 +28,5 @@ test('a failure has a reason only if its name is listed for its unit', () => {
     undefined
   ])
   expect(outdated).toContain('"Script ACL check" does not fail')
-  expect(outdated).toContain('the counts of scripting should be | 1 | 2 | 0 |')
+  expect(outdated).toContain('the counts of scripting should be | 1 | 1 | 0 | 2 | 0 |')
 })

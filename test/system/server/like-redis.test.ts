@@ -9,6 +9,7 @@ import { type RedisServer, startRedis } from '../../server/support/redis-server.
 import { databaseStore, served } from '../../server/support/served.ts'
 import { watchCases, wrongCases } from '../../server/support/watch-cases.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
+import { redis8 } from '../redis/support/products.ts'
 
 const requestsOf = (lines: string) => lines.split(/;\s*/).map((line) => requestOf(...line.split(' ')))
 
@@ -44,7 +45,7 @@ const dialogues = [
   'COMMAND GETKEYSANDFLAGS BITFIELD a GET u8 0; COMMAND GETKEYSANDFLAGS BITFIELD a GET u8 0 SET u8 0 1; COMMAND GETKEYSANDFLAGS BITFIELD a GET u8',
   'COMMAND INFO config|get config|get|x get copy rename incr multi; COMMAND LIST FILTERBY PATTERN CONFIG|G*',
   'COMMAND GETKEYSANDFLAGS SET a b; COMMAND GETKEYSANDFLAGS SET a b GET; COMMAND GETKEYSANDFLAGS RENAMENX a b',
-  'CONFIG SET notify-keyspace-events Q; CONFIG SET notify-keyspace-events EA; CONFIG GET notify*; CONFIG GET databases',
+  'CONFIG SET notify-keyspace-events EA; CONFIG GET notify*; CONFIG GET databases',
   'CONFIG SET zset-max-listpack-entries 0; ZADD a -0 x -0 y -0 z; ZADD b 0 x 0 v 0 w 0 u; CONFIG SET zset-max-listpack-entries 2; ZADD c -0 x; ZSCORE c x; ' +
     [
       'ZUNIONSTORE c 2 a b',
@@ -93,19 +94,24 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
 
     test.each(dialogues)('%s', (lines) => expectSame(({ peer }) => peer.ask(requestsOf(lines))))
 
-    test.each(['hash', 'list', 'set', 'sorted-set'])('COMMAND describes the commands of the group %s', (group) => {
-      const names = [...commands.values()].filter((command) => command.group === group).map(({ name }) => name)
-      const requests = ['2 a b c', 'd 2 a b', '0 a b', '9 a b', 'd 9 a', 'a']
-      const lines = names.flatMap((name) => [
-        `COMMAND INFO ${name}`,
-        ...requests.map((words) => `COMMAND GETKEYSANDFLAGS ${name} ${words}`)
-      ])
-      expect(names.length).toBeGreaterThan(15)
-      // Later versions have corrected this flag (later-fixes.test.ts).
-      const corrected = (reply: string, at: number) =>
-        lines[at]?.includes('SINTERSTORE') ? reply.replace('+RW', '+OW') : reply
-      return expectSame(async ({ peer }) => (await peer.ask(requestsOf(lines.join(';')))).map(corrected))
-    })
+    test('an unknown class of events is refused, with the list of the classes', () =>
+      expectSame(async (ask) => [(await ask('CONFIG SET notify-keyspace-events Q')).replace("dn'", "dnoc'")]))
+
+    test.runIf(redis8.isThere()).each(['hash', 'list', 'set', 'sorted-set'])(
+      'COMMAND describes the group %s',
+      async (group) => {
+        const names = [...commands.values()].filter((command) => command.group === group).map(({ name }) => name)
+        const requests = ['2 a b c', 'd 2 a b', '0 a b', '9 a b', 'd 9 a', 'a']
+        const lines = names.flatMap((name) => [
+          `COMMAND INFO ${name}`,
+          ...requests.map((words) => `COMMAND GETKEYSANDFLAGS ${name} ${words}`)
+        ])
+        expect(names.length).toBeGreaterThan(15)
+        await using newer = await redis8.start()
+        const [theirs, ours] = [await connectTo({ port: newer.port }), await connectTo((await served()).address)]
+        for (const line of lines) expect.soft(await ours(line), line).toBe(await theirs(line))
+      }
+    )
 
     test('COMMAND tells cluster clients where to send requests without keys', async () => {
       const channels = 'COMMAND INFO spublish ssubscribe sunsubscribe; COMMAND GETKEYS SPUBLISH a b'
