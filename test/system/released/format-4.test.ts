@@ -1,0 +1,193 @@
+// Release 0.3.0 (commit c1a56ded) beside eviction and the expiry of hash fields: what it refuses, and upgrades from it.
+// RELEASED_VARVE_0_3 names a checkout of that commit in which `npm run build` has run.
+import { execFile, fork } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { open, restore } from '../../../lib/index.ts'
+import { run as varve } from '../../server/cli/support/in-process.ts'
+import { scratch } from '../../support/directory.ts'
+import { skipUnless } from '../../support/skip.ts'
+import { program } from '../../support/varve.ts'
+import { ClusterProcesses, type Node } from '../cluster/support/nodes.ts'
+import { expectAll, writeKeys } from '../cluster/support/written-keys.ts'
+import { needsEtcd, ShardProcesses } from '../shards/support/shards.ts'
+import { formatOf } from './support/collections.ts'
+import { ask, hashesOf, lead } from './support/members.ts'
+
+const checkout = process.env['RELEASED_VARVE_0_3']
+const released = join(checkout ?? '', 'dist', 'server', 'cli.js')
+const patiently = { timeout: 120_000, interval: 100 }
+const later = 4_000_000_000_000
+
+/** The exit code and the output of the old command line. */
+const old = (...args: string[]): Promise<string> =>
+  new Promise((resolve) =>
+    execFile(process.execPath, [released, ...args], (error, out, errors) =>
+      resolve(`${error?.code ?? 0} ${out}${errors}`)
+    )
+  )
+
+/** Only an election is a reason to ask again. */
+async function say(node: Node, line: string): Promise<string> {
+  let last = ''
+  await expect
+    .poll(async () => (last = await ask(node, ...line.split(' '))), patiently)
+    .not.toMatch(/LEADER|leader|closed/)
+  return last
+}
+
+const finalize = ({ port }: Node) => varve(['cluster', 'upgrade', 'finalize', '--port', String(port)])
+
+/** An old process shares the directory. The function returns the fields of the hash `h`, or the code of its error. */
+async function shareWithOld(path: string): Promise<() => Promise<unknown>> {
+  const script = join(scratch(), 'old.mjs')
+  writeFileSync(
+    script,
+    `import { open } from '${pathToFileURL(join(checkout ?? '', 'dist', 'lib', 'index.js'))}'
+    const db = await open(process.argv[2], { shared: true })
+    process.on('message', async () => process.send(await db.hash('h').toArray().then(String, (error) => error.code)))
+    process.send('open')`
+  )
+  const child = fork(script, [path], { execArgv: [] })
+  onTestFinished(() => void child.kill('SIGKILL'))
+  const ended = once(child, 'exit').then(() => ['ended'])
+  const answer = async (): Promise<unknown> => (await Promise.race([once(child, 'message'), ended]))[0]
+  expect(await answer()).toBe('open')
+  return async () => child.send('read') && answer()
+}
+
+describe.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELEASED_VARVE_0_3'))('0.3.0', () => {
+  test('refuses a directory, its backup and its archive only once a field has an expiry', async () => {
+    const [directory, backups, restored, url] = [scratch(), scratch(), scratch(), pathToFileURL(scratch()).href]
+    const write = async (options: { expiresAt?: number }): Promise<void> => {
+      await using db = await open(directory, { archive: { url } })
+      await db.space('pages', { maxBytes: 2 ** 20 }).put('page', 'text')
+      await db.hash('h').set('f', 'v', options)
+      await db.flushArchive()
+      await db.backup(backups)
+    }
+    const uses = () => [
+      ['compact', directory],
+      ['restore', backups, scratch()],
+      ['restore', url, scratch()]
+    ]
+    await write({})
+    for (const args of uses()) expect(await old(...args)).toMatch(/^0 /)
+    await write({ expiresAt: later })
+    const before = hashesOf({ directory })
+    for (const args of [...uses(), ['repair', directory]])
+      expect(await old(...args)).toMatch(/^[1-9] .*(has format 4|archive has format 2)/s)
+    expect(hashesOf({ directory })).toEqual(before)
+    await restore(url, restored)
+    expect(await old('compact', restored)).toContain('has format 4')
+  })
+
+  test('refuses an expiry as the owner of a shared directory', async () => {
+    const path = scratch()
+    const read = await shareWithOld(path)
+    await using db = await open(path, { shared: true })
+    await db.hash('h').set('f', 'v')
+    await expect(db.hash('h').set('f', 'w', { expiresAt: later })).rejects.toThrow('Upgrade varve there')
+    expect(await read()).toBe('f,v')
+  })
+
+  test('stops reading beside an owner that has given a field an expiry', async () => {
+    await using db = await open(scratch(), { shared: true })
+    await db.hash('h').set('f', 'v')
+    const read = await shareWithOld(db.path)
+    expect(await read()).toBe('f,v')
+    await db.hash('h').touch('f', { expiresAt: later })
+    expect([await read(), await read()]).toEqual(['VARVE_UNSUPPORTED', 'VARVE_UNSUPPORTED'])
+  })
+
+  test('is upgraded member by member under load, and both features wait for finalize', async () => {
+    await using cluster = await ClusterProcesses.start({ program: released })
+    const [first, second, third] = cluster.nodes as [Node, Node, Node]
+    const [keys, ending] = [[] as string[], new AbortController()]
+    const writing = writeKeys(cluster.nodes, keys, ending.signal)
+    const more = () => expect.poll(() => keys.length, patiently).toBeGreaterThan(keys.length + 30)
+    const roll = async (node: Node, to: string): Promise<void> => {
+      expect(await cluster.end(node, 'SIGTERM')).toBe(0)
+      await cluster.restart(node, to)
+      await more()
+    }
+    const pages = Array.from({ length: 20 }, (_, i) => `page${i}`)
+    const pageCount = async (node: Node) => Number(await say(node, `EXISTS ${pages.join(' ')}`))
+    const expire = `HPEXPIREAT h ${later} FIELDS 1 a`
+    const evict = 'CONFIG SET maxmemory-policy volatile-lru'
+    try {
+      await say(first, 'HSET h a 1 b 2 c 3')
+      for (const page of pages) await say(first, `SET ${page} ${randomBytes(200_000).toString('hex')} EX 86400`)
+      for (const node of cluster.nodes) {
+        await roll(node, program)
+        // Under a leader of 0.3.0 as long as there is one, and under an upgraded one.
+        for (const leader of [third, first]) {
+          await lead(cluster, leader)
+          expect(await say(node, expire)).toMatch(/needs cluster version 5.*upgrade finalize/)
+        }
+        expect(await say(node, evict)).toMatch(/needs cluster version 5.*upgrade finalize/)
+        if (node === second) expect((await finalize(first)).stderr).toContain('3 runs an older varve')
+      }
+      for (const to of [released, program]) await roll(third, to)
+      await expect.poll(() => finalize(first), patiently).toMatchObject({ stdout: 'the cluster has version 5\n' })
+      expect(cluster.nodes.map(formatOf)).toEqual([3, 3, 3])
+      expect([await say(second, expire), await say(third, 'HPEXPIRE h 50 FIELDS 1 b')]).toEqual(['1', '1'])
+      for (const node of cluster.nodes)
+        await expect.poll(() => say(node, 'HPEXPIRETIME h FIELDS 3 a b c'), patiently).toMatch(/^\d{13},-2,-1$/)
+      expect(cluster.nodes.map(formatOf)).toEqual([4, 4, 4])
+      expect(await old('export', '-', '--prefix', 'h', '--port', String(first.port))).toContain('with a later varve')
+
+      expect(await cluster.end(third, 'SIGTERM')).toBe(0)
+      const before = hashesOf(third)
+      await expect(cluster.restart(third, released)).rejects.toThrow(/version 5|format 4/)
+      expect(hashesOf(third)).toEqual(before)
+      await cluster.restart(third)
+      await more()
+    } finally {
+      ending.abort()
+      await writing
+    }
+    for (const node of cluster.nodes) await expectAll(node, keys)
+    // The keys of the load may be evicted too, so this comes last.
+    expect(await pageCount(third)).toBe(pages.length)
+    for (const node of cluster.nodes) {
+      await expect.poll(() => say(node, evict), patiently).toBe('OK')
+      expect(await say(node, 'CONFIG SET maxmemory 4mb')).toBe('OK')
+    }
+    await expect.poll(() => pageCount(third), patiently).toBeLessThan(pages.length)
+    const verified = () => varve(['cluster', 'verify', '--port', String(first.port)])
+    await expect.poll(async () => (await verified()).stdout, patiently).toContain('all 3 members hold the same data')
+    console.log(`rolling upgrade from 0.3.0: all ${keys.length} acknowledged writes are on all members`)
+  })
+
+  test.runIf(skipUnless(...needsEtcd))('gets no slots with such fields until its shard is finalized', async () => {
+    await using shards = await ShardProcesses.start({
+      groups: { a: 1, b: 1 },
+      optionsOf: (name) => (name === 'b' ? { program: released } : {})
+    })
+    await shards.join()
+    const [source, target] = [shards.node('a'), shards.node('b')]
+    const refusedAttempt = async (): Promise<number> => {
+      const status = JSON.stringify(await shards.status(source))
+      return Number(/Attempt (\d+) was aborted: [^.]*need cluster version 5 in the target/.exec(status)?.[1] ?? 0)
+    }
+    const expectRefusal = async (): Promise<void> => {
+      const before = await refusedAttempt()
+      await expect.poll(refusedAttempt, patiently).toBeGreaterThan(before)
+      expect([await say(source, 'HGET h f'), formatOf(target) < 4]).toEqual(['v', true])
+    }
+    expect(await say(source, `HSETEX h PXAT ${later} FIELDS 1 f v`)).toBe('1')
+    const removed = shards.run(['remove', 'a', '--wait', '600']).then(() => 'done', String)
+    await expectRefusal()
+    await shards.group('b').end(target, 'SIGTERM')
+    await shards.group('b').restart(target, program)
+    await expectRefusal()
+    await expect.poll(() => finalize(target), patiently).toMatchObject({ code: 0 })
+    expect(await removed).toBe('done')
+    expect([await say(target, 'HPEXPIRETIME h FIELDS 1 f'), formatOf(target)]).toEqual([String(later), 4])
+  })
+})
