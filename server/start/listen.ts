@@ -13,7 +13,6 @@ import type { Address } from '../net/connection.ts'
 import type { TlsOptions } from '../net/tls.ts'
 import type { RestApi } from '../rest/api.ts'
 import type { Server, ServerOptions } from '../server.ts'
-import { upgradeAdvice } from '../services/quota.ts'
 import { shardNameOf } from '../topology/shards/figures.ts'
 import { clusterPortsOf } from './cluster-port.ts'
 import { codeOf, failure } from './errors.ts'
@@ -71,7 +70,7 @@ export async function listen(
       onScriptLog: scriptLogger(log, () => performance.now())
     })
     if (server.quota.policy !== 'noeviction' && server.quota.awaitsUpgrade)
-      log.warn(`storage.eviction has no effect yet, because ${upgradeAdvice}.`)
+      log.warn('storage.eviction has no effect yet. Upgrade all members, then run: varve cluster upgrade finalize')
     return server
   } catch (error) {
     const { clusterPort } = error as { clusterPort?: number }

@@ -7,7 +7,6 @@
 import { type Clock, keyHash, type Source } from '../../../lib/internal/base.ts'
 import type { EvictionBound, Evictor, Victim } from '../../../lib/internal/eviction.ts'
 import { importRecordKey } from '../../store/import-record.ts'
-import { importRecordKey } from '../../store/import-record.ts'
 import { type Key, systemDatabase } from '../../store/store.ts'
 import { slotOf } from '../../topology/slots.ts'
 import { leaderOf } from '../../topology/view.ts'
