@@ -47,6 +47,7 @@ const waitingMax = 64
 const mayHaveRun = 'The commands may have run.'
 const longBody = `The body is longer than ${bodyBytesMax / 2 ** 20} MiB. Divide it, or use the Redis protocol.`
 const longReply = `The replies are longer than ${replyBytesMax / 2 ** 20} MiB. Read less at a time. ${mayHaveRun}`
+const unavailableCodes = ['OUTCOME_UNKNOWN', 'TRYAGAIN', 'CLUSTERDOWN']
 const codesByStatus: Readonly<Record<number, string>> = { 401: 'WRONGPASS', 413: 'TOO_LARGE', 429: 'BUSY' }
 
 export class RestApi {
@@ -146,7 +147,7 @@ export class RestApi {
       if (read.kind === 'events') return await streamEvents(read.words, connection, response, output)
       const reply = await run(read, this.#runnerOf(connection, bearer, output, signal))
       end()
-      setHead(response, !isError(reply) ? 200 : reply.code === 'OUTCOME_UNKNOWN' ? 503 : 400)
+      setHead(response, !isError(reply) ? 200 : unavailableCodes.includes(reply.code) ? 503 : 400)
       const isList = read.kind !== 'single' && Array.isArray(reply)
       await send(response, isList ? outcomesJson(reply, encoding) : outcomeJson(reply, encoding), true)
     } finally {

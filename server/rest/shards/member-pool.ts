@@ -1,5 +1,6 @@
 // MemberPool: connections to the members of other shards. They log in with the credentials of a token, and only
 // requests with that token use them again. The router sends them no command that leaves state in a connection.
+import type { Socket } from 'node:net'
 import type { SecureContextOptions } from 'node:tls'
 import { realEnvironment } from '../../client/environment.ts'
 import type { Credentials } from '../../http/clients.ts'
@@ -9,6 +10,7 @@ import type { ShardMember } from '../../topology/shards/map.ts'
 import type { Share } from '../limits.ts'
 import { RespConnection } from '../resp-connection.ts'
 import { type Ask, isError } from '../runner.ts'
+import { MemberProbes } from './member-probes.ts'
 
 /** The request that uses a connection. */
 export interface Borrower {
@@ -31,6 +33,7 @@ export class MemberPool {
   readonly #certificates: () => SecureContextOptions | undefined
   readonly #open = new Set<RespConnection>()
   readonly #idle = new Set<Idle>()
+  readonly #probes = new MemberProbes((member) => this.#dial(member))
   #isClosed = false
 
   constructor(certificates: () => SecureContextOptions | undefined) {
@@ -47,10 +50,11 @@ export class MemberPool {
     if (this.#isClosed || signal.aborted) return new ReplyError('ERR the request has ended before this command ran')
     const key = `${endpointText(member)} ${credentials?.user} ${credentials?.password.toString('hex')}`
     const idle = this.#take(key)
-    const connection = idle ?? this.#dial(member)
+    const connection = idle ?? this.#connect(member)
     const close = (): void => connection.close()
     let isReusable = false
     signal.addEventListener('abort', close)
+    const stopProbing = this.#probes.onSilence(member, close)
     try {
       const refusal = idle === undefined ? await greet(connection, member, borrower) : undefined
       if (refusal !== undefined) return refusal
@@ -59,6 +63,7 @@ export class MemberPool {
       isReusable = !isError(result) && !(Array.isArray(result) && isError(result[0]) && result[0].code === 'NOAUTH')
       return result
     } finally {
+      stopProbing()
       signal.removeEventListener('abort', close)
       if (isReusable && connection.isOpen && this.#idle.size < idleMax) this.#keep(key, connection)
       else close()
@@ -71,8 +76,12 @@ export class MemberPool {
     for (const connection of this.#open) connection.close()
   }
 
-  #dial({ host, port, tls }: ShardMember): RespConnection {
-    const socket = realEnvironment.dial({ host, port, tls: tls ? { ...this.#certificates() } : undefined })
+  #dial({ host, port, tls }: ShardMember): Socket {
+    return realEnvironment.dial({ host, port, tls: tls ? { ...this.#certificates() } : undefined })
+  }
+
+  #connect(member: ShardMember): RespConnection {
+    const socket = this.#dial(member)
     const connection = new RespConnection(socket.setNoDelay(true).setKeepAlive(true, idleMs))
     this.#open.add(connection)
     socket.once('close', () => this.#open.delete(connection))

@@ -2,11 +2,11 @@
 // no MOVED. It goes by this member's map, and waits for a newer one after a refusal.
 //
 // 1. The commands of a slot run in their order. A command without keys runs after all earlier ones, and before all later.
-// 2. A command is sent again only if it has not run.
+// 2. A command is sent again only if it has not run, or if it only reads.
 import { setMaxListeners } from 'node:events'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import type { ServerView } from '../../commands/base/caller.ts'
-import { acceptsCount, argumentsAt, keysOf, wordOf } from '../../protocol/description.ts'
+import { acceptsCount, argumentsAt, type Flag, keysOf, wordOf } from '../../protocol/description.ts'
 import { ReplyError, type ReplyValue } from '../../protocol/resp-replies.ts'
 import { keyBytesMax } from '../../store/store.ts'
 import { rangeOf, type ShardMap, shardOf } from '../../topology/shards/map.ts'
@@ -22,6 +22,8 @@ interface Routed {
   /** Empty if the command is unknown or malformed. This member then answers it. */
   readonly name: string
   readonly slot: number | undefined
+  /** It has no effect and does not wait. A script that only reads can still publish. */
+  readonly isRead: boolean
   reply: ReplyValue
 }
 
@@ -39,7 +41,15 @@ const retriesMs = 10_000
 const isRefused = (reply: ReplyValue): boolean =>
   isError(reply) &&
   ((reply.code === 'MOVED' && /^\d+ \S+:\d+$/.test(reply.message)) ||
+    (reply.code === 'CLUSTERDOWN' && /\bleader\b|^Hash slot not served$/.test(reply.message)) ||
     (reply.code === 'TRYAGAIN' && /^(Slots are being handed over|the shard at) /.test(reply.message)))
+
+const notRun = new ReplyError('TRYAGAIN the command has not run, because its slot or leader has moved. Send it again.')
+
+const withoutRedirection = (reply: ReplyValue): ReplyValue =>
+  isError(reply) && reply.code === 'MOVED' && isRefused(reply) ? notRun : reply
+
+const unrepeatableFlags: readonly Flag[] = ['write', 'may_write', 'script', 'pubsub', 'blocking']
 
 export class ShardRouter implements Runner, AllShards {
   readonly #server: ServerView
@@ -81,7 +91,7 @@ export class ShardRouter implements Runner, AllShards {
       }
     }
     await this.#runKeyed(keyed)
-    return all.map(({ reply }) => reply)
+    return all.map(({ reply }) => withoutRedirection(reply))
   }
 
   async transaction(commands: readonly Words[]): Promise<ReplyValue> {
@@ -107,7 +117,9 @@ export class ShardRouter implements Runner, AllShards {
       const command = found && acceptsCount(found, args) && found.fault?.(args) === undefined ? found : undefined
       const key = command && (keysOf(command, args)[0] ?? argumentsAt(command.shardChannels, args)[0])
       const slot = key === undefined || key.length > keyBytesMax ? undefined : slotOf(key)
-      all.push({ words, name: command?.name ?? '', slot, reply: null })
+      const flags = command?.flags ?? []
+      const isRead = flags.includes('read') && !flags.some((flag) => unrepeatableFlags.includes(flag))
+      all.push({ words, name: command?.name ?? '', slot, isRead, reply: null })
       if (slices.endsWith(key?.length ?? 0)) await nextTurn()
     }
     return all
@@ -150,7 +162,7 @@ export class ShardRouter implements Runner, AllShards {
   async #retrying(attempt: () => Promise<ReplyValue>): Promise<ReplyValue> {
     for (;;) {
       const reply = await attempt()
-      if (!isRefused(reply) || !(await this.#mayRetry())) return reply
+      if (!isRefused(reply) || !(await this.#mayRetry())) return withoutRedirection(reply)
     }
   }
 
@@ -164,9 +176,12 @@ export class ShardRouter implements Runner, AllShards {
 
 const askOne = async (ask: Ask, words: Words): Promise<ReplyValue> => (await ask([words]))[0] as ReplyValue
 
-/** The refused commands after which no command of their slot has run. */
+/** The refused commands after which only reads of their slot have run, and those reads. */
 function repeatable(commands: readonly Routed[]): Routed[] {
-  const lastRun = new Map<number | undefined, number>()
-  for (const [i, { slot, reply }] of commands.entries()) if (!isRefused(reply)) lastRun.set(slot, i)
-  return commands.filter(({ slot }, i) => i > (lastRun.get(slot) ?? -1))
+  const firsts = new Map<number | undefined, number>()
+  for (const [i, { slot, reply, isRead }] of commands.entries()) {
+    if (isRefused(reply)) firsts.set(slot, firsts.get(slot) ?? i)
+    else if (!isRead) firsts.delete(slot)
+  }
+  return commands.filter(({ slot }, i) => i >= (firsts.get(slot) ?? commands.length))
 }
