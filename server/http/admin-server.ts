@@ -53,6 +53,7 @@ const headerBytesMax = 8 * 2 ** 10
 
 const ownPaths = /^\/(livez|readyz|canstop|clusterz|metrics|console(\/.*)?)(\?|$)/
 const restIsOff = JSON.stringify({ error: 'ERR Redis over HTTP is off. Turn it on with http.rest (--http-rest).' })
+const consoleIsBusy = JSON.stringify({ error: 'The console has too many calls in progress. Try again.' })
 
 const isForRest = ({ method, url = '/' }: IncomingMessage): boolean =>
   /^\/(\?|$)/.test(url) ? method !== 'GET' && method !== 'HEAD' : !ownPaths.test(url)
@@ -61,6 +62,7 @@ export class AdminServer {
   readonly #http: Server
   readonly #options: AdminOptions
   readonly #tls: TlsAcceptor | undefined
+  #consoleCalls = 0
 
   private constructor(options: AdminOptions) {
     this.#options = options
@@ -126,7 +128,7 @@ export class AdminServer {
     if (rest !== undefined && isForRest(request)) return rest.serve(request, response)
     let answer: Answer
     try {
-      answer = (await this.#options.console?.(request)) ?? (await this.#answer(request))
+      answer = (await this.#answerConsole(request)) ?? (await this.#answer(request))
     } catch (error) {
       this.#options.onFault(error)
       answer = { status: 500, type: plain, body: 'a fault of the server; its log says more\n' }
@@ -140,6 +142,15 @@ export class AdminServer {
       ...(status === 405 ? { allow: 'GET, HEAD', connection: 'close' } : {})
     })
     response.end(request.method === 'HEAD' ? undefined : body)
+  }
+
+  /** The console keeps the body of a call without a login, so the connections for the REST API must not add calls. */
+  async #answerConsole(request: IncomingMessage): Promise<Answer | undefined> {
+    const { console: answer, rest } = this.#options
+    if (answer === undefined || rest === undefined || request.method !== 'POST') return answer?.(request)
+    if (this.#consoleCalls >= connectionsMax) return { status: 503, type: json, body: consoleIsBusy }
+    this.#consoleCalls++
+    return answer(request).finally(() => this.#consoleCalls--)
   }
 
   async #answer(request: IncomingMessage): Promise<Answer> {

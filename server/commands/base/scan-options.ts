@@ -12,6 +12,8 @@ export interface ScanOptions {
   type: string | undefined
   /** NOVALUES or NOSCORES. */
   isMembersOnly: boolean
+  /** WITHTYPE, which Upstash adds to SCAN. */
+  hasTypes: boolean
 }
 
 /** The maximum number of keys or members that one call examines, whatever COUNT says. */
@@ -36,12 +38,22 @@ export type OwnScanOption = 'TYPE' | 'NOVALUES' | 'NOSCORES'
 
 /** The options begin at `from`. */
 export function scanOptionsOf(args: Arguments, from: number, own?: OwnScanOption): ScanOptions | Reply {
-  const options: ScanOptions = { count: countByDefault, glob: undefined, type: undefined, isMembersOnly: false }
+  const options: ScanOptions = {
+    count: countByDefault,
+    glob: undefined,
+    type: undefined,
+    isMembersOnly: false,
+    hasTypes: false
+  }
   for (let i = from; i < args.length; i++) {
     const word = wordOf(argument(args, i))
     if (word === 'NOVALUES' || word === 'NOSCORES') {
       if (word !== own) return errorReply(`${word} option can only be used in ${word === 'NOVALUES' ? 'H' : 'Z'}SCAN`)
       options.isMembersOnly = true
+      continue
+    }
+    if (word === 'WITHTYPE' && own === 'TYPE') {
+      options.hasTypes = true
       continue
     }
     const value = args[++i]

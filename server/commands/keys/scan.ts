@@ -1,5 +1,5 @@
-// SCAN cursor [MATCH pattern] [COUNT n] [TYPE type]: returns the next cursor and some keys. Cursor 0 starts a scan, and
-// a returned 0 ends it.
+// SCAN cursor [MATCH pattern] [COUNT n] [TYPE type] [WITHTYPE]: returns the next cursor and some keys. Cursor 0 starts
+// a scan, and a returned 0 ends it.
 //
 // As in Redis, a scan returns every key that exists during the whole scan. Here each key is returned once and in order.
 // If the pattern begins with literal bytes, only keys with that prefix are read.
@@ -19,7 +19,7 @@ export const scan: Command = {
   flags: ['read'],
   group: 'generic',
   summary: 'The next keys, and the cursor at which to continue.',
-  usage: 'cursor [MATCH pattern] [COUNT count] [TYPE type]',
+  usage: 'cursor [MATCH pattern] [COUNT count] [TYPE type] [WITHTYPE]',
   run: (db, args) => {
     const cursor = cursorOf(argument(args, 0))
     if (cursor === undefined) return invalidCursor
@@ -28,7 +28,7 @@ export const scan: Command = {
   }
 }
 
-function* scanFrom(db: Keyspace, cursor: string, { count, glob, type }: ScanOptions): Steps<Reply> {
+function* scanFrom(db: Keyspace, cursor: string, { count, glob, type, hasTypes }: ScanOptions): Steps<Reply> {
   const { caller, ownership } = db
   const { cursors } = caller.server
   const next = cursor === '0' ? undefined : cursors.find(caller, cursor, ownership?.stamp)
@@ -44,10 +44,15 @@ function* scanFrom(db: Keyspace, cursor: string, { count, glob, type }: ScanOpti
       ? '0'
       : cursors.add(caller, keyAfter(keys[count - 1] as Buffer), next && cursor, ownership?.stamp)
   const matching = keys.slice(0, count).filter((key) => glob === undefined || glob.matches(key))
-  const found: Buffer[] = type === undefined ? matching : []
-  if (type !== undefined)
-    yield* eachKey(db, matching, (key) => typeNameOf(db, key, db.get(key, false)) === type && found.push(key))
-  return arrayReply([textValue(on), arrayReply(found.map(valueReply))])
+  if (type === undefined && !hasTypes) return arrayReply([textValue(on), arrayReply(matching.map(valueReply))])
+  const found: Reply[] = []
+  yield* eachKey(db, matching, (key) => {
+    const name = typeNameOf(db, key, db.get(key, false))
+    if (name !== (type ?? name)) return
+    found.push(valueReply(key))
+    if (hasTypes) found.push(textValue(name))
+  })
+  return arrayReply([textValue(on), arrayReply(found)])
 }
 
 export function* someKeys(db: Keyspace, walk: Walk): Steps<Buffer[]> {

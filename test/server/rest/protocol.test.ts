@@ -115,3 +115,24 @@ test('a blocked command ends with its client, and a shutdown answers all', async
   expect(await waiting).toMatch(/^200 \[{"result":1},{"error":"OUTCOME_UNKNOWN/)
   expect(await monitor).toMatch(/^data: "OK"\n\n.*\[0 127.0.0.1:\d+\] "INCR" "n"\n\n/s)
 })
+
+test('the console holds no more bodies than on a port without Redis over HTTP', async () => {
+  const { rest } = await servedRest({ http: { port: 0 } })
+  const headers = { 'content-type': 'application/json' }
+  const options = { method: 'POST', agent: false, headers: { ...headers, 'content-length': 2, expect: '100-continue' } }
+  const unfinished = Array.from({ length: 100 }, () => request(`${rest.url}/console/none`, options))
+  await Promise.all(unfinished.map((sent) => once(sent, 'continue')))
+  const answers = [await call(rest, '/console/none', '{}', headers), await call(rest, '/livez')]
+  await Promise.all(unfinished.map(async (sent) => text((await once(sent.end('{}'), 'response'))[0])))
+  expect(answers).toEqual([expect.stringMatching(/^503 /), '200 ok\n'])
+  expect(await call(rest, '/console/none', '{}', headers)).toMatch(/^40\d /)
+})
+
+test('SCAN WITHTYPE returns the type after each key', async () => {
+  const { rest } = await servedRest()
+  await call(rest, '/pipeline', commands('SET a 1', 'HSET b f 1', 'SADD withtype 1'))
+  expect(await call(rest, '/scan/0/match/%3F/withtype')).toBe('200 {"result":["0",["a","string","b","hash"]]}')
+  expect(await call(rest, '/scan/0/withtype/type/hash')).toBe('200 {"result":["0",["b","hash"]]}')
+  expect(await call(rest, '/scan/0/match/withtype')).toBe('200 {"result":["0",["withtype"]]}')
+  expect(await call(rest, '/hscan/b/0/withtype')).toMatch(/^400 .*syntax/)
+})

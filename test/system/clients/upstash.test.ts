@@ -19,6 +19,7 @@ test.each([
   expect(await Promise.all(values.map((value, i) => redis.set(`k${i}`, value)))).toEqual(values.map(() => 'OK'))
   expect(await redis.mget(...values.map((_, i) => `k${i}`), 'missing')).toEqual([...values, null])
   expect(await redis.multi().hset('h', { a: 1 }).hgetall('h').type('h').exec()).toEqual([1, { a: 1 }, 'hash'])
+  expect(await redis.scan(0, { match: 'h*', withType: true })).toEqual(['0', [{ key: 'h', type: 'hash' }]])
   await redis.xadd('s', '1-1', { a: 'b' })
   expect(await redis.xrange('s', '-', '+')).toEqual({ '1-1': { a: 'b' } })
   await expect(redis.incr('h')).rejects.toThrow('WRONGTYPE')
