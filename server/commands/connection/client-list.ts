@@ -82,6 +82,7 @@ type ClientType = 'normal' | 'pubsub' | 'master' | 'replica'
 export function clientTypeOf(word: Buffer): ClientType | Reply {
   const type = word.toString('latin1', 0, 32).toLowerCase()
   if (type === 'slave') return 'replica'
+  if (type === 'primary') return 'master'
   if (type === 'normal' || type === 'pubsub' || type === 'master' || type === 'replica') return type
   return errorReply(`Unknown client type '${word.toString('latin1', 0, 128)}'`)
 }
