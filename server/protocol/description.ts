@@ -92,8 +92,6 @@ export type Flag =
   | 'no_multi'
   /** It cannot be a part of a transaction, a script or a client session. */
   | 'alone'
-  /** Scripts may not call it. */
-  | 'no_script'
   /** Its arguments are never logged. */
   | 'secret'
   /** It compiles or runs Lua, for which the role read is enough. */

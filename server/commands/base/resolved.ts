@@ -13,7 +13,7 @@ export function kindOf(command: Command): RequestKind {
 
 export function resolve(command: Command): ResolvedCommand {
   const { name, flags } = command
-  const isBarred = flags.includes('script') || flags.includes('alone') || flags.includes('no_script')
+  const isBarred = flags.includes('script') || flags.includes('alone')
   return {
     name,
     kind: kindOf(command),

@@ -83,7 +83,7 @@ function* popFirst(db: Keyspace, keys: readonly Buffer[], isLast: boolean): Step
 const blockingPopCommand = (name: string, isLast: boolean): Command => ({
   name,
   arity: -3,
-  flags: ['write', 'allow_oom', 'blocking', 'no_script'],
+  flags: ['write', 'allow_oom', 'blocking'],
   keyFlags: ['RW access delete'],
   keys: allButLast,
   group: 'list',
@@ -164,7 +164,7 @@ const blmove: Command = {
   ...moving,
   name: 'BLMOVE',
   arity: 6,
-  flags: ['write', 'blocking', 'no_script'],
+  flags: ['write', 'blocking'],
   summary: 'Moves a value from one end of a list to one end of another and returns it, or waits for one.',
   usage: `${lmove.usage} timeout`,
   ...blockingPop('list', -1, (args) => movePop(args, isRight(args, 2), isRight(args, 3)))

@@ -3,7 +3,6 @@ import type { CommandDescription, Flag } from '../../protocol/description.ts'
 
 const subscribing = 'SUBSCRIBE PSUBSCRIBE SSUBSCRIBE UNSUBSCRIBE PUNSUBSCRIBE SUNSUBSCRIBE'
 const scripts = 'EVAL EVALSHA EVAL_RO EVALSHA_RO FCALL FCALL_RO'
-const pops = 'BLPOP BRPOP BLMOVE BRPOPLPUSH BZPOPMIN BZPOPMAX'
 const ofConnection = 'AUTH HELLO QUIT RESET MULTI DISCARD WATCH UNWATCH'
 const ofServer = `ACL CLIENT CONFIG DEBUG EXEC LATENCY MONITOR ROLE SHUTDOWN ${ofConnection} ${subscribing}`
 const withoutData = `${ofServer} HELP COMMAND ECHO INFO LASTSAVE PUBLISH SPUBLISH PUBSUB READONLY READWRITE SELECT SLOWLOG TIME`
@@ -28,7 +27,7 @@ const commandFlags: Readonly<Record<string, Test>> = {
   denyoom: ({ flags, addsData }) => flags.includes('write') && !flags.includes('allow_oom') && addsData === undefined,
   admin: has('admin'),
   pubsub: has('pubsub'),
-  noscript: among(`${ofServer} ${scripts} SCRIPT FUNCTION BGSAVE SAVE SYNC REPLCONF FAILOVER MODULE ${pops}`),
+  noscript: among(`${ofServer} ${scripts} SCRIPT FUNCTION BGSAVE SAVE SYNC REPLCONF FAILOVER MODULE`),
   blocking: has('blocking'),
   loading: among(withoutData),
   stale: among(`${withoutData} ${scripts} CLUSTER`),
@@ -58,7 +57,7 @@ const tips: Readonly<Record<string, Test>> = {
   'response_policy:agg_min': among('WAITAOF'),
   'response_policy:agg_sum': among('DBSIZE'),
   nondeterministic_output: among(
-    'HRANDFIELD HSCAN SPOP SRANDMEMBER SSCAN XADD XAUTOCLAIM XCLAIM XPENDING XTRIM ZRANDMEMBER ZSCAN'
+    'HPTTL HRANDFIELD HSCAN HTTL SPOP SRANDMEMBER SSCAN XADD XAUTOCLAIM XCLAIM XPENDING XTRIM ZRANDMEMBER ZSCAN'
   ),
   nondeterministic_output_order: among('HGETALL HKEYS HVALS KEYS SDIFF SINTER SMEMBERS SUNION')
 }

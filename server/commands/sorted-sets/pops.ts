@@ -59,7 +59,7 @@ function* popFirst(db: Keyspace, keys: readonly Buffer[], isLast: boolean): Step
 const blockingPopCommand = (name: string, isLast: boolean): Command => ({
   name,
   arity: -3,
-  flags: ['write', 'allow_oom', 'blocking', 'no_script', 'fast'],
+  flags: ['write', 'allow_oom', 'blocking', 'fast'],
   keyFlags: ['RW access delete'],
   keys: allButLast,
   group: 'sorted-set',

@@ -195,6 +195,9 @@ describe('ACL', () => {
     ])
     for (let i = 0; i < 130; i++) await ada(`DEL ${i}`)
     expect([(await entries()).length, (await entries(' 999')).length]).toEqual([10, 128])
+    expect(await admin('ACL LOG 1')).toMatch(
+      /entry-id :\d+ \S+ timestamp-created :\d+ \S+ timestamp-last-updated :\d+$/
+    )
     expect([await admin('ACL LOG RESET'), await admin('ACL LOG')]).toEqual(['+OK', '*0'])
   })
 })

@@ -183,6 +183,8 @@ describe('a wait', () => {
     const lines = ['MULTI', 'BLPOP k 0', 'BRPOPLPUSH k to 0', 'XREAD BLOCK 0 STREAMS s $', 'EXEC']
     expect((await pipeline(ask, ...lines)).at(-1)).toBe('*3 *-1 $-1 *-1')
     expect(await ask('EVAL', "return redis.call('blmpop', 0, 1, 'k', 'left')", 0)).toBe('$-1')
+    for (const line of ['BLPOP k 0', 'BRPOPLPUSH k to 0', 'BZPOPMAX k 0'])
+      expect(await ask(`EVAL return(redis.call(unpack(ARGV))) 0 ${line}`)).toBe('$-1')
     const wide = await block(`BLPOP ${numbers(10_001).join(' ')} 1`)
     clock.pass(1)
     expect(await wide.reply).toBe('*-1')

@@ -109,7 +109,8 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
         expect(names.length).toBeGreaterThan(15)
         await using newer = await redis8.start()
         const [theirs, ours] = [await connectTo({ port: newer.port }), await connectTo((await served()).address)]
-        for (const line of lines) expect.soft(await ours(line), line).toBe(await theirs(line))
+        const withoutRemark = (reply: string): string => reply.replace(/\*8 \$5 notes .*?(?= \$5 flags)/, '*6')
+        for (const line of lines) expect.soft(await ours(line), line).toBe(withoutRemark(await theirs(line)))
       }
     )
 

@@ -81,7 +81,7 @@ test('no command on keys escapes the checks in a script or a transaction', async
   await enter('cleaning')
   const without = (...flags: Command['flags']) =>
     requestsWith('{b}1', '{b}2', 0).filter(({ command }) => !flags.some((flag) => command.flags.includes(flag)))
-  const called = without('alone', 'no_multi', 'script', 'no_script')
+  const called = without('alone', 'no_multi', 'script')
   const scripts = called.map(({ line }) => `EVAL return(redis.pcall(unpack(ARGV))) 0 ${line}`)
   expect(others(called, await together(client, ...scripts), '-ERR Script attempted to access a non local key')).toEqual(
     []
