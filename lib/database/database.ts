@@ -217,7 +217,9 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   async dropSpace(name: string, options?: { readonly sync?: boolean }): Promise<void> {
     this.components.checkWritable()
     warnOfIgnored('dropSpace', options, batchOptions)
-    await this.components.admin.dropSpace(name, options?.sync === true)
+    const dropped = this.components.admin.dropSpace(name, options?.sync === true)
+    this.components.usedCaches?.noteDrop(name, dropped)
+    await dropped
   }
 
   /**

@@ -278,7 +278,7 @@ export class Evictor {
     const { sample } = this
     if (sample.size <= 2 * sampleSize) return
     sample.expire(this.#context.time.now())
-    while (sample.size > 2 * sampleSize && sample.bytes > 2 * sampleSize * sample.unit) sample.thin()
+    if (sample.size > 2 * sampleSize) sample.thin(sample.bytes / (2 * sampleSize))
   }
 
   #relieve(): void {

@@ -52,6 +52,7 @@ export class FileBound implements SpaceLimit {
   readonly #picker: LeveledPicker
   #viewNumber = -1
   #cuts = 0
+  #putBytes = 0
   #memtable: native.Memtable | undefined
   /** The size that compactions could not reduce, for example because of a snapshot. */
   #irreducibleBytes = 0
@@ -71,6 +72,7 @@ export class FileBound implements SpaceLimit {
   }
 
   noteWritten(bytes: number): void {
+    this.#putBytes += bytes
     this.#roomBytes -= bytes
     if (this.#viewNumber !== this.#context.tree.viewNumber) this.#measure()
     this.#memtableRoomBytes -= bytes
@@ -124,13 +126,24 @@ export class FileBound implements SpaceLimit {
     return this.#picker.deepen(takesLevel0 ? version : deeper, busy, spaceBytes)
   }
 
+  // The sub-entries of all spaces lie together. They count as far as they can plausibly be those of the cache.
+  #ownBytes({ bytes, spaces, hasCollections }: BoundedData): number {
+    const { tree } = this.#context
+    const spans = [...spaces].map((id) => storedKey(id, noBytes)).map((start) => ({ start, end: spaceEnd(start) }))
+    const keyBytes = fileBytesOf(tree, spans)
+    if (!hasCollections) return keyBytes
+    const span = { start: storedKey(systemSpace, allSubEntries.gte), end: storedKey(systemSpace, allSubEntries.lt) }
+    const plausible = Math.min(bytes + this.#putBytes, most.files * Math.max(scaleBytesMin, bytes))
+    return keyBytes + Math.min(fileBytesOf(tree, [span]), plausible)
+  }
+
   #measure(): Sizes | undefined {
     const { tree } = this.#context
     const data = this.#data()
     this.#viewNumber = tree.viewNumber
     this.#roomBytes = Number.POSITIVE_INFINITY
     if (data === undefined) return undefined
-    const [all, own] = [bytesOf(tree.version.levels.flat()), fileBytesOf(tree, data)]
+    const [all, own] = [bytesOf(tree.version.levels.flat()), this.#ownBytes(data)]
     const upper = bytesOf(keyLevelsOf(tree.version).slice(0, -1).flat())
     if (own < this.#irreducibleBytes) this.#irreducibleBytes = 0
     const needed = Math.max(data.bytes, this.#irreducibleBytes)
@@ -148,11 +161,7 @@ export class FileBound implements SpaceLimit {
   }
 }
 
-/** The sub-entries of all spaces lie together, so all of them count if the cache has any. */
-function fileBytesOf(tree: LsmTree, { spaces, hasCollections }: BoundedData): number {
-  const spans = [...spaces].map((id) => storedKey(id, noBytes)).map((start) => ({ start, end: spaceEnd(start) }))
-  if (hasCollections)
-    spans.push({ start: storedKey(systemSpace, allSubEntries.gte), end: storedKey(systemSpace, allSubEntries.lt) })
+function fileBytesOf(tree: LsmTree, spans: readonly { start: Buffer; end: Buffer }[]): number {
   let bytes = 0
   for (const file of tree.openFiles()) {
     const { handle } = tree.table(file.number)

@@ -40,7 +40,7 @@ export interface TextRange {
   readonly lt: string | undefined
 }
 
-export const isIn = ({ gte, lt }: TextRange, name: string): boolean => name >= gte && (lt === undefined || name < lt)
+const isIn = ({ gte, lt }: TextRange, name: string): boolean => name >= gte && (lt === undefined || name < lt)
 
 export const nameOf = ({ source, keyStart, keyEnd, hash }: SizedEntry): string =>
   keyEnd - keyStart <= nameBytesMax
@@ -51,7 +51,7 @@ export const nameOf = ({ source, keyStart, keyEnd, hash }: SizedEntry): string =
 export const isDecidable = ({ gte, lt = '' }: TextRange): boolean => Math.max(gte.length, lt.length) <= nameBytesMax
 
 /** Removes the names of the range from the list, and returns them. */
-function takeRange(sorted: string[], range: TextRange): string[] {
+export function takeRange(sorted: string[], range: TextRange): string[] {
   let start = 0
   for (let high = sorted.length; start < high; ) {
     const middle = (start + high) >>> 1
@@ -180,10 +180,11 @@ export class Sample {
     this.#nextExpiryMs = Math.max(nextMs, nowMs + expiryPauseMs)
   }
 
-  /** Doubles the unit, which drops about half of the entries that are smaller. */
-  thin(): void {
+  /** Doubles the unit until it has at least this size. Each doubling drops about half of the smaller entries. */
+  thin(unitMin: number): void {
+    if (this.#unit >= unitMin) return
     this.forEach((key) => void this.#count(key, -1))
-    this.#unit *= 2
+    while (this.#unit < unitMin) this.#unit *= 2
     this.forEach((key) => {
       this.#count(key, 1)
       if (key.collection === undefined && this.weightOfKey(key) === 0) this.#remove(key)

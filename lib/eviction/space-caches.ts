@@ -55,6 +55,10 @@ export class SpaceCaches implements CacheBounds {
     }
   }
 
+  noteDrop(_name: string, dropped: Promise<void>): void {
+    void dropped.then(() => this.#endDropped(), noop)
+  }
+
   stats(): CacheStats[] {
     this.#endDropped()
     return [...this.#evictors].map(([{ name }, { maxBytes, liveBytes, evictedKeys }]) => ({
@@ -89,11 +93,17 @@ export class SpaceCaches implements CacheBounds {
   async #remove(space: KnownSpace, victims: readonly Victim[]): Promise<number> {
     const { scheduler, decisions, turn, emit } = this.#context
     const size = victims.some(({ collectionId }) => collectionId !== undefined) ? collectionsAtOnce : victims.length
+    const evictor = this.#evictors.get(space)
+    const chosenBy = evictor?.maxBytes
+    // Victims are spared if the bound changes before their turn.
+    const isDue = (): boolean => this.#evictors.get(space) === evictor && evictor?.maxBytes === chosenBy
     let removed = 0
     try {
       await scheduler.relief()
       for (let at = 0; at < victims.length; at += size) {
-        const removal = await decisions.run([space], (tier) => this.#decide(space, victims.slice(at, at + size), tier))
+        const removal = await decisions.run([space], (tier) =>
+          isDue() ? this.#decide(space, victims.slice(at, at + size), tier) : undefined
+        )
         await removal?.applied
         removed += removal?.keys ?? 0
         await turn.spend(2 * size)
@@ -107,7 +117,7 @@ export class SpaceCaches implements CacheBounds {
 
   #decide(space: KnownSpace, victims: readonly Victim[], tier: Tier): Removal | CacheMiss | undefined {
     const { spaces, writer } = this.#context
-    if (space.state === 'dropped' || space.usage === undefined) return undefined
+    if (space.state === 'dropped') return undefined
     const unchanged = this.#unchanged(space, victims, tier)
     if (unchanged instanceof CacheMiss) return unchanged
     if (unchanged.length === 0) return undefined

@@ -5,7 +5,7 @@ import { bytesOf } from '../base/key-text.ts'
 import { allSubEntriesOf } from '../collections/structures/sub-entries.ts'
 import { systemSpace } from '../engine/write/spaces/space-records.ts'
 import { readPage } from './entries.ts'
-import { isIn, nameOf, type Sample, type SampledCollection, type TextRange } from './sample.ts'
+import { nameOf, type Sample, type SampledCollection, type TextRange, takeRange } from './sample.ts'
 import type { EvictionContext, SizedEntry } from './types.ts'
 
 /** Most collections have one short page, so several are read at once. */
@@ -68,8 +68,8 @@ export class Survey {
 
   async #readSpace(id: number, start: Uint8Array | null): Promise<void> {
     const { entries, next } = await readPage(this.#context, id, start, null)
-    for (const entry of entries) {
-      const collection = this.#isCurrent(entry) ? this.#sample.put(entry) : undefined
+    for (const entry of this.#unchanged(id, entries)) {
+      const collection = this.#sample.put(entry)
       if (collection !== undefined) this.addCollection(collection)
     }
     if (next === null) this.#spaces.delete(id)
@@ -80,15 +80,19 @@ export class Survey {
   async #readCollection(collection: SampledCollection, start: Uint8Array | null): Promise<void> {
     const { gte, lt } = allSubEntriesOf(bytesOf(collection.id))
     const { entries, next } = await readPage(this.#context, systemSpace, start ?? gte, lt)
-    for (const entry of entries) if (this.#isCurrent(entry)) this.#sample.putSubEntry(collection, entry)
+    for (const entry of this.#unchanged(systemSpace, entries)) this.#sample.putSubEntry(collection, entry)
     if (next !== null && collection.head !== undefined) return void this.#collections.set(collection, next)
     this.#collections.delete(collection)
     this.#collectionsFirst--
     this.#sample.complete(collection)
   }
 
-  #isCurrent(entry: SizedEntry): boolean {
-    if (this.#written?.keys.has(entry.hash ^ entry.space) !== false) return false
-    return !this.#written.ranges.some((range) => range.space === entry.space && isIn(range, nameOf(entry)))
+  #unchanged(space: number, page: readonly SizedEntry[]): SizedEntry[] {
+    const unwritten = page.filter(({ hash }) => this.#written?.keys.has(hash ^ space) === false)
+    const ranges = this.#written?.ranges.filter((range) => range.space === space) ?? []
+    if (ranges.length === 0) return unwritten
+    const names = unwritten.map(nameOf).sort()
+    const deleted = new Set(ranges.flatMap((range) => takeRange(names, range)))
+    return unwritten.filter((entry) => !deleted.has(nameOf(entry)))
   }
 }

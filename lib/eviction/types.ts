@@ -93,6 +93,8 @@ export interface SizedEntry extends Rankable {
 export interface CacheBounds {
   /** Infinity removes the bound. */
   setBound(space: KnownSpace, maxBytes: number): void
+  /** A drop of the space has begun. */
+  noteDrop(name: string, dropped: Promise<void>): void
   stats(): CacheStats[]
   close(): Promise<void>
 }

@@ -14,9 +14,15 @@ const readsPerReport = 1_024
 /** Reads are not reported while so many reports are unanswered. */
 const unansweredMax = 16
 
+interface Cache {
+  readonly maxBytes: number
+  readonly reads: number[]
+  state: 'unsent' | 'sent' | 'answered'
+}
+
 export class RemoteCaches implements CacheBounds {
   readonly #ask: (call: CacheCall) => Promise<unknown>
-  readonly #caches = new Map<KnownSpace, { maxBytes: number; isSent: boolean; readonly reads: number[] }>()
+  readonly #caches = new Map<KnownSpace, Cache>()
   readonly #alarm = new Alarm(() => this.#report())
   #unanswered = 0
 
@@ -25,20 +31,32 @@ export class RemoteCaches implements CacheBounds {
   }
 
   setBound(space: KnownSpace, maxBytes: number): void {
-    if (this.#caches.get(space)?.maxBytes === maxBytes) return
-    const reads: number[] = []
+    const former = this.#caches.get(space)
+    // After the answer the same bound is sent again, because another user may have changed it.
+    if (former?.maxBytes === maxBytes && former.state === 'sent') return
+    const reads = former?.reads ?? []
     const touch = (hash: number): void => {
       if (reads.push(hash) >= readsPerReport) this.#report()
       else this.#alarm.set(reportMs)
     }
     space.usage = Number.isFinite(maxBytes) ? { touch } : undefined
-    this.#caches.set(space, { maxBytes, isSent: false, reads })
-    this.#report()
+    const cache: Cache = { maxBytes, reads, state: 'unsent' }
+    this.#caches.set(space, cache)
+    void this.#sendBound(space, cache)
+  }
+
+  // A space without an id is not marked as dropped, so a new owner would bound the next space of its name.
+  noteDrop(name: string): void {
+    for (const space of this.#caches.keys()) {
+      if (space.name !== name || space.id < firstProvisionalId) continue
+      space.usage = undefined
+      this.#caches.delete(space)
+    }
   }
 
   /** A new owner knows no bounds. */
   noteOwner(): void {
-    for (const cache of this.#caches.values()) cache.isSent = false
+    for (const cache of this.#caches.values()) cache.state = 'unsent'
     this.#report()
   }
 
@@ -52,18 +70,24 @@ export class RemoteCaches implements CacheBounds {
     this.#alarm.end()
   }
 
+  async #sendBound(space: KnownSpace, cache: Cache): Promise<void> {
+    const id = space.id < firstProvisionalId ? space.id : null
+    const maxBytes = Number.isFinite(cache.maxBytes) ? cache.maxBytes : null
+    cache.state = 'sent'
+    try {
+      await this.#ask({ type: 'cacheBound', space: space.name, id, maxBytes })
+      cache.state = 'answered'
+    } catch {
+      cache.state = 'unsent'
+    }
+  }
+
   #report(): void {
     for (const [space, cache] of this.#caches) {
       const hashes = cache.reads.splice(0)
       if (space.state === 'dropped') this.#caches.delete(space)
-      else if (!cache.isSent) {
-        cache.isSent = true
-        const id = space.id < firstProvisionalId ? space.id : null
-        const maxBytes = Number.isFinite(cache.maxBytes) ? cache.maxBytes : null
-        this.#ask({ type: 'cacheBound', space: space.name, id, maxBytes }).catch(() => {
-          cache.isSent = false
-        })
-      } else if (hashes.length > 0 && this.#unanswered < unansweredMax) {
+      else if (cache.state === 'unsent') void this.#sendBound(space, cache)
+      else if (hashes.length > 0 && this.#unanswered < unansweredMax) {
         this.#unanswered++
         void this.#ask({ type: 'cacheReads', space: space.name, hashes })
           .catch(noop)

@@ -166,6 +166,33 @@ describe('a space with maxBytes', () => {
     expect(await db.space('cache').count()).toBe(300)
   })
 
+  test.each([[[150_000]], [[Number.POSITIVE_INFINITY, 150_000]]])(
+    'spares the victims of an earlier bound: %j',
+    async (bounds) => {
+      const db = await opened()
+      const cache = await full(db)
+      await putAll(cache, [keyAt(100)])
+      await db.drain()
+      const writes = [putAll(cache, [keyAt(101)])]
+      cache.getSync(keyAt(101))
+      // A thread writes this batch, so the removal of the oldest key has to wait.
+      writes.push(putAll(db, keysFrom(0, 5000)))
+      for (let count = 0; count < 20; count++) await Promise.resolve()
+      for (const maxBytes of bounds) db.space('cache', { maxBytes })
+      await Promise.all(writes)
+      await db.drain()
+      expect(await cache.has(keyAt(1))).toBe(true)
+    }
+  )
+
+  test('leaves out the ranges that are deleted while the stored keys are read', async () => {
+    const db = await opened()
+    await putAll(db.space('cache'), keysFrom(0, 100))
+    const cache = db.space('cache', bound)
+    await cache.batch(keysFrom(10, 40).map((prefix) => ({ type: 'deleteRange', range: { prefix } })))
+    expect((await settledStats(db)).liveBytes).toBe(70_000)
+  })
+
   test('estimates many small entries within 4 %, after a load and with writes during the survey', async () => {
     const db = await opened()
     const cache = db.space('cache', { maxBytes: 2_000_000 })
@@ -212,6 +239,44 @@ describe('the owner evicts', () => {
     await putAll(cache, keysFrom(100, 150))
     expect((await settledStats(owner)).evictedKeys).toBe(50)
     expect(await cache.keys().all()).toEqual([keyAt(0), ...keysFrom(51, 150)])
+  })
+
+  test.each([
+    [{}, { attach: true }],
+    [{ shared: true }, { shared: true }]
+  ])('nothing of a space that has the name of a dropped cache: %o, %o', async (ofOwner, ofOther) => {
+    const owner = await opened(ofOwner)
+    const other = await opened(ofOther, owner.path)
+    other.space('cache', bound)
+    await other.dropSpace('cache')
+    await putAll(other.space('cache'), keysFrom(0, 200))
+    await owner.drain()
+    expect(await owner.space('cache').count()).toBe(200)
+  })
+
+  test.each([
+    [{}, { attach: true }],
+    [{ shared: true }, { shared: true }]
+  ])('nothing after a user has removed the bound a second time: %o, %o', async (ofOwner, ofOther) => {
+    const owner = await opened(ofOwner)
+    const other = await opened(ofOther, owner.path)
+    await other.space('cache', { maxBytes: Number.POSITIVE_INFINITY }).del('absent')
+    await other.del('absent')
+    await full(owner)
+    await putAll(other.space('cache', { maxBytes: Number.POSITIVE_INFINITY }), keysFrom(100, 200))
+    await owner.drain()
+    expect(await owner.space('cache').count()).toBe(200)
+  })
+
+  test('nothing after a takeover, if the cache was dropped before its first write', async () => {
+    const first = await opened({ shared: true })
+    const second = await opened({ shared: true }, first.path)
+    second.space('cache', bound)
+    await second.dropSpace('cache')
+    await first.close()
+    await putAll(second.space('cache'), keysFrom(0, 200))
+    await second.drain()
+    expect(await second.space('cache').count()).toBe(200)
   })
 
   test('after a takeover', async () => {

@@ -1,9 +1,10 @@
-// Tests caches on a simulated disk with virtual time: the size of their files, and closing.
+// Tests caches on a simulated disk with virtual time: the size of their files, faults, and closing.
 import { expect, test } from 'vitest'
+import native from '#native'
 import { mixed } from '../../../lib/base/hash.ts'
 import { atEnd } from '../../support/cleanup.ts'
-import { keyAt, keysFrom, putAll } from '../support/caches.ts'
-import { Machine, useMachineTime } from '../support/machine.ts'
+import { keyAt, keysFrom, putAll, valueFor } from '../support/caches.ts'
+import { directory, filesOf, Machine, useMachineTime } from '../support/machine.ts'
 
 useMachineTime()
 
@@ -47,5 +48,54 @@ test('a process that writes once and closes evicts too', async () => {
   }
   const db = await machine.run(machine.open({}))
   expect(await machine.run(db.space('cache').keys().all())).toEqual(keysFrom(201, 301))
+  await machine.run(db.close())
+})
+
+test('the collections of other spaces do not count as garbage of a cache', async () => {
+  const machine = newMachine()
+  const db = await machine.run(machine.open({ compression: 'none' }))
+  const fields = new Map(keysFrom(0, 200).map((field) => [field, valueFor(100)]))
+  await machine.run(db.space('cache', { maxBytes: 100_500 }).hash('hash').setMany(fields))
+  for (const start of [0, 25]) {
+    for (const key of keysFrom(start, start + 25)) await machine.run(db.hash(key).setMany(fields))
+    await machine.run(db.flush().then(() => db.drain()))
+  }
+  const [level0, ...deeper] = db.stats().levels
+  await machine.run(db.close())
+  expect(level0?.bytes).toBeGreaterThan(500_000)
+  expect(deeper.filter(({ bytes }) => bytes > 0)).toEqual([])
+})
+
+test('a damaged table is reported, and holds up neither puts nor close', async () => {
+  const machine = newMachine()
+  const first = await machine.run(machine.open({ compression: 'none' }))
+  await machine.run(putAll(first.space('cache'), keysFrom(0, 300)).then(() => first.flush()))
+  await machine.run(first.close())
+  for (const [name, bytes] of await filesOf(machine))
+    if (bytes.length > 200_000 && !name.endsWith('.wal'))
+      native.memoryOverwrite(machine.fs, `${directory}/${name}`, bytes.fill(0, 150_000, 150_100))
+  const db = await machine.run(machine.open({}))
+  const errors: unknown[] = []
+  db.on('background-error', (event) => errors.push(event))
+  const cache = db.space('cache', { maxBytes: 100_500 })
+  for (const start of [300, 400, 500]) await machine.run(putAll(cache, keysFrom(start, start + 100)), 0)
+  await machine.run(db.drain().then(() => db.close()))
+  expect(errors[0]).toMatchObject({ what: 'eviction', error: { code: 'VARVE_CORRUPTION' } })
+})
+
+test('an eviction that meets a full disk is repeated when there is room', async () => {
+  const machine = newMachine()
+  const db = await machine.run(machine.open({}))
+  const errors: unknown[] = []
+  db.on('background-error', (event) => errors.push(event))
+  await machine.run(putAll(db.space('cache'), keysFrom(0, 300)))
+  native.memoryFaults(machine.fs, { atCall: 1, forever: true, errno: 28 })
+  const cache = db.space('cache', { maxBytes: 100_500 })
+  await machine.run(db.drain())
+  expect(errors[0]).toMatchObject({ what: 'eviction', error: { code: 'VARVE_DISK_FULL' } })
+  native.memoryFaults(machine.fs, null)
+  await machine.sleep(10_000)
+  expect(db.stats().caches?.[0]?.evictedKeys).toBe(200)
+  expect(await machine.run(cache.keys().all())).toEqual(keysFrom(200, 300))
   await machine.run(db.close())
 })
