@@ -85,8 +85,10 @@ async function load(inputs: readonly Input[], writers: Writers, { attempt }: Sou
           if (!isEntry(item)) continue
           const writer = writers.ownerOf(item.key as Buffer)
           if (!writer.hasRoom) await attempt.until(() => writer.hasRoom)
-          for (const request of requestsOfEntry(item)) writer.add(item.db ?? 0, request)
-          writer.commit()
+          for (const request of requestsOfEntry(item)) {
+            writer.add(item.db ?? 0, request)
+            writer.commit()
+          }
           if (isLastPart(item)) count++
         }
         progress.update({ done: inputs.reduce((sum, one) => sum + one.done(), 0), total, count })

@@ -7,6 +7,8 @@ import { bytesOf, RdbInput } from '../../../rdb/input.ts'
 import { type RdbCollection, readValue, typeIn } from '../../../rdb/read-value.ts'
 
 const footerBytes = 10
+/** A shorter string is compared faster than it is hashed. */
+const plainBytesMax = 4_096
 const valueBytesMax = 512 * 2 ** 20
 
 /** @throws RdbFault */
@@ -26,6 +28,7 @@ export function* elementsOf(value: RdbCollection): Generator<AnyElement> {
  */
 export function digestOf(payload: Buffer, nowMs: number, realTime: (timeMs: number) => number): string | undefined {
   const value = valueOfDump(payload)
+  if (Buffer.isBuffer(value) && value.length <= plainBytesMax) return `=${value.toString('latin1')}`
   const digest = createHash('sha256')
   if (Buffer.isBuffer(value)) return digest.update(value).digest('hex')
   const texts: string[] = []
