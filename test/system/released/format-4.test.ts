@@ -181,13 +181,14 @@ describe.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELE
       expect([await say(source, 'HGET h f'), formatOf(target) < 4]).toEqual(['v', true])
     }
     expect(await say(source, `HSETEX h PXAT ${later} FIELDS 1 f v`)).toBe('1')
-    const removed = shards.run(['remove', 'a', '--wait', '600']).then(() => 'done', String)
+    // Commands in this process run one at a time, and this one waits for `finalize`.
+    const removed = old('shards', 'remove', 'a', '--wait', '600', '--port', String(source.port))
     await expectRefusal()
     await shards.group('b').end(target, 'SIGTERM')
     await shards.group('b').restart(target, program)
     await expectRefusal()
     await expect.poll(() => finalize(target), patiently).toMatchObject({ code: 0 })
-    expect(await removed).toBe('done')
+    expect(await removed).toMatch(/^0 /)
     expect([await say(target, 'HPEXPIRETIME h FIELDS 1 f'), formatOf(target)]).toEqual([String(later), 4])
   })
 })
