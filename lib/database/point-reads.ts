@@ -342,8 +342,7 @@ export class PointReads {
     })
   }
 
-  /** @internal */
-  /** With 'head', only a head is read with its value, and a paged string is not joined. */
+  /** With 'head', only a head is read with its value, and a paged string is not joined. @internal */
   async storedEntry(
     key: string | Uint8Array,
     snapshot: Snapshot | undefined,

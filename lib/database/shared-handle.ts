@@ -61,7 +61,8 @@ export class SharedHandle {
   }
 
   isBlocked(spaceName: string, key: Uint8Array): boolean {
-    return this.#components.spaces.isBlocked(spaceName, key)
+    const { spaces, transactions } = this.#components
+    return spaces.isBlocked(spaceName, key) || transactions.isContested(spaceName, key)
   }
 
   /** The listener can tell what `write` writes from the writes of the program. REQUIRES: it runs in a decision. */

@@ -252,7 +252,7 @@ export interface Library {
   readonly waiters: Waiters
   /** The name of a database's space at the end of the log. */
   spaceOf(database: number): string
-  /** Whether a long write of the program is working on the key, and would begin again if it changed. */
+  /** Whether a long write or a repeated transaction of the program would begin again if the key changed. */
   isBlocked(spaceName: string, key: Key): boolean
   isolate(snapshot: Source): Isolation
 }

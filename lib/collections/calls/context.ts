@@ -14,6 +14,7 @@ export interface CollectionsContext extends SourceContext {
   readonly environment: Environment
   readonly spaces: Spaces
   readonly decisions: Decisions
+  readonly transactions: { isContested(spaceName: string, key: Uint8Array): boolean }
   readonly health: Health
   readonly pins: Pins
   readonly turn: Turn

@@ -75,11 +75,12 @@ export class FieldGc {
   }
 
   #remove(from: Uint8Array, mayBlock: boolean): RemovalStep & { readonly written?: Promise<void> } {
-    const { spaces } = this.#context
+    const { spaces, transactions } = this.#context
     const workspace = new Workspace(sourceOf(this.#context, undefined, mayBlock ? 'blocking' : undefined))
     const spaceOf = (name: string, key: Buffer): number | undefined | 'unknown' => {
-      // A long write of the key would have to begin again after each removal.
-      return this.#isServed(name) || spaces.isBlocked(name, key) ? 'unknown' : spaces.idOf(name)
+      // A long write or a slow transaction would have to begin again after each removal.
+      const isInUse = spaces.isBlocked(name, key) || transactions.isContested(name, key)
+      return this.#isServed(name) || isInUse ? 'unknown' : spaces.idOf(name)
     }
     const step = removalStep({ workspace, systemSpace, leadMs: 0, spaceOf }, from)
     if (workspace.writes.length === 0) return step

@@ -186,3 +186,19 @@ test('expired fields give their space back without a read, also after a restart'
       expect([await subEntriesIn(db), await db.hash('h').toArray()]).toEqual([4, [['f7', 'v']]])
     }
   ))
+
+test('a slow transaction commits although fields of its hash keep expiring', () =>
+  using(async (db, clock) => {
+    for (let i = 1; i <= 20; i++) await db.hash('h').set(`f${i}`, 'v', { ttl: i * 300 })
+    await db.transaction(
+      async (tx) => {
+        clock.ms += 300
+        await pass(300)
+        await tx.hash('h').increment('count')
+      },
+      { retries: 5 }
+    )
+    clock.ms += 60_000
+    await pass(300)
+    expect([await subEntriesIn(db), await db.hash('h').toArray()]).toEqual([0, [['count', '1']]])
+  }))

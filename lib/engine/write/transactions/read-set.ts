@@ -39,6 +39,10 @@ export class ReadSet {
     this.#keys.set(name, { type: 'key', space, key, expected: sequence === undefined ? 'absent' : { sequence } })
   }
 
+  hasKey(space: number, text: string): boolean {
+    return this.#keys.has(`${space}:${text}`)
+  }
+
   noteEntries(count: number): void {
     this.#entries += count
     if (this.#entries <= this.#entriesMax) return

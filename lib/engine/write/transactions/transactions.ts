@@ -2,6 +2,7 @@
 // runs exclusively (admission.ts).
 
 import { VarveError } from '../../../base/errors.ts'
+import { textOf } from '../../../base/key-text.ts'
 import { CacheMiss } from '../../../base/source.ts'
 import type { Batch } from '../../../bytes/batch.ts'
 import type { Snapshot } from '../../read/snapshot.ts'
@@ -55,6 +56,8 @@ export interface TransactionCounts {
 export class Transactions {
   readonly #context: TransactionsContext
   readonly #admission = new Admission()
+  /** For each exclusive transaction, what its latest attempt has read. */
+  readonly #contested = new Set<{ readSet?: ReadSet }>()
   readonly counts: TransactionCounts = { committed: 0, conflicts: 0, alone: 0 }
 
   constructor(context: TransactionsContext) {
@@ -69,14 +72,29 @@ export class Transactions {
       if (conflicts >= retriesMax) throw conflict(conflicts)
     }
     this.counts.alone++
-    return this.#admission.exclusively(async () => {
+    const latest: { readSet?: ReadSet } = {}
+    const noting = async (attempt: Attempt): Promise<Result> => {
+      const result = await work(attempt)
+      latest.readSet = attempt.readSet
+      return result
+    }
+    this.#contested.add(latest)
+    const committed = this.#admission.exclusively(async () => {
       for (let conflicts = conflictsMax; ; conflicts++) {
-        const once = () => this.#once(work, options.sync === true, undefined)
+        const once = () => this.#once(noting, options.sync === true, undefined)
         const outcome = await (this.#context.withCommitLease?.(once) ?? once())
         if (outcome !== undefined) return outcome.result
         if (conflicts >= retriesMax) throw conflict(conflicts)
       }
     })
+    return committed.finally(() => this.#contested.delete(latest))
+  }
+
+  /** Whether a transaction that keeps conflicting reads this key. Background work should then leave it unchanged. */
+  isContested(spaceName: string, key: Uint8Array): boolean {
+    if (this.#contested.size === 0) return false
+    const space = this.#context.spaces.idOf(spaceName)
+    return typeof space === 'number' && [...this.#contested].some(({ readSet }) => readSet?.hasKey(space, textOf(key)))
   }
 
   // Returns undefined after a conflict. `admission` is undefined for an exclusive transaction, which does not wait for
