@@ -1,7 +1,7 @@
 // Expiry times in the arguments of SET, GETEX, EXPIRE and similar commands, with the checks and error texts of Redis.
 
 import { putFlags } from '../../../lib/internal/base.ts'
-import { deleteSubEntriesAt, withKeyExpiry } from '../../../lib/internal/collections.ts'
+import { deleteSubEntriesAt, keyExpiryOf, withKeyExpiry } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
 import { errorReply, type Reply } from '../../protocol/reply.ts'
 import type { Entry, Key } from '../../store/store.ts'
@@ -20,6 +20,12 @@ export interface Expiry {
 /** The expiry time in milliseconds since 1970; at most `latestMs`. */
 export const timeOf = ({ ms, isRelative }: Expiry, nowMs: number): number =>
   Math.min(isRelative ? nowMs + ms : ms, latestMs)
+
+/** The expiry time of the key itself, from an entry that may have been read without its value. */
+export function ownExpiryOf(db: Keyspace, key: Key, entry: Entry | undefined): number | undefined {
+  if (entry?.expiresAt === undefined || entry.isTyped !== true) return entry?.expiresAt
+  return keyExpiryOf(db.getAny(key) ?? entry)
+}
 
 export type ExpiryWord = 'EX' | 'PX' | 'EXAT' | 'PXAT'
 

@@ -18,7 +18,7 @@ import { notANumber } from '../base/expiry.ts'
 import type { Keyspace, ReplyOrSteps } from '../base/keyspace.ts'
 import { formatLongDouble, longDoubleOf, sumOf } from '../base/long-double.ts'
 import { addIntegers, bytesOfNumber, integerOf } from '../base/number.ts'
-import { removeExpired } from './expired-fields.ts'
+import { removeExpired, reportEnd } from './expired-fields.ts'
 
 const two = ([field, value]: Pair) => [valueReply(field), valueReply(value)] as const
 const zero = Buffer.from('0')
@@ -59,6 +59,7 @@ const hsetnx: Command = {
   usage: 'key field value',
   run: (db, args) => {
     const [hash, field] = [hashes.get(db, argument(args, 0)), argument(args, 1)]
+    reportEnd(db, hash)
     return change(db, hash, { count: 1, event: 'hset' }, () => !hash.has(field) && hash.set(field, argument(args, 2)))
   }
 }
@@ -92,6 +93,7 @@ const hincrby: Command = {
     const by = integerOf(argument(args, 2))
     if (by === undefined) return notANumber
     const hash = hashes.get(db, argument(args, 0))
+    reportEnd(db, hash)
     const sum = hash.increment(argument(args, 1), bytesOfNumber, (value) => {
       const before = integerOf(value) ?? refuse('hash value is not an integer')
       return addIntegers(before, by) ?? refuse('increment or decrement would overflow')
@@ -115,6 +117,7 @@ const hincrbyfloat: Command = {
     if (by === undefined) return errorReply('value is not a valid float')
     if (sumOf(by, longDoubleOf(zero) ?? by) === undefined) return errorReply('value is NaN or Infinity')
     const hash = hashes.get(db, argument(args, 0))
+    reportEnd(db, hash)
     const sum = hash.increment<string>(argument(args, 1), Buffer.from, (value) => {
       const before = longDoubleOf(value) ?? refuse('hash value is not a float')
       return formatLongDouble(sumOf(before, by) ?? refuse('increment would produce NaN or Infinity'))

@@ -1,10 +1,10 @@
 // TTL and PTTL key return the remaining time of a key, EXPIRETIME and PEXPIRETIME key its expiry time. As in Redis, -1
 // means that the key does not expire, and -2 that it does not exist.
 
-import { keyExpiryOf } from '../../../lib/internal/collections.ts'
 import { argument, oneKey } from '../../protocol/description.ts'
 import { integerReply } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'
+import { ownExpiryOf } from '../base/expiry.ts'
 
 function ttlCommand(name: string, summary: string, of: (expiresAt: number, nowMs: number) => number): Command {
   return {
@@ -18,7 +18,7 @@ function ttlCommand(name: string, summary: string, of: (expiresAt: number, nowMs
     run: (db, args) => {
       const entry = db.read(argument(args, 0), false)
       if (entry === undefined) return integerReply(-2)
-      const expiresAt = keyExpiryOf((entry.isTyped && db.getAny(argument(args, 0))) ?? entry)
+      const expiresAt = ownExpiryOf(db, argument(args, 0), entry)
       return integerReply(expiresAt === undefined ? -1 : of(expiresAt, db.nowMs))
     }
   }

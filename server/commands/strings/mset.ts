@@ -5,7 +5,7 @@ import type { Reply } from '../../protocol/reply.ts'
 import { errorReply, integerReply, ok } from '../../protocol/reply.ts'
 import { atLeast, refuse } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
-import { timeOf } from '../base/expiry.ts'
+import { ownExpiryOf, timeOf } from '../base/expiry.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { eachKey } from '../base/keyspace.ts'
 import { smallNumberOf } from '../base/number.ts'
@@ -81,7 +81,8 @@ export const msetex: Command = {
     const expiresAt = expiry && timeOf(expiry, db.nowMs)
     yield* eachKey(db, keys, (key, i) => {
       const value = argument(args, 2 + 2 * i)
-      if (expiresAt === undefined) return db.put(key, value, keepsExpiry ? db.get(key, false)?.expiresAt : undefined)
+      if (expiresAt === undefined)
+        return db.put(key, value, keepsExpiry ? ownExpiryOf(db, key, db.get(key, false)) : undefined)
       // Redis sends these two events in the other order than for SET.
       db.put(key, value, expiresAt, 'expire')
       db.notify('set', key)

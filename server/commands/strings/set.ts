@@ -9,6 +9,7 @@ import {
   expiryOf,
   expiryOfOptions,
   noExpiryOptions,
+  ownExpiryOf,
   setExpiring,
   takeExpiryOption,
   timeOf
@@ -42,7 +43,7 @@ export const set: Command = {
       const matches = compared === undefined ? before !== undefined : hasValue(db, key, db.getAny(key), compared)
       if (matches === (condition === 'NX' || condition === 'IFNE')) return gets ? reply : missing
     }
-    if (expiry === undefined) db.put(key, argument(args, 1), keepsExpiry ? before?.expiresAt : undefined)
+    if (expiry === undefined) db.put(key, argument(args, 1), keepsExpiry ? ownExpiryOf(db, key, before) : undefined)
     else setExpiring(db, key, argument(args, 1), timeOf(expiry, db.nowMs))
     return reply
   }

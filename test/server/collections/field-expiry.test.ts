@@ -60,6 +60,13 @@ test('the replies and events of the commands', async () => {
   await expectEvents(subscriber, 'hset hexpire hpersist hexpire hexpire hincrby hset hset hpersist hdel hdel hdel del')
 })
 
+test.each(['SET h v KEEPTTL', 'MSETEX 1 h v KEEPTTL'])('%s keeps the expiry of the key only', async (line) => {
+  const { ask } = await started()
+  const hash = ['DEL h', 'HSETEX h PX 100 FIELDS 1 a 1']
+  expect((await askLines(ask.peer, ...hash, line, 'PTTL h')).at(-1)).toBe(':-1')
+  expect((await askLines(ask.peer, ...hash, 'PEXPIRE h 900', line, 'PTTL h')).at(-1)).toBe(':900')
+})
+
 describe.each([3, 300])('a hash with %i fields that expire', (count) => {
   test('hides them before they are removed, and ends with the last one', async () => {
     const { ask, pass } = await started()
@@ -114,6 +121,21 @@ test('a write reports the fields that have expired before it, once', async () =>
   expect(await askLines(ask.peer, 'HSETEX h FXX FIELDS 1 b 2', 'HSET h b 3')).toEqual([':0', ':1'])
   await expectEvents(subscriber, 'hexpired hexpire hexpired del hset')
   expect(await ask('INFO stats')).toContain('expired_subkeys:2 expired_subkeys_active:0 ')
+})
+
+test.each([
+  ['HSETNX h a 1', 'hset'],
+  ['HINCRBY h a 1', 'hincrby'],
+  ['HINCRBYFLOAT h a 1', 'hincrbyfloat']
+])('%s reports the end of the hash that it replaces', async (line, event) => {
+  const pass = stopClock()
+  const { address } = await served({ store: await databaseStore(), keyspaceEvents: 'KA', clock: new FakeClock() })
+  const [ask, subscriber] = [await connectTo(address), await connectTo(address)]
+  await ask('HSETEX h PX 100 FIELDS 1 a 1')
+  await subscriber('PSUBSCRIBE *')
+  pass(100)
+  await ask(line)
+  await expectEvents(subscriber, `hexpired del ${event}`)
 })
 
 test('many hashes lose their fields once each, while a client sets further expiries', async () => {

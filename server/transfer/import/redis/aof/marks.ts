@@ -2,7 +2,7 @@
 // RENAME, SWAPDB and their like treat it as Redis treats the key, and the number of such keys takes no memory. A command
 // that reads a marked key passes the mark on to the keys that it writes. The marks that remain at the end are what the
 // import cannot bring.
-import { deleteSubEntriesAt } from '../../../../../lib/internal/collections.ts'
+import { deleteSubEntriesAt, keyExpiryOf } from '../../../../../lib/internal/collections.ts'
 import { flagsAt, keyFlagsOf } from '../../../../auth/key-flags.ts'
 import type { Command } from '../../../../commands/base/command.ts'
 import { eachKey, type Keyspace, type Steps } from '../../../../commands/base/keyspace.ts'
@@ -33,7 +33,7 @@ function putMark(db: Keyspace, keys: readonly Buffer[], mark: Uint8Array): Steps
     const entry = db.getAny(key)
     if (entry !== undefined && isOwn(entry.value)) return
     deleteSubEntriesAt(db.collections, key)
-    db.put(key, mark, entry?.expiresAt)
+    db.put(key, mark, entry && keyExpiryOf(entry))
   })
 }
 
