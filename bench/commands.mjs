@@ -40,6 +40,16 @@ function chosen(only, UsageError) {
   throw new UsageError(`--only takes commands in upper case and ${Object.keys(cases).join(', ')}, not ${unknown}.`)
 }
 
+async function knownTo(redis, templates) {
+  const known = []
+  for (const template of templates) {
+    const name = commandOf(template)
+    if (await redis.has(name)) known.push(template)
+    else console.log(`${name} is left out, because it needs a later redis-server in PATH.`)
+  }
+  return known
+}
+
 async function timesOf(subject, templates, size, rounds) {
   await subject.reset(size)
   const medians = []
@@ -83,7 +93,9 @@ export async function run({ entries, directory, flags, only = Object.keys(cases)
   const subjects = [new Subject(varve.port), new Subject(port)]
   const results = []
   try {
-    for (const templates of groups) {
+    for (const group of groups) {
+      const templates = await knownTo(subjects[1], group)
+      if (templates.length === 0) continue
       const rows = await rowsOf(subjects, templates, sized(entries, 20), Number(flags.rounds ?? sized(3, 1)))
       printRows(rows)
       results.push(...rows)

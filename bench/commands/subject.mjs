@@ -23,6 +23,11 @@ export class Subject {
     this.#chunks = this.#socket[Symbol.asyncIterator]()
   }
 
+  /** Whether the server knows a command. */
+  async has(name) {
+    return (await this.#client.call('COMMAND', 'INFO', name))[0] !== null
+  }
+
   /** Removes all data. The following requests have this number of elements. */
   async reset(size) {
     this.#size = size
