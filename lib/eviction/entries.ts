@@ -26,8 +26,11 @@ export function collectionIdAt(source: Buffer, start: number, headBytes: number)
   return isLarge ? source.latin1Slice(start + idAt, start + nextPageAt) : undefined
 }
 
+const hasTimerAt = (source: Buffer, start: number, headBytes: number): boolean =>
+  headBytes > 0 && ((source[start + 1] as number) & headFlags.expiring) !== 0
+
 export function keyExpiryAt(source: Buffer, start: number, headBytes: number, expiresAt: number): number {
-  if (headBytes === 0 || ((source[start + 1] as number) & headFlags.expiring) === 0) return expiresAt
+  if (!hasTimerAt(source, start, headBytes)) return expiresAt
   return trailerOf({ value: viewOf(source, start, start + headBytes), isTyped: true })?.keyMs ?? expiresAt
 }
 
@@ -56,7 +59,8 @@ export async function readPage(
       sequence: facts[at + 3] as number,
       keyExpiresAt: keyExpiryAt(source, keyEnd, headBytes, expiresAt),
       expiresAt,
-      collectionId: collectionIdAt(source, keyEnd, headBytes)
+      collectionId: collectionIdAt(source, keyEnd, headBytes),
+      hasTimer: hasTimerAt(source, keyEnd, headBytes)
     })
     keyStart = keyEnd + headBytes
   }

@@ -3,7 +3,6 @@
 // least a fifth of the bytes, in whatever order the keys were written.
 
 import { noop } from '../base/empty.ts'
-import { bytesOf } from '../base/key-text.ts'
 import { keyOf, pageEntries, readPage } from './entries.ts'
 import type { RecentWrites } from './recent-writes.ts'
 import type { Sample, SampledKey } from './sample.ts'
@@ -73,9 +72,9 @@ export class Hand {
       const space = spaces.get(entry.space)
       if (space === undefined || (sparesRead && usage.markOf(entry.hash) !== mark)) continue
       const bytes = sample.bytesOf(entry)
-      const collectionId = entry.collectionId === undefined ? undefined : bytesOf(entry.collectionId)
+      const hasSubEntries = entry.collectionId !== undefined || entry.hasTimer === true
       const { sequence, hash, expiresAt } = entry
-      victims.push({ space, key: keyOf(entry), sequence, bytes, collectionId, hash, epoch: this.#epoch, expiresAt })
+      victims.push({ space, key: keyOf(entry), sequence, bytes, hasSubEntries, hash, epoch: this.#epoch, expiresAt })
       this.#probesLeftBytes -= bytes
       left -= bytes
     }

@@ -92,7 +92,7 @@ export class SpaceCaches implements CacheBounds {
 
   async #remove(space: KnownSpace, victims: readonly Victim[]): Promise<number> {
     const { scheduler, decisions, turn, emit } = this.#context
-    const size = victims.some(({ collectionId }) => collectionId !== undefined) ? collectionsAtOnce : victims.length
+    const size = victims.some(({ hasSubEntries }) => hasSubEntries) ? collectionsAtOnce : victims.length
     const evictor = this.#evictors.get(space)
     const chosenBy = evictor?.maxBytes
     // Victims are spared if the bound changes before their turn.
@@ -121,7 +121,7 @@ export class SpaceCaches implements CacheBounds {
     const unchanged = this.#unchanged(space, victims, tier)
     if (unchanged instanceof CacheMiss) return unchanged
     if (unchanged.length === 0) return undefined
-    const heads = unchanged.filter(({ collectionId }) => collectionId !== undefined)
+    const heads = unchanged.filter(({ hasSubEntries }) => hasSubEntries)
     const subEntries = heads.length === 0 ? undefined : this.#withoutSubEntries(space, heads, tier)
     if (subEntries instanceof CacheMiss) return subEntries
     const written = spaces.write((batch, into) => {

@@ -33,8 +33,8 @@ export interface Victim {
   readonly sequence: number
   /** An estimate, with the sub-entries. */
   readonly bytes: number
-  /** Only a large collection and a paged string have one. */
-  readonly collectionId: Buffer | undefined
+  /** True of a large collection, a paged string, and a hash with a timer. */
+  readonly hasSubEntries: boolean
   /** These three serve `Evictor.unchangedTest`. */
   readonly hash: number
   readonly epoch: number
@@ -87,6 +87,8 @@ export interface SizedEntry extends Rankable {
   readonly bytes: number
   /** The id in a head with sub-entries, as latin1 text. */
   readonly collectionId: string | undefined
+  /** Whether it is a hash in which fields expire. Only `readPage` sets this. */
+  readonly hasTimer?: boolean
 }
 
 /** The spaces with `maxBytes`, as each open mode offers them. */

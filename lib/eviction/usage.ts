@@ -8,6 +8,7 @@
 import type { Cancel } from '../base/clock.ts'
 import type { EvictionPolicy } from '../base/eviction-policies.ts'
 import { mixed } from '../base/hash.ts'
+import { unwritten } from '../engine/write/workspace/workspace.ts'
 import { Marks, noMark } from './marks.ts'
 import { Timeline } from './timeline.ts'
 import type { EvictionClock, Rankable } from './types.ts'
@@ -47,6 +48,7 @@ export class Usage {
 
   /** `sequence`: that of the key's entry. */
   idleMs(hash: number, sequence: number): number {
+    if (sequence === unwritten) return 0
     const mark = this.#countsUses ? noMark : this.#marks.get(hash)
     const usedMs = mark >= givenFlag ? this.#givenMs(mark) : this.#timeline.timeOf(this.#lastTick(mark, sequence))
     return Math.max(0, this.#clock.monotonicMs() - usedMs)
@@ -150,6 +152,7 @@ export class Usage {
   #frequencyAt(nowMs: number, hash: number, sequence: number): number {
     const mark = this.#countsUses ? this.#marks.get(hash) : noMark
     if (mark !== noMark) return decayed(mark, nowMs)
+    if (sequence === unwritten) return counter.first
     const writtenMs = this.#timeline.timeOf(this.#timeline.tickOfWrite(sequence))
     return Math.max(0, counter.first - (minuteOf(nowMs) - minuteOf(writtenMs)))
   }

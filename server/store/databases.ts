@@ -121,8 +121,7 @@ export class Databases {
   }
 
   newEvictor(options: Omit<EvictorOptions, 'spaces'>): Evictor {
-    const spaces = databaseIndexes.map((position) => (position === 0 ? '' : spaceNameOf(position)))
-    return evictorOf(this.#engine, { ...options, spaces })
+    return evictorOf(this.#engine, { ...options, spaces: spaceNames })
   }
 
   /** The stored positions may have changed. */

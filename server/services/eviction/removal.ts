@@ -56,7 +56,7 @@ function groupsOf(victims: readonly Victim[]): Group[] {
       groups.push(group)
     }
     group.victims.push(victim)
-    group.units += victim.collectionId === undefined ? units.key : units.collection
+    group.units += victim.hasSubEntries ? units.collection : units.key
   }
   return groups
 }
@@ -78,9 +78,9 @@ function remove({ store, notifications, evictor }: Removal, { space, victims }: 
   // The evictor knows only applied writes, and a leader decides on top of those that it has proposed.
   const isUnchanged = store.cluster === undefined ? evictor.unchangedTest() : () => false
   for (const victim of victims) {
-    const { key, sequence, collectionId } = victim
+    const { key, sequence, hasSubEntries } = victim
     if (!isServed(key) || workspace.hasWriteOf(database, key)) continue
-    if (collectionId !== undefined || !isUnchanged(victim)) {
+    if (hasSubEntries || !isUnchanged(victim)) {
       const entry = workspace.get(database, key, false)
       // A key that was written after its choice is in use, and may have lost its expiry time.
       if (entry?.sequence !== sequence) continue

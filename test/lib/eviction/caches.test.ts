@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { KeyvVarve } from '../../../lib/adapters/keyv.ts'
 import { varveDriver } from '../../../lib/adapters/unstorage.ts'
+import { allTimers } from '../../../lib/collections/structures/sub-entries.ts'
 import type { Database, Space } from '../../../lib/index.ts'
 import { keyAt, keysFrom, opened, putAll, settledStats, subEntryBytes, valueFor } from '../support/caches.ts'
 
@@ -128,6 +129,16 @@ describe('a space with maxBytes', () => {
     expect((await settledStats(again)).liveBytes).toBe(liveBytes)
     await again.space('cache').del(keyAt(9))
     expect((await settledStats(again)).liveBytes).toBe(0.75 * liveBytes)
+  })
+
+  test('evicts a small hash with the timer of its fields', async () => {
+    const db = await opened()
+    const cache = db.space('cache', bound)
+    await cache.hash('old').set('field', 'value', { ttl: 100_000_000 })
+    expect(await db.systemBytes.count(allTimers as object)).toBe(1)
+    await putAll(cache, keysFrom(0, 200))
+    await settledStats(db)
+    expect([await cache.has('old'), await db.systemBytes.count(allTimers as object)]).toEqual([false, 0])
   })
 
   test('shows an eviction as a removal to indexes, feeds and transactions, but not to snapshots', async () => {

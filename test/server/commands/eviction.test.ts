@@ -1,7 +1,7 @@
 // Eviction as clients see it: on one server, in a cluster and in a shard.
 import { describe, expect, test } from 'vitest'
 import { evictionPolicies } from '../../../lib/base/eviction-policies.ts'
-import { allSubEntries } from '../../../lib/collections/structures/sub-entries.ts'
+import { allSubEntries, allTimers } from '../../../lib/collections/structures/sub-entries.ts'
 import type { Server, ServerOptions } from '../../../server/server.ts'
 import type { Store } from '../../../server/store/store.ts'
 import { waitingCluster } from '../cluster/support/waits.ts'
@@ -115,6 +115,18 @@ test('OBJECT reports what reads and RESTORE have set, and reads write nothing', 
   expect(store.status().commitIndex).toBe(commitIndex)
 })
 
+test.each([
+  ['allkeys-lru', 'IDLETIME', 0],
+  ['allkeys-lfu', 'FREQ', 5]
+] as const)('with %s, OBJECT %s sees a write of its own transaction', async (evictionPolicy, figure, expected) => {
+  const clock = new FakeClock()
+  const { ask } = await start({ evictionPolicy, clock })
+  clock.pass(120)
+  expect((await askLines(ask.peer, 'MULTI', 'SET a 1', `OBJECT ${figure} a`, 'EXEC')).at(-1)).toBe(
+    `*2 +OK :${expected}`
+  )
+})
+
 test('an eviction reaches watches, tracking and subscribers, also after SWAPDB', async () => {
   const { server, ask, other } = await start({ ...lru, keyspaceEvents: 'Ee' })
   const tracking = await connectTo(server.address)
@@ -138,6 +150,17 @@ test('collections go with their elements, and functions stay', async () => {
   await settled(server)
   expect([await ask('DBSIZE'), await ask('FCALL one 0')]).toEqual([':0', ':1'])
   expect(await store.database.systemBytes.count(allSubEntries as object)).toBe(0)
+})
+
+test('a small hash goes with the timer of its fields', async () => {
+  const { server, store, ask } = await start()
+  const timers = () => store.database.systemBytes.count(allTimers as object)
+  await ask('HSETEX h EX 100000 FIELDS 1 f v')
+  await settled(server)
+  expect(await timers()).toBe(1)
+  await ask('CONFIG SET maxmemory 1')
+  await settled(server)
+  expect([await ask('DBSIZE'), await timers()]).toEqual([':0', 0])
 })
 
 test('a long script loses none of its keys while it runs', async () => {
@@ -186,6 +209,24 @@ test('a chosen key stays if it loses its expiry time, also in the batch of its d
   await Promise.all([store.write([{ type: 'put', key: Buffer.from('same'), value: Buffer.from('1') }]), release()])
   await settled(server)
   expect([await ask('EXISTS earlier same'), await ask('EXISTS unchanged')]).toEqual([':2', ':0'])
+})
+
+test.each([
+  ['CONFIG SET maxmemory-policy noeviction', [':1', ':1']],
+  ['SWAPDB 0 1', [':1', ':0']]
+])('the delete of a chosen key respects a later %s', async (request, expected) => {
+  const { server, store, ask, other } = await start({ evictionPolicy: 'volatile-ttl' })
+  await fill(ask, ['k'], ' EX 1000')
+  await askLines(other.peer, 'SELECT 1', 'SET k lasting')
+  await settled(server)
+  const evictor = server.quota.eviction?.evictor
+  const { held, release } = holdDeletes(store)
+  await ask('CONFIG SET maxmemory 500')
+  await expect.poll(() => held.length, eventually).toBe(1)
+  expect(await ask(request)).toBe('+OK')
+  release()
+  await evictor?.settled()
+  expect([await ask('EXISTS k'), await other('EXISTS k')]).toEqual(expected)
 })
 
 test.each(['SET', 'APPEND'])('the reply to %s waits while eviction is behind', async (command) => {
