@@ -675,8 +675,6 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   waitFor(wait: Wait, reply: Reply): Reply {
     const { runner, mode } = this.execution
     if (!this.#mayWait()) return reply
-    // A save that fails repeats the command, which must not be a waiter by then.
-    this.execution.open.saveAll()
     runner.waiting?.onWait(wait, mode === 'short' && runner.first.kind === 'write')
     this.isWaiting = true
     return reply

@@ -119,9 +119,8 @@ export interface Keyspace {
    */
   flush(): Steps<void>
   /**
-   * Ends a command that has found nothing. It runs again, with `readyKey`, when it is the first in the wait queue for a
-   * key that was written, and must then write nothing unless it finds something. `reply` is nil; transactions and
-   * scripts get it at once. @see Blocking
+   * Ends a command that has found nothing and written nothing. It runs again, with `readyKey`, when it is the first in
+   * the wait queue for a key that was written. `reply` is nil; transactions and scripts get it at once. @see Blocking
    */
   waitFor(wait: Wait, reply: Reply): Reply
   /** Whether the command has to treat the key as empty: earlier waiters are about to be served, or its client is leaving. */

@@ -1,4 +1,4 @@
-// For imports that replay the commands of Redis: what its earlier versions do to streams in another way than varve.
+// For imports that replay the commands of Redis: what some of its versions do to streams in another way than varve.
 import { findGroup } from '../../../lib/internal/collections.ts'
 import { argument, oneKey } from '../../protocol/description.ts'
 import { ok } from '../../protocol/reply.ts'
@@ -7,10 +7,10 @@ import type { Command } from '../base/command.ts'
 import { wholeNumberOf } from '../base/number.ts'
 import { claimIds, pendingCommands } from '../streams/pending.ts'
 
-const claimOfRedis70: Command = {
+const claimCreating: Command = {
   ...(pendingCommands.find(({ name }) => name === 'XCLAIM') as Command),
   name: 'AOF.XCLAIM',
-  run: (db, args) => claimIds(db, args, false)
+  run: (db, args) => claimIds(db, args, true)
 }
 
 const setRead: Command = {
@@ -32,4 +32,4 @@ const setRead: Command = {
   }
 }
 
-export const replayCommands: readonly Command[] = [claimOfRedis70, setRead]
+export const replayCommands: readonly Command[] = [claimCreating, setRead]

@@ -33,7 +33,7 @@ import { syntaxError } from '../base/expiry.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { bytesOfNumber, wholeNumberOf } from '../base/number.ts'
 import { entryReply, idOf, idReply, intervalEndOf, leadingIds } from './ids.ts'
-import { changeAll, ensureConsumer, groupOf, meet } from './streams.ts'
+import { changeAll, groupOf, meet } from './streams.ts'
 
 const xack: Command = {
   name: 'XACK',
@@ -144,7 +144,7 @@ export function* claimIds(db: Keyspace, args: Arguments, isConsumerEnsured: bool
   const { lastId, ...given } = claimOptionsOf(args, 4 + ids.length, nowMs)
   const options = { ...given, nowMs, minIdleMs, consumer: () => meet(db, group, argument(args, 2)) }
   if (compareIds(lastId, group.lastId) > 0) group.moveTo({ lastId, entriesRead: group.entriesRead })
-  if (isConsumerEnsured) yield* fetched(db.collections, () => ensureConsumer(db, group, argument(args, 2)))
+  if (isConsumerEnsured) yield* fetched(db.collections, () => group.consumer(argument(args, 2)) ?? options.consumer())
   const array = db.array()
   yield* claim(group, ids, options, (entry) => array.add(claimedReply(entry, options.isIdOnly)))
   yield* saveInSlices(db, stream)
@@ -162,7 +162,7 @@ const xclaim: Command = {
   usage:
     'key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] ' +
     '[JUSTID] [LASTID id]',
-  run: (db, args) => claimIds(db, args, true)
+  run: (db, args) => claimIds(db, args, false)
 }
 
 /** Redis refuses more. */
@@ -196,7 +196,6 @@ const xautoclaim: Command = {
       isIdOnly,
       consumer: () => meet(db, group, argument(args, 2))
     }
-    ensureConsumer(db, group, argument(args, 2))
     const [claimed, deleted] = [db.array(), db.array()]
     const next = yield* claimIdle(group, from, count, options, (id, entry) =>
       entry === 'deleted' ? deleted.add(idReply(id)) : claimed.add(claimedReply(entry, isIdOnly))

@@ -5,6 +5,7 @@ import {
   deliverOverdue,
   each,
   fetched,
+  findGroup,
   findOverdue,
   hasNew,
   idBytesOf,
@@ -15,7 +16,7 @@ import {
   type StreamId
 } from '../../../lib/internal/collections.ts'
 import { type Arguments, argument, wordOf } from '../../protocol/description.ts'
-import { arrayReply, integerReply, missingArray, type Reply, valueReply } from '../../protocol/reply.ts'
+import { arrayReply, errorReply, integerReply, missingArray, type Reply, valueReply } from '../../protocol/reply.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
 import { holds } from '../base/blocking.ts'
 import { saveInSlices, streams } from '../base/collections.ts'
@@ -26,7 +27,7 @@ import { CommandRefusal, isSteps, type Keyspace, type ReplyOrSteps, type Steps }
 import { bytesOfNumber } from '../base/number.ts'
 import { entries, entryReply, idOf, idReply, isSign } from './ids.ts'
 import { deliveriesReply } from './pending.ts'
-import { ensureConsumer, groupOf, meet } from './streams.ts'
+import { groupOf, meet } from './streams.ts'
 
 interface Read {
   readonly countMax: number
@@ -230,9 +231,19 @@ function* deliver(db: Keyspace, options: Read, { group, after }: GroupRead): Ste
   return array.end()
 }
 
+const keyIsGone = errorReply('the stream key no longer exists', 'UNBLOCKED')
+const groupIsGone = errorReply('the consumer group this client was blocked on no longer exists', 'NOGROUP')
+
+/** These are the errors of Redis 7.0, by which the released clients of varve recognise a removed stream. */
+function checkStillThere(db: Keyspace, key: Buffer, group: Buffer): void {
+  if (!holds(db, key, 'stream')) refuse(keyIsGone)
+  if (findGroup(streams.get(db, key), group) === undefined) refuse(groupIsGone)
+}
+
 function* readAsGroup(db: Keyspace, args: Arguments): Steps<Reply> {
   const options = narrowed(db, readOf(args, 'XREADGROUP'))
   const { keys, ids, names, timeoutAt } = options
+  if (db.readyKey !== undefined) checkStillThere(db, db.readyKey, names?.[0] as Buffer)
   const reads: GroupRead[] = []
   // A key that is named twice is changed through one object.
   const groups = new Map<string, StoredGroup>()
@@ -249,13 +260,7 @@ function* readAsGroup(db: Keyspace, args: Arguments): Steps<Reply> {
     const { stream } = one.group
     const outcome = yield* deliver(db, options, one)
     if (typeof outcome !== 'number') found.push({ stream, reply: outcome })
-    else {
-      wakeAt = Math.min(wakeAt, outcome, stream.expiresAt ?? wakeAt)
-      if (db.readyKey === undefined) {
-        yield* fetched(db.collections, () => ensureConsumer(db, one.group, names?.[1] as Buffer))
-        yield* saveInSlices(db, stream)
-      }
-    }
+    else wakeAt = Math.min(wakeAt, outcome, stream.expiresAt ?? wakeAt)
     db.collections.spend(3)
     if (db.isSliceOver) yield
   }

@@ -62,7 +62,3 @@ export function meet(db: Keyspace, group: StoredGroup, name: Buffer): Consumer {
   if (isNew) db.notify('xgroup-createconsumer', group.stream.key)
   return consumer
 }
-
-/** Creates a missing consumer whose call gets no entry. A known one keeps its time, so that polling writes nothing. */
-export const ensureConsumer = (db: Keyspace, group: StoredGroup, name: Buffer): Consumer =>
-  group.consumer(name) ?? meet(db, group, name)

@@ -293,12 +293,12 @@ describe('streams', () => {
   })
 
   test.each([
-    ['DEL s', "-NOGROUP No such key 's' or consumer group 'g'"],
-    ['SET s x', '-WRONGTYPE'],
-    ['RENAME s t', '-NOGROUP'],
-    ['FLUSHDB', '-NOGROUP'],
-    ['SWAPDB 0 1', '-NOGROUP'],
-    ['XGROUP DESTROY s g', '-NOGROUP']
+    ['DEL s', '-UNBLOCKED the stream key no longer exists'],
+    ['SET s x', '-UNBLOCKED'],
+    ['RENAME s t', '-UNBLOCKED'],
+    ['FLUSHDB', '-UNBLOCKED'],
+    ['SWAPDB 0 1', '-UNBLOCKED'],
+    ['XGROUP DESTROY s g', '-NOGROUP the consumer group this client was blocked on no longer exists']
   ])('end the waits of all consumers at %s', async (line, error) => {
     const { ask, block } = await start()
     await ask('XGROUP CREATE s g $ MKSTREAM')
@@ -319,17 +319,18 @@ describe('streams', () => {
     await blocked(1)
     await vi.waitUntil(async () => (await ask('EXISTS s')) === ':0', { interval: 5 })
     clock.pass(1)
-    expect(await second.reply).toMatch(/^-NOGROUP/)
+    expect(await second.reply).toMatch(/^-UNBLOCKED/)
   })
 
-  test('create the consumer that waits, and write nothing for a known one', async () => {
+  test('write nothing for a consumer that finds no entry', async () => {
     const { ask, block, store } = await start()
     await ask('XGROUP CREATE s g $ MKSTREAM')
-    await block('XREADGROUP GROUP g new BLOCK 0 STREAMS s >')
-    expect(await ask('XINFO CONSUMERS s g')).toMatch(/^\*1 \*8 \$4 name \$3 new .* idle :\d+ \$8 inactive :\d+$/)
     const { commitIndex } = store.status()
-    await pipeline(ask, 'XREADGROUP GROUP g new CLAIM 0 STREAMS s >', 'XAUTOCLAIM s g new 0 0')
+    await block('XREADGROUP GROUP g new BLOCK 0 STREAMS s >')
+    await pipeline(ask, 'XREADGROUP GROUP g new CLAIM 0 STREAMS s >', 'XAUTOCLAIM s g new 0 0', 'XCLAIM s g new 0 1')
     expect(store.status().commitIndex).toBe(commitIndex)
+    expect(await ask('XGROUP CREATECONSUMER s g new')).toBe(':1')
+    expect(await ask('XINFO CONSUMERS s g')).toMatch(/^\*1 \*8 \$4 name \$3 new .* idle :\d+ \$8 inactive :\d+$/)
   })
 })
 

@@ -87,6 +87,16 @@ export const differences: readonly Difference[] = [
       replies.includes('-ERR invalid cursor\r\n')
   },
   {
+    name: 'consumers without entries',
+    reason:
+      'as in Redis 7.0, a read or claim that finds nothing creates no consumer, and a wait for a removed stream ends with UNBLOCKED',
+    example: [
+      ['XGROUP', 'CREATE', 'k', 'g', '0', 'MKSTREAM'],
+      ['XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', 'k', '>'],
+      ['XGROUP', 'CREATECONSUMER', 'k', 'g', 'c']
+    ]
+  },
+  {
     name: 'long keys',
     reason: 'keys have at most 65 535 bytes',
     example: [['GET', long]]

@@ -139,8 +139,7 @@ async function groups(db: Host, size: number): Promise<void> {
   const lastDeliveredId = model.at(-1)?.id
   expect(await stream.groups()).toEqual([
     { name: 'g', consumers: 2, pending: size - 1, lastDeliveredId, lag: 0 },
-    // Like Redis, a server creates a consumer also if its read finds nothing.
-    { name: 'late', consumers: 'call' in db ? 1 : 0, pending: 0, lastDeliveredId, lag: 0 }
+    { name: 'late', consumers: 0, pending: 0, lastDeliveredId, lag: 0 }
   ])
 
   await stream.deleteMany(['1-0', '3-0'])

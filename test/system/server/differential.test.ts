@@ -19,7 +19,7 @@ import { bulkRequests } from './bulk-requests.ts'
 import { eventsOf, type Pair, Rounds } from './collection-rounds.ts'
 import { areAlike, GeoRound } from './geo-rounds.ts'
 import { HyperLogLogRound } from './hyperloglog-rounds.ts'
-import { bulkCommands, comparable, StreamRound } from './stream-rounds.ts'
+import { bulkCommands, comparable, StreamRound, withConsumer } from './stream-rounds.ts'
 
 const seed = seedOf('differential')
 const commandsMin = campaign('differential', { short: 20_000, long: 5_000_000, instrumented: 10_000 })
@@ -197,7 +197,7 @@ describe.runIf(redis8.isThere())('varve and Redis', () => {
         requestOf('SET', 'string', 's')
       ])
       const lags = span < 100 ? [['XINFO', 'GROUPS', 'x0']] : []
-      const commands = Array.from({ length: 600 + 8 * span }, () => [round.next(), ...lags]).flat()
+      const commands = Array.from({ length: 600 + 8 * span }, () => [...withConsumer(round.next()), ...lags]).flat()
       commands.push(...round.contents())
       const requests = commands.map((words) => [
         ...(random.below(15) === 0 ? callingScript : []),

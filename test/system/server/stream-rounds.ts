@@ -217,6 +217,14 @@ export class StreamRound {
   }
 }
 
+/** Creates the consumer of a read or claim before it, because only Redis creates one that gets no entry. */
+export function withConsumer(words: Words): Words[] {
+  const [name = '', key = '', group = '', consumer = ''] = words
+  if (name !== 'XREADGROUP' && !name.endsWith('CLAIM')) return [words]
+  const keys = name === 'XREADGROUP' ? words.filter((word) => /^(x\d|missing)$/.test(word)) : [key]
+  return [...keys.map((one) => ['XGROUP', 'CREATECONSUMER', one, group, consumer]), words]
+}
+
 /** Commands on thousands of ids, which run in slices and change whole pages. */
 export function bulkCommands(): Words[] {
   const ids = (count: number, idAt: (i: number) => number) => Array.from({ length: count }, (_, i) => idAt(i)).join(' ')

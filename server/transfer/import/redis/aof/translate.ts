@@ -117,9 +117,9 @@ const optionWidths: ReadonlyMap<string, number> = new Map(
   })
 )
 
-/** Before Redis 7.2, XCLAIM does not create its consumer if the entry has been deleted. */
+/** Since Redis 7.2, XCLAIM creates its consumer also if the entry has been deleted. */
 const xclaim: Translation = (args, version = rdbVersions.redis72) =>
-  version < rdbVersions.redis72 ? [{ name: 'AOF.XCLAIM', args }] : undefined
+  version >= rdbVersions.redis72 ? [{ name: 'AOF.XCLAIM', args }] : undefined
 
 /** Only Redis 8 lowers ENTRIESREAD to the number of all entries that were added, as varve does. */
 const xgroup: Translation = (args, version = 0) => {
