@@ -98,8 +98,7 @@ describe('simulation of production code', () => {
     expect(expired).toBeGreaterThan(20)
   })
 
-  // The short form of the first campaign has a seed of this class.
-  test.each(campaign('simulation of transactions', { short: [], long: [500] }))(
+  test.each(campaign('simulation of transactions', { short: [1], long: [500] }))(
     'WATCH, MULTI and scripts on the servers of all nodes are linearizable: %i seeds',
     async (seeds) => {
       const first = seedOf('simulation of transactions')
