@@ -10,6 +10,7 @@ import {
   type Collection,
   classes,
   each,
+  earliestExpiryOf,
   fetched,
   type StoredStream,
   type StreamElement
@@ -48,6 +49,7 @@ export class DirectoryTarget implements Target {
   /** If the bulk load fails, no entry is certain to be stored. */
   #firstOfAll: FileEntry | undefined
   #isStopped = false
+  #isDrained = false
   #commit: Promise<void> = Promise.resolve()
   /** While a part waits for a read. */
   #adding: Promise<void> | undefined
@@ -106,6 +108,7 @@ export class DirectoryTarget implements Target {
     await this.#commit
     await this.#writer.finishLoad().catch((error: unknown) => this.#stop(this.#firstOfAll as FileEntry, error))
     this.#writer.close()
+    this.#isDrained = true
   }
 
   /** The entries before it are stored all the same. */
@@ -126,6 +129,8 @@ export class DirectoryTarget implements Target {
     if (this.#libraries.length > 0) await this.#loadLibraries()
     const [first, keys] = [this.#first, this.#keys]
     if (first === undefined || this.#isStopped) return
+    // The head of an unfinished hash expires with the fields that it has so far, but its next part needs the sub-entries.
+    if (earliestExpiryOf(this.#open) !== undefined) this.#database.pauseOrphanGcWhile(() => !this.#isDrained)
     this.#firstOfAll ??= first
     this.#first = undefined
     this.#keys = 0

@@ -1,5 +1,7 @@
 // An import into a directory bypasses the log, also with collections that it has to read while it builds them.
-import { expect, test, vi } from 'vitest'
+import { setImmediate } from 'node:timers/promises'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { fieldOf } from '../../../../lib/collections/structures/hash.ts'
 import { Database } from '../../../../lib/database/database.ts'
 import { open, verify } from '../../../../lib/index.ts'
 import { DirectoryTarget } from '../../../../server/transfer/import/targets/directory.ts'
@@ -65,6 +67,32 @@ test('a load that falls back to batches never shows the orphan GC a collection w
   })
   await target.drain()
   expect([target.failure, target.stored]).toEqual([undefined, 301])
+  await db.close()
+  expect(await verify(path)).toMatchObject({ ok: true })
+})
+
+test('a hash stays whole if all fields of its first part expire during the import', async () => {
+  vi.useFakeTimers({ toFake: ['Date'] })
+  onTestFinished(() => void vi.useRealTimers())
+  const { path, db, target, components } = await beginImport()
+  components.orphanGc.end()
+  // With a change feed, each batch is stored at once.
+  db.changes()
+  const [hash, atMs] = [db.hash(Buffer.from('h')), Date.now() + 1_000]
+  const send = (offset: number, expiresAt?: number): void => {
+    const elements = Array.from({ length: 50 }, (_, i) =>
+      fieldOf(memberOf(offset + i), Buffer.alloc(25_000), expiresAt)
+    )
+    target.send({ line: offset, key: 'h', value: '', part: { type: 'hash', offset, size: 100, elements } })
+  }
+  send(0, atMs)
+  await target.room()
+  while ((await hash.size()) === 0) await setImmediate()
+  vi.setSystemTime(atMs + 1)
+  await components.orphanGc.runWholePass()
+  send(50)
+  await target.drain()
+  expect([target.failure, await hash.size()]).toEqual([undefined, 50])
   await db.close()
   expect(await verify(path)).toMatchObject({ ok: true })
 })
