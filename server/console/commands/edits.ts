@@ -99,6 +99,9 @@ const plain = (command: string, argumentsOf: (fields: Fields) => Words): Edit =>
 const isAtIndex = (key: Buffer, fields: Fields): Check =>
   equals(['LINDEX', key, countIn(fields, 'index')], bytesIn(fields, 'oldValue'))
 
+/** It is checked before the transaction, in which HSET would remove the expiry although HPEXPIRE fails. */
+const fieldTtlMsMax = 1_000 * 365 * 86_400_000
+
 /** A change gives the field the time to live `ttlMs`, or keeps the time `expiresAt` that the page showed. */
 function withFieldExpiry(edits: Record<string, Edit>): Record<string, Edit> {
   const change = edits['change'] as Edit
@@ -109,6 +112,7 @@ function withFieldExpiry(edits: Record<string, Edit>): Record<string, Edit> {
       [command, key, ms, 'FIELDS', 1, bytesIn(fields, 'name')]
     ]
     const ttlMs = ttlIn(fields)
+    if ((ttlMs ?? 0) > fieldTtlMsMax) throw new HttpError(400, 'The time to live of a field is limited to 1 000 years.')
     if (ttlMs !== undefined) return { checks, writes: expiring('HPEXPIRE', ttlMs) }
     if (fields['expiresAt'] === undefined) return { checks, writes }
     const atMs = countIn(fields, 'expiresAt')

@@ -76,6 +76,7 @@ test('a hash field shows its expiry, which an edit keeps, changes or removes', a
   expect(Math.round((Number(changed) - Date.now()) / 3_600_000)).toBe(24)
   // The page shows an outdated time.
   expect(await change({ expiresAt })).toBe(changed)
+  expect(await change({ ttlMs: String(2 ** 46) })).toBe(changed)
   expect(await change({})).toBe('-1')
 })
 

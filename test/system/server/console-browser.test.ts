@@ -190,6 +190,25 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
       expect([String(await wire.call('GET', 'json')), await wire.call('EXISTS', 'h')]).toEqual(['theirs', 0])
     })
 
+    test('shows the expiry of a field, which an edit keeps or removes', async () => {
+      const atMs = Date.now() + 90_001_234
+      const timed = ['HSETEX', 'h', 'PXAT', atMs, 'FIELDS', 1, 'token', 'a']
+      const wire = await showKeys('keys?key=h', ['HSET', 'h', 'name', 'Ada'], timed)
+      const edit = async (value: string): Promise<unknown> => {
+        await page.fill('dialog textarea', value)
+        await click('Save')
+        await shows('#detail table', value)
+        return wire.call('HPEXPIRETIME', 'h', 'FIELDS', 1, 'token')
+      }
+      await shows('#detail table', 'Expires')
+      await click('Edit the field')
+      await expectToFit('field-expiry')
+      expect(await edit('kept')).toEqual([atMs])
+      await click('Edit the field')
+      await page.fill('dialog .ttl input', '')
+      expect(await edit('lasting')).toEqual([-1])
+    })
+
     test('lets an administrator back up and compact by keyboard', async () => {
       await showKeys('overview', ['SET', 'a', 'b'])
       await byKeyboard('#backup')
