@@ -247,6 +247,10 @@ export class Server {
     return this.#activity.quota
   }
 
+  get hasOpenImport(): boolean {
+    return this.#activity.importGuard.phase !== undefined
+  }
+
   get statistics(): Statistics {
     return this.#statistics
   }

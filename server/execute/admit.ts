@@ -21,6 +21,7 @@ import {
 } from '../protocol/description.ts'
 import { refusalNamed, refusalText } from '../protocol/refusals.ts'
 import { errorReply, type Reply } from '../protocol/reply.ts'
+import { importIsOpen } from '../services/import-guard.ts'
 import { subscriptionsOf } from '../services/pubsub/broker.ts'
 import { keyBytesMax } from '../store/store.ts'
 import { slotOf } from '../topology/slots.ts'
@@ -54,7 +55,8 @@ export function admit(
   { name, spelt, args, clientName }: CommandRequest,
   caller: Caller,
   origin: Origin,
-  transaction: Transaction | undefined = caller.transaction
+  transaction: Transaction | undefined = caller.transaction,
+  isImported = false
 ): AdmittedRequest {
   const command = (origin === 'line' ? resolvedLineCommands.get(name) : commandOf(name, args, caller)) ?? unknown
   let reply: Reply | undefined
@@ -67,6 +69,9 @@ export function admit(
     reply =
       formRefusal(command, args, origin) ??
       stateRefusal(asSent(command, clientName, caller), args, caller, origin, transaction)
+  // A follower leaves this to its leader, because it learns later that the import has ended.
+  if (!isImported && caller.server.activity.importGuard.refuses(command) && !caller.forwardsWrites)
+    reply ??= importIsOpen
   return { name, spelt, args, command, kind: reply === undefined ? command.kind : 'answered', reply }
 }
 

@@ -521,6 +521,8 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     const { server, tracking } = this.caller
     // The write would end the tracking of the key before the client has its reply.
     if (this.isReadOnly || tracking !== undefined || server.activity.pause.mode !== undefined) return false
+    // The value would differ from that of the import's source.
+    if (server.activity.importGuard.phase !== undefined && runner.first.name !== 'VARVE.IMPORT') return false
     // A sliced execution learns of a full disk only at its end, and must not fail because of this write.
     if (runner.first.kind === 'write') return mode === 'short' || this.workspace.grows
     if (mode !== 'short' || runner.isWriteRefused || server.store.isLocked === true) return false

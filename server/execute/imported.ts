@@ -42,7 +42,7 @@ export function* runImported({ execution, caller }: DatabaseView, requests: Iter
 
 function admitted(sent: CommandRequest, caller: Caller): AdmittedRequest {
   const command = ofReplay.get(sent.name)
-  if (command === undefined || !acceptsCount(command, sent.args)) return admit(sent, caller, 'resp')
+  if (command === undefined || !acceptsCount(command, sent.args)) return admit(sent, caller, 'resp', undefined, true)
   return { ...sent, command, kind: command.kind, reply: refusalOf(caller.access, command, sent.args) }
 }
 

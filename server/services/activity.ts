@@ -5,6 +5,7 @@ import { defaultThresholds, type Thresholds } from '../../lib/internal/collectio
 import type { DatabaseSummary, Store } from '../store/store.ts'
 import { CrossSlots } from './cross-slots.ts'
 import { FieldExpiry } from './field-expiry.ts'
+import { ImportGuard } from './import-guard.ts'
 import { KeyUsage } from './key-usage.ts'
 import { LongStrings } from './long-strings.ts'
 import { Monitors } from './monitors.ts'
@@ -20,6 +21,7 @@ export class Activity {
   readonly monitors: Monitors
   readonly pause: Pause
   readonly quota: Quota
+  readonly importGuard: ImportGuard
   readonly usage: KeyUsage
   readonly crossSlots: CrossSlots
   readonly longStrings: LongStrings = new LongStrings()
@@ -48,6 +50,7 @@ export class Activity {
     this.notifications = new Notifications(broker, this.expiries, store.cluster, deliveries, store.library?.changes)
     this.fieldExpiry = new FieldExpiry(store, clock, this.notifications, this.pause)
     this.quota = new Quota({ store, clock, statistics, pause: this.pause, notifications: this.notifications })
+    this.importGuard = new ImportGuard(store)
     this.usage = new KeyUsage(clock.monotonicMs, this.quota)
   }
 

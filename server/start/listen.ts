@@ -71,6 +71,8 @@ export async function listen(
     })
     if (server.quota.policy !== 'noeviction' && server.quota.awaitsUpgrade)
       log.warn('storage.eviction has no effect yet. Upgrade all members, then run: varve cluster upgrade finalize')
+    if (server.hasOpenImport)
+      log.warn('An import from Redis is open, so its keys do not expire. End it with: varve import <url> --finish')
     return server
   } catch (error) {
     const { clusterPort } = error as { clusterPort?: number }

@@ -13,6 +13,7 @@ import { type Evictor, type EvictorOptions, evictorOf } from '../../lib/internal
 import { Batch, type SourceOptions, type StoredSource } from '../../lib/internal/store.ts'
 import { addWrite, type Workspace, type Write } from '../../lib/internal/workspace.ts'
 import { countExpiringHashes } from './expiring-hashes.ts'
+import { type ImportRecord, importRecordKey } from './import-record.ts'
 import { isRecordWrite } from './shard-state.ts'
 import { eachLogged } from './sliced-commit.ts'
 import {
@@ -158,6 +159,10 @@ export class Databases {
     } catch {
       return true
     }
+  }
+
+  importRecord(): ImportRecord | undefined {
+    return this.#engine.system.getSync(String(importRecordKey)) as ImportRecord | undefined
   }
 
   /** The id of the database's space; undefined if nothing was ever written into it. */

@@ -12,12 +12,17 @@ export interface ImportRecord {
   readonly owner: string
   /** The number of its last batch. */
   readonly batch: number
-  /** What the import needs to resume. The server does not read it. */
+  /** What the import needs to resume, as JSON. The server reads only its `phase`. */
   readonly state: string
   /** The slots of the store when the owner began, and their `Ownership.stamp`. */
   readonly slots: string
   readonly stamp: string
 }
+
+export type ImportPhase = 'copying' | 'following' | 'ending'
+
+export const phaseOf = ({ state }: Pick<ImportRecord, 'state'>): ImportPhase =>
+  (/"phase":"(following|ending)"/.exec(state)?.[1] as ImportPhase | undefined) ?? 'copying'
 
 export const importRecordKey: Buffer = Buffer.from('import')
 

@@ -239,6 +239,8 @@ export interface StoredDatabases {
   flush(): Promise<void>
   /** Whether the database may have the key. It may wait for the disk. */
   holds(database: number, key: Key): boolean
+  /** See import-record.ts. It may wait for the disk. */
+  importRecord(): { readonly state: string } | undefined
   /** An evictor with one bound for all numbered databases. */
   newEvictor(options: Omit<EvictorOptions, 'spaces'>): Evictor
 }

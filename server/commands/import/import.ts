@@ -17,6 +17,11 @@ import { releaseSome } from './release.ts'
 
 const textBytesMax = 2 ** 20
 const notOwner = errorReply('another import has taken over, or has ended this one', importErrors.notOwner)
+/** An older leader would accept the writes of clients during the import. */
+const clusterVersionMin = 5
+const notFinalized = errorReply(
+  `--follow needs cluster version ${clusterVersionMin}: upgrade all members, then run \`varve cluster upgrade finalize\``
+)
 
 const textAt = (args: Arguments, at: number): string =>
   argument(args, at).length > textBytesMax ? refuse('the state of an import has at most 1 MiB') : String(args[at])
@@ -78,6 +83,9 @@ const claim: Command = {
   needsSync: () => true,
   run: (db, args) => {
     const [owner, previous, { ownership }] = [textAt(args, 0), textAt(args, 1), db]
+    const { store, activity } = db.caller.server
+    if ((store.cluster?.version ?? clusterVersionMin) < clusterVersionMin) return notFinalized
+    db.afterWrite(() => activity.importGuard.invalidate())
     let record = importRecordIn(db.workspace)
     if (record?.owner !== owner) {
       if ((record?.owner ?? '') !== previous) return notOwner

@@ -130,7 +130,8 @@ function persistence(view: ServerView): Fields {
     ['aof_rewrite_in_progress', 0],
     ['aof_rewrite_scheduled', 0],
     ['aof_last_write_status', isWell ? 'ok' : 'err'],
-    ['aof_current_size', stats?.log.bytes ?? 0]
+    ['aof_current_size', stats?.log.bytes ?? 0],
+    ['import_phase', view.activity.importGuard.phase ?? 'none']
   ]
 }
 

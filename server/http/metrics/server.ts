@@ -9,6 +9,7 @@ export interface ServerFigures {
   /** The connections that wait in a blocking command. */
   readonly blockedConnections?: number
   readonly isStopping: boolean
+  readonly hasOpenImport?: boolean
   readonly statistics?: StatisticsView
   readonly quota?: { readonly usedBytes: number; readonly bytesMax: number }
   /** Undefined if the server is not a member of a cluster. */
@@ -43,7 +44,7 @@ interface TallyView {
 
 export function exposeServer(
   to: Exposition,
-  { activeConnections, blockedConnections = 0, statistics, quota }: ServerFigures
+  { activeConnections, blockedConnections = 0, statistics, quota, hasOpenImport }: ServerFigures
 ): void {
   to.gauge('varve_connections', 'Open connections.', activeConnections)
   to.gauge('varve_blocked_connections', 'Connections that wait in a blocking command.', blockedConnections)
@@ -51,6 +52,8 @@ export function exposeServer(
     to.gauge('varve_data_bytes', 'The size of the data that counts for maxmemory.', quota.usedBytes)
     to.gauge('varve_data_limit_bytes', 'The value of maxmemory; 0 means no limit.', quota.bytesMax)
   }
+  if (hasOpenImport !== undefined)
+    to.gauge('varve_import_open', 'Whether an import with --follow has not ended.', Number(hasOpenImport))
   if (statistics === undefined) return
   const { counts, tallies, errors } = statistics
   to.counter('varve_connections_received_total', 'Connections that came.', counts.connectionsReceived)

@@ -3,6 +3,7 @@ import { readdirSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { Wire } from '../../../server/cli/connection/wire.ts'
 import { encodeRequest } from '../../../server/protocol/resp-requests.ts'
+import { serve } from '../../../server/start/index.ts'
 import { heldTime } from '../../../server/store/import-record.ts'
 import { requestsOfCommand } from '../../../server/transfer/import/redis/follow/requests.ts'
 import { Spool } from '../../../server/transfer/import/redis/follow/spool.ts'
@@ -60,6 +61,29 @@ test('an end that was interrupted is completed, and no time is released twice', 
   expect(await Promise.all(times.map((_, i) => wire.call('PEXPIRETIME', i)))).toEqual(expected)
   expect(await wire.request(['HPEXPIRETIME', 'hash', 'FIELDS', times.length, ...times.keys()])).toEqual(expected)
   expect([await wire.call('EXISTS', 'gone'), await wire.call('VARVE.IMPORT', 'STATE')]).toEqual([0, null])
+})
+
+test('clients cannot write while a new copy could erase their writes, also after a restart', async () => {
+  const path = scratch()
+  const refusal = /an import from Redis is open.*--finish/
+  for (const isRestarted of [false, true]) {
+    await using server = await serve({ path, port: 0 })
+    await using wire = await Wire.connect({ host: '127.0.0.1', port: server.port as number })
+    const phase = async () => /import_phase:(\w+)/.exec(String(await wire.call('INFO', 'persistence')))?.[1]
+    const enter = (batch: number, phase: string) =>
+      wire.call('VARVE.IMPORT', 'APPLY', 'me', batch, JSON.stringify({ phase }), 3, 'SET', 'a', batch)
+    if (!isRestarted) await wire.call('VARVE.IMPORT', 'CLAIM', 'me', '').then(() => enter(1, 'following'))
+    const lines = ['SET a 9', 'SET b 9', 'DEL a', 'FLUSHALL', "EVAL redis.call('INCR','a') 0"]
+    await Promise.all(lines.map((line) => expect(wire.request(line.split(' '))).rejects.toThrow(refusal)))
+    expect([String(await wire.call('GET', 'a')), await phase()]).toEqual(['1', 'following'])
+    if (!isRestarted) continue
+    await enter(2, 'ending')
+    expect(await wire.call('INCR', 'a')).toBe(3)
+    await expect(wire.call('RENAME', 'a', 'b')).rejects.toThrow(refusal)
+    await wire.call('VARVE.IMPORT', 'END', 'me')
+    await wire.call('RENAME', 'a', 'b')
+    expect(await phase()).toBe('none')
+  }
 })
 
 test('options that would leave keys out or rename them are refused', async () => {

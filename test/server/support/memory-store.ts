@@ -49,6 +49,7 @@ export class MemoryStore implements Store {
     summaries: async () => [],
     flush: async () => {},
     holds: () => true,
+    importRecord: () => undefined,
     newEvictor: (): never => {
       throw new Error('Eviction needs an engine.')
     }

@@ -164,6 +164,10 @@ describe.runIf(redis7.isThere())('Redis 7.0', () => {
     await replica.wire.call('REPLICAOF', 'NO', 'ONE')
     await replica.wire.call('INCR', 'a')
     await running.caughtUp(replica.wire)
+    for (const node of cluster.nodes.filter((node) => node !== first)) {
+      await using client = await connectTo(node)
+      await expect(client.call('SET', 'early', 1)).rejects.toThrow('an import from Redis is open')
+    }
     expect(await running.event('status')).toMatchObject({ lagMs: expect.any(Number), lagBytes: expect.any(Number) })
     await finish(importArgs(replica, cluster.nodes.find((node) => node !== first && node !== leader) ?? leader))
     expect([await keysOf(leader), running.all('copied')]).toEqual([await keysOf(replica), []])
@@ -215,6 +219,11 @@ describe.runIf(redis7.isThere())('Redis 7.0', () => {
       code: 1,
       stderr: expect.stringContaining('source is empty')
     })
+    await empty.wire.call('SET', 'first after the restart', 1)
+    expect(await run([...args, '--follow', '--finish'])).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('far fewer keys')
+    })
     await empty.stop()
     expect((await run([...args, '--detach'])).code).toBe(0)
     expect(await keysOf(target)).toEqual(await keysOf(source))
@@ -229,14 +238,17 @@ describe.runIf(redis7.isThere())('Redis 7.0', () => {
     await wire.call('RPUSH', 'value', 1, 2)
     await using running = follow(args)
     await running.event('ready')
-    for (const line of [
+    await running.kill()
+    const { owner, state } = JSON.parse(String(await own.call('VARVE.IMPORT', 'STATE')))
+    await own.call('VARVE.IMPORT', 'CLAIM', 'test', owner)
+    const changes = [
       'DEL missing type',
       'SADD type 1',
       'EXPIRE expiry 9000',
       'RPOPLPUSH value value',
       'SET extra 1'
-    ])
-      await own.request(line.split(' '))
+    ].map((line) => line.split(' '))
+    await own.request(['VARVE.IMPORT', 'APPLY', 'test', 1, state, ...changes.flatMap((one) => [one.length, ...one])])
     const { code, stdout } = await run([...args, '--finish', '--json'])
     const { examples } = JSON.parse(/.*"compared".*/.exec(stdout)?.[0] as string)
     const expected = ['missing', 'type', 'expiry', 'value', 'extra'].map((key) => ({
@@ -251,6 +263,31 @@ describe.runIf(redis7.isThere())('Redis 7.0', () => {
       stderr: expect.stringContaining('INCR type: WRONGTYPE')
     })
     expect(await own.call('EXISTS', 'before')).toBe(0)
+  })
+
+  test('a replica is followed over TLS, with the documented rights and a login on both sides', async () => {
+    const [directory, [port]] = [scratch(), await steadyPorts(1)]
+    await run(['certs', directory, '127.0.0.1'])
+    const files = ['--tls-cert-file', `${directory}/cert.pem`, '--tls-key-file', `${directory}/key.pem`]
+    await using master = await startSource()
+    await using replica = await startSource(redis7, '--tls-port', `${port}`, '--tls-auth-clients', 'no', ...files)
+    await using target = await startServer({ password: 'secret' })
+    await replica.wire.request(
+      'ACL SETUSER mover on >sesame ~* +psync +replconf +info +eval_ro +time +select +@read'.split(' ')
+    )
+    await replica.wire.call('REPLICAOF', '127.0.0.1', master.port)
+    await untilSays(replica.wire, 'INFO', 'master_link_status:up')
+    await master.wire.call('SELECT', 3)
+    await master.wire.call('SET', 'count', 1, 'EX', 9_000)
+    await master.wire.call('WAIT', 1, 0)
+    const args = ['import', `rediss://mover:sesame@127.0.0.1:${port}`]
+    args.push('--source-ca', `${directory}/ca.pem`, '--url', `redis://root:secret@127.0.0.1:${target.port}`)
+    await using running = follow(args)
+    await running.event('copied')
+    await master.wire.call('INCR', 'count')
+    await master.wire.call('WAIT', 1, 0)
+    await finish(args)
+    expect(await contentOf({ port: target.port, user: 'root', password: 'secret' })).toEqual(await contentOf(master))
   })
 
   test('a source without PSYNC and a target with keys are refused, and nothing is written', async () => {

@@ -65,7 +65,8 @@ export class Display {
 
   comparison(comparison: Comparison): void {
     const { extent, keys, largeKeys, differences, examples } = comparison
-    const outcome = differences === 0 ? 'no differences' : plural(differences, 'difference')
+    const none = largeKeys === 0 ? 'no differences' : 'no differences in the parts that were read'
+    const outcome = differences === 0 ? none : plural(differences, 'difference')
     const lines = [`Compared ${extent === 'full' ? 'all' : 'a sample of'} ${plural(keys, 'key')}: ${outcome}.`]
     for (const one of examples) lines.push(`  "${one.key}" in database ${one.database} ${clauses[one.difference]}.`)
     if (largeKeys > 0)

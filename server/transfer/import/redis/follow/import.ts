@@ -10,15 +10,17 @@
 import { randomUUID } from 'node:crypto'
 import type { Target } from '../../../../cli/connection/wire.ts'
 import { capital, exit, exitCodes } from '../../../../cli/terminal/exit.ts'
+import { endpointText } from '../../../../net/addresses.ts'
 import type { ImportRecord } from '../../../../store/import-record.ts'
 import { keyCountsOf } from '../live/keys.ts'
+import { type Info, infoIn } from '../live/nodes.ts'
 import { Applier } from './applier.ts'
 import { Attempt, Restart, reconnectMs, TakenOver } from './attempt.ts'
 import type { Extent } from './comparison.ts'
 import { copy } from './copy.ts'
 import { backlogGone, Feed, isPassing, type SourceContext, slotsMoved } from './feed.ts'
 import { type Group, groupsAt, type TargetContext } from './group.ts'
-import { canContinue, type Master, type Position } from './masters.ts'
+import { canContinue, knowsStream, type Master, type Position } from './masters.ts'
 import { Watch } from './watch.ts'
 import { heartbeatMs, stateOf, Writer } from './writer.ts'
 import { Writers } from './writers.ts'
@@ -134,7 +136,7 @@ export class FollowingImport {
     const masters = await context.masters.find()
     const feeds = masters.map((master) => new Feed(master, context))
     const reason = claimed && (this.#copyReason ?? obstacleToResuming(claimed, masters))
-    if (reason !== undefined) await this.#checkCopy(reason, groups, masters)
+    if (reason !== undefined) await this.#checkCopy(reason, claimed as Writers, masters)
     const resumed = reason === undefined ? claimed : undefined
     if (resumed === undefined)
       context.display.notice('copying', `Copying the source${reason === undefined ? '' : ` again, because ${reason}`}.`)
@@ -150,16 +152,14 @@ export class FollowingImport {
     return new Watch(appliers, writers, context)
   }
 
-  async #checkCopy(reason: string, groups: readonly Group[], masters: readonly Master[]): Promise<void> {
+  async #checkCopy(reason: string, writers: Writers, masters: readonly Master[]): Promise<void> {
     const keep = '--detach ends the import with the data that the target has.'
     if (!this.#flags.follow)
       throw failed(`The target cannot catch up, because ${reason}. --follow copies again. ${keep}`)
-    if (
-      reason === backlogGone &&
-      masters.every(({ info }) => keyCountsOf(info).size === 0) &&
-      !(await areEmpty(groups))
-    )
-      throw failed(`The source is empty, as after a restart without persistence, so it is not copied again. ${keep}`)
+    const loss = reason === backlogGone ? await signOfLoss(writers, masters) : undefined
+    if (loss === undefined) return
+    const anew = 'To copy all the same, follow that with FLUSHALL and FUNCTION FLUSH on the target, and --follow.'
+    throw failed(`${loss}, as after a restart without persistence, so it is not copied again. ${keep} ${anew}`)
   }
 
   async #end(writers: Writers, { display }: Context): Promise<void> {
@@ -171,6 +171,22 @@ export class FollowingImport {
     for (const { group, record } of writers.all) await group.call('VARVE.IMPORT', 'END', record.owner)
     display.notice('finished', 'The import has ended. Clients can use the target.')
   }
+}
+
+const keysIn = (infos: readonly Info[]): number =>
+  infos.flatMap((info) => [...keyCountsOf(info).values()]).reduce((sum, count) => sum + count, 0)
+
+/** Returns a clause if the target may have the only copy. A Redis that has lost its data does not stay empty for long. */
+async function signOfLoss({ all }: Writers, masters: readonly Master[]): Promise<string | undefined> {
+  const groups = all.map(({ group }) => group)
+  if (await areEmpty(groups)) return undefined
+  if (keysIn(masters.map(({ info }) => info)) === 0) return 'The source is empty'
+  const infos = await Promise.all(groups.map(async (group) => infoIn(await group.call('INFO', 'keyspace'))))
+  const share = keysIn(infos) / masters.length
+  const shrunk = masters.find(
+    ({ name, info }) => !knowsStream(info, all[0]?.stored.positions[name]?.id) && keysIn([info]) < share / 2
+  )
+  return shrunk && `The source ${endpointText(shrunk.source)} has a new history and far fewer keys than the target`
 }
 
 /** Returns a clause, or undefined if the streams can bring the target up to date. */

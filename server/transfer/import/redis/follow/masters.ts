@@ -23,6 +23,10 @@ export interface Position {
 
 export const withoutFollow = 'Without --follow, the import copies it once, while its writers are stopped.'
 
+/** False after most restarts of the node, and for another server. */
+export const knowsStream = (info: Info, id: string | undefined): boolean =>
+  id === info.get('master_replid') || id === info.get('master_replid2')
+
 /** Whether the node's history includes the position, and its backlog has all that came later. */
 export function canContinue(info: Info, { id, offset }: Omit<Position, 'database'>): boolean {
   const number = (name: string): number => Number(info.get(name))

@@ -3,7 +3,7 @@
 import { itemsIn } from '../../../../cli/connection/replies.ts'
 import type { CommandRequest } from '../../../../protocol/description.ts'
 import type { RequestArgument } from '../../../../protocol/resp-requests.ts'
-import type { ImportRecord } from '../../../../store/import-record.ts'
+import type { ImportPhase, ImportRecord } from '../../../../store/import-record.ts'
 import { databaseIndexes } from '../../../../store/store.ts'
 import type { Attempt } from './attempt.ts'
 import type { Group } from './group.ts'
@@ -11,7 +11,7 @@ import type { Position } from './masters.ts'
 
 /** It is stored as JSON in `ImportRecord.state`. */
 export interface State {
-  readonly phase: 'copying' | 'following' | 'ending'
+  readonly phase: ImportPhase
   /** The `ImportRecord.stamp` at the copy. The positions say nothing about keys that have arrived from another shard. */
   readonly stamp: string
   /** By the name of the master. */
