@@ -37,7 +37,7 @@ export interface ObservedKeyspace {
   /** The size of the request's writes and deferred calls so far. */
   readonly heldBytes: number
   get(key: Key, wantsValue: boolean): unknown
-  getAny(key: Key): Entry | undefined
+  getAny(key: Key, wantsValue: boolean): Entry | undefined
   afterWrite(call: () => void, bytes?: number): void
 }
 

@@ -7,8 +7,10 @@ import type { ObservedKeyspace } from '../observers.ts'
 /** Redis sends these before `overwritten`, and `set` and the events of the STORE commands after it. */
 const movingEvents = ['rename_to', 'copy_to', 'restore']
 
+/** The value of a string may be long, so only the head of a collection is read. */
 function typeAt(db: ObservedKeyspace, key: Key): string | undefined {
-  const entry = db.getAny(key)
+  const found = db.getAny(key, false)
+  const entry = found?.isTyped === true ? db.getAny(key, true) : found
   return entry && typeOf(entry)
 }
 

@@ -222,6 +222,16 @@ test('a follower with notifications gets the events of writes at the leader', as
   expect(await follower.next()).toMatch(/__keyevent@0__:incrby \$1 n$/)
 })
 
+test('a follower gets the events of overwrites, which the leader itself does not want', async () => {
+  const { leader, follower } = await cluster()
+  await follower('CONFIG SET notify-keyspace-events Eo')
+  await follower('PSUBSCRIBE __key*')
+  await until(() => !leader.view.activity.notifications.ignores({} as Caller, set))
+  const writer = await connectTo(leader.address)
+  for (const line of ['SET a 1', 'INCR a', 'SET b 1', 'SET b 2']) await writer(line)
+  expect(await follower.next()).toMatch(/__keyevent@0__:overwritten \$1 b$/)
+})
+
 test('a forwarded write goes to the database that its connection selected', async () => {
   const { store, follower } = await cluster()
   await follower('SELECT 7')
