@@ -81,10 +81,11 @@ export const differences: readonly Difference[] = [
     name: 'odd cursors',
     reason: 'a cursor may be empty or negative, and may not begin with a space, as in Redis 7.0',
     example: [['HSCAN', 'k', '-1']],
-    allows: ([name = '', ...args], ...replies) =>
-      name.endsWith('SCAN') &&
-      /^([- ]\d+)?$/.test(args[name === 'SCAN' ? 0 : 1] ?? '') &&
-      replies.includes('-ERR invalid cursor\r\n')
+    allows: ([name = '', ...args], redis, varve) => {
+      const cursor = args[name === 'SCAN' ? 0 : 1]
+      if (!name.endsWith('SCAN') || cursor === undefined || !/^([- ]\d+)?$/.test(cursor)) return false
+      return (cursor.startsWith(' ') ? varve : redis) === '-ERR invalid cursor\r\n'
+    }
   },
   {
     name: 'consumers without entries',
@@ -138,7 +139,8 @@ export const differences: readonly Difference[] = [
     name: 'the time of a reply',
     reason: 'two servers do not answer in the same millisecond',
     example: [],
-    allows: ([name = ''], redis, varve) => /^H?P?(TTL|EXPIRETIME)$/.test(name) && isNear(redis, varve)
+    allows: ([name = ''], redis, varve) =>
+      /^H?P?(TTL|EXPIRETIME)$/.test(name) && isNear(redis, varve, /^H?P/.test(name) ? 5_000 : 5)
   }
 ]
 
@@ -173,6 +175,8 @@ export function respelled([name = '']: readonly string[], reply: string): string
   return reply.replace(
     /^(,|\$\d+\r\n)(-?\d+(?:\.\d+)?e[-+]\d+|-?\d+\.\d+|-?\d{17,})(?=\r)/gm,
     (whole, head, digits) => {
+      // Neither server ends a score with such a zero, so this is a member or a distance.
+      if (/\.\d*0$/.test(digits)) return whole
       // Distances have 4 decimal places in both, and the coordinates of varve at most 17.
       if (name.startsWith('GEO') && /\.\d{4}$/.test(digits)) return whole
       const text = name.startsWith('GEO') ? Number(digits).toFixed(17) : String(Number(digits))
@@ -227,8 +231,8 @@ function isSameButBytesOfErrors(a: string, b: string): boolean {
 const isSameError = (a: string, b = ''): boolean =>
   a.startsWith('-') && Buffer.from(a, 'latin1').toString() === Buffer.from(b, 'latin1').toString()
 
-/** Whether two replies are equal apart from numbers that differ by less than 5 000. */
-function isNear(a: string, b: string): boolean {
+/** Whether two replies are equal apart from numbers that differ by at most `distanceMax`. */
+function isNear(a: string, b: string, distanceMax: number): boolean {
   const these = a.split('\r\n')
   const those = b.split('\r\n')
   return (
@@ -237,7 +241,7 @@ function isNear(a: string, b: string): boolean {
       const other = those[i] as string
       if (line === other) return true
       if (!/^:\d+$/.test(line) || !/^:\d+$/.test(other)) return false
-      return Math.abs(Number(line.slice(1)) - Number(other.slice(1))) < 5_000
+      return Math.abs(Number(line.slice(1)) - Number(other.slice(1))) <= distanceMax
     })
   )
 }
