@@ -45,6 +45,9 @@ const dialogues = [
   'COMMAND GETKEYSANDFLAGS BITFIELD a GET u8 0; COMMAND GETKEYSANDFLAGS BITFIELD a GET u8 0 SET u8 0 1; COMMAND GETKEYSANDFLAGS BITFIELD a GET u8',
   'COMMAND INFO config|get config|get|x get copy rename incr multi; COMMAND LIST FILTERBY PATTERN CONFIG|G*',
   'COMMAND GETKEYSANDFLAGS SET a b; COMMAND GETKEYSANDFLAGS SET a b GET; COMMAND GETKEYSANDFLAGS RENAMENX a b',
+  // Later versions spell these numbers differently, so differential.test.ts compares only their values.
+  'ZADD z 0.1 a 1e17 b 1e-7 c -3.3 d 1e300 e 123456789012345678 f; ZRANGE z 0 -1 WITHSCORES; ZINCRBY z 0.2 a; ZSCAN z 0; ZPOPMIN z',
+  'GEOADD g 13.4 52.5 a 0.0001 -0.0001 b; GEOPOS g a b; GEOSEARCH g FROMMEMBER a BYRADIUS 1 m WITHCOORD',
   'CONFIG SET notify-keyspace-events EA; CONFIG GET notify*; CONFIG GET databases',
   'CONFIG SET zset-max-listpack-entries 0; ZADD a -0 x -0 y -0 z; ZADD b 0 x 0 v 0 w 0 u; CONFIG SET zset-max-listpack-entries 2; ZADD c -0 x; ZSCORE c x; ' +
     [
