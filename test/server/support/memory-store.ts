@@ -40,7 +40,7 @@ export class MemoryStore implements Store {
   readonly writeObservers = new Set<WriteObserver>()
   readonly databases = {
     directory: '',
-    dataFormat: 4,
+    dataFormat: 4 as const,
     prepareFormat: async () => {},
     expiredHead: () => undefined,
     expiringHashes: async () => [],
