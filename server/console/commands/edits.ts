@@ -14,6 +14,8 @@ export interface Check {
   readonly read: Words
   readonly holds: (reply: ReplyValue) => boolean
   readonly fault: string
+  /** The check is left out if the user may not run its command. */
+  readonly isOptional?: boolean
 }
 
 export interface Plan {
@@ -102,7 +104,7 @@ const isAtIndex = (key: Buffer, fields: Fields): Check =>
 /** It is checked before the transaction, in which HSET would remove the expiry although HPEXPIRE fails. */
 const fieldTtlMsMax = 1_000 * 365 * 86_400_000
 
-/** A change gives the field the time to live `ttlMs`, or keeps the time `expiresAt` that the page showed. */
+/** A change gives the field the time to live `ttlMs`, or keeps the time `expiresAt` that the page showed, which may be `never`. */
 function withFieldExpiry(edits: Record<string, Edit>): Record<string, Edit> {
   const change = edits['change'] as Edit
   const plan: Edit['plan'] = (key, fields) => {
@@ -115,10 +117,11 @@ function withFieldExpiry(edits: Record<string, Edit>): Record<string, Edit> {
     if ((ttlMs ?? 0) > fieldTtlMsMax) throw new HttpError(400, 'The time to live of a field is limited to 1 000 years.')
     if (ttlMs !== undefined) return { checks, writes: expiring('HPEXPIRE', ttlMs) }
     if (fields['expiresAt'] === undefined) return { checks, writes }
-    const atMs = countIn(fields, 'expiresAt')
+    const isNever = fields['expiresAt'] === 'never'
+    const atMs = isNever ? -1 : countIn(fields, 'expiresAt')
     const read = ['HPEXPIRETIME', key, 'FIELDS', 1, bytesIn(fields, 'oldName')]
-    const isAsShown: Check = { read, holds: (reply) => Number(reply) === atMs, fault: changed }
-    return { checks: [...checks, isAsShown], writes: expiring('HPEXPIREAT', atMs) }
+    const isAsShown: Check = { read, holds: (reply) => Number(reply) === atMs, fault: changed, isOptional: isNever }
+    return { checks: [...checks, isAsShown], writes: isNever ? writes : expiring('HPEXPIREAT', atMs) }
   }
   return { ...edits, change: { ...change, plan } }
 }

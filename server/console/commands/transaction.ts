@@ -47,8 +47,9 @@ export async function runEdit(plan: Plan, database: number, connect: Connect): P
 async function commits({ watched, checks, writes }: Plan, ask: Ask): Promise<boolean> {
   const found = await ask([['WATCH', ...watched], ...checks.map(({ read }) => read), ['MULTI']])
   for (const [i, reply] of found.entries()) {
-    throwError([reply])
     const check = checks[i - 1]
+    if (check?.isOptional === true && reply instanceof ReplyError && reply.code === 'NOPERM') continue
+    throwError([reply])
     if (check?.holds(reply) === false) throw new HttpError(409, `${check.fault} Nothing was saved.`)
   }
   if (found.length < checks.length + 2) throw new HttpError(503, 'The server gave no reply. Nothing was saved.')

@@ -91,7 +91,7 @@ function fieldExpiryInputs({ expiresAt }) {
   const isKept = () => input.read() === shownMs
   return {
     ttlMs: { element: input.element, read: () => (isKept() ? undefined : input.read()) },
-    expiresAt: { element: '', read: () => (isKept() ? expiresAt?.toString() : undefined) }
+    expiresAt: { element: '', read: () => (isKept() ? String(expiresAt ?? 'never') : undefined) }
   }
 }
 

@@ -42,11 +42,12 @@ function keysOf({ keyCount, shard }, noun) {
 
 function diskOf({ tree: { levels, logBytes, disk }, figures }) {
   const bytes = levels.reduce((sum, level) => sum + level.bytes, logBytes)
-  const free = disk.freeBytes === undefined ? '' : `${size(disk.freeBytes)} free`
+  const free = disk.freeBytes === undefined ? [] : [`${size(disk.freeBytes)} free`]
+  const full = figures?.fullPercent === undefined ? [] : [`${percent(figures.fullPercent)} of maxmemory`]
   return {
     name: 'Storage',
     text: size(bytes),
-    line: figures?.fullPercent === undefined ? free : `Data: ${percent(figures.fullPercent)} of maxmemory`
+    line: [...free, ...full].join(', ')
   }
 }
 

@@ -77,7 +77,11 @@ test('a hash field shows its expiry, which an edit keeps, changes or removes', a
   // The page shows an outdated time.
   expect(await change({ expiresAt })).toBe(changed)
   expect(await change({ ttlMs: String(2 ** 46) })).toBe(changed)
+  // The page shows no time.
+  expect(await change({ expiresAt: 'never', value: b })).toBe(changed)
   expect(await change({})).toBe('-1')
+  expect(await change({ expiresAt: 'never', value: b })).toBe('-1')
+  expect(await ask('HGET', b)).toBe('b')
 })
 
 describe('an edit', () => {
