@@ -81,7 +81,8 @@ test.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the Deb
         const [, their = ''] = /arguments\r\n([\s\S]*)/.exec(reply) ?? []
         const shape = (text: string) =>
           text.match(/\b(key|string|integer|pattern|block|optional|multiple|MATCH|COUNT|TYPE)\r\n/g)
-        const ours = flat(argumentsOf(commands.get(name)?.usage ?? ''))
+        // Only Upstash has SCAN WITHTYPE.
+        const ours = flat(argumentsOf(commands.get(name)?.usage?.replace(' [WITHTYPE]', '') ?? ''))
         expect(sorted(ours), name).toEqual(sorted(shape(their)?.map((word) => word.trim()) ?? []))
       }
     } finally {
