@@ -17,7 +17,7 @@ const patternOf = (name) => new RegExp(`^${name.replace(/[\\^$.*+?()[\]{}|]/g, '
 /** The counts of a unit, in the order of the page. The three in the middle are the kinds of failures. */
 export const columns = ['passed', 'spelling', 'refused', 'failed', 'skipped']
 
-const headings = { spelling: 'Differences in spelling', refused: 'Refused features', failed: 'Other failures' }
+const headings = { refused: 'Refused features', failed: 'Other failures' }
 
 export function readKnown(text = readFileSync(inRoot(page), 'utf8')) {
   const units = rowsOf(text, 'Results')

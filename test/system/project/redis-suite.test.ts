@@ -10,9 +10,7 @@ test('the row "all" is the sum of the units, and each unit with failures lists s
   const sums = columns.map((_, i) => known.units.reduce((sum, { counts }) => sum + (counts[i] as number), 0))
   expect(readFileSync(inRoot(page), 'utf8')).toContain(`| all | ${sums.join(' | ')} |`)
   const failing = known.units.filter(({ counts }) => counts[2] !== 0 || counts[3] !== 0).map(({ unit }) => unit)
-  expect(new Set(known.failures.filter(({ column }) => column !== 'spelling').map(({ unit }) => unit))).toEqual(
-    new Set(failing)
-  )
+  expect(new Set(known.failures.map(({ unit }) => unit))).toEqual(new Set(failing))
 })
 
 test('a failure has a reason only if its name is listed for its unit', () => {
