@@ -24,8 +24,12 @@ const builtModules: Plugin = {
   }
 }
 
-/** These tests allocate gigabytes, collect garbage, and end their process if they find a fault. */
-const isolated = 'test/native-binding/**/*.test.ts'
+const isolated = [
+  // These tests allocate gigabytes, collect garbage, and end their process if they find a fault.
+  'test/native-binding/**/*.test.ts',
+  // Their fake timers would also catch those that earlier files of the process still set.
+  'test/server/rest/{shards,timers}.test.ts'
+]
 const system = 'test/system/**/*.test.ts'
 const long = 'test/long/**/*.test.ts'
 const tidy = 'test/tidy.test.ts'
@@ -41,9 +45,9 @@ export default defineConfig({
   plugins: [builtModules],
   test: {
     projects: [
-      project('isolated', [isolated]),
+      project('isolated', isolated),
       project('shared', ['test/**/*.test.ts'], {
-        exclude: [isolated, system, long, tidy],
+        exclude: [...isolated, system, long, tidy],
         isolate: false,
         execArgv: shortRunFlags,
         setupFiles: ['test/support/shared-setup.ts', setup]

@@ -27,6 +27,8 @@ function restored(payload: Buffer, bytesMax?: number): Collection<unknown> | str
   const fault = finish(value.fill(target))
   if (fault !== undefined) return (fault as { message: string }).message
   finish(target.saveInSlices())
+  // The types from 22 on are hashes with expiry times.
+  if (target.size === 0 && (payload[0] ?? 0) >= 22 && value.type === 'hash') return 'all fields have expired'
   const stored = collectionOf(target.store, target.key, target.store.get(target.key)) as AnyCollection
   finish(verifyCollection(stored))
   return stored
