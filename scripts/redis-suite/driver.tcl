@@ -253,6 +253,8 @@ proc assert_encoding {expected key} {
     assert_match $expected $actual
   }
   set suite::renamed "$actual instead of $expected"
+  # The result of the last command in a test is compared too.
+  return
 }
 
 # The content of a key, in an order that does not depend on how it is stored.
