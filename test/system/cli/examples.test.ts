@@ -25,6 +25,7 @@ import { temporaryDirectory } from '../../support/directory.ts'
 import { blocksOf, pages } from '../../support/pages.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { type Ended, program, type RunningServer, root, startServerProcess, tracked } from '../../support/varve.ts'
+import { redis7 } from '../redis/support/products.ts'
 import { onDisks, onNewPorts, start as startGroup } from '../shards/support/disks.ts'
 import { needsEtcd } from '../shards/support/shards.ts'
 import { etcdOfTest } from '../shards/support/with-etcd.ts'
@@ -230,6 +231,7 @@ async function examplesOf(): Promise<string[]> {
 
 const isServe = (line: string): boolean => /\bvarve serve\b/.test(line)
 const isConsole = (line: string): boolean => line.startsWith('varve console ')
+const isFollow = (line: string): boolean => /^varve import .* --follow/.test(line)
 /** These need real members. Tests in test/system/cluster/ run those of `varve cluster`. */
 const changesMembers = (line: string): boolean =>
   /^varve (shards|cluster (add|replace|remove|promote|drain|verify|upgrade|recover)) /.test(line)
@@ -243,11 +245,26 @@ describe('the examples of --help', () => {
 
   test('succeed', async () => {
     const failed: string[] = []
-    for (const example of ofHelp.filter((line) => !isServe(line) && !isConsole(line) && !changesMembers(line))) {
+    const testedApart = [isServe, isConsole, isFollow, changesMembers]
+    for (const example of ofHelp.filter((line) => !testedApart.some((matches) => matches(line)))) {
       const { code, stderr } = await runExample(example)
       if (code !== 0) failed.push(`${example} ended with ${code}: ${stderr}`)
     }
     expect(failed).toEqual([])
+  })
+
+  test.runIf(redis7.isThere())('of --follow copy a real Redis into an empty server', async () => {
+    const examples = ofHelp.filter(isFollow)
+    expect(examples.length).toBeGreaterThan(0)
+    for (const example of examples) {
+      await using target = await startServer({ password })
+      const source = await redis7.start({ options: ['--repl-diskless-sync', 'no'] })
+      const line = example
+        .replace(/redis:\S+/, `redis://127.0.0.1:${source.port}`)
+        .replace(/port \d+/, `port ${target.port}`)
+      const { code, stderr } = await runHere(`${line} --finish`, '').finally(source.stop)
+      expect(code, `${example}: ${stderr}`).toBe(0)
+    }
   })
 
   test.runIf(skipUnless(...needsEtcd))('of shards succeed', async () => {
