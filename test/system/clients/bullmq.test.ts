@@ -303,7 +303,7 @@ test('bull-board shows the jobs and the server, and retries a job', async () => 
   })
   const number = expect.toSatisfy((value: unknown) => typeof value === 'number')
   expect(await get('redis/stats')).toMatchObject({
-    version: expect.stringMatching(/^7\./),
+    version: '8.2.0',
     mode: 'standalone',
     uptime: number,
     memory: { total: number, used: number, peak: number, fragmentationRatio: number },
