@@ -157,6 +157,8 @@ export function* randomReply<Element>(
 
 const scannedAtOnce = 256
 const compactScannedMax = 10_000
+/** From 7.2 on, Redis also keeps such a set compact if its members are no integers. */
+const smallSetMax = { size: 128, memberBytes: 64 } as const
 /** A scan ends early once it has examined this much. */
 const scannedBytesMax = 2 ** 20
 
@@ -185,9 +187,14 @@ export function* scanReply<Element>(
     return bytes < scannedBytesMax
   }
   // Redis returns a compact collection at once, whatever the cursor and COUNT are.
-  if (from.isCompact && from.size <= compactScannedMax) {
-    yield* drain(from.reader(), add)
-    if (bytes < scannedBytesMax) return arrayReply([textValue('0'), arrayReply(items)])
+  const isSmallSet = from.type === 'set' && cursor === 0 && from.size <= smallSetMax.size
+  if (from.isCompact ? from.size <= compactScannedMax : isSmallSet) {
+    let isWhole = true
+    yield* drain(from.reader(), (element) => {
+      isWhole &&= add(element) && (from.isCompact || from.bytesOf(element) <= smallSetMax.memberBytes)
+      return isWhole
+    })
+    if (isWhole) return arrayReply([textValue('0'), arrayReply(items)])
     items.length = bytes = 0
   }
   yield* repeat(db.collections, () => {

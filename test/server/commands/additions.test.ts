@@ -131,3 +131,16 @@ test('BITOP combines plain operands that are too long to hold together', async (
     expect(replies, operator).toEqual([':9000001', `*2 :${byte} :0`])
   }
 })
+
+test('SSCAN returns up to 128 short members at once, whatever COUNT is', async () => {
+  const ask = await connectTo((await served()).address)
+  const isWhole = async (key: string, count: number, length: number): Promise<boolean> => {
+    await ask(['SADD', key, ...upTo(count).map((i) => `m${i}`.padEnd(length, '.'))].join(' '))
+    return (await ask(`SSCAN ${key} 0 COUNT 5`)).startsWith(`*2 $1 0 *${count} `)
+  }
+  expect([await isWhole('a', 128, 64), await isWhole('b', 129, 64), await isWhole('c', 128, 65)]).toEqual([
+    true,
+    false,
+    false
+  ])
+})
