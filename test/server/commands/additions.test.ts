@@ -133,9 +133,9 @@ test('BITOP combines plain operands that are too long to hold together', async (
 })
 
 test('SSCAN returns up to 128 short members at once, whatever COUNT is', async () => {
-  const ask = await connectTo((await served()).address)
+  const ask = await connectTo((await served({ store: await databaseStore() })).address)
   const isWhole = async (key: string, count: number, length: number): Promise<boolean> => {
-    await ask(['SADD', key, ...upTo(count).map((i) => `m${i}`.padEnd(length, '.'))].join(' '))
+    expect(await ask('SADD', key, ...upTo(count).map((i) => `m${i}`.padEnd(length, '.')))).toBe(`:${count}`)
     return (await ask(`SSCAN ${key} 0 COUNT 5`)).startsWith(`*2 $1 0 *${count} `)
   }
   expect([await isWhole('a', 128, 64), await isWhole('b', 129, 64), await isWhole('c', 128, 65)]).toEqual([
