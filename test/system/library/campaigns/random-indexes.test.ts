@@ -6,11 +6,10 @@ import { openMemory } from '../../../lib/support/databases.ts'
 import { campaign, isLong, seedOf } from '../../../support/campaign.ts'
 import { scratch } from '../../../support/directory.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
+import { type Draws, fields, keyOf, model, queryOf, type Row, rowOf } from '../../support/random-queries.ts'
 
 const seed = seedOf('indexes')
-const keyOf = (i: number): string => String(i).padStart(7, '0')
 const remainder = (value: string): number => Number(value) % 97
-type Draws = ReturnType<typeof drawsOf>
 
 /** Makes one write of a random kind. A refusal by a unique index is an expected outcome. */
 async function write(db: Database, keys: number, { below, oneOf }: Draws): Promise<void> {
@@ -114,75 +113,12 @@ test('indexes equal a full scan after each power cut', async () => {
   }
 })
 
-const fields = ['city', 'age', 'joined', 'tags'] as const
-type Field = (typeof fields)[number]
-type Row = [key: string, value: Record<Field, number[]>]
-interface Asked {
-  readonly where: Partial<Record<Field, number | { gte: number; lt: number } | { in: number[] }>>
-  readonly range: { gte: string }
-  readonly orderBy?: Field
-  readonly reverse: boolean
-  readonly limit: number
-}
-
-/** The result of a query, and the entries that each plan with one index or none has to read. */
-function model(
-  rows: readonly Row[],
-  { where, range, orderBy, reverse, limit }: Asked
-): { result: Row[]; costs: number[] } {
-  const hits = ([, value]: Row, field: Field, wanted = where[field]): number[] =>
-    value[field].filter((one) => {
-      if (typeof wanted !== 'object') return one === (wanted ?? one)
-      return 'in' in wanted ? wanted.in.includes(one) : one >= wanted.gte && one < wanted.lt
-    })
-  const isEquality = (field: Field | undefined): boolean => field === undefined || typeof where[field] === 'number'
-  const used = fields.filter((field) => field in where || field === orderBy)
-  const inRange = rows.filter(([key]) => key >= range.gte)
-  const matches = new Set(inRange.filter((row) => used.every((field) => hits(row, field).length > 0)))
-  const scan = (field: Field | undefined): Row[] => {
-    const pairs = (isEquality(field) ? inRange : rows).flatMap((row) =>
-      (field ? hits(row, field) : [0]).map((one) => ({ one, row }))
-    )
-    const sorted = pairs.sort((a, b) => a.one - b.one).map(({ row }) => row)
-    return reverse ? sorted.reverse() : sorted
-  }
-  const result = [...new Set(scan(orderBy))].filter((row) => matches.has(row)).slice(0, limit)
-  const costs = [undefined, ...used].map((field) => {
-    const stopsEarly = result.length === limit && (field === orderBy || (isEquality(field) && isEquality(orderBy)))
-    return stopsEarly ? scan(field).indexOf(result.at(-1) as Row) + 1 : scan(field).length
-  })
-  return { result, costs }
-}
-
-// The fields are skewed, depend on each other and on the keys, and have any number of index keys.
-function rowOf({ below }: Draws, i: number, count: number): Row {
-  const city = below(1 + below(4))
-  const tags = [...new Set([below(3), below(10), below(10)].slice(below(4)))]
-  return [keyOf(i), { city: [city], age: [city * 10 + below(20)], joined: [Math.floor((i * 50) / count)], tags }]
-}
-
 async function withRows(draws: Draws, count: number): Promise<{ db: Database<string, Row[1]>; rows: Row[] }> {
   const db = await open<string, Row[1]>(scratch(), { valueEncoding: 'json', durability: 'os' })
   const rows = Array.from({ length: count }, (_, i) => rowOf(draws, i, count))
   await db.batch(rows.map(([key, value]) => ({ type: 'put', key, value })))
   await Promise.all(fields.map((field, i) => db.index(field, i % 2 === 0 ? field : (value) => value[field]).ready))
   return { db, rows }
-}
-
-function queryOf({ below, oneOf }: Draws, rows: readonly Row[]): Asked {
-  const conditions = fields
-    .filter(() => below(2) === 0)
-    .map((field) => {
-      const gte = oneOf(rows)[1][field][0] ?? 99
-      return [field, oneOf([gte, gte, { gte, lt: gte + below(30) }, { in: [gte + 1 + below(5), gte] }])]
-    })
-  return {
-    where: Object.fromEntries(conditions),
-    range: { gte: below(4) === 0 ? oneOf(rows)[0] : '' },
-    ...(below(2) === 0 ? { orderBy: oneOf(fields) } : {}),
-    reverse: below(2) === 0,
-    limit: oneOf([0, 1, 3, 10, 50, Number.POSITIVE_INFINITY])
-  }
 }
 
 const queries = campaign('index queries', { short: 300, long: 1000 })
