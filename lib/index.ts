@@ -99,9 +99,7 @@ export type { ExpiryOptions } from './engine/write/expiry.ts'
 export type { AnyOperation, BatchOperation, KeyOperation } from './engine/write/operations.ts'
 export type { TransactionOptions } from './engine/write/transactions/transactions.ts'
 export type { CacheStats } from './eviction/stats.ts'
-export type { DeclaredIndexes, IndexDeclarations } from './indexes/declarations.ts'
-export type { IndexIterator } from './indexes/index-iterator.ts'
-export type { Index, IndexReads } from './indexes/secondary-index.ts'
+export type { DeclaredIndexes, IndexDeclarations } from './indexes/model/declarations.ts'
 export type {
   Conditions,
   Duplicate,
@@ -115,7 +113,9 @@ export type {
   IndexVerification,
   Query,
   QueryPage
-} from './indexes/types.ts'
+} from './indexes/model/types.ts'
+export type { IndexIterator } from './indexes/query/index-iterator.ts'
+export type { Index, IndexReads } from './indexes/query/secondary-index.ts'
 export type { ArchiveOptions } from './options/archive.ts'
 export type { BucketCredentials, BucketOptions } from './options/bucket.ts'
 export type {

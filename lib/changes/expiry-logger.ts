@@ -12,8 +12,8 @@ import type { StoredEntry } from '../engine/read/entry.ts'
 import { diskNeeded, tiers } from '../engine/read/reader.ts'
 import { gapMin } from '../engine/tree/lineage.ts'
 import { systemSpace } from '../engine/write/spaces/space-records.ts'
-import { everything } from '../indexes/spans.ts'
-import type { IndexStore, Pair } from '../indexes/store.ts'
+import type { IndexStore, Pair } from '../indexes/local/store.ts'
+import { everything } from '../indexes/model/spans.ts'
 import { Cursor, type Logged } from './cursor.ts'
 import {
   changesSchedule,

@@ -20,7 +20,7 @@ import type { KnownSpace, Spaces, SpacesContext } from '../engine/write/spaces/s
 import type { Transactions, TransactionsContext } from '../engine/write/transactions/transactions.ts'
 import type { Writer, WriterContext } from '../engine/write/writer.ts'
 import type { CacheBounds } from '../eviction/types.ts'
-import type { Declarations } from '../indexes/indexed-space.ts'
+import type { Declarations } from '../indexes/local/indexed-space.ts'
 import type { CompressionName } from '../options/options.ts'
 import type { Stats } from './stats.ts'
 

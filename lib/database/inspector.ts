@@ -5,8 +5,8 @@
 import { encodingsOf } from '../bytes/encodings.ts'
 import type { Components } from '../components/components.ts'
 import type { Version } from '../engine/tree/version.ts'
-import { hasMark, type IndexRecord, recordsNow } from '../indexes/records.ts'
-import { IndexStore } from '../indexes/store.ts'
+import { IndexStore } from '../indexes/local/store.ts'
+import { hasMark, type IndexRecord, recordsNow } from '../indexes/model/records.ts'
 import { realEnvironment } from '../options/options.ts'
 import { LogPoller } from '../sharing/readers/log-poller.ts'
 import { Database } from './database.ts'
@@ -18,7 +18,7 @@ export interface StoredIndex extends Readonly<IndexRecord> {
   readonly isComplete: boolean
   /** False while it has entries that are left over from a deleted range. */
   readonly isOrphanFree: boolean
-  /** The index entries, as lib/indexes/records.ts specifies them. */
+  /** The index entries, as lib/indexes/model/records.ts specifies them. */
   readonly entries: Space<Buffer, Buffer>
 }
 

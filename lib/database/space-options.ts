@@ -8,7 +8,7 @@ import type { CollectionsOption } from '../engine/read/iterator.ts'
 import type { Snapshot } from '../engine/read/snapshot.ts'
 import type { ExpiryOptions } from '../engine/write/expiry.ts'
 import type { BatchOperation } from '../engine/write/operations.ts'
-import type { Conditions, Query } from '../indexes/types.ts'
+import type { Conditions, Query } from '../indexes/model/types.ts'
 import type { CompressionName } from '../options/options.ts'
 
 /** The options of `db.space` besides the encodings. */

@@ -38,14 +38,21 @@ import type { AnyOperation, CheckedOperations } from '../engine/write/operations
 import { defaultSpaceId } from '../engine/write/spaces/space-records.ts'
 import { checkNotDropped, foreignSpaceError, isPlain, type KnownSpace } from '../engine/write/spaces/spaces.ts'
 import type { Access } from '../engine/write/transactions/access.ts'
-import type { DeclaredIndexes, IndexDeclarations } from '../indexes/declarations.ts'
-import { Definition, type KeysOf } from '../indexes/definition.ts'
-import { IndexedSpace } from '../indexes/indexed-space.ts'
-import { countMatches, explainQuery, hasConditions, queryEntries, queryPage } from '../indexes/query.ts'
-import type { Scope } from '../indexes/reading.ts'
-import { Index } from '../indexes/secondary-index.ts'
-import type { AnyQuery } from '../indexes/selection.ts'
-import type { AnyIndexes, Explanation, IndexFields, IndexKeys, IndexOptions, QueryPage } from '../indexes/types.ts'
+import { IndexedSpace } from '../indexes/local/indexed-space.ts'
+import type { DeclaredIndexes, IndexDeclarations } from '../indexes/model/declarations.ts'
+import { Definition, type KeysOf } from '../indexes/model/definition.ts'
+import type {
+  AnyIndexes,
+  Explanation,
+  IndexFields,
+  IndexKeys,
+  IndexOptions,
+  QueryPage
+} from '../indexes/model/types.ts'
+import { countMatches, explainQuery, hasConditions, queryEntries, queryPage } from '../indexes/query/query.ts'
+import type { Scope } from '../indexes/query/reading.ts'
+import { Index } from '../indexes/query/secondary-index.ts'
+import type { AnyQuery } from '../indexes/query/selection.ts'
 import { limits } from '../options/options.ts'
 import { EntryLoad } from './load.ts'
 import { PointReads, toEntry } from './point-reads.ts'

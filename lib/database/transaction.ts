@@ -36,11 +36,11 @@ import {
   type Pending,
   type PendingWrites
 } from '../engine/write/transactions/pending.ts'
-import { countMatches, hasConditions, queryEntries, queryPage } from '../indexes/query.ts'
-import type { Scope } from '../indexes/reading.ts'
-import { type Index, IndexReads } from '../indexes/secondary-index.ts'
-import type { AnyQuery } from '../indexes/selection.ts'
-import type { AnyIndexes, QueryPage } from '../indexes/types.ts'
+import type { AnyIndexes, QueryPage } from '../indexes/model/types.ts'
+import { countMatches, hasConditions, queryEntries, queryPage } from '../indexes/query/query.ts'
+import type { Scope } from '../indexes/query/reading.ts'
+import { type Index, IndexReads } from '../indexes/query/secondary-index.ts'
+import type { AnyQuery } from '../indexes/query/selection.ts'
 import type { Space } from './space.ts'
 import { type CountIn, encodingOptions, entryOptions, type QueryIn } from './space-options.ts'
 

@@ -5,12 +5,12 @@
 import { noop } from '../../base/empty.ts'
 import { invalid, type VarveError } from '../../base/errors.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
-import type { Definition } from '../../indexes/definition.ts'
-import { type Declarations, droppedIndexError, IndexedSpace } from '../../indexes/indexed-space.ts'
-import { LiveIndex } from '../../indexes/live-index.ts'
-import { hasMark, type IndexRecord, isBuiltFor, recordsNow } from '../../indexes/records.ts'
-import { agreesWithFunction, agreesWithIndex } from '../../indexes/sample.ts'
-import { type IndexContext, IndexStore } from '../../indexes/store.ts'
+import { type Declarations, droppedIndexError, IndexedSpace } from '../../indexes/local/indexed-space.ts'
+import { LiveIndex } from '../../indexes/local/live-index.ts'
+import { agreesWithFunction, agreesWithIndex } from '../../indexes/local/sample.ts'
+import { type IndexContext, IndexStore } from '../../indexes/local/store.ts'
+import type { Definition } from '../../indexes/model/definition.ts'
+import { hasMark, type IndexRecord, isBuiltFor, recordsNow } from '../../indexes/model/records.ts'
 import type { IndexClaim, IndexName, SentIndex, Task } from './messages.ts'
 
 /** What this file needs of SharingProcess. */

@@ -3,7 +3,7 @@
 
 import type { DataFormat } from '../../base/data-format.ts'
 import type { EventName } from '../../base/events.ts'
-import type { IndexFields, IndexOptions } from '../../indexes/types.ts'
+import type { IndexFields, IndexOptions } from '../../indexes/model/types.ts'
 import type { CompressionName, Durability } from '../../options/options.ts'
 import type { Answer, CacheCall, Question, Replies, Requests, SentError } from '../rpc/messages.ts'
 

@@ -78,21 +78,21 @@ export const mixedMutants: readonly MixedMutant[] = [
   mutant(
     'accepts duplicates during a build',
     [unique],
-    'lib/indexes/indexed-space.ts',
+    'lib/indexes/local/indexed-space.ts',
     'space.owner.blocked.guard(space, live.built)',
     'void 0'
   ),
   mutant(
     'gives up a unique index that has old duplicates',
     [unique],
-    'lib/indexes/build.ts',
+    'lib/indexes/local/build.ts',
     "noteDuplicates(batch, record, 'found')",
     "throw new Error('duplicate')"
   ),
   mutant(
     'trusts the source text of an index function',
     [scan, 'a transaction is serializable'],
-    'lib/indexes/indexed-space.ts',
+    'lib/indexes/local/indexed-space.ts',
     'if (!agreesWithIndex(live, hasMark',
     'if (false && !agreesWithIndex(live, hasMark'
   ),
@@ -106,7 +106,7 @@ export const mixedMutants: readonly MixedMutant[] = [
   mutant(
     'does not check the index ranges that a transaction has read',
     ['a transaction is serializable'],
-    'lib/indexes/reading.ts',
+    'lib/indexes/query/reading.ts',
     'this.#transaction.attempt.readSet.noteScan(tracked)',
     'void 0'
   ),
@@ -120,7 +120,7 @@ export const mixedMutants: readonly MixedMutant[] = [
   mutant(
     'skips ties between pages',
     [scan],
-    'lib/indexes/selection.ts',
+    'lib/indexes/query/selection.ts',
     'this.after.term + this.after.primary',
     "this.after.term + '\\xff'"
   ),

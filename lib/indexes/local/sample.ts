@@ -2,12 +2,12 @@
 // identify a function: all bound functions have the same text, and so do closures over different values.
 // REQUIRES, for all functions: earlier writes are applied.
 
-import { bytesOf, textOf } from '../base/key-text.ts'
-import type { StoredEntry } from '../engine/read/entry.ts'
-import type { Definition } from './definition.ts'
-import { beyond, everything, type Span } from './spans.ts'
+import { bytesOf, textOf } from '../../base/key-text.ts'
+import type { StoredEntry } from '../../engine/read/entry.ts'
+import type { Definition } from '../model/definition.ts'
+import { beyond, everything, type Span } from '../model/spans.ts'
+import { isBacked, storedKeyOf, type Target } from '../model/target.ts'
 import type { IndexStore } from './store.ts'
-import { isBacked, storedKeyOf, type Target } from './target.ts'
 
 const firstKeys = 16
 const probes = 12

@@ -19,15 +19,15 @@
 // The marks are withdrawn by deleting them, because a full disk accepts deletes. Versions of varve without indexes
 // ignore all of these entries.
 
-import { VarveError } from '../base/errors.ts'
-import { bytesOf } from '../base/key-text.ts'
-import type { Batch } from '../bytes/batch.ts'
-import { fromText } from '../bytes/codec.ts'
-import { valueEncodingOf } from '../bytes/encodings.ts'
-import type { Snapshot } from '../engine/read/snapshot.ts'
-import { firstNamedId, systemSpace } from '../engine/write/spaces/space-records.ts'
+import { VarveError } from '../../base/errors.ts'
+import { bytesOf } from '../../base/key-text.ts'
+import type { Batch } from '../../bytes/batch.ts'
+import { fromText } from '../../bytes/codec.ts'
+import { valueEncodingOf } from '../../bytes/encodings.ts'
+import type { Snapshot } from '../../engine/read/snapshot.ts'
+import { firstNamedId, systemSpace } from '../../engine/write/spaces/space-records.ts'
+import type { IndexStore, Pair } from '../local/store.ts'
 import { everything, prefixed } from './spans.ts'
-import type { IndexStore, Pair } from './store.ts'
 import type { IndexFields, IndexOptions } from './types.ts'
 
 export interface IndexRecord {

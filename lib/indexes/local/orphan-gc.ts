@@ -3,14 +3,14 @@
 // the whole index.
 
 import native from '#native'
-import { bytesOf, textOf } from '../base/key-text.ts'
-import type { Batch } from '../bytes/batch.ts'
-import { Snapshot } from '../engine/read/snapshot.ts'
-import { putMark } from './records.ts'
-import { everything, type Span } from './spans.ts'
+import { bytesOf, textOf } from '../../base/key-text.ts'
+import type { Batch } from '../../bytes/batch.ts'
+import { Snapshot } from '../../engine/read/snapshot.ts'
+import { putMark } from '../model/records.ts'
+import { everything, type Span } from '../model/spans.ts'
+import { isBacked, storedKeyOf, type Target } from '../model/target.ts'
 import { report, Steps } from './steps.ts'
 import type { Pair } from './store.ts'
-import { isBacked, storedKeyOf, type Target } from './target.ts'
 
 /** A deleted range; without a snapshot, the whole index. */
 interface Task {

@@ -2,14 +2,14 @@
 // the disk or cannot be read is left out. Its own read, when the entry is reached, then waits or reports the error.
 
 import native from '#native'
-import { bytesOf } from '../base/key-text.ts'
-import { SlabBuffer } from '../base/slab-buffer.ts'
-import { attempt } from '../disk/fs.ts'
-import { type Slabs, slabValueBytesMax } from '../engine/read/slabs.ts'
-import type { Snapshot } from '../engine/read/snapshot.ts'
+import { bytesOf } from '../../base/key-text.ts'
+import { SlabBuffer } from '../../base/slab-buffer.ts'
+import { attempt } from '../../disk/fs.ts'
+import { type Slabs, slabValueBytesMax } from '../../engine/read/slabs.ts'
+import type { Snapshot } from '../../engine/read/snapshot.ts'
+import type { Span } from '../model/spans.ts'
+import type { Target } from '../model/target.ts'
 import type { Stored } from './entry.ts'
-import type { Span } from './spans.ts'
-import type { Target } from './target.ts'
 
 export type IndexEntry = readonly [key: string, primary: string, stored?: Stored | undefined]
 

@@ -1,7 +1,7 @@
 // The index keys of an index by field. Every JSON value is accepted: what is no index key is left out.
 
-import { invalid, VarveError } from '../base/errors.ts'
-import { shown } from '../bytes/explained.ts'
+import { invalid, VarveError } from '../../base/errors.ts'
+import { shown } from '../../bytes/explained.ts'
 import type { IndexFields, IndexKey } from './types.ts'
 
 /** Arrays in several columns multiply the keys of an entry. */

@@ -1,8 +1,8 @@
 // The cursor of a page: the place of its last entry in the order of the query. It has the primary key beside the term, so
 // the next page continues among the entries with the same index key. It refers to no snapshot, and so never expires.
 
-import { invalid } from '../base/errors.ts'
-import { shown } from '../bytes/explained.ts'
+import { invalid } from '../../base/errors.ts'
+import { shown } from '../../bytes/explained.ts'
 
 /** `term` is '' in the order of the primary keys. */
 export interface IndexPosition {

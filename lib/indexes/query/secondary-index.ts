@@ -1,6 +1,6 @@
 // The objects that `space.index` and `tx.index` return.
 
-import { checkOptions } from '../base/known-options.ts'
+import { checkOptions } from '../../base/known-options.ts'
 import {
   type CallEncodings,
   type KeyEncoding,
@@ -8,17 +8,17 @@ import {
   type ValueEncoding,
   type ValueOf,
   valueEncodingOf
-} from '../bytes/encodings.ts'
-import { diskNeeded, tiers } from '../engine/read/reader.ts'
+} from '../../bytes/encodings.ts'
+import { diskNeeded, tiers } from '../../engine/read/reader.ts'
+import type { LiveIndex } from '../local/live-index.ts'
+import { verifyIndex } from '../local/verify.ts'
+import { asciiTermOf, termBytesOf } from '../model/spans.ts'
+import { isKeyedByTerm } from '../model/target.ts'
+import type { IndexKey, IndexRange, IndexReadOptions, IndexVerification } from '../model/types.ts'
 import { rangeNames } from './condition.ts'
 import { type AnyIndexOptions, IndexIterator } from './index-iterator.ts'
-import type { LiveIndex } from './live-index.ts'
 import { countMatches } from './query.ts'
 import { Reading, type Scope } from './reading.ts'
-import { asciiTermOf, termBytesOf } from './spans.ts'
-import { isKeyedByTerm } from './target.ts'
-import type { IndexKey, IndexRange, IndexReadOptions, IndexVerification } from './types.ts'
-import { verifyIndex } from './verify.ts'
 
 type LookupOptions = Pick<IndexReadOptions, 'snapshot' | 'signal'>
 

@@ -1,7 +1,7 @@
 // Ranking: keeps the first matches of a query in a binary heap, whose root is the last of them. Memory is bounded by
 // the limit, and sorting proceeds in small steps between which the event loop can continue.
 
-import type { Turn } from '../engine/read/turn.ts'
+import type { Turn } from '../../engine/read/turn.ts'
 import type { Match, Selection } from './selection.ts'
 
 export class Ranking {

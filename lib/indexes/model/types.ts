@@ -1,9 +1,9 @@
 // Option and result types of indexes and queries.
 
-import type { Input } from '../bytes/input.ts'
-import type { OrderedKey } from '../bytes/ordered.ts'
-import type { RangeOptions } from '../engine/read/bounds.ts'
-import type { Snapshot } from '../engine/read/snapshot.ts'
+import type { Input } from '../../bytes/input.ts'
+import type { OrderedKey } from '../../bytes/ordered.ts'
+import type { RangeOptions } from '../../engine/read/bounds.ts'
+import type { Snapshot } from '../../engine/read/snapshot.ts'
 
 /** A key of an index. An array is one key of several columns. A Date equals its text in JSON. */
 export type IndexKey = OrderedKey | Date | readonly IndexKey[]

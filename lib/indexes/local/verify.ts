@@ -1,15 +1,15 @@
 // Compares an index with the entries of its space, in both directions and at one snapshot.
 
-import { bytesOf } from '../base/key-text.ts'
-import { decodeBytes, type Encoding } from '../bytes/codec.ts'
-import { valueEncodingOf } from '../bytes/encodings.ts'
-import { decodeOrdered } from '../bytes/ordered.ts'
-import type { Snapshot } from '../engine/read/snapshot.ts'
-import { findDuplicates } from './duplicates.ts'
+import { bytesOf } from '../../base/key-text.ts'
+import { decodeBytes, type Encoding } from '../../bytes/codec.ts'
+import { valueEncodingOf } from '../../bytes/encodings.ts'
+import { decodeOrdered } from '../../bytes/ordered.ts'
+import type { Snapshot } from '../../engine/read/snapshot.ts'
+import { everything } from '../model/spans.ts'
+import { storedKeyOf } from '../model/target.ts'
+import type { IndexVerification } from '../model/types.ts'
+import { findDuplicates } from '../write/duplicates.ts'
 import type { LiveIndex } from './live-index.ts'
-import { everything } from './spans.ts'
-import { storedKeyOf } from './target.ts'
-import type { IndexVerification } from './types.ts'
 
 const asBuffer = valueEncodingOf('buffer')
 

@@ -1,11 +1,11 @@
 // ReadEntry: an entry that a query or an iterator has read. It is decoded once, for the functions of the indexes and for
 // the result, and only when needed: an entry that is not selected need not fit the encodings of the call.
 
-import { bytesOf, isAscii } from '../base/key-text.ts'
-import { decodeBytes } from '../bytes/codec.ts'
-import type { Encodings } from '../bytes/encodings.ts'
-import { decodeValueAt, fromTextAt } from '../bytes/explained.ts'
-import type { Definition } from './definition.ts'
+import { bytesOf, isAscii } from '../../base/key-text.ts'
+import { decodeBytes } from '../../bytes/codec.ts'
+import type { Encodings } from '../../bytes/encodings.ts'
+import { decodeValueAt, fromTextAt } from '../../bytes/explained.ts'
+import type { Definition } from '../model/definition.ts'
 
 /** The bytes of a value. For a text encoding, ASCII may be a string instead. */
 export type Stored = Buffer | string

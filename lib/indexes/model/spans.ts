@@ -1,11 +1,11 @@
 // Span: a range of keys as latin1 text, and its conversion from the conditions that users give.
 
 import { types } from 'node:util'
-import { invalid } from '../base/errors.ts'
-import { textOf } from '../base/key-text.ts'
-import type { Encoding } from '../bytes/codec.ts'
-import { encodeOrdered, encodeOrderedPrefix } from '../bytes/ordered.ts'
-import { boundsOf, type RangeOptions } from '../engine/read/bounds.ts'
+import { invalid } from '../../base/errors.ts'
+import { textOf } from '../../base/key-text.ts'
+import type { Encoding } from '../../bytes/codec.ts'
+import { encodeOrdered, encodeOrderedPrefix } from '../../bytes/ordered.ts'
+import { boundsOf, type RangeOptions } from '../../engine/read/bounds.ts'
 import type { IndexRange } from './types.ts'
 
 export interface Span {

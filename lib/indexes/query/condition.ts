@@ -1,12 +1,12 @@
 // Condition: the terms of an index that a read asks for.
 
-import { invalid } from '../base/errors.ts'
-import { checkOptions } from '../base/known-options.ts'
-import { describeType } from '../bytes/codec.ts'
-import { explained, shown } from '../bytes/explained.ts'
-import type { LiveIndex } from './live-index.ts'
-import { boundNames, contains, everything, prefixed, type Span, termOf, termSpanOf } from './spans.ts'
-import type { IndexRange } from './types.ts'
+import { invalid } from '../../base/errors.ts'
+import { checkOptions } from '../../base/known-options.ts'
+import { describeType } from '../../bytes/codec.ts'
+import { explained, shown } from '../../bytes/explained.ts'
+import type { LiveIndex } from '../local/live-index.ts'
+import { boundNames, contains, everything, prefixed, type Span, termOf, termSpanOf } from '../model/spans.ts'
+import type { IndexRange } from '../model/types.ts'
 
 export const rangeNames: readonly string[] = ['eq', 'in', ...boundNames]
 

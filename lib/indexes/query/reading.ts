@@ -1,21 +1,21 @@
 // Reading: what a query or an iterator of an index reads through: its snapshot, and in a transaction the read set and
 // the transaction's own writes.
 
-import { checkSignal } from '../base/abort.ts'
-import { invalid, VarveError } from '../base/errors.ts'
-import { bytesOf } from '../base/key-text.ts'
-import { type Encodings, valueEncodingOf } from '../bytes/encodings.ts'
-import type { Reader } from '../engine/read/reader.ts'
-import type { Snapshot } from '../engine/read/snapshot.ts'
-import type { RangeCheck } from '../engine/write/checks.ts'
-import { systemSpace } from '../engine/write/spaces/space-records.ts'
-import type { Access, Accessible } from '../engine/write/transactions/access.ts'
-import type { Attempt } from '../engine/write/transactions/attempt.ts'
-import type { PendingWrites } from '../engine/write/transactions/pending.ts'
-import type { IndexedSpace } from './indexed-space.ts'
-import type { LiveIndex } from './live-index.ts'
-import { markKey } from './records.ts'
-import type { IndexStore, Scan } from './store.ts'
+import { checkSignal } from '../../base/abort.ts'
+import { invalid, VarveError } from '../../base/errors.ts'
+import { bytesOf } from '../../base/key-text.ts'
+import { type Encodings, valueEncodingOf } from '../../bytes/encodings.ts'
+import type { Reader } from '../../engine/read/reader.ts'
+import type { Snapshot } from '../../engine/read/snapshot.ts'
+import type { RangeCheck } from '../../engine/write/checks.ts'
+import { systemSpace } from '../../engine/write/spaces/space-records.ts'
+import type { Access, Accessible } from '../../engine/write/transactions/access.ts'
+import type { Attempt } from '../../engine/write/transactions/attempt.ts'
+import type { PendingWrites } from '../../engine/write/transactions/pending.ts'
+import type { IndexedSpace } from '../local/indexed-space.ts'
+import type { LiveIndex } from '../local/live-index.ts'
+import type { IndexStore, Scan } from '../local/store.ts'
+import { markKey } from '../model/records.ts'
 
 /** Where a read is called: on a space, or in a transaction on it. */
 export interface Scope {

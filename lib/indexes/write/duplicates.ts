@@ -1,14 +1,14 @@
 // Finds and describes the entries that have the same key in a unique index.
 
-import { VarveError } from '../base/errors.ts'
-import { bytesOf } from '../base/key-text.ts'
-import { valueEncodingOf } from '../bytes/encodings.ts'
-import { shown } from '../bytes/explained.ts'
-import { decodeOrdered } from '../bytes/ordered.ts'
-import type { Snapshot } from '../engine/read/snapshot.ts'
-import type { Definition } from './definition.ts'
-import { everything } from './spans.ts'
-import { type Target, termIn } from './target.ts'
+import { VarveError } from '../../base/errors.ts'
+import { bytesOf } from '../../base/key-text.ts'
+import { valueEncodingOf } from '../../bytes/encodings.ts'
+import { shown } from '../../bytes/explained.ts'
+import { decodeOrdered } from '../../bytes/ordered.ts'
+import type { Snapshot } from '../../engine/read/snapshot.ts'
+import type { Definition } from '../model/definition.ts'
+import { everything } from '../model/spans.ts'
+import { type Target, termIn } from '../model/target.ts'
 
 /** For each term, the primary keys of its entries. */
 export type Duplicates = Map<string, string[]>

@@ -1,13 +1,13 @@
 // The ways of finding the candidates of a query: a range of the space, a range of an index, or the intersection of
 // several index keys.
 
+import type { Pair } from '../local/store.ts'
+import { beyond, intersection, isEmpty, prefixed, type Span } from '../model/spans.ts'
+import { isKeyedByTerm, storedKeyOf, termIn } from '../model/target.ts'
 import type { Condition } from './condition.ts'
 import { aheadEntriesMax, type IndexEntry, pageAhead } from './read-ahead.ts'
 import type { Reading, TrackedScan } from './reading.ts'
 import type { Candidate, Selection } from './selection.ts'
-import { beyond, intersection, isEmpty, prefixed, type Span } from './spans.ts'
-import type { Pair } from './store.ts'
-import { isKeyedByTerm, storedKeyOf, termIn } from './target.ts'
 
 /** Sorted ranges that contain all entries of the result. */
 export interface Source {

@@ -1,21 +1,21 @@
 // LiveIndex: an index that this process has declared, or has read from the record of an index by field. Every write
 // maintains it from then on.
 
-import { noop } from '../base/empty.ts'
-import { toVarveError, VarveError } from '../base/errors.ts'
-import type { Batch } from '../bytes/batch.ts'
-import type { Reader } from '../engine/read/reader.ts'
-import type { Snapshot } from '../engine/read/snapshot.ts'
-import { checkNotDropped, type KnownSpace } from '../engine/write/spaces/spaces.ts'
+import { noop } from '../../base/empty.ts'
+import { toVarveError, VarveError } from '../../base/errors.ts'
+import type { Batch } from '../../bytes/batch.ts'
+import type { Reader } from '../../engine/read/reader.ts'
+import type { Snapshot } from '../../engine/read/snapshot.ts'
+import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
+import type { Definition } from '../model/definition.ts'
+import { deleteMark, hasMark, type IndexRecord, markedAt, noteDuplicates, putMark } from '../model/records.ts'
+import type { Target } from '../model/target.ts'
+import { derive, type Effect } from '../write/derive.ts'
+import { findDuplicates, oldDuplicatesError } from '../write/duplicates.ts'
 import { Build } from './build.ts'
-import type { Definition } from './definition.ts'
-import { derive, type Effect } from './derive.ts'
-import { findDuplicates, oldDuplicatesError } from './duplicates.ts'
 import { IndexOrphanGc } from './orphan-gc.ts'
-import { deleteMark, hasMark, type IndexRecord, markedAt, noteDuplicates, putMark } from './records.ts'
 import { report, Steps } from './steps.ts'
 import type { IndexStore } from './store.ts'
-import type { Target } from './target.ts'
 
 /** How an index of a shared database recovers from an error. */
 interface Retry {

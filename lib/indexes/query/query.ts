@@ -8,16 +8,16 @@
 // query therefore reads at most twice the entries of the best plan. Counting stops at a bound that grows with the
 // entries read, so a query with a small limit does not count large ranges.
 
-import { unlessAborted } from '../base/abort.ts'
-import { invalid } from '../base/errors.ts'
-import { limitOf, type RangeOptions } from '../engine/read/bounds.ts'
-import type { CollectionsOption } from '../engine/read/iterator.ts'
+import { unlessAborted } from '../../base/abort.ts'
+import { invalid } from '../../base/errors.ts'
+import { limitOf, type RangeOptions } from '../../engine/read/bounds.ts'
+import type { CollectionsOption } from '../../engine/read/iterator.ts'
+import { isMarkedAt } from '../model/records.ts'
+import type { Explanation, QueryPage } from '../model/types.ts'
 import { Plans, type Source } from './plans.ts'
 import { Ranking } from './ranking.ts'
 import { Reading, type Scope, theRead } from './reading.ts'
-import { isMarkedAt } from './records.ts'
 import { type AnyQuery, type Candidate, type Match, Selection } from './selection.ts'
-import type { Explanation, QueryPage } from './types.ts'
 
 const firstBound = 32
 const defaultPageEntries = 100

@@ -2,16 +2,14 @@
 // declared in this process. A write then marks it as incomplete, and its next declaration builds it again. An index by
 // field is declared from its record: by a writer when it opens the database, by a reader at the first use.
 
-import { noop } from '../base/empty.ts'
-import { invalid, VarveError } from '../base/errors.ts'
-import { nearest } from '../base/nearest.ts'
-import type { Batch } from '../bytes/batch.ts'
-import type { LoggedOperation } from '../bytes/batch-reader.ts'
-import type { Derived, Fetches } from '../engine/write/derived.ts'
-import type { KnownSpace } from '../engine/write/spaces/spaces.ts'
-import { Definition, fieldEncodings } from './definition.ts'
-import { type Effect, effectOf } from './derive.ts'
-import { LiveIndex } from './live-index.ts'
+import { noop } from '../../base/empty.ts'
+import { invalid, VarveError } from '../../base/errors.ts'
+import { nearest } from '../../base/nearest.ts'
+import type { Batch } from '../../bytes/batch.ts'
+import type { LoggedOperation } from '../../bytes/batch-reader.ts'
+import type { Derived, Fetches } from '../../engine/write/derived.ts'
+import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
+import { Definition, fieldEncodings } from '../model/definition.ts'
 import {
   deleteMark,
   eraseIndex,
@@ -22,9 +20,11 @@ import {
   putNewIndex,
   readRecords,
   recordsNow
-} from './records.ts'
+} from '../model/records.ts'
+import { everything } from '../model/spans.ts'
+import { type Effect, effectOf } from '../write/derive.ts'
+import { LiveIndex } from './live-index.ts'
 import { agreesWithFunction, agreesWithIndex } from './sample.ts'
-import { everything } from './spans.ts'
 import { report } from './steps.ts'
 import { type IndexContext, IndexStore } from './store.ts'
 

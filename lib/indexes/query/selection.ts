@@ -1,22 +1,22 @@
 // Selection: the checked conditions and the order of a query. It decides whether an entry belongs to the result.
 
-import { invalid } from '../base/errors.ts'
-import { checkOptions } from '../base/known-options.ts'
-import { describeType } from '../bytes/codec.ts'
+import { invalid } from '../../base/errors.ts'
+import { checkOptions } from '../../base/known-options.ts'
+import { describeType } from '../../bytes/codec.ts'
 import {
   type CallEncodings,
   type Encodings,
   encodingsOf,
   type KeyEncoding,
   type ValueEncoding
-} from '../bytes/encodings.ts'
-import { limitOf } from '../engine/read/bounds.ts'
+} from '../../bytes/encodings.ts'
+import { limitOf } from '../../engine/read/bounds.ts'
+import { beyond, boundNames, contains, everything, intersection, keySpanOf, type Span } from '../model/spans.ts'
+import type { Query } from '../model/types.ts'
 import { Condition } from './condition.ts'
 import { cursorOf, type IndexPosition, placeOf } from './cursor.ts'
 import { ReadEntry, type Stored } from './entry.ts'
 import type { Scope } from './reading.ts'
-import { beyond, boundNames, contains, everything, intersection, keySpanOf, type Span } from './spans.ts'
-import type { Query } from './types.ts'
 
 export type AnyQuery = Query<unknown, unknown> & CallEncodings<KeyEncoding, ValueEncoding>
 

@@ -1,11 +1,11 @@
 // Steps: background work on an index, in short steps. Each step reads the latest state and writes in one synchronous
 // call, so it cannot undo a concurrent write.
 
-import { toVarveError, VarveError } from '../base/errors.ts'
-import { timers } from '../base/timers.ts'
-import { Batch } from '../bytes/batch.ts'
-import type { TableLoad } from '../engine/load/table-load.ts'
-import { beyond } from './spans.ts'
+import { toVarveError, VarveError } from '../../base/errors.ts'
+import { timers } from '../../base/timers.ts'
+import { Batch } from '../../bytes/batch.ts'
+import type { TableLoad } from '../../engine/load/table-load.ts'
+import { beyond } from '../model/spans.ts'
 import { type IndexContext, IndexStore, type Pair, type Scan } from './store.ts'
 
 /** The time for which one step should hold the event loop. */

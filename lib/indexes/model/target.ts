@@ -1,8 +1,8 @@
 // Target: an index as its writes and reads need it, and the keys of its entries (records.ts).
 
+import type { IndexStore } from '../local/store.ts'
 import type { Definition } from './definition.ts'
 import type { IndexRecord } from './records.ts'
-import type { IndexStore } from './store.ts'
 
 export interface Target {
   readonly store: IndexStore

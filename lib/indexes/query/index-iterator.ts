@@ -1,24 +1,24 @@
 // IndexIterator: the entries to which a range of an index refers.
 
-import { checkSignal, unlessAborted } from '../base/abort.ts'
-import { noop } from '../base/empty.ts'
-import { invalid, VarveError } from '../base/errors.ts'
-import { checkOptions } from '../base/known-options.ts'
+import { checkSignal, unlessAborted } from '../../base/abort.ts'
+import { noop } from '../../base/empty.ts'
+import { invalid, VarveError } from '../../base/errors.ts'
+import { checkOptions } from '../../base/known-options.ts'
 import {
   type CallEncodings,
   type Encodings,
   encodingsOf,
   type KeyEncoding,
   type ValueEncoding
-} from '../bytes/encodings.ts'
-import { limitOf } from '../engine/read/bounds.ts'
+} from '../../bytes/encodings.ts'
+import { limitOf } from '../../engine/read/bounds.ts'
+import type { LiveIndex } from '../local/live-index.ts'
+import type { IndexRange, IndexReadOptions } from '../model/types.ts'
 import { Condition, rangeNames } from './condition.ts'
 import { ReadEntry } from './entry.ts'
-import type { LiveIndex } from './live-index.ts'
 import { scan } from './plans.ts'
 import { Reading, type Scope, theRead } from './reading.ts'
 import { readNames } from './selection.ts'
-import type { IndexRange, IndexReadOptions } from './types.ts'
 
 /** @internal */
 export type AnyIndexOptions = IndexRange & IndexReadOptions & CallEncodings<KeyEncoding, ValueEncoding>

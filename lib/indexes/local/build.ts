@@ -3,15 +3,15 @@
 // A large index is built by a bulk load. A write to the space meanwhile makes the collected entries outdated, and a
 // duplicate has to be recorded. In both cases the build begins again with ordinary writes.
 
-import { bytesOf, textOf } from '../base/key-text.ts'
-import type { Batch } from '../bytes/batch.ts'
-import { mayBypassLog } from '../engine/load/context.ts'
-import { TableLoad } from '../engine/load/table-load.ts'
-import { noteDuplicates } from './records.ts'
-import { beyond, everything, type Span } from './spans.ts'
+import { bytesOf, textOf } from '../../base/key-text.ts'
+import type { Batch } from '../../bytes/batch.ts'
+import { mayBypassLog } from '../../engine/load/context.ts'
+import { TableLoad } from '../../engine/load/table-load.ts'
+import { noteDuplicates } from '../model/records.ts'
+import { beyond, everything, type Span } from '../model/spans.ts'
+import { isBacked, isKeyedByTerm, storedKeyOf, type Target } from '../model/target.ts'
 import type { Steps } from './steps.ts'
 import type { Pair } from './store.ts'
-import { isBacked, isKeyedByTerm, storedKeyOf, type Target } from './target.ts'
 
 /** About the size of an index entry in a memtable. A bulk load pays only for an index that would fill one. */
 const memtableEntryBytes = 64

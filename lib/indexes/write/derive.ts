@@ -1,14 +1,14 @@
 // Derives the operations on an index from the operations of a batch. Only the state after the whole batch counts, so
 // two entries can exchange their unique keys. REQUIRES, for all functions: earlier writes are applied.
 
-import { bytesOf, textOf } from '../base/key-text.ts'
-import type { Batch } from '../bytes/batch.ts'
-import type { LoggedOperation } from '../bytes/batch-reader.ts'
-import { never } from '../engine/write/expiry.ts'
+import { bytesOf, textOf } from '../../base/key-text.ts'
+import type { Batch } from '../../bytes/batch.ts'
+import type { LoggedOperation } from '../../bytes/batch-reader.ts'
+import { never } from '../../engine/write/expiry.ts'
+import type { IndexStore } from '../local/store.ts'
+import { beyond, contains, everything, prefixed, type Span } from '../model/spans.ts'
+import { isBacked, isKeyedByTerm, storedKeyOf, type Target } from '../model/target.ts'
 import { duplicateError } from './duplicates.ts'
-import { beyond, contains, everything, prefixed, type Span } from './spans.ts'
-import type { IndexStore } from './store.ts'
-import { isBacked, isKeyedByTerm, storedKeyOf, type Target } from './target.ts'
 
 interface Version {
   readonly value: Buffer
