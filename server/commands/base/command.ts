@@ -8,7 +8,7 @@ import type { ObservedCommand } from '../../services/observers.ts'
 import type { RequestId } from '../../services/sessions/request-id.ts'
 import type { Watched } from '../../services/watched-keys.ts'
 import type { Caller } from './caller.ts'
-import type { Keyspace, ReplyOrSteps } from './keyspace.ts'
+import type { Keyspace, ReplyOrSteps, Steps } from './keyspace.ts'
 
 /** The number of arguments is checked before any of these functions is called. */
 export interface Command extends CommandDescription {
@@ -39,6 +39,30 @@ export interface Command extends CommandDescription {
   readonly blocking?: Blocking
   /** The request that a follower sends to the leader, if it is not the client's own. */
   readonly forwardedAs?: (request: CommandRequest, caller: Caller) => CommandRequest
+  /** Takes the place of `run` in a sharded cluster (queries.ts). */
+  readonly acrossShards?: AcrossShards
+}
+
+/** Each shard computes a part. A query then merges the parts, and a change of indexes declares them in one shard. */
+export interface AcrossShards {
+  readonly part: (db: Keyspace, args: Arguments) => Steps<Part>
+  readonly merge?: (parts: readonly Part[], args: Arguments, caller: Caller) => ReplyOrSteps
+  readonly declare?: (db: Keyspace, args: Arguments) => ReplyOrSteps
+}
+
+export interface Ranked {
+  /** Orders the rows of all shards, when compared with `<`. */
+  readonly rank: string
+}
+
+/** What one shard has found. It is sent to another member, so it holds only JSON values and Buffers. */
+export interface Part<Row extends Ranked = Ranked, Summary = unknown> {
+  /** In the order of the reply. */
+  readonly rows: readonly Row[]
+  /** The offset, if this is the only part and has applied it already. */
+  readonly skipped?: number
+  /** A small value, such as a total or a plan. */
+  readonly summary: Summary
 }
 
 /** A command with what follows from its definition (resolved.ts). */

@@ -3,7 +3,7 @@
 // summaries.
 import type { Arguments, CommandGroup } from '../../protocol/description.ts'
 import { arrayReply } from '../../protocol/reply.ts'
-import type { Command } from './command.ts'
+import type { AcrossShards, Command } from './command.ts'
 
 /** Without `serve`, the name without a subcommand is an error. */
 export function container(
@@ -23,11 +23,18 @@ export function container(
 
 const wordAfter = (name: string, command: Command): string => command.name.slice(name.length + 1)
 
-const afterBothWords = ({ run, serve, inScript, ...command }: Command): Command => ({
+const afterBothWords = ({ run, serve, inScript, acrossShards, ...command }: Command): Command => ({
   ...command,
   ...(run && { run: (db, args: Arguments) => run(db, args.slice(1)) }),
   ...(serve && { serve: (caller, args, isInTransaction) => serve(caller, args.slice(1), isInTransaction) }),
-  ...(inScript && { inScript: (db, args) => inScript(db, args.slice(1)) })
+  ...(inScript && { inScript: (db, args) => inScript(db, args.slice(1)) }),
+  ...(acrossShards && { acrossShards: acrossShardsAfterBothWords(acrossShards) })
+})
+
+const acrossShardsAfterBothWords = ({ part, merge, declare }: AcrossShards): AcrossShards => ({
+  part: (db, args) => part(db, args.slice(1)),
+  ...(merge && { merge: (parts, args, caller) => merge(parts, args.slice(1), caller) }),
+  ...(declare && { declare: (db, args) => declare(db, args.slice(1)) })
 })
 
 function helpOf(name: string, group: CommandGroup, subcommands: readonly Command[]): Command {

@@ -37,6 +37,7 @@ export function resolve(command: Command): ResolvedCommand {
     onlyReads: command.onlyReads,
     isHeavy: command.isHeavy,
     forwardedAs: command.forwardedAs,
+    acrossShards: command.acrossShards,
     waitsForServers: command.waitsForServers,
     channels: command.channels,
     shardChannels: command.shardChannels,

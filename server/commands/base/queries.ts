@@ -1,0 +1,107 @@
+// Defines the commands that concern all shards: queries, and the declarations of indexes. Without shards each is a plain
+// `run`. With shards, `dispatch` hands it to forwarding/shards/, and `run` is left to transactions and scripts.
+import type { Arguments } from '../../protocol/description.ts'
+import { errorReply } from '../../protocol/reply.ts'
+import type { Caller } from './caller.ts'
+import type { Command, Part, Ranked } from './command.ts'
+import { isSteps, type Keyspace, type ReplyOrSteps, type Steps } from './keyspace.ts'
+import { checkAllSlots, lacksSlots } from './slots.ts'
+
+export type { Part, Ranked }
+
+/** Each function may throw a CommandRefusal. That of any shard is the reply. */
+export interface Query<Request, Row extends Ranked, Summary> {
+  parse(args: Arguments): Request
+  /** Unless `isWhole`, there are other parts, so it has to return the first `offset + limit` rows and skip none. */
+  part(db: Keyspace, request: Request, isWhole: boolean): Steps<Part<Row, Summary>>
+  /** There is at least one part, and no key is in two of them. */
+  reply(parts: readonly Part<Row, Summary>[], request: Request, client: Pick<Caller, 'version'>): ReplyOrSteps
+}
+
+export interface IndexChange {
+  /** Runs first, on the keys of each shard. It may be repeated. It must not declare or drop an index. */
+  readonly inEachShard?: (db: Keyspace, args: Arguments) => Steps<void>
+  /** Declares or drops indexes. It runs in one shard, whose declarations the others then copy. */
+  readonly run: NonNullable<Command['run']>
+}
+
+type Definition = Required<Pick<Command, 'run' | 'acrossShards'>>
+
+const notAlone = errorReply(
+  'This command concerns all shards. Send it by itself, outside of transactions, scripts and client sessions.',
+  'CROSSSLOT'
+)
+
+/** The members of a command with the flag `read`. */
+export function queryCommand<Request, Row extends Ranked, Summary>(query: Query<Request, Row, Summary>): Definition {
+  return {
+    *run(db, args) {
+      checkAllSlots(db.ownership)
+      if (lacksSlots(db.ownership)) return notAlone
+      const request = query.parse(args)
+      const outcome = query.reply([yield* query.part(db, request, true)], request, db)
+      return isSteps(outcome) ? yield* outcome : outcome
+    },
+    acrossShards: {
+      part: (db, args) => query.part(db, query.parse(args), false),
+      merge: (parts, args, caller) => query.reply(parts as Part<Row, Summary>[], query.parse(args), caller)
+    }
+  }
+}
+
+/** The members of a command with the flag `write`. */
+export function declaringCommand({ inEachShard, run }: IndexChange): Definition {
+  function* part(db: Keyspace, args: Arguments): Steps<Part> {
+    if (inEachShard !== undefined) yield* inEachShard(db, args)
+    return { rows: [], summary: undefined }
+  }
+  return {
+    *run(db, args) {
+      checkAllSlots(db.ownership)
+      if (lacksSlots(db.ownership)) return notAlone
+      yield* part(db, args)
+      const outcome = run(db, args)
+      return isSteps(outcome) ? yield* outcome : outcome
+    },
+    acrossShards: { part, declare: run }
+  }
+}
+
+export interface RowWindow {
+  readonly offset?: number | undefined
+  readonly limit?: number | undefined
+  /** The ranks descend. */
+  readonly reverse?: boolean | undefined
+}
+
+const comparisonsPerSlice = 10_000
+
+/** The rows of all parts in the order of their ranks. */
+export function* mergedRows<Row extends Ranked>(
+  parts: readonly Part<Row>[],
+  { offset = 0, limit = Number.POSITIVE_INFINITY, reverse = false }: RowWindow = {}
+): Steps<Row[]> {
+  if (parts.length === 1) {
+    const { rows, skipped = 0 } = parts[0] as Part<Row>
+    return rows.slice(offset - skipped, offset - skipped + limit)
+  }
+  const cursors = parts.map(({ rows }) => ({ rows, at: 0 }))
+  const rowsPerSlice = Math.ceil(comparisonsPerSlice / parts.length)
+  const merged: Row[] = []
+  for (let taken = 1; merged.length < limit; taken++) {
+    let best: Row | undefined
+    let bestCursor: { at: number } | undefined
+    for (const cursor of cursors) {
+      const row = cursor.rows[cursor.at]
+      if (row === undefined || (best !== undefined && (reverse ? row.rank <= best.rank : row.rank >= best.rank)))
+        continue
+      best = row
+      bestCursor = cursor
+    }
+    if (best === undefined || bestCursor === undefined) break
+    bestCursor.at++
+    if (taken > offset) merged.push(best)
+    if (taken % rowsPerSlice === 0) yield
+  }
+  return merged
+}
