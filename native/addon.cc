@@ -28,7 +28,7 @@ constexpr Exports (*kFiles[])() = {
     ReadExports,        ReadManyExports,    EntryExports,   ScanExports,       ScanPageExports,
     CountExports,       MergeExports,       SorterExports,  CopyExports,       SalvageExports,
     RespReadExports,    ZeroCopyPutExports, ReactorExports, ConnectionExports, PortExports,
-    IndexReadExports,   MirrorExports,      ArchiveExports,
+    IndexReadExports,   MirrorExports,      ArchiveExports, VectorExports,
 };
 
 }  // namespace

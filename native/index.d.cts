@@ -593,6 +593,19 @@ declare namespace native {
     nowMs: number,
     entriesMax: number
   ): Job<{ bytes: Buffer; facts: Buffer; done: boolean }>
+  /**
+   * Lane `read`. Compares the next few megabytes of values with a vector, and returns the entries within `distanceMax`,
+   * the nearest first. Each has a float in `distances`, and the start and end of its key in `spans`. `entries` counts
+   * all that were compared, and `lastKey` is the last of those, unless the scan has ended.
+   */
+  function scanNearestJob(
+    scan: Scan,
+    metric: number,
+    vector: Uint8Array,
+    distanceMax: number
+  ): Job<{ distances: Buffer; spans: Uint32Array; keys: Buffer; entries: number; lastKey?: Buffer }>
+  /** Vectors are 32-bit floats. Metrics: 0 cosine, 1 squared L2, 2 inner product. NaN if the sizes differ. */
+  function vectorDistance(metric: number, vector: Uint8Array, stored: Uint8Array): number
   function scanSeek(scan: Scan, key: Uint8Array): void
   /** Continues on the engine's current view. The scan keeps its sequence. */
   function scanRefresh(scan: Scan): void

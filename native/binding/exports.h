@@ -44,6 +44,7 @@ Exports ArchiveExports();
 Exports PortExports();
 Exports MirrorExports();
 Exports IndexReadExports();
+Exports VectorExports();
 Exports ReactorExports();
 Exports ConnectionExports();
 
