@@ -58,6 +58,27 @@ export interface Page {
 /** @see Source.getMany */
 export type Values = readonly (Buffer | undefined | null)[]
 
+/** The vectors within a distance of one. A vector is the bytes of its 32-bit floats. */
+export interface Neighbourhood {
+  readonly metric: 'cosine' | 'l2' | 'ip'
+  readonly vector: Uint8Array
+  readonly distanceMax: number
+}
+
+/** The entries in the first part of a range whose values lie in a neighbourhood, sorted by distance and then by key. */
+export interface Neighbours {
+  readonly count: number
+  distanceAt(i: number): number
+  /** As latin1 text. */
+  keyAt(i: number): string
+  /** The memory that they take. */
+  readonly bytes: number
+  /** The number of all entries in the part. */
+  readonly compared: number
+  /** The range after the part; undefined at its end. */
+  readonly rest: Range | undefined
+}
+
 export interface Source {
   /** The time by which entries have expired, in milliseconds since 1970. */
   readonly nowMs: number
@@ -73,6 +94,11 @@ export interface Source {
   page(space: number, range: PageRange, limits: PageLimits): Page
   /** The number of keys, with those of collections. It may read far fewer of them than pages would. REQUIRES: a snapshot. */
   count?(space: number, range: Range): Promise<number>
+  /**
+   * Compares the first few megabytes of a range on a thread. Undefined if the source cannot do that, as without a
+   * snapshot, or if the range is empty. The caller then reads a page, and may ask again for the rest. @internal
+   */
+  nearest?(space: number, range: Range, around: Neighbourhood): Promise<Neighbours> | undefined
   /** Loads the blocks of these keys from the disk, all at once. Never rejects. */
   prefetch(space: number, keys: readonly Uint8Array[]): Promise<unknown>
   /** Frees what fetches have kept for the repeated reads, as far as those have returned it. */

@@ -31,6 +31,8 @@ export {
   atOnce,
   CacheMiss,
   type Entry,
+  type Neighbourhood,
+  type Neighbours,
   type Page,
   type PageLimits,
   type PageRange,

@@ -9,6 +9,8 @@
 
 import {
   type Entry,
+  type Neighbourhood,
+  type Neighbours,
   type Page,
   type PageLimits,
   type PageRange,
@@ -131,6 +133,11 @@ export class Isolation implements Source {
   count(database: number, range: Range): Promise<number> {
     footprintAt(this.#read, database).addRange(range)
     return (this.snapshot as Required<Source>).count(database, range)
+  }
+
+  nearest(database: number, range: Range, around: Neighbourhood): Promise<Neighbours> | undefined {
+    footprintAt(this.#read, database).addRange(range)
+    return this.snapshot.nearest?.(database, range, around)
   }
 
   prefetch(database: number, keys: readonly Uint8Array[]): Promise<unknown> {

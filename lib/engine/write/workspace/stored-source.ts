@@ -12,6 +12,8 @@ import { textOf } from '../../../base/key-text.ts'
 import {
   CacheMiss,
   type Entry,
+  type Neighbourhood,
+  type Neighbours,
   type Page,
   type PageLimits,
   type PageRange,
@@ -25,6 +27,7 @@ import { isPaged } from '../../../collections/structures/head.ts'
 import type { Time } from '../../log/time.ts'
 import { type CountRequest, type KeyCount, type KeyCounter, noKeys } from '../../read/counted-ranges.ts'
 import { EntryReader, longValue, type StoredEntry } from '../../read/entry.ts'
+import { NeighbourScans } from '../../read/neighbours.ts'
 import { PageReader } from '../../read/page-reader.ts'
 import { diskNeeded, type Tier, tiers } from '../../read/reader.ts'
 import type { Slabs } from '../../read/slabs.ts'
@@ -47,6 +50,7 @@ export interface SourceContext {
   readonly writer: Writer
   readonly applier: Applier | undefined
   readonly keyCounts: KeyCounter
+  readonly settings: { readonly readThreads: number }
   checkOpen(): void
 }
 
@@ -91,6 +95,7 @@ const keysOnly = { key: encodings.key, value: undefined }
 const shortPageEntriesMax = 64
 const boundedBytesMax = 4 << 20
 const lastPage: Page = { entries: [], rest: undefined }
+const neighbourScans = new WeakMap<LsmTree, NeighbourScans>()
 
 export class StoredSource implements Source {
   readonly nowMs: number
@@ -214,6 +219,18 @@ export class StoredSource implements Source {
     return id === undefined || isEmpty(range) ? undefined : { space: id, range, snapshot, nowMs: this.nowMs }
   }
 
+  nearest(space: number, range: Range, around: Neighbourhood): Promise<Neighbours> | undefined {
+    const { snapshot, mode } = this.#options
+    const { engine, tree, settings } = this.#context
+    const id = this.#idOf(space)
+    if (snapshot === undefined || mode === 'blocking' || id === undefined || isEmpty(range)) return undefined
+    const scans = neighbourScans.get(tree) ?? new NeighbourScans(settings.readThreads)
+    neighbourScans.set(tree, scans)
+    return scans
+      .next({ engine, snapshot, nowMs: this.nowMs, space: id, range }, around)
+      .finally(() => this.#afterScan())
+  }
+
   async prefetch(space: number, keys: readonly Uint8Array[]): Promise<void> {
     await this.#unapplied?.catch(() => undefined)
     const load = (id: number, key: Uint8Array): unknown =>
@@ -313,9 +330,13 @@ export class StoredSource implements Source {
       this.#fetched.set(pageNameOf(id, range, limits), { damage: error, isTaken: false })
     } finally {
       reader.close()
-      // The scan may have been the last user of files that a compaction has replaced meanwhile.
-      if (this.#context.tree.obsolete.size > 0) void this.#context.fileGc.collect()
+      this.#afterScan()
     }
+  }
+
+  /** The scan may have been the last user of files that a compaction has replaced meanwhile. */
+  #afterScan(): void {
+    if (this.#context.tree.obsolete.size > 0) void this.#context.fileGc.collect()
   }
 }
 

@@ -12,6 +12,8 @@ import { rangeAfter } from '../../../base/key-ranges.ts'
 import {
   CacheMiss,
   type Entry,
+  type Neighbourhood,
+  type Neighbours,
   type Page,
   type PageLimits,
   type PageRange,
@@ -195,6 +197,21 @@ export class Workspace implements Source {
         return { entries, rest: rangeAfter(range, entry[0]) }
     }
     return { entries, rest: stored.rest }
+  }
+
+  /** The part ends before the first put, which is left to a page. It may have entries that a write has deleted. */
+  nearest(space: number, range: Range, around: Neighbourhood): Promise<Neighbours> | undefined {
+    const own = this.#inSource(space)
+    if (this.writes.length > 0 && !this.#set.sort(own)) throw unsorted
+    let first: Uint8Array | undefined
+    this.#set.visitPuts(own, range, ({ key }) => {
+      first = key
+      return false
+    })
+    const end = first
+    if (end === undefined) return this.#source.nearest?.(own, range, around)
+    const before = this.#source.nearest?.(own, { ...range, lt: end }, around)
+    return before?.then((part) => ({ ...part, rest: { ...range, gte: part.rest?.gte ?? end } }))
   }
 
   /** The source, which lacks the writes, and the number that a space has there. */

@@ -2,7 +2,17 @@
 // expired only once a committed record has reached its time. Until then it is *due*, and a read that depends on it must
 // have such a record committed. So no member reports an entry as expired that another member could still return.
 
-import type { Entry, Page, PageLimits, PageRange, Range, Source, Values } from '../../../../lib/internal/base.ts'
+import type {
+  Entry,
+  Neighbourhood,
+  Neighbours,
+  Page,
+  PageLimits,
+  PageRange,
+  Range,
+  Source,
+  Values
+} from '../../../../lib/internal/base.ts'
 import { shiftedHead, trailerOf } from '../../../../lib/internal/collections.ts'
 import { ownershipIn } from '../../../store/shard-state.ts'
 import { type Snapshot, systemDatabase } from '../../../store/store.ts'
@@ -78,6 +88,11 @@ export class TimedSource implements Snapshot {
   count(space: number, range: Range): Promise<number> {
     if (this.#due.mayBeDue()) this.#due.onDue()
     return (this.#source as Required<Source>).count(space, range)
+  }
+
+  nearest(space: number, range: Range, around: Neighbourhood): Promise<Neighbours> | undefined {
+    if (this.#due.mayBeDue()) this.#due.onDue()
+    return this.#source.nearest?.(space, range, around)
   }
 
   prefetch(space: number, keys: readonly Uint8Array[]): Promise<unknown> {
