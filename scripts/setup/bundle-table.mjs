@@ -44,7 +44,7 @@ export const eagerImports = {
 }
 
 /** Other packages are loaded with the bundle that imports them. These are slow to load, and are loaded when used. */
-export const lazyPackages = ['aws4fetch', 'commander', 'yaml']
+export const lazyPackages = ['aws4fetch', 'commander', 'json-p3', 'yaml']
 
 /** The first line that matches the path without `.ts` names the bundle. */
 const rules = [
@@ -62,6 +62,7 @@ const rules = [
   ['eviction', /^lib\/(eviction\/|database\/evictor-of$)/],
   ['structures', /^lib\/(collections\/structures\/|engine\/write\/workspace\/workspace$)/],
   ['write-sets', /^lib\/engine\/write\/workspace\/(key-index|member-run|write-set)$/],
+  ['json', /^lib\/json\//],
   ['typed', /^lib\/collections\/api\//],
   ['collections', /^lib\/(collections\/|repair\/collections\/|database\/exclusive-writes$)/],
   ['collections', /^lib\/sharing\/rpc\/remote-collections$/],

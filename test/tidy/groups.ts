@@ -32,6 +32,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/collections/structures': lib('base bytes'),
   // The classes of collections that users hold, also in `varve/client`.
   'lib/collections/api': lib('base bytes collections/structures'),
+  'lib/json': lib('base collections/structures'),
   'lib/engine/log': lib('base bytes disk'),
   'lib/engine/tree': lib('base disk options'),
   'lib/engine/compaction': lib('base disk options engine/log engine/tree'),
@@ -91,6 +92,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/internal/client.ts': lib('collections/api'),
   'lib/internal/store.ts': lib('base bytes engine/write changes database'),
   'lib/internal/eviction.ts': lib('base eviction database'),
+  'lib/internal/json.ts': lib('json'),
   'lib/internal/member.ts': lib('member'),
   'lib/internal/tools.ts': lib('base bytes disk options collections/calls backup/buckets backup database repair'),
 

@@ -3,6 +3,8 @@ import type { Steps } from '../../base/source.ts'
 import { allocateFloats, allocateIntegers } from './memory.ts'
 import type { CollectionStore } from './store.ts'
 
+export type WorkCounter = Pick<CollectionStore, 'spend' | 'isSliceOver'>
+
 /** Compares two indexes whose keys are equal. It counts its own work. */
 type TieBreak = (one: number, other: number) => number
 
@@ -10,7 +12,7 @@ const movesPerStep = 128
 
 /** The indexes from 0 to below `count`, in the order of their keys. */
 export function* sortedIndexes(
-  store: CollectionStore,
+  store: WorkCounter,
   count: number,
   keyOf: (index: number) => number,
   tieBreak: TieBreak
