@@ -8,7 +8,8 @@
 #include "core/util/prefetch.h"
 
 #if defined(__x86_64__) && defined(__GNUC__)
-#define VARVE_VECTOR_AVX __attribute__((target("avx,fma")))
+#define VARVE_VECTOR_AVX
+#define VARVE_VECTOR_TARGET __attribute__((target("avx,fma")))
 #include <cpuid.h>
 #include <immintrin.h>
 #elif defined(_M_X64) && !defined(_M_ARM64EC) && !defined(__clang__)
@@ -19,19 +20,16 @@
 #define VARVE_VECTOR_NEON
 #include <arm_neon.h>
 #endif
+#if !defined(VARVE_VECTOR_TARGET)
+#define VARVE_VECTOR_TARGET
+#endif
 
 namespace varve {
 namespace {
 
-// Component i is added to partial sum i % kPartialSums. So many floats fill a cache line.
-constexpr size_t kPartialSums = 16;
-// The next vectors of a scan mostly follow in memory, but the processor stops at the end of a page.
-[[maybe_unused]] constexpr size_t kVectorPrefetchBytes = 2048;
-
-struct PartialSums {
-  double products[kPartialSums] = {};
-  double squares[kPartialSums] = {};
-};
+// The order of the additions: in whole lines, component i goes to partial sum i % kLineFloats.
+// SumLinesPortably shows how those are added up. The remaining components follow one by one.
+constexpr size_t kLineFloats = 16;
 
 struct VectorPair {
   const float* floats;  // the query
@@ -40,47 +38,51 @@ struct VectorPair {
 };
 
 template <Metric kMetric>
-void AddPortably(VectorPair pair, size_t start, size_t end, PartialSums* sums) {
-  for (size_t i = start; i < end; ++i) {
-    float component;
-    std::memcpy(&component, pair.stored + i * sizeof(float), sizeof(float));
-    if constexpr (kMetric == Metric::kL2) component -= pair.floats[i];
-    const double wide = component;
-    sums->products[i % kPartialSums] += wide * (kMetric == Metric::kL2 ? wide : pair.doubles[i]);
-    if constexpr (kMetric == Metric::kCosine) sums->squares[i % kPartialSums] += wide * wide;
+void AddComponent(const VectorPair& pair, size_t i, double* products, double* squares) {
+  float component;
+  std::memcpy(&component, pair.stored + i * sizeof(float), sizeof(float));
+  if constexpr (kMetric == Metric::kL2) component -= pair.floats[i];
+  const double wide = component;
+  *products += wide * (kMetric == Metric::kL2 ? wide : pair.doubles[i]);
+  if constexpr (kMetric == Metric::kCosine) *squares += wide * wide;
+}
+
+template <Metric kMetric>
+VectorSums SumLinesPortably(const VectorPair& pair, size_t end) {
+  double products[kLineFloats] = {}, squares[kLineFloats] = {};
+  for (size_t line = 0; line < end; line += kLineFloats) {
+    for (size_t i = 0; i < kLineFloats; ++i) {
+      AddComponent<kMetric>(pair, line + i, products + i, squares + i);
+    }
   }
+  const auto lane = [](const double* sums) { return (sums[0] + sums[4]) + (sums[8] + sums[12]); };
+  const auto total = [lane](const double* sums) {
+    return (lane(sums) + lane(sums + 2)) + (lane(sums + 1) + lane(sums + 3));
+  };
+  return {total(products), total(squares)};
 }
 
 #if defined(VARVE_VECTOR_AVX)
 
-// Sets the sums to those of the components before `end`, which is a multiple of kPartialSums.
+using FourDoubles = __m256d;
+
 template <Metric kMetric>
-VARVE_VECTOR_AVX void SumWithSimd(VectorPair pair, size_t end, PartialSums* sums) {
-  constexpr size_t kWidth = 4, kRegisters = kPartialSums / kWidth;
-  __m256d products[kRegisters], squares[kRegisters];
-  for (size_t r = 0; r < kRegisters; ++r) products[r] = squares[r] = _mm256_setzero_pd();
-  for (size_t line = 0; line < end; line += kPartialSums) {
-    const char* const bytes = pair.stored + line * sizeof(float);
-    PrefetchAddress(reinterpret_cast<uintptr_t>(bytes) + kVectorPrefetchBytes);
-    for (size_t r = 0; r < kRegisters; ++r) {
-      const size_t i = line + r * kWidth;
-      __m128 floats;
-      std::memcpy(&floats, bytes + r * sizeof(floats), sizeof(floats));
-      if constexpr (kMetric == Metric::kL2) {
-        floats = _mm_sub_ps(floats, _mm_loadu_ps(pair.floats + i));
-      }
-      const __m256d wide = _mm256_cvtps_pd(floats);
-      const __m256d factor = kMetric == Metric::kL2 ? wide : _mm256_loadu_pd(pair.doubles + i);
-      products[r] = _mm256_fmadd_pd(wide, factor, products[r]);
-      if constexpr (kMetric == Metric::kCosine) {
-        squares[r] = _mm256_fmadd_pd(wide, wide, squares[r]);
-      }
-    }
-  }
-  for (size_t r = 0; r < kRegisters; ++r) {
-    _mm256_storeu_pd(sums->products + r * kWidth, products[r]);
-    _mm256_storeu_pd(sums->squares + r * kWidth, squares[r]);
-  }
+VARVE_VECTOR_TARGET inline void AddFour(const VectorPair& pair, size_t i, FourDoubles* products,
+                                        FourDoubles* squares) {
+  __m128 floats;
+  std::memcpy(&floats, pair.stored + i * sizeof(float), sizeof(floats));
+  if constexpr (kMetric == Metric::kL2) floats = _mm_sub_ps(floats, _mm_loadu_ps(pair.floats + i));
+  const __m256d wide = _mm256_cvtps_pd(floats);
+  const __m256d factor = kMetric == Metric::kL2 ? wide : _mm256_loadu_pd(pair.doubles + i);
+  *products = _mm256_fmadd_pd(wide, factor, *products);
+  if constexpr (kMetric == Metric::kCosine) *squares = _mm256_fmadd_pd(wide, wide, *squares);
+}
+
+VARVE_VECTOR_TARGET inline double TotalOf(const FourDoubles* sums) {
+  const __m256d four =
+      _mm256_add_pd(_mm256_add_pd(sums[0], sums[1]), _mm256_add_pd(sums[2], sums[3]));
+  const __m128d two = _mm_add_pd(_mm256_castpd256_pd128(four), _mm256_extractf128_pd(four, 1));
+  return _mm_cvtsd_f64(two) + _mm_cvtsd_f64(_mm_unpackhi_pd(two, two));
 }
 
 // The processor must have the instructions, and the system must save their registers.
@@ -101,66 +103,86 @@ bool DetectSimd() {
 
 #elif defined(VARVE_VECTOR_NEON)
 
+struct FourDoubles {
+  float64x2_t low, high;
+};
+
 template <Metric kMetric>
-void SumWithSimd(VectorPair pair, size_t end, PartialSums* sums) {
-  constexpr size_t kWidth = 2, kRegisters = kPartialSums / kWidth;
-  float64x2_t products[kRegisters], squares[kRegisters];
-  for (size_t r = 0; r < kRegisters; ++r) products[r] = squares[r] = vdupq_n_f64(0);
-  for (size_t line = 0; line < end; line += kPartialSums) {
-    const char* const bytes = pair.stored + line * sizeof(float);
-    PrefetchAddress(reinterpret_cast<uintptr_t>(bytes) + kVectorPrefetchBytes);
-    for (size_t r = 0; r < kRegisters; ++r) {
-      const size_t i = line + r * kWidth;
-      float32x2_t floats;
-      std::memcpy(&floats, bytes + r * sizeof(floats), sizeof(floats));
-      if constexpr (kMetric == Metric::kL2) floats = vsub_f32(floats, vld1_f32(pair.floats + i));
-      const float64x2_t wide = vcvt_f64_f32(floats);
-      const float64x2_t factor = kMetric == Metric::kL2 ? wide : vld1q_f64(pair.doubles + i);
-      products[r] = vfmaq_f64(products[r], wide, factor);
-      if constexpr (kMetric == Metric::kCosine) squares[r] = vfmaq_f64(squares[r], wide, wide);
-    }
-  }
-  for (size_t r = 0; r < kRegisters; ++r) {
-    vst1q_f64(sums->products + r * kWidth, products[r]);
-    vst1q_f64(sums->squares + r * kWidth, squares[r]);
-  }
+inline void AddFour(const VectorPair& pair, size_t i, FourDoubles* products, FourDoubles* squares) {
+  float32x4_t floats;
+  std::memcpy(&floats, pair.stored + i * sizeof(float), sizeof(floats));
+  if constexpr (kMetric == Metric::kL2) floats = vsubq_f32(floats, vld1q_f32(pair.floats + i));
+  const FourDoubles wide{vcvt_f64_f32(vget_low_f32(floats)), vcvt_high_f64_f32(floats)};
+  const auto add = [&wide](const FourDoubles& factor, FourDoubles* sum) {
+    sum->low = vfmaq_f64(sum->low, wide.low, factor.low);
+    sum->high = vfmaq_f64(sum->high, wide.high, factor.high);
+  };
+  const FourDoubles query{vld1q_f64(pair.doubles + i), vld1q_f64(pair.doubles + i + 2)};
+  add(kMetric == Metric::kL2 ? wide : query, products);
+  if constexpr (kMetric == Metric::kCosine) add(wide, squares);
+}
+
+inline double TotalOf(const FourDoubles* sums) {
+  const float64x2_t low =
+      vaddq_f64(vaddq_f64(sums[0].low, sums[1].low), vaddq_f64(sums[2].low, sums[3].low));
+  const float64x2_t high =
+      vaddq_f64(vaddq_f64(sums[0].high, sums[1].high), vaddq_f64(sums[2].high, sums[3].high));
+  return vaddvq_f64(vaddq_f64(low, high));
 }
 
 bool DetectSimd() { return true; }  // NEON is a part of arm64
 
-#else
+#endif
+
+#if defined(VARVE_VECTOR_AVX) || defined(VARVE_VECTOR_NEON)
+
+// The next vectors of a scan mostly follow in memory, but the processor's own prefetching stops at
+// the end of a page.
+constexpr size_t kVectorPrefetchBytes = 4096;
 
 template <Metric kMetric>
-void SumWithSimd(VectorPair pair, size_t end, PartialSums* sums) {
-  AddPortably<kMetric>(pair, 0, end, sums);
+VARVE_VECTOR_TARGET VectorSums SumLinesWithSimd(const VectorPair& pair, size_t end) {
+  FourDoubles products[4] = {}, squares[4] = {};
+  const uintptr_t ahead = reinterpret_cast<uintptr_t>(pair.stored) + kVectorPrefetchBytes;
+  for (size_t line = 0; line < end; line += kLineFloats) {
+    PrefetchAddress(ahead + line * sizeof(float));
+    // With a loop here, GCC keeps the sums in memory.
+    AddFour<kMetric>(pair, line, products, squares);
+    AddFour<kMetric>(pair, line + 4, products + 1, squares + 1);
+    AddFour<kMetric>(pair, line + 8, products + 2, squares + 2);
+    AddFour<kMetric>(pair, line + 12, products + 3, squares + 3);
+  }
+  return {TotalOf(products), TotalOf(squares)};
 }
-
-bool DetectSimd() { return false; }
-
-#endif
 
 bool HasSimd() {
   static const bool has = DetectSimd();
   return has;
 }
 
-double TotalOf(const double (&sums)[kPartialSums]) {
-  const auto quarter = [&sums](size_t i) {
-    return (sums[i] + sums[i + 4]) + (sums[i + 8] + sums[i + 12]);
-  };
-  return (quarter(0) + quarter(2)) + (quarter(1) + quarter(3));
+#else
+
+template <Metric kMetric>
+VectorSums SumLinesWithSimd(const VectorPair& pair, size_t end) {
+  return SumLinesPortably<kMetric>(pair, end);
 }
+
+bool HasSimd() { return false; }
+
+#endif
 
 }  // namespace
 
 template <Metric kMetric>
-QueryVector::Sums QueryVector::SumsOf(const char* stored) const {
+VectorSums QueryVector::SumsOf(const char* stored) const {
   const VectorPair pair{floats_.data(), doubles_.data(), stored};
-  const size_t simd_end = uses_simd_ ? floats_.size() / kPartialSums * kPartialSums : 0;
-  PartialSums sums;
-  if (simd_end > 0) SumWithSimd<kMetric>(pair, simd_end, &sums);
-  AddPortably<kMetric>(pair, simd_end, floats_.size(), &sums);
-  return {TotalOf(sums.products), kMetric == Metric::kCosine ? TotalOf(sums.squares) : 0};
+  const size_t end = floats_.size() / kLineFloats * kLineFloats;
+  VectorSums sums =
+      uses_simd_ ? SumLinesWithSimd<kMetric>(pair, end) : SumLinesPortably<kMetric>(pair, end);
+  for (size_t i = end; i < floats_.size(); ++i) {
+    AddComponent<kMetric>(pair, i, &sums.products, &sums.squares);
+  }
+  return sums;
 }
 
 QueryVector::QueryVector(Metric metric, Slice bytes, Instructions instructions)
@@ -182,7 +204,7 @@ float QueryVector::DistanceTo(Slice stored) const {
   if (metric_ == Metric::kInnerProduct) {
     return static_cast<float>(1 - SumsOf<Metric::kInnerProduct>(stored.data()).products);
   }
-  const Sums sums = SumsOf<Metric::kCosine>(stored.data());
+  const VectorSums sums = SumsOf<Metric::kCosine>(stored.data());
   const double lengths = std::sqrt(sums.squares * squares_);
   if (lengths == 0) return 1;
   const double distance = 1 - sums.products / lengths;

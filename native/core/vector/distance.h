@@ -22,6 +22,11 @@ enum class Metric : uint8_t {
 
 enum class Instructions : uint8_t { kFastest, kPortable };
 
+struct VectorSums {
+  double products = 0;  // with the query; for kL2, the squares of the differences
+  double squares = 0;   // of the stored components, only for kCosine
+};
+
 // Vectors are given as little-endian bytes, with any alignment.
 class QueryVector {
  public:
@@ -32,12 +37,8 @@ class QueryVector {
   float DistanceTo(Slice stored) const;
 
  private:
-  struct Sums {
-    double products = 0;  // with the query; for kL2, the squares of the differences
-    double squares = 0;   // of the stored components, only for kCosine
-  };
   template <Metric kMetric>
-  Sums SumsOf(const char* stored) const;
+  VectorSums SumsOf(const char* stored) const;
 
   const Metric metric_;
   const bool uses_simd_;
