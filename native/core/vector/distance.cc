@@ -7,7 +7,8 @@
 
 #include "core/util/prefetch.h"
 
-#if defined(__x86_64__) && defined(__GNUC__)
+// GCC for Windows does not align its stack for AVX, so it gets the portable code.
+#if defined(__x86_64__) && defined(__GNUC__) && (defined(__clang__) || !defined(_WIN32))
 #define VARVE_VECTOR_AVX
 #define VARVE_VECTOR_TARGET __attribute__((target("avx,fma")))
 #include <cpuid.h>
