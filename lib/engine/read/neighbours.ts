@@ -22,26 +22,44 @@ const metricNumbers = { cosine: 0, l2: 1, ip: 2 } as const
 export const distanceOf = (metric: Neighbourhood['metric'], vector: Uint8Array, stored: Uint8Array): number =>
   native.vectorDistance(metricNumbers[metric], vector, stored)
 
-/** The scans of one database. They take turns, and leave one read thread to other reads if there are several. */
+/**
+ * The scans of one database. They queue here and not at the read threads, so another read waits for at most one part.
+ * A part that needs the disk takes long, so while any read misses the block cache, they leave one of several threads free.
+ */
 export class NeighbourScans {
   readonly #waiting: (() => void)[] = []
-  #freeThreads: number
+  readonly #readThreads: number
+  #running = 0
+  #runningMax = 1
 
   constructor(readThreads: number) {
-    this.#freeThreads = Math.max(1, readThreads - 1)
+    this.#readThreads = readThreads
   }
 
   async next(scan: NeighbourScan, around: Neighbourhood): Promise<Neighbours> {
-    if (this.#freeThreads > 0) this.#freeThreads--
-    else await new Promise<void>((resolve) => this.#waiting.push(resolve))
+    await new Promise<void>((resolve) => {
+      this.#waiting.push(resolve)
+      this.#admit()
+    })
     try {
-      return await readPart(scan, around)
+      const before = blocksReadBy(scan)
+      const part = await readPart(scan, around)
+      this.#runningMax = blocksReadBy(scan) === before ? this.#readThreads : Math.max(1, this.#readThreads - 1)
+      return part
     } finally {
-      const wake = this.#waiting.shift()
-      if (wake === undefined) this.#freeThreads++
-      else wake()
+      this.#running--
+      this.#admit()
     }
   }
+
+  #admit(): void {
+    for (; this.#running < this.#runningMax && this.#waiting.length > 0; this.#running++) this.#waiting.shift()?.()
+  }
+}
+
+function blocksReadBy({ engine, snapshot }: NeighbourScan): number {
+  snapshot.check()
+  return attempt(() => native.engineStats(engine)).blocksFromDisk
 }
 
 async function readPart(
