@@ -378,7 +378,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     const { scope } = this
     if (declared.length === 0) return new Index(scope, scope.indexed.named(name))
     const [source, options = {}] = declared
-    return new Index(scope, scope.indexed.declare(new Definition(name, source as KeysOf, options, this.encodings)))
+    return new Index(scope, scope.indexed.declare(Definition.declared(name, source as KeysOf, options, this.encodings)))
   }
 
   /**

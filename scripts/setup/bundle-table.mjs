@@ -52,7 +52,7 @@ const rules = [
   ['database', /^lib\/backup\/(backups|copies\/destroy)$/],
   ['database', /^lib\/(sharing\/(threads\/owner|rpc\/messages)|collections\/calls\/(collections|orphan-gc))$/],
   ['database', /^lib\/repair\/(repair|verify)$/],
-  ['database', /^lib\/indexes\/(local\/(indexed-space|store)|model\/(records|spans))$/],
+  ['database', /^lib\/indexes\/(local\/(catalog|indexed-space|store)|model\/(records|spans))$/],
   ['database', /^lib\/base\/(addon|events|timers)$/],
   // The client and the command line use these without the addon.
   [

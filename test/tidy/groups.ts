@@ -41,7 +41,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'base bytes disk options collections/structures engine/log engine/tree engine/compaction engine/read'
   ),
   'lib/engine/load': lib('base bytes disk options engine/log engine/tree engine/compaction engine/write'),
-  'lib/indexes': lib('base bytes disk engine/log engine/read engine/write engine/load'),
+  'lib/indexes': lib('base bytes disk collections/structures engine/read engine/write engine/load'),
   'lib/changes': lib('base bytes disk collections/structures engine/log engine/tree engine/read engine/write indexes'),
   'lib/collections/waits': lib('base engine/write'),
   'lib/collections/calls':
@@ -93,6 +93,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/internal/store.ts': lib('base bytes engine/write changes database'),
   'lib/internal/eviction.ts': lib('base eviction database'),
   'lib/internal/json.ts': lib('json'),
+  'lib/internal/indexes.ts': lib('indexes'),
   'lib/internal/member.ts': lib('member'),
   'lib/internal/tools.ts': lib('base bytes disk options collections/calls backup/buckets backup database repair'),
 

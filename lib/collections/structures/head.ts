@@ -94,8 +94,14 @@ export function wrongType(key: Uint8Array, entry: Entry, wanted: CollectionType 
   )
 }
 
+const damagedSubject = 'The collection at the key'
+
+/** Whether the error is one of `damaged`, and not that of a damaged file. */
+export const isDamagedCollection = (error: unknown): boolean =>
+  error instanceof VarveError && error.message.startsWith(damagedSubject)
+
 export const damaged = (key: Uint8Array, fault: string): VarveError =>
   new VarveError(
     'VARVE_CORRUPTION',
-    `The collection at the key ${shownKey(key)} is damaged: ${fault}. Restore a backup, run varve repair, or delete the key.`
+    `${damagedSubject} ${shownKey(key)} is damaged: ${fault}. Restore a backup, run varve repair, or delete the key.`
   )

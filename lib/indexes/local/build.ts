@@ -1,150 +1,116 @@
-// Build: adds the entries that existed before an index was declared.
+// Build: drives the steps of a build (write/build.ts) in an open database.
 //
 // A large index is built by a bulk load. A write to the space meanwhile makes the collected entries outdated, and a
 // duplicate has to be recorded. In both cases the build begins again with ordinary writes.
 
-import { bytesOf, textOf } from '../../base/key-text.ts'
-import type { Batch } from '../../bytes/batch.ts'
+import { VarveError } from '../../base/errors.ts'
 import { mayBypassLog } from '../../engine/load/context.ts'
 import { TableLoad } from '../../engine/load/table-load.ts'
-import { noteDuplicates } from '../model/records.ts'
-import { beyond, everything, type Span } from '../model/spans.ts'
-import { isBacked, isKeyedByTerm, storedKeyOf, type Target } from '../model/target.ts'
+import { buildStateIn } from '../model/catalog.ts'
+import { type BuildState, putBuildState } from '../model/records.ts'
+import type { StoredIndex } from '../model/stored-index.ts'
+import { addDocuments, type BuildOptions, type BuildStep, buildStep } from '../write/build.ts'
+import { type Budget, rangeOf } from '../write/slices.ts'
 import type { Steps } from './steps.ts'
-import type { Pair } from './store.ts'
 
 /** About the size of an index entry in a memtable. A bulk load pays only for an index that would fill one. */
 const memtableEntryBytes = 64
 
-interface Loaded {
-  readonly count: number
-  readonly rest: Span
-}
-
 export class Build {
-  /** The error of the first entry that a unique index has refused. The build continues, so that the constraint holds. */
+  /** The error of the first document that the index has refused. */
   refusal: Error | undefined
-  readonly #target: Target
+  readonly #index: StoredIndex
   readonly #steps: Steps
   readonly #writes: () => number
   #total: number | undefined
   #reported = 0
 
   /** `writes` returns a number that changes with each write to the space. */
-  constructor(target: Target, steps: Steps, writes: () => number) {
+  constructor(index: StoredIndex, steps: Steps, writes: () => number) {
     this.#writes = writes
-    this.#target = target
+    this.#index = index
     this.#steps = steps
   }
 
   async run(): Promise<void> {
-    const target = this.#target
-    const { store } = this.#steps
-    const space = target.record.spaceId
-    const { duplicates } = target.record
-    // The build ends at the present last key, so it ends even if keys are appended all the time.
-    const [last] = await store.page({ space, span: everything, reverse: true, values: false }, 1)
-    const span = { start: '', end: `${last?.[0] ?? ''}\0` }
-    const loaded = await this.#load(span)
-    let done = loaded.count
-    for await (const count of this.#steps.over({ space, span: loaded.rest, values: false }, this.#add)) {
-      if (target.record.duplicates !== duplicates) return this.run()
-      done += count
-      await this.#report(done, span)
+    await this.#load()
+    let step = await this.#step()
+    for (; !step.isDone; step = await this.#step()) await this.#report(step.state)
+    const { done, failure } = step.state
+    if (failure !== undefined) this.refusal ??= new VarveError('VARVE_TOO_LARGE', failure)
+    this.#index.definition.onProgress?.(done, done)
+  }
+
+  #step(): Promise<BuildStep> {
+    return this.#steps.write((at, sink, budget) => {
+      const step = buildStep(this.#index, at, sink, this.#optionsWith(budget))
+      // The very next write has to use the new form of the index entries.
+      Object.assign(this.#index.record, step.record)
+      return step
+    })
+  }
+
+  #optionsWith(budget: Budget): BuildOptions {
+    const onRefusal = (error: Error): void => {
+      const { isUnique, declaration } = this.#index.definition
+      if (!isUnique && declaration === undefined) throw error
+      this.refusal ??= error
     }
-    target.definition.onProgress?.(done, done)
+    return { budget, total: this.#total, onRefusal }
   }
 
-  async #report(done: number, span: Span): Promise<void> {
-    const { definition, record } = this.#target
-    const { onProgress } = definition
-    if (onProgress === undefined || done <= this.#reported) return
+  async #report({ done, total }: BuildState): Promise<void> {
+    const { onProgress, declaration } = this.#index.definition
+    if ((onProgress ?? declaration) === undefined || done <= this.#reported) return
     this.#reported = done
-    this.#total ??= await this.#steps.store.count(record.spaceId, span, 2 ** 40)
-    if (done < this.#total) onProgress(done, this.#total)
+    this.#total ??= total ?? (await this.#count(2 ** 40))
+    if (done < this.#total) onProgress?.(done, this.#total)
   }
 
-  /** Indexes the first entries of the span, usually all or none, by a bulk load. */
-  async #load(span: Span): Promise<Loaded> {
+  /** The number of keys that the build visits. It may stop counting after `max`. */
+  async #count(max: number): Promise<number> {
     const { store } = this.#steps
-    const { context } = store
-    const nothing = { count: 0, rest: span }
+    const { definition, record } = this.#index
+    let count = 0
+    for (const span of definition.keys) {
+      if (!definition.coversHashes) count += await store.count(record.spaceId, span, max)
+      else if (!store.context.isClosed) count += await store.countKeys(record.spaceId, rangeOf(span))
+    }
+    return count
+  }
+
+  /** Indexes the next documents, usually all or none, by a bulk load. */
+  async #load(): Promise<void> {
+    const { context } = this.#steps.store
     const entriesMin = Math.ceil(context.settings.memtableBytes / memtableEntryBytes)
-    const isLarge =
-      mayBypassLog(context) && (await store.count(this.#target.record.spaceId, span, entriesMin)) > entriesMin
-    if (!isLarge || !mayBypassLog(context)) return nothing
+    const isLarge = mayBypassLog(context) && (await this.#count(entriesMin)) > entriesMin
+    if (!isLarge || !mayBypassLog(context)) return
     const load = new TableLoad(context)
     try {
-      return (await this.#fill(load, span)) ?? nothing
+      const state = await this.#fill(load)
+      if (state === undefined) this.refusal = undefined
+      else await this.#steps.write(({ system }, sink) => putBuildState(sink, system, this.#index.record.id, state))
     } catch (error) {
       // The steps decide whether the build continues while the database is closing.
-      if (context.isClosed) return nothing
-      throw error
+      if (!context.isClosed) throw error
     } finally {
       await load.close()
     }
   }
 
-  async #fill(load: TableLoad, span: Span): Promise<Loaded | undefined> {
-    const target = this.#target
-    const { store, record } = target
+  async #fill(load: TableLoad): Promise<BuildState | undefined> {
+    const index = this.#index
     const writes = this.#writes()
     const isCurrent = (): boolean => this.#writes() === writes && this.#steps.mayContinue
-    const loaded = { count: 0, rest: span }
-    const add = (page: readonly Pair[], batch: Batch): void => {
-      const nowMs = store.context.time.now()
-      for (const [primary] of page) {
-        const entry = store.entryNow(record.spaceId, primary, nowMs)
-        for (const term of this.#termsOf(primary, entry)) this.#put(batch, term, primary, entry?.expiresAt)
-      }
-      loaded.rest = beyond(span, (page.at(-1) as Pair)[0], false)
-    }
-    for await (const count of this.#steps.over({ space: record.spaceId, span, values: false }, add, load)) {
-      loaded.count += count
-      await this.#report(loaded.count, span)
-      if (load.isFull || !isCurrent()) break
-    }
-    return (await load.install((hasDuplicates) => !hasDuplicates && isCurrent())) ? loaded : undefined
-  }
-
-  #put(batch: Batch, term: string, primary: string, expiresAt: number | undefined): void {
-    batch.put(this.#target.record.id, bytesOf(storedKeyOf(this.#target, term, primary)), bytesOf(primary), expiresAt)
-  }
-
-  // At the first duplicate, the index is emptied and changes to the keys that allow duplicates.
-  readonly #add = (page: readonly Pair[], batch: Batch): void => {
-    const target = this.#target
-    const { store, record } = target
-    const nowMs = store.context.time.now()
-    const claimed = new Set<string>()
-    for (const [primary] of page) {
-      const entry = store.entryNow(record.spaceId, primary, nowMs)
-      for (const term of this.#termsOf(primary, entry)) {
-        if (isKeyedByTerm(target) && (claimed.has(term) || this.#isTaken(term, primary, nowMs))) {
-          batch.deleteRange(record.id, '', null)
-          noteDuplicates(batch, record, 'found')
-          return
-        }
-        claimed.add(term)
-        this.#put(batch, term, primary, entry?.expiresAt)
-      }
-    }
-  }
-
-  #termsOf(primary: string, entry: { readonly value: Buffer } | undefined): Iterable<string> {
-    const { definition } = this.#target
-    try {
-      return definition.storedTermsOf(primary, entry)
-    } catch (error) {
-      if (!definition.isUnique) throw error
-      this.refusal ??= error as Error
-      return []
-    }
-  }
-
-  #isTaken(term: string, primary: string, nowMs: number): boolean {
-    const { store, record } = this.#target
-    const holder = store.entryNow(record.id, term, nowMs)?.value
-    return holder !== undefined && textOf(holder) !== primary && isBacked(this.#target, term, textOf(holder), nowMs)
+    let step: BuildStep | undefined
+    do {
+      step = await this.#steps.write((at, sink, budget) => {
+        const from: BuildState | undefined = step?.state ?? buildStateIn(at.source, at.system, index.record.id)
+        return from && addDocuments(index, at, sink, from, this.#optionsWith(budget))
+      }, load)
+      if (step === undefined || !isCurrent()) return undefined
+      await this.#report(step.state)
+    } while (!step.isDone && !load.isFull)
+    return (await load.install((hasDuplicates) => !hasDuplicates && isCurrent())) ? step.state : undefined
   }
 }

@@ -1,6 +1,6 @@
 // IndexedSpace: the indexes of one space. The functions of indexes cannot be stored, so a stored index may not be
 // declared in this process. A write then marks it as incomplete, and its next declaration builds it again. An index by
-// field is declared from its record: by a writer when it opens the database, by a reader at the first use.
+// field or a schema is declared from its record: by a writer when it opens the database, by a reader at the first use.
 
 import { noop } from '../../base/empty.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
@@ -8,25 +8,22 @@ import { nearest } from '../../base/nearest.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import type { LoggedOperation } from '../../bytes/batch-reader.ts'
 import type { Derived, Fetches } from '../../engine/write/derived.ts'
+import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
-import { Definition, fieldEncodings } from '../model/definition.ts'
-import {
-  deleteMark,
-  eraseIndex,
-  hasMark,
-  type IndexRecord,
-  isBuiltFor,
-  isStoredAsUnique,
-  putNewIndex,
-  readRecords,
-  recordsNow
-} from '../model/records.ts'
+import type { Workspace } from '../../engine/write/workspace/workspace.ts'
+import { buildStateIn, isOutdatedIn } from '../model/catalog.ts'
+import { coversHashes } from '../model/declaration.ts'
+import { Definition } from '../model/definition.ts'
+import type { IndexSource } from '../model/document.ts'
+import { eraseIndex, type IndexRecord, isBuiltFor, newRecord, noteOutdated, putNewIndex } from '../model/records.ts'
+import { sinkOf } from '../model/sink.ts'
 import { everything } from '../model/spans.ts'
-import { type Effect, effectOf } from '../write/derive.ts'
+import { changesOf, changesOfCollection, deriveChanges, fetching } from './batch-changes.ts'
+import { hasMark, isStoredAsUnique, readRecords, recordsNow } from './catalog.ts'
 import { LiveIndex } from './live-index.ts'
 import { agreesWithFunction, agreesWithIndex } from './sample.ts'
 import { report } from './steps.ts'
-import { type IndexContext, IndexStore } from './store.ts'
+import { byIds, type IndexContext, IndexStore } from './store.ts'
 
 /** The cost of comparing an index with a sample, in point reads. */
 const sampleWeight = 300
@@ -83,13 +80,53 @@ export class IndexedSpace implements Derived {
 
   /** Updates the indexes of all spaces from the records that another thread or process has stored. */
   static follow(context: IndexContext): void {
+    for (const indexed of IndexedSpace.#reload(context))
+      for (const live of indexed.#live.values()) indexed.#follow(live)
+  }
+
+  /** Takes over the changes that a server has made in the catalog. REQUIRES: they are applied, and no later write is. */
+  static adopt(context: IndexContext): void {
+    for (const indexed of IndexedSpace.#reload(context))
+      for (const record of indexed.#records.values()) indexed.#adopt(record)
+  }
+
+  static #reload(context: IndexContext): IndexedSpace[] {
     const records = recordsNow(new IndexStore(context))
-    const ids = new Set(records.map(({ id }) => id))
+    const spaceIds = new Map(records.map(({ id, spaceId }) => [id, spaceId]))
     for (const indexed of IndexedSpace.#all(context)) {
-      for (const { id, name } of indexed.#records.values()) if (!ids.has(id)) indexed.#remove(name)
+      for (const { id, name, spaceId } of indexed.#records.values())
+        if (spaceIds.get(id) !== spaceId && indexed.#live.get(name)?.isStored !== false) indexed.#remove(name)
     }
     IndexedSpace.#addAll(context, records)
-    for (const indexed of IndexedSpace.#all(context)) for (const live of indexed.#live.values()) indexed.#follow(live)
+    return IndexedSpace.#all(context)
+  }
+
+  #adopt(record: IndexRecord): void {
+    const { id, name, definition } = record
+    const known = this.#live.get(name)
+    if (definition === undefined || (known?.record.id === id && !known.isStored)) return
+    if (known?.record.id === id && !isOutdatedIn(this.#latest().source, systemSpace, id)) {
+      if (!hasMark(this.store, id, 'swept')) known.orphanGc.addWholeIndex()
+      return
+    }
+    if (known !== undefined) known.failure ??= droppedIndexError(name)
+    this.#continue(record, Definition.of(name, definition))
+  }
+
+  // Maintains a stored index, and continues its build or sweep.
+  #continue(record: IndexRecord, definition: Definition): LiveIndex {
+    const live = new LiveIndex(this.store, this.space, record, definition)
+    this.#live.set(record.name, live)
+    if (hasMark(this.store, record.id, 'complete')) live.resume()
+    else {
+      live.build(Promise.resolve())
+      if (!hasMark(this.store, record.id, 'swept')) live.orphanGc.addWholeIndex()
+    }
+    return live
+  }
+
+  #latest(mayBlock = true): IndexSource {
+    return this.store.sourceOf(this.space.id, mayBlock)
   }
 
   // The declaration of a reader works again when the writer has built the same index again.
@@ -142,15 +179,19 @@ export class IndexedSpace implements Derived {
 
   /** Returns a declared index, or a stored index by field. */
   named(name: string): LiveIndex {
+    const isPending = this.#shared?.pendingOf(this.space).includes(name) === true
+    if (!isPending && 'schema' in (this.#records.get(name)?.definition ?? {}))
+      throw invalid(`The index '${name}' was made by FT.CREATE. Read it with FT.SEARCH on a server.`)
+    return this.#named(name)
+  }
+
+  #named(name: string): LiveIndex {
     const live = this.#live.get(name) ?? this.#shared?.of(this.space).find(({ record }) => record.name === name)
     const stored = this.#records.get(name)?.definition
     if (live !== undefined && (live.failure === undefined || stored === undefined)) return live
     // The stored index must not answer in place of another one that the program has declared.
     if (live?.isDeclared === true && this.recordFor(live.definition) === undefined) return live
-    if (stored !== undefined) {
-      const { fields, ...options } = stored
-      return this.declare(new Definition(name, fields, options, fieldEncodings), live?.isDeclared === true)
-    }
+    if (stored !== undefined) return this.declare(Definition.of(name, stored), live?.isDeclared === true)
     const meant = this.#records.has(name) ? undefined : nearest(String(name), this.#records.keys())
     const hint = meant === undefined ? '' : ` Did you mean '${meant}'?`
     throw invalid(`The index '${name}' is not declared.${hint} Call index('${name}', …) on this space after each open.`)
@@ -159,7 +200,7 @@ export class IndexedSpace implements Derived {
   // Declares a stored index by field. If its build cannot begin, as on a full disk, a later use of it tries again.
   #maintain(name: string): void {
     try {
-      if (this.#records.get(name)?.definition !== undefined) this.named(name)
+      if (this.#records.get(name)?.definition !== undefined) this.#named(name)
     } catch (error) {
       report(this.store.context, `building the index '${name}'`, error)
     }
@@ -185,7 +226,8 @@ export class IndexedSpace implements Derived {
       return known
     }
     store.context.writer.drainSync()
-    if (!hasMark(store, record.id, 'complete')) return this.#create(definition, 'it lacks entries')
+    if (!hasMark(store, record.id, 'complete'))
+      return this.#resumeBuild(record.id, definition) ?? this.#create(definition, 'it lacks entries')
     const live = new LiveIndex(store, space, record, definition)
     if (!agreesWithIndex(live, hasMark(store, record.id, 'swept'))) return this.#create(definition, disagrees)
     live.resume()
@@ -193,8 +235,27 @@ export class IndexedSpace implements Derived {
     return live
   }
 
+  // No sample can show that a function is the same as in the first part of a build, so its index starts over.
+  #resumeBuild(id: number, definition: Definition): LiveIndex | undefined {
+    if (!this.store.isWriter || definition.declaration === undefined) return undefined
+    const state = buildStateIn(this.#latest().source, systemSpace, id)
+    // A step whose write has failed may have changed the record in memory.
+    const record = recordsNow(this.store).find((one) => one.id === id)
+    if (record === undefined || state === undefined || state.refusal !== undefined) return undefined
+    return this.#guarded(this.#continue(record, definition))
+  }
+
+  #guarded(live: LiveIndex): LiveIndex {
+    const { store, space } = this
+    if (!live.definition.isUnique || store.context.acceptsAllWrites) return live
+    const scan = { space: space.id, span: everything, values: false, collections: live.definition.coversHashes }
+    // In an empty space, the index sees the write of every entry.
+    if (!live.isStored || store.pageNow(scan, 1).length > 0) space.owner.blocked.guard(space, live.built)
+    return live
+  }
+
   #isSame(known: LiveIndex, definition: Definition): boolean {
-    if (definition.fields !== undefined || definition.keysOf === known.definition.keysOf) return true
+    if (definition.keysOf === known.definition.keysOf) return true
     this.store.context.writer.drainSync()
     return agreesWithFunction(known, definition)
   }
@@ -202,29 +263,24 @@ export class IndexedSpace implements Derived {
   // `reason`: why the stored index cannot be used.
   #create(definition: Definition, reason: string): LiveIndex {
     const { store, space } = this
-    const { name, fingerprint, fields, isUnique, version } = definition
+    const { name } = definition
     checkMayBuild(store.context, name, reason)
     const old = this.#records.get(name)
-    const options = { unique: isUnique, ...(version === undefined ? {} : { version }) }
-    const stored =
-      fields === undefined ? (isUnique ? { unique: isUnique } : {}) : { definition: { fields, ...options } }
-    const record = { id: 0, space: space.name, spaceId: space.id, name, fingerprint, ...stored }
+    const hasFormat = store.context.dataFormat >= definition.format
+    const record = { ...newRecord(definition, { id: 0, space: space.name, spaceId: space.id }) }
     const { isWritten, done } = store.writeNow((batch, into) => {
       into(space)
-      if (old !== undefined) eraseIndex(batch, old.id)
+      if (old !== undefined) eraseIndex(sinkOf(batch), byIds, old.id)
       record.id = space.owner.allocate(batch)
-      putNewIndex(batch, record)
+      if (hasFormat) putNewIndex(sinkOf(batch), systemSpace, record)
     })
     const live = new LiveIndex(store, space, record, definition)
-    live.build(done)
+    live.build(hasFormat ? done : live.storeLater(done))
     if (!isWritten) return live
     this.#remove(name)
     this.#add(record)
     this.#live.set(name, live)
-    // In an empty space, the index sees the write of every entry.
-    if (isUnique && store.pageNow({ space: space.id, span: everything, values: false }, 1).length > 0)
-      space.owner.blocked.guard(space, live.built)
-    return live
+    return this.#guarded(live)
   }
 
   async drop(name: string): Promise<void> {
@@ -237,36 +293,71 @@ export class IndexedSpace implements Derived {
     this.store.context.checkWritable()
     const record = this.#records.get(name)
     if (record === undefined) return
-    const { isWritten, done } = this.store.writeNow((batch) => eraseIndex(batch, record.id))
+    const { isWritten, done } = this.store.writeNow((batch) => eraseIndex(sinkOf(batch), byIds, record.id))
     if (isWritten) this.#remove(name)
     await done
   }
 
-  derive(operations: readonly LoggedOperation[], batch: Batch, fetches: Fetches | undefined): void {
-    this.store.fetches = fetches
-    try {
-      this.#derive(operations, batch)
-    } finally {
-      this.store.fetches = undefined
-    }
+  get hasFunctions(): boolean {
+    for (const { definition } of this.#records.values()) if (definition === undefined) return true
+    return false
   }
 
-  #derive(operations: readonly LoggedOperation[], batch: Batch): void {
-    const { context } = this.store
-    let effect: Effect | undefined
+  get coversHashes(): boolean {
+    for (const { definition } of this.#records.values()) if (coversHashes(definition)) return true
+    return false
+  }
+
+  /** Precedes each batch of a server, which derives the indexes with a declaration. Returns what derives the others. */
+  forServer(): Pick<Derived, 'derive'> | undefined {
     for (const record of this.#records.values()) {
       const live = this.#live.get(record.name)
-      if (live !== undefined && live.failure === undefined) {
-        effect ??= effectOf(this.store, this.space.id, operations)
-        live.apply(effect, batch)
-        if (live.failure === undefined) continue
-      }
-      if (operations.some(({ type }) => type === 'put')) {
-        if (live === undefined && record.definition === undefined) this.#warnOnce(record)
-        else if (!context.acceptsAllWrites) this.#checkUnmaintained(record, live)
-      }
-      if (hasMark(this.store, record.id, 'complete')) deleteMark(batch, record.id, 'complete')
+      if (live !== undefined) live.writes++
+      if (this.store.context.health.refusal === undefined) this.#retryBuild(record, live)
     }
+    if (!this.hasFunctions) return undefined
+    const functions = (): IndexRecord[] =>
+      [...this.#records.values()].filter(({ definition }) => definition === undefined)
+    return { derive: (operations, batch, fetches) => this.derive(operations, batch, fetches, functions()) }
+  }
+
+  derive(
+    operations: readonly LoggedOperation[],
+    batch: Batch,
+    fetches: Fetches | undefined,
+    records: Iterable<IndexRecord> = this.#records.values()
+  ): void {
+    const before = this.#latest(fetches === undefined)
+    const hasPuts = operations.some(({ type, space }) => type === 'put' && space === this.space.id)
+    fetching(fetches, () => {
+      const indexes = this.#maintained(records, before, batch, hasPuts)
+      if (indexes.length > 0)
+        deriveChanges(indexes, changesOf(before, operations, this.coversHashes), sinkOf(batch), fetches)
+    })
+  }
+
+  deriveHash(workspace: Workspace, key: Uint8Array, batch: Batch, mayBlock: boolean): void {
+    const before = this.#latest(mayBlock)
+    const records = [...this.#records.values()].filter(({ definition }) => coversHashes(definition))
+    const indexes = this.#maintained(records, before, batch, workspace.grows)
+    deriveChanges(indexes, changesOfCollection(before, workspace, key), sinkOf(batch), undefined)
+  }
+
+  // Returns the indexes that a write has to update, and marks the others as outdated.
+  #maintained(records: Iterable<IndexRecord>, { source }: IndexSource, batch: Batch, hasPuts: boolean): LiveIndex[] {
+    const indexes: LiveIndex[] = []
+    for (const record of records) {
+      const live = this.#live.get(record.name)
+      if (live !== undefined && live.failure === undefined) {
+        live.writes++
+        if (live.isStored) indexes.push(live)
+        continue
+      }
+      if (hasPuts && live === undefined && record.definition === undefined) this.#warnOnce(record)
+      else if (hasPuts && batch.puts > 0 && !this.store.context.acceptsAllWrites) this.#checkUnmaintained(record, live)
+      if (!isOutdatedIn(source, systemSpace, record.id)) noteOutdated(sinkOf(batch), systemSpace, record.id)
+    }
+    return indexes
   }
 
   /** A warning for each unique index that lets puts pass unchecked. */
@@ -278,8 +369,6 @@ export class IndexedSpace implements Derived {
     const { store, space } = this
     if (this.#passed.has(record)) return
     const isUnique = isStoredAsUnique(store, record)
-    // The batch is derived again after the fetches.
-    if ((store.fetches?.length ?? 0) > 0) return
     const place = space.name === '' ? 'the default space' : `the space '${space.name}'`
     const text = `The unique index '${record.name}' of ${place} does not check the writes, because its function is not declared. Its next declaration reports any duplicates. Declare it before the first write, use an index by field, or drop it.`
     this.#passed.set(record, isUnique ? text : undefined)
@@ -290,21 +379,26 @@ export class IndexedSpace implements Derived {
       .catch(noop)
   }
 
+  // REQUIRES: the disk accepts puts, so that it has room for the build again.
+  #retryBuild({ name, definition }: IndexRecord, live: LiveIndex | undefined): void {
+    const hasMetFullDisk = live === undefined || (live.failure as VarveError | undefined)?.code === 'VARVE_DISK_FULL'
+    if (definition !== undefined && hasMetFullDisk) void Promise.resolve().then(() => this.#maintain(name))
+  }
+
   // A unique index whose build has failed cannot recognise a duplicate, so it refuses puts.
-  #checkUnmaintained({ name, definition }: IndexRecord, live: LiveIndex | undefined): void {
+  #checkUnmaintained(record: IndexRecord, live: LiveIndex | undefined): void {
+    const { name, definition = {} } = record
     const cause = live?.failure
     const code = cause instanceof VarveError ? cause.code : 'VARVE_CLOSED'
-    // The disk accepts this put, so it has room for the build again.
-    if (definition !== undefined && (cause === undefined || code === 'VARVE_DISK_FULL'))
-      void Promise.resolve().then(() => this.#maintain(name))
-    if (!(live?.definition.isUnique ?? definition?.unique)) return
+    this.#retryBuild(record, live)
+    if (!(live?.definition.isUnique ?? ('unique' in definition && definition.unique))) return
     const reason = cause === undefined ? '' : ` (${cause.message})`
     const text = `The unique index '${name}' is not built${reason}, so it cannot check this write. Declare it again, or drop it, and repeat the write.`
     throw new VarveError(code, text, { cause })
   }
 
   erase(batch: Batch): void {
-    for (const { id } of this.#records.values()) eraseIndex(batch, id)
+    for (const { id } of this.#records.values()) eraseIndex(sinkOf(batch), byIds, id)
   }
 }
 

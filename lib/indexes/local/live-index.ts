@@ -3,18 +3,21 @@
 
 import { noop } from '../../base/empty.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
-import type { Batch } from '../../bytes/batch.ts'
+import { bytesOf } from '../../base/key-text.ts'
+import { decodeBytes, type Encoding } from '../../bytes/codec.ts'
 import type { Reader } from '../../engine/read/reader.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Definition } from '../model/definition.ts'
-import { deleteMark, hasMark, type IndexRecord, markedAt, noteDuplicates, putMark } from '../model/records.ts'
-import type { Target } from '../model/target.ts'
-import { derive, type Effect } from '../write/derive.ts'
+import { type IndexRecord, noteDuplicates, putNewIndex } from '../model/records.ts'
+import type { StoredIndex } from '../model/stored-index.ts'
+import type { IndexVerification } from '../model/types.ts'
 import { findDuplicates, oldDuplicatesError } from '../write/duplicates.ts'
+import { verifyIndex } from '../write/verify.ts'
 import { Build } from './build.ts'
+import { hasMark, markedAt } from './catalog.ts'
 import { IndexOrphanGc } from './orphan-gc.ts'
-import { report, Steps } from './steps.ts'
+import { readInSlices, report, Steps } from './steps.ts'
 import type { IndexStore } from './store.ts'
 
 /** How an index of a shared database recovers from an error. */
@@ -23,7 +26,7 @@ interface Retry {
   again(): Promise<void>
 }
 
-export class LiveIndex implements Target {
+export class LiveIndex implements StoredIndex {
   readonly store: IndexStore
   readonly space: KnownSpace
   /** The record and the readers change only in `adopt`. */
@@ -42,12 +45,14 @@ export class LiveIndex implements Target {
   refusal: Error | undefined
   /** The sequence of the mark 'complete'. Snapshots from this sequence on show the whole index. */
   completeSequence = 0
-  readonly #orphanGc: IndexOrphanGc
+  /** false while the record waits for the data format that it needs. */
+  isStored = true
+  /** It changes with each write to the space. */
+  writes = 0
+  readonly orphanGc: IndexOrphanGc
   readonly #steps: Steps
   #ready: Promise<void> | undefined
   #hasReported = false
-  /** The number of calls of `apply`. */
-  #writes = 0
   /** Is set while the index is suspended. */
   #retry: Retry | undefined
   /** Only for an index that another thread or process maintains. */
@@ -61,8 +66,8 @@ export class LiveIndex implements Target {
     this.definition = definition
     this.indexReader = store.reader(record.id)
     this.spaceReader = store.reader(space.id)
-    this.#orphanGc = new IndexOrphanGc(this, () => this.#checkMaintained())
-    this.#steps = new Steps(context, () => {
+    this.orphanGc = new IndexOrphanGc(this, () => this.#checkMaintained())
+    this.#steps = new Steps(context, space, () => {
       // Closing finishes all accepted writes, and so the builds for which they wait.
       if (context.spaces.blocked.lastOf() === undefined) context.checkOpen()
       this.#checkMaintained()
@@ -70,7 +75,7 @@ export class LiveIndex implements Target {
   }
 
   get isOrphanFree(): boolean {
-    return this.#orphanGc.isDone && this.#isMarkedOrphanFree
+    return this.orphanGc.isDone && this.#isMarkedOrphanFree
   }
 
   /** Whether `built` has rejected because of another process. */
@@ -126,7 +131,7 @@ export class LiveIndex implements Target {
       return
     }
     this.completeSequence = markedAt(store, record.id, 'complete') as number
-    if (!hasMark(store, record.id, 'swept')) this.#orphanGc.addWholeIndex()
+    if (!hasMark(store, record.id, 'swept')) this.orphanGc.addWholeIndex()
     if (record.duplicates === 'found') this.#reportFailure()
   }
 
@@ -143,25 +148,23 @@ export class LiveIndex implements Target {
       )
   }
 
-  /** Adds the operations that follow from a write. If it must not refuse the write, it sets `failure` instead. */
-  apply(effect: Effect, batch: Batch): void {
+  /** Writes the record after `begun`, once the manifest states its data format. Closing the database waits for that. */
+  storeLater(begun: Promise<void>): Promise<void> {
     const { context } = this.store
-    this.#writes++
-    try {
-      derive(this, effect, batch)
-    } catch (error) {
-      if (!context.acceptsAllWrites) throw error
-      this.failure = toVarveError(error)
-      // Listeners must not run inside the write.
-      void Promise.resolve().then(() => report(context, `maintaining the index '${this.record.name}'`, error))
-      return
-    }
-    if (effect.ranges.length === 0) return
-    deleteMark(batch, this.record.id, 'swept')
-    for (const span of effect.ranges) this.#orphanGc.addRange(span, effect.nowMs)
+    const steps = new Steps(context, this.space, () => this.#checkMaintained())
+    this.isStored = false
+    const stored = Promise.all([begun, context.prepareFormat(this.definition.format)]).then(() =>
+      steps.write(({ system }, sink) => {
+        putNewIndex(sink, system, this.record)
+        this.isStored = true
+      })
+    )
+    const ended: Promise<void> = stored.catch(noop).then(() => void context.orphanGcPasses.delete(ended))
+    context.orphanGcPasses.add(ended)
+    return stored
   }
 
-  /** Starts the build after `begun`, the write of the record. */
+  /** Starts or continues the build after `begun`, the write of the record. */
   build(begun: Promise<void>): void {
     this.#await(begun.then(() => this.#build()))
     this.#reportFailure()
@@ -198,11 +201,10 @@ export class LiveIndex implements Target {
 
   async #build(): Promise<void> {
     const { store, record } = this
-    const build = new Build(this, this.#steps, () => this.#writes)
+    const build = new Build(this, this.#steps, () => this.writes)
     await build.run()
     this.refusal = build.refusal
     if (this.refusal === undefined) {
-      await this.#steps.write((batch) => putMark(batch, record.id, 'complete'))
       store.context.writer.checkOpen()
       this.completeSequence = markedAt(store, record.id, 'complete') ?? 0
     }
@@ -218,15 +220,29 @@ export class LiveIndex implements Target {
     const { store, record } = this
     if (record.duplicates !== 'found') return
     const snapshot = store.context.snapshot(this.redeclare)
-    const duplicates = await findDuplicates(this, snapshot).finally(() => snapshot.close())
+    const duplicates = await readInSlices(store, record.spaceId, snapshot, (at, budget) =>
+      findDuplicates(this, at, budget)
+    ).finally(() => snapshot.close())
     this.#hasReported = duplicates.size > 0
     if (duplicates.size > 0) throw oldDuplicatesError(this.definition, duplicates)
     // If the note cannot be written, the next open only has to look again.
-    if (store.isWriter) await this.#steps.write((batch) => noteDuplicates(batch, record, 'removed')).catch(noop)
+    if (store.isWriter)
+      await this.#steps
+        .write(({ system }, sink) => Object.assign(record, noteDuplicates(sink, system, record, 'removed')))
+        .catch(noop)
+  }
+
+  async verify(snapshot: Snapshot, keyEncoding: Encoding): Promise<IndexVerification> {
+    const result = await readInSlices(this.store, this.record.spaceId, snapshot, (at, budget) =>
+      verifyIndex(this, at, budget)
+    )
+    const decoded = (key: string): unknown => decodeBytes(keyEncoding, bytesOf(key))
+    const duplicates = result.duplicates?.map(({ indexKey, keys }) => ({ indexKey, keys: keys.map(decoded) }))
+    return { ...result, ...(duplicates && { duplicates }) }
   }
 
   /** Resolves when the build and the orphan GC have ended, whether they have succeeded or not. */
   async idle(): Promise<void> {
-    await Promise.allSettled([this.built, this.#orphanGc.running])
+    await Promise.allSettled([this.built, this.orphanGc.running])
   }
 }

@@ -3,14 +3,14 @@
 // the whole index.
 
 import native from '#native'
-import { bytesOf, textOf } from '../../base/key-text.ts'
-import type { Batch } from '../../bytes/batch.ts'
+import { textOf } from '../../base/key-text.ts'
+import type { Range } from '../../base/source.ts'
 import { Snapshot } from '../../engine/read/snapshot.ts'
-import { putMark } from '../model/records.ts'
+import { noteSwept } from '../model/records.ts'
 import { everything, type Span } from '../model/spans.ts'
-import { isBacked, storedKeyOf, type Target } from '../model/target.ts'
+import { sweepDeleted, sweepEntries } from '../write/sweep.ts'
+import type { LiveIndex } from './live-index.ts'
 import { report, Steps } from './steps.ts'
-import type { Pair } from './store.ts'
 
 /** A deleted range; without a snapshot, the whole index. */
 interface Task {
@@ -25,16 +25,16 @@ const wholeIndex: Task = { span: everything }
 export class IndexOrphanGc {
   /** Resolves when the orphan GC has ended, whether it has succeeded or not; undefined if it is not running. */
   running: Promise<void> | undefined
-  readonly #target: Target
+  readonly #live: LiveIndex
   readonly #steps: Steps
   #tasks: Task[] = []
   #closingEntries = 0
 
   /** `check` throws if the index was dropped. */
-  constructor(target: Target, check: () => void) {
-    const { context } = target.store
-    this.#target = target
-    this.#steps = new Steps(context, () => {
+  constructor(live: LiveIndex, check: () => void) {
+    const { context } = live.store
+    this.#live = live
+    this.#steps = new Steps(context, live.space, () => {
       if (this.#tasks[0] === wholeIndex || this.#closingEntries >= closingEntriesMax) context.checkOpen()
       check()
     })
@@ -45,8 +45,9 @@ export class IndexOrphanGc {
   }
 
   /** REQUIRES: the delete of the range is not applied yet. */
-  addRange(span: Span, nowMs: number): void {
-    const { engine, pins } = this.#target.store.context
+  addRange({ gte, lt }: Range, nowMs: number): void {
+    const span = { start: gte === undefined ? '' : textOf(gte), end: lt && textOf(lt) }
+    const { engine, pins } = this.#live.store.context
     const sequence = native.visibleSequence(engine)
     const last = this.#tasks.at(-1)
     // A batch that needs the disk is derived several times.
@@ -55,11 +56,12 @@ export class IndexOrphanGc {
   }
 
   addWholeIndex(): void {
-    this.#add(wholeIndex)
+    // The first task may have passed the new orphans.
+    if (!this.#tasks.includes(wholeIndex, 1)) this.#add(wholeIndex)
   }
 
   #add(task: Task): void {
-    const { orphanGcPasses } = this.#target.store.context
+    const { orphanGcPasses } = this.#live.store.context
     this.#tasks.push(task)
     if (this.running !== undefined) return
     // The orphan GC must not begin inside the write that asks for it.
@@ -68,13 +70,13 @@ export class IndexOrphanGc {
   }
 
   async #run(): Promise<void> {
-    const { record, store } = this.#target
+    const { record, store } = this.#live
     try {
       for (let task = this.#tasks[0]; task !== undefined; task = this.#tasks[0]) {
-        for await (const count of this.#stepsOf(task)) if (store.context.isClosed) this.#closingEntries += count
-        await this.#steps.write((batch) => {
+        await this.#sweep(task)
+        await this.#steps.write(({ system }, sink) => {
           this.#tasks.shift()?.snapshot?.close()
-          if (this.isDone) putMark(batch, record.id, 'swept')
+          if (this.isDone) noteSwept(sink, system, record.id)
         })
       }
     } catch (error) {
@@ -87,25 +89,18 @@ export class IndexOrphanGc {
     }
   }
 
-  #stepsOf({ span, snapshot }: Task): AsyncGenerator<number, void> {
-    const target = this.#target
-    const { record } = target
-    const ofIndex = (page: Pair[], batch: Batch): void => {
-      for (const [key] of page) this.#removeIfLeftOver(key, batch)
+  async #sweep({ span, snapshot }: Task): Promise<void> {
+    const { store } = this.#live
+    const onDocument = (): void => {
+      if (store.context.isClosed) this.#closingEntries++
     }
-    const ofRange = (page: Pair[], batch: Batch): void => {
-      for (const [primary, value] of page) {
-        for (const term of target.definition.indexedTermsOf(primary, { value: bytesOf(value) }))
-          this.#removeIfLeftOver(storedKeyOf(target, term, primary), batch)
-      }
+    for (let next: string | undefined = span.start; next !== undefined; ) {
+      const start: string = next
+      next = await this.#steps.write((at, sink, budget, mayBlock) => {
+        if (snapshot === undefined) return sweepEntries(this.#live, at, sink, start, budget)
+        const before = store.sourceOf(at.documents, mayBlock, snapshot)
+        return sweepDeleted(this.#live, at, sink, { span: { ...span, start }, before, onDocument }, budget)
+      })
     }
-    if (snapshot === undefined) return this.#steps.over({ space: record.id, span, values: false }, ofIndex)
-    return this.#steps.over({ space: record.spaceId, span, snapshot }, ofRange)
-  }
-
-  #removeIfLeftOver(key: string, batch: Batch): void {
-    const { store, record } = this.#target
-    const entry = store.entryNow(record.id, key)
-    if (entry !== undefined && !isBacked(this.#target, key, textOf(entry.value))) batch.del(record.id, bytesOf(key))
   }
 }

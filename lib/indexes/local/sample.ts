@@ -2,11 +2,14 @@
 // identify a function: all bound functions have the same text, and so do closures over different values.
 // REQUIRES, for all functions: earlier writes are applied.
 
-import { bytesOf, textOf } from '../../base/key-text.ts'
 import type { StoredEntry } from '../../engine/read/entry.ts'
+import type { Attribute } from '../model/attribute.ts'
 import type { Definition } from '../model/definition.ts'
+import { type Document, documentAt, ValueDocument } from '../model/document.ts'
 import { beyond, everything, type Span } from '../model/spans.ts'
-import { isBacked, storedKeyOf, type Target } from '../model/target.ts'
+import { indexedTermsOf, isBacked } from '../model/stored-index.ts'
+import { entriesOfDocument, isStored } from '../write/entries.ts'
+import type { LiveIndex } from './live-index.ts'
 import type { IndexStore } from './store.ts'
 
 const firstKeys = 16
@@ -16,44 +19,44 @@ const keptEntriesMin = 8
 const bytesMax = 1 << 20
 
 /** A program may declare an index again for each lookup, so the sample for that is kept, and shrinks with each use. */
-const keptSamples = new WeakMap<Target, { primary: string; entry: StoredEntry; terms: ReadonlySet<string> }[]>()
+const keptSamples = new WeakMap<LiveIndex, { document: Document; terms: ReadonlySet<string> }[]>()
 
 /** Whether the index has the terms of the sampled entries, and with `isOrphanFree` only those. */
-export function agreesWithIndex(target: Target, isOrphanFree: boolean): boolean {
-  const { store, record, definition } = target
-  const nowMs = store.context.time.now()
-  for (const [primary, entry] of entriesOf(store, record.spaceId, nowMs)) {
-    const isIndexed = (term: string): boolean =>
-      store.entryNow(record.id, storedKeyOf(target, term, primary), nowMs)?.value.equals(bytesOf(primary)) === true
-    try {
-      if (![...definition.storedTermsOf(primary, entry)].every(isIndexed)) return false
-    } catch {
-      // The build that follows reports the error.
-      return false
-    }
+export function agreesWithIndex(live: LiveIndex, isOrphanFree: boolean): boolean {
+  const { store, record } = live
+  const at = store.sourceOf(record.spaceId, true)
+  const { nowMs } = at.source
+  for (const [primary] of entriesOf(store, record.spaceId, nowMs)) {
+    // The build that follows reports a refusal.
+    const refusals: Error[] = []
+    const entries = entriesOfDocument(live, documentAt(at, primary), (error) => refusals.push(error))
+    if (refusals.length > 0 || !entries.every((entry) => isStored(live, at, entry))) return false
   }
-  if (!isOrphanFree) return true
-  return [...entriesOf(store, record.id, nowMs)].every(([key, { value }]) =>
-    isBacked(target, key, textOf(value), nowMs)
+  return (
+    !isOrphanFree || [...entriesOf(store, record.id, nowMs)].every(([key, { value }]) => isBacked(live, at, key, value))
   )
 }
 
+const termsOf = ({ attributes }: Definition, document: Document): ReadonlySet<string> =>
+  indexedTermsOf(attributes[0] as Attribute, document)
+
 /** Whether another function gives the sampled entries the same terms as that of the index. */
-export function agreesWithFunction(target: Target, other: Definition): boolean {
-  const { store, record, definition } = target
-  let sample = keptSamples.get(target)
+export function agreesWithFunction(live: LiveIndex, other: Definition): boolean {
+  const { store, record, definition } = live
+  let sample = keptSamples.get(live)
   if (sample === undefined) {
     const entries = [...entriesOf(store, record.spaceId, store.context.time.now())]
-    sample = entries.map(([primary, entry]) => ({ primary, entry, terms: definition.indexedTermsOf(primary, entry) }))
+    const documents = entries.map(([primary, { value }]) => new ValueDocument(primary, value))
+    sample = documents.map((document) => ({ document, terms: termsOf(definition, document) }))
     // The sample of a small space says little about its later entries.
-    if (sample.length > firstKeys) keptSamples.set(target, sample)
+    if (sample.length > firstKeys) keptSamples.set(live, sample)
   } else if (sample.length > keptEntriesMin)
     keptSamples.set(
-      target,
+      live,
       sample.filter((_, i) => i % 4 !== 3)
     )
-  return sample.every(({ primary, entry, terms }) => {
-    const others = other.indexedTermsOf(primary, entry)
+  return sample.every(({ document, terms }) => {
+    const others = termsOf(other, document)
     return terms.size === others.size && [...terms].every((term) => others.has(term))
   })
 }

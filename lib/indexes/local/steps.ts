@@ -1,23 +1,55 @@
 // Steps: background work on an index, in short steps. Each step reads the latest state and writes in one synchronous
 // call, so it cannot undo a concurrent write.
 
+import { sleep } from '../../base/clock.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
+import { CacheMiss, type Steps as Slices } from '../../base/source.ts'
 import { timers } from '../../base/timers.ts'
 import { Batch } from '../../bytes/batch.ts'
 import type { TableLoad } from '../../engine/load/table-load.ts'
-import { beyond } from '../model/spans.ts'
-import { type IndexContext, IndexStore, type Pair, type Scan } from './store.ts'
+import type { Snapshot } from '../../engine/read/snapshot.ts'
+import { fetchesMax } from '../../engine/write/decisions.ts'
+import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
+import type { IndexSource } from '../model/document.ts'
+import { type Sink, sinkOf } from '../model/sink.ts'
+import type { Budget } from '../write/slices.ts'
+import { type IndexContext, IndexStore } from './store.ts'
 
 /** The time for which one step should hold the event loop. */
 const stepMs = 2
-const stepKeysMax = 256
+const stepUnitsMax = 1_500
+/** The cost of a step in point reads. */
+const stepWeight = 256
+
+/** The function of an index may take any time, so a step also ends by the clock. */
+class TimedBudget implements Budget {
+  #units = 0
+  #startMs = timers.monotonicMs()
+
+  get isSliceOver(): boolean {
+    return this.#units >= stepUnitsMax || timers.monotonicMs() - this.#startMs > stepMs
+  }
+
+  spend(units: number): void {
+    this.#units += units
+  }
+
+  renew(): void {
+    this.#units = 0
+    this.#startMs = timers.monotonicMs()
+  }
+}
+
+type Step<Result> = (at: IndexSource, sink: Sink, budget: Budget, mayBlock: boolean) => Result
 
 export class Steps {
   readonly store: IndexStore
+  readonly #space: KnownSpace
   readonly #check: () => void
 
   /** `check` throws when the work has to end. It decides whether the work continues while the database is closing. */
-  constructor(context: IndexContext, check: () => void) {
+  constructor(context: IndexContext, space: KnownSpace, check: () => void) {
+    this.#space = space
     this.#check = () => {
       context.writer.checkOpen()
       check()
@@ -28,46 +60,63 @@ export class Steps {
   get mayContinue(): boolean {
     try {
       this.#check()
-      return true
+      return !this.#isPaused
     } catch {
       return false
     }
   }
 
-  /**
-   * Passes all entries of a scan to `step`, and yields their number after each write. The cost of an entry depends on
-   * its value and on the function of the index, so the number of entries follows the time that the last step took.
-   */
-  async *over(scan: Scan, step: (page: Pair[], batch: Batch) => void, load?: TableLoad): AsyncGenerator<number, void> {
-    let { span } = scan
-    for (let limit = 1; ; ) {
-      const page = await this.store.page({ ...scan, span }, limit)
-      const last = page.at(-1)
-      if (last === undefined) return
-      await this.write((batch) => {
-        const startMs = timers.monotonicMs()
-        step(page, batch)
-        limit = timers.monotonicMs() - startMs > stepMs ? Math.ceil(limit / 2) : Math.min(limit * 2, stepKeysMax)
-      }, load)
-      await this.store.context.turn.spend(stepKeysMax)
-      yield page.length
-      span = beyond(span, last[0], false)
+  // A long request of a server derives on a snapshot, which a step would make outdated. But it may wait for this build.
+  get #isPaused(): boolean {
+    const { orphanGc, spaces, isClosed } = this.store.context
+    return orphanGc.isPaused?.() === true && !isClosed && spaces.blocked.guardOf([this.#space]) === undefined
+  }
+
+  /** Runs a step, again after a CacheMiss. With a `load`, its operations are added to that instead of being written. */
+  async write<Result>(step: Step<Result>, load?: TableLoad): Promise<Result> {
+    const { writer, turn } = this.store.context
+    for (let fetches = 0; ; fetches++) {
+      await turn.spend(stepWeight)
+      await writer.drain()
+      while (this.#isPaused) await sleep(timers, 1)
+      this.#check()
+      writer.drainSync()
+      try {
+        return await this.#write(step, fetches >= fetchesMax, load)
+      } catch (error) {
+        if (!(error instanceof CacheMiss)) throw error
+        await error.fetch()
+      }
     }
   }
 
-  /** With a `load`, the operations are added to that instead. */
-  async write(each: (batch: Batch) => void, load?: TableLoad): Promise<void> {
-    const { writer } = this.store.context
-    await writer.drain()
-    this.#check()
-    writer.drainSync()
-    if (load === undefined) {
-      await writer.batch(each, false)
-      return
+  async #write<Result>(step: Step<Result>, mayBlock: boolean, load: TableLoad | undefined): Promise<Result> {
+    let result: Result | undefined
+    const fill = (batch: Batch): Batch => {
+      result = step(this.store.sourceOf(this.#space.id, mayBlock), sinkOf(batch), new TimedBudget(), mayBlock)
+      return batch
     }
-    const batch = new Batch()
-    each(batch)
-    await load.add(batch)
+    await (load === undefined ? this.store.context.writer.batch(fill, false) : load.add(fill(new Batch())))
+    return result as Result
+  }
+}
+
+/** Runs a long read of a space at a snapshot. `check` throws to end it. */
+export async function readInSlices<Result>(
+  store: IndexStore,
+  space: number,
+  snapshot: Snapshot,
+  read: (at: IndexSource, budget: Budget) => Slices<Result>,
+  check?: () => void
+): Promise<Result> {
+  await store.context.writer.drain()
+  const budget = new TimedBudget()
+  for (const slices = read(store.sourceOf(space, false, snapshot), budget); ; budget.renew()) {
+    store.context.checkNotClosed()
+    check?.()
+    const { done, value } = slices.next()
+    if (done === true) return value
+    await (value instanceof CacheMiss ? value.fetch() : store.context.turn.spend(stepWeight))
   }
 }
 

@@ -2,38 +2,40 @@
 // latin1 text of their bytes, which compares like the bytes and can be the key of a Map.
 
 import native from '#native'
+import type { DataFormat } from '../../base/data-format.ts'
 import { noop } from '../../base/empty.ts'
 import type { Emit } from '../../base/events.ts'
 import { bytesOf, isAscii, textOf } from '../../base/key-text.ts'
+import type { Range } from '../../base/source.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import type { Encoding } from '../../bytes/codec.ts'
 import { keyEncodingOf, valueEncodingOf } from '../../bytes/encodings.ts'
 import { attempt } from '../../disk/fs.ts'
 import type { LoadContext } from '../../engine/load/context.ts'
-import type { Time } from '../../engine/log/time.ts'
 import { type CountedRange, countEntries, countIn, countInFromDisk } from '../../engine/read/counting.ts'
-import type { EntryReader, StoredEntry } from '../../engine/read/entry.ts'
+import type { StoredEntry } from '../../engine/read/entry.ts'
 import { EntryIterator } from '../../engine/read/iterator.ts'
 import type { Pins } from '../../engine/read/pins.ts'
 import { diskNeeded, missing, Reader, tiers } from '../../engine/read/reader.ts'
-import type { Slabs } from '../../engine/read/slabs.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import type { Turn } from '../../engine/read/turn.ts'
-import type { Fetches } from '../../engine/write/derived.ts'
+import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
+import { type SourceContext, StoredSource } from '../../engine/write/workspace/stored-source.ts'
+import type { IndexSource } from '../model/document.ts'
 import { beyond, type Span } from '../model/spans.ts'
 
-export interface IndexContext extends LoadContext {
-  readonly entries: EntryReader
-  readonly time: Time
+export interface IndexContext extends LoadContext, SourceContext {
   readonly turn: Turn
-  readonly slabs: Slabs
   readonly pins: Pins
   /** The running passes of the orphan GC, for which closing waits. */
   readonly orphanGcPasses: Set<Promise<void>>
   readonly acceptsAllWrites: boolean
   readonly emit: Emit
-  checkOpen(): void
+  /** It is paused while a server holds its write lock. */
+  readonly orphanGc: { readonly isPaused: (() => boolean) | undefined }
+  readonly dataFormat: DataFormat
+  prepareFormat(format: DataFormat): Promise<void>
   checkWritable(): void
   snapshot(opened: (...options: never[]) => unknown): Snapshot
 }
@@ -54,6 +56,9 @@ export interface Scan {
 
 export type Pair = [key: string, value: string]
 
+/** In the library, the number of a space is its id. */
+export const byIds = { system: systemSpace, entriesOf: (id: number): number => id }
+
 const latin1 = { name: 'latin1', encode: bytesOf, decode: textOf }
 const encodings = { keyEncoding: keyEncodingOf(latin1), valueEncoding: valueEncodingOf(latin1) }
 const firstPageEntries = 16
@@ -61,8 +66,6 @@ const pageEntriesMax = 256
 
 export class IndexStore {
   readonly context: IndexContext
-  /** While this is set, `entryNow` and `pageNow` do not block. They start a fetch and find nothing. */
-  fetches: Fetches | undefined
   readonly #checkOpen: () => void
 
   constructor(context: IndexContext, checkOpen = (): void => context.checkOpen()) {
@@ -78,22 +81,35 @@ export class IndexStore {
 
   /** Reads the latest state, and blocks if the disk is needed. REQUIRES: earlier writes are applied. */
   entryNow(space: number, key: string, nowMs = this.context.time.now()): StoredEntry | undefined {
-    const { entries } = this.context
-    const bytes = bytesOf(key)
-    const entry = entries.get(space, bytes, -1, nowMs, this.fetches === undefined ? tiers.mayBlock : tiers.noWait, true)
-    if (entry !== diskNeeded) return entry
-    this.fetches?.push(entries.getFromDisk(space, bytes, -1, nowMs))
-    return undefined
+    return this.context.entries.get(space, bytesOf(key), -1, nowMs, tiers.mayBlock, true) as StoredEntry | undefined
+  }
+
+  /** The documents of a space, at a snapshot or in the latest state. REQUIRES: the writes that it shows are applied. */
+  sourceOf(documents: number, mayBlock: boolean, snapshot?: Snapshot): IndexSource {
+    const { system, entriesOf } = byIds
+    const mode = mayBlock ? 'blocking' : undefined
+    const source = new StoredSource(this.context, {
+      idOf: entriesOf,
+      snapshot,
+      mode,
+      outlastsClose: true,
+      skipsDrain: true
+    })
+    return { source, documents, system, entriesOf }
+  }
+
+  /** Counts the keys of the latest state, with those of collections. */
+  countKeys(space: number, range: Range): Promise<number> {
+    const source = new StoredSource(this.context, {
+      idOf: byIds.entriesOf,
+      snapshot: this.context.snapshot(this.countKeys)
+    })
+    return source.count(space, range).finally(() => source.close())
   }
 
   /** `page` that blocks if the disk is needed. REQUIRES: earlier writes are applied. */
   pageNow(scan: Scan, limit: number): Pair[] {
-    const { engine } = this.context
-    const range = this.#rangeOf(scan.space, scan.span, limit)
-    if (this.fetches === undefined || countIn(engine, range, tiers.noWait) !== diskNeeded)
-      return [...this.#iterator(scan, limit)]
-    this.fetches.push(countInFromDisk(engine, range))
-    return []
+    return [...this.#iterator(scan, limit)]
   }
 
   #rangeOf(space: number, { start, end }: Span, entriesMax: number): CountedRange {

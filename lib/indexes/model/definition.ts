@@ -1,74 +1,123 @@
-// Definition: what a program has declared about an index. It turns an entry into its terms.
+// Definition: a declaration or a function, prepared to turn documents into their terms.
 
 import { createHash } from 'node:crypto'
+import type { DataFormat } from '../../base/data-format.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
 import { bytesOf } from '../../base/key-text.ts'
 import { keyBytesMax } from '../../base/keys.ts'
-import { checkOptions } from '../../base/known-options.ts'
-import { decodeBytes, describeType } from '../../bytes/codec.ts'
+import { decodeBytes } from '../../bytes/codec.ts'
 import { type Encodings, keyEncodingOf, valueEncodingOf } from '../../bytes/encodings.ts'
 import { explained, shown, shownKey } from '../../bytes/explained.ts'
-import type { StoredEntry } from '../../engine/read/entry.ts'
-import { checkFields, keysOfFields } from './fields.ts'
-import { termOf } from './spans.ts'
+import { type Attribute, type Coverage, noTerms } from './attribute.ts'
+import {
+  checkedDeclaration,
+  checkFunctionOptions,
+  coversHashes,
+  type Declaration,
+  declarationOf,
+  type FieldDeclaration,
+  formatOfDeclaration
+} from './declaration.ts'
+import type { Document } from './document.ts'
+import { type KeySource, keysOfFields, vectorAttribute } from './fields.ts'
+import { everything, type Span, termOf } from './spans.ts'
 import type { IndexFields, IndexKeys, IndexOptions } from './types.ts'
 
 export type KeysOf = (value: unknown, key: unknown) => IndexKeys
 
-/** The head of a collection has no terms. */
-type Indexable = Pick<StoredEntry, 'value' | 'isTyped'>
+/** A declaration does not look at keys, so their encoding does not matter. */
+const fieldEncodings: Encodings = { keyEncoding: keyEncodingOf('buffer'), valueEncoding: valueEncodingOf('json') }
 
-/** An index by field does not look at keys, so their encoding does not matter. */
-export const fieldEncodings: Encodings = {
-  keyEncoding: keyEncodingOf('buffer'),
-  valueEncoding: valueEncodingOf('json')
-}
+/** The errors with which an index has refused a document, as opposed to those of reading it. */
+const refusals = new WeakSet<object>()
+export const isRefusal = (error: unknown): error is Error => refusals.has(error as object)
 
-export class Definition {
+export class Definition implements Coverage {
   readonly name: string
+  /** Undefined for an index by function. */
+  readonly declaration: Declaration | undefined
+  /** Only for an index by field. */
+  readonly fields: IndexFields | undefined
+  /** Only for an index by function. */
+  readonly keysOf: KeysOf | undefined
   readonly isUnique: boolean
+  readonly version: IndexOptions['version']
+  readonly onProgress: IndexOptions['onProgress']
   readonly encodings: Encodings
   readonly fingerprint: string
-  readonly onProgress: IndexOptions['onProgress']
-  /** undefined for an index by function. */
-  readonly fields: IndexFields | undefined
-  readonly version: IndexOptions['version']
-  readonly keysOf: KeysOf
-  /** The last result of `termsOf` for a single string. The entries that a read of an index meets often share their key. */
+  readonly coversHashes: boolean
+  readonly attributes: readonly Attribute[]
+  readonly keys: readonly Span[] = [everything]
+  readonly #schema: Coverage | undefined
+  /** The last terms of a single string. The entries that a read of an index meets often share their key. */
   #last: { readonly key: string; readonly primaryBytes: number; readonly terms: ReadonlySet<string> } | undefined
 
-  constructor(name: string, source: KeysOf | IndexFields, options: IndexOptions, encodings: Encodings) {
-    if (typeof name !== 'string' || name === '')
-      throw invalid('The name of an index must be a string that is not empty.')
-    checkOptions(`The index '${name}'`, options, ['unique', 'version', 'onProgress'])
-    const { unique = false, version, onProgress } = options
-    if (typeof unique !== 'boolean')
-      throw invalid(`unique of the index '${name}' must be true or false, not ${describeType(unique)}.`)
-    if (onProgress !== undefined && typeof onProgress !== 'function')
-      throw invalid(`onProgress of the index '${name}' must be a function, not ${describeType(onProgress)}.`)
+  /** Throws if a declaration by field is not valid. */
+  static of(name: string, declaration: Declaration, onProgress?: IndexOptions['onProgress']): Definition {
+    const reporting = onProgress === undefined ? {} : { onProgress }
+    if ('schema' in declaration) return new Definition(name, declaration, reporting, fieldEncodings)
+    const checked = checkedDeclaration(name, declaration)
+    return new Definition(name, checked, { ...checked, ...reporting }, fieldEncodings)
+  }
+
+  /** From the arguments of `space.index`. */
+  static declared(name: string, source: KeysOf | IndexFields, options: IndexOptions, encodings: Encodings): Definition {
+    if (typeof source !== 'function')
+      return new Definition(
+        name,
+        declarationOf(name, source, options, encodings.valueEncoding),
+        options,
+        fieldEncodings
+      )
+    checkFunctionOptions(name, options)
+    return new Definition(name, source, options, encodings)
+  }
+
+  private constructor(
+    name: string,
+    source: KeysOf | Declaration,
+    { unique = false, version, onProgress }: Pick<IndexOptions, 'unique' | 'version' | 'onProgress'>,
+    encodings: Encodings
+  ) {
     this.name = name
     this.isUnique = unique
     this.version = version
     this.onProgress = onProgress
-    let described: unknown[]
+    this.encodings = encodings
+    let described: unknown = source
     if (typeof source === 'function') {
-      this.keysOf = source
-      this.encodings = encodings
       const { keyEncoding, valueEncoding } = encodings
+      this.keysOf = source
+      this.attributes = [this.#attributeOf(keysOfFunction(source, encodings))]
       described = [version === undefined ? String(source) : version, unique, keyEncoding.name, valueEncoding.name]
+    } else if ('schema' in source) {
+      this.declaration = source
+      this.#schema = compiledOf(source.schema)
+      this.attributes = this.#schema.attributes
+      this.keys = this.#schema.keys
     } else {
-      checkFields(name, source)
-      if (encodings.valueEncoding.kind !== 'json') {
-        throw invalid(
-          `The index '${name}' names a field, which needs the valueEncoding 'json', not '${encodings.valueEncoding.name}'. Open the space with it, or pass a function.`
-        )
-      }
-      this.fields = typeof source === 'string' ? source : [...source]
-      this.keysOf = keysOfFields(source)
-      this.encodings = fieldEncodings
-      described = [version, unique, source]
+      this.declaration = source
+      this.fields = source.fields
+      this.attributes = [this.#attributeOfFields(source)]
+      if (this.format === 1) described = [version, unique, source.fields]
     }
+    this.coversHashes = coversHashes(this.declaration)
     this.fingerprint = createHash('sha256').update(JSON.stringify(described)).digest('base64url')
+  }
+
+  /** The data format that a directory needs before it stores the record. */
+  get format(): DataFormat {
+    return formatOfDeclaration(this.declaration)
+  }
+
+  covers(document: Document): boolean {
+    if (this.#schema === undefined) return document.kind === 'value' || this.coversHashes
+    return document.key.length <= schemaKeyBytesMax && this.#schema.covers(document)
+  }
+
+  /** The attribute to which a term or the key of an index entry belongs. */
+  attributeAt(term: string): Attribute | undefined {
+    return this.attributes.find(({ prefix }) => term.startsWith(prefix))
   }
 
   /** A primary key as it appears in a message. */
@@ -76,62 +125,58 @@ export class Definition {
     return shownKey(bytesOf(primary), this.encodings.keyEncoding)
   }
 
-  /** The distinct terms of an entry as it is stored. A missing entry has none. */
-  storedTermsOf(primary: string, entry: Indexable | undefined): ReadonlySet<string> {
-    if (entry === undefined || entry.isTyped) return new Set()
-    const { keyEncoding, valueEncoding } = this.encodings
-    let key: unknown
-    let value: unknown
+  /** The terms of a value that the caller has decoded with `encodings`. REQUIRES: it is an index by function. */
+  termsOfDecoded(primary: string, value: unknown, key: unknown): ReadonlySet<string> {
     try {
-      value = decodeBytes(valueEncoding, entry.value)
-      if (this.fields === undefined) key = decodeBytes(keyEncoding, bytesOf(primary))
+      return this.#termsOf(primary, listOf((this.keysOf as KeysOf)(value, key)))
     } catch (error) {
-      // A server or a tool that knows nothing of the index may store any bytes in the space.
-      if (this.fields !== undefined) return new Set()
       throw this.#refusal(primary, error)
     }
-    return this.termsOf(primary, value, key)
   }
 
-  /** `storedTermsOf` for an entry that is already written. If the index refuses it, it has no index entries. */
-  indexedTermsOf(primary: string, entry: Indexable | undefined): ReadonlySet<string> {
-    try {
-      return this.storedTermsOf(primary, entry)
-    } catch {
-      return new Set()
-    }
+  #attributeOfFields(declaration: FieldDeclaration): Attribute {
+    const { vector } = declaration
+    return vector ? vectorAttribute(this.name, declaration, vector) : this.#attributeOf(keysOfFields(declaration))
   }
 
-  /** `storedTermsOf` for a decoded entry. */
-  termsOf(primary: string, value: unknown, key: unknown): ReadonlySet<string> {
-    try {
-      const keys = this.keysOf(value, key)
-      const only = Array.isArray(keys) && keys.length === 1 ? keys[0] : keys
-      const last = this.#last
-      if (last !== undefined && only === last.key && primary.length <= last.primaryBytes) return last.terms
-      const terms = new Set<string>()
-      for (const one of Array.isArray(keys) ? keys : [keys]) {
-        if (one === undefined || one === null) continue
-        const term = termOf(one)
-        if (term.length + (this.isUnique ? 0 : primary.length) > keyBytesMax) {
-          const text = `An index key and the key of its entry are limited to ${keyBytesMax} bytes together.`
-          throw new VarveError('VARVE_TOO_LARGE', text)
-        }
-        terms.add(term)
+  #attributeOf(source: KeySource): Attribute {
+    const termsOf = (document: Document): ReadonlySet<string> => {
+      try {
+        return this.#termsOf(document.key, source.keysOf(document))
+      } catch (error) {
+        throw document.kind === 'hash' && isOfRead(error) ? error : this.#refusal(document.key, error)
       }
-      if (typeof only === 'string') this.#last = { key: only, primaryBytes: primary.length, terms }
-      return terms
-    } catch (error) {
-      throw this.#refusal(primary, error)
     }
+    return { name: this.name, prefix: '', termsOf, expiryOf: (document) => source.expiryOf(document) }
+  }
+
+  #termsOf(primary: string, keys: readonly unknown[]): ReadonlySet<string> {
+    if (keys.length === 0) return noTerms
+    const only = keys.length === 1 ? keys[0] : undefined
+    const last = this.#last
+    if (last !== undefined && only === last.key && primary.length <= last.primaryBytes) return last.terms
+    const terms = new Set<string>()
+    for (const one of keys) {
+      if (one === undefined || one === null) continue
+      const term = termOf(one)
+      if (term.length + (this.isUnique ? 0 : primary.length) > keyBytesMax) {
+        const text = `An index key and the key of its entry are limited to ${keyBytesMax} bytes together.`
+        throw new VarveError('VARVE_TOO_LARGE', text)
+      }
+      terms.add(term)
+    }
+    if (typeof only === 'string') this.#last = { key: only, primaryBytes: primary.length, terms }
+    return terms
   }
 
   #refusal(primary: string, error: unknown): Error {
     const other = this.fields === undefined ? ', or let the function return undefined for such a value' : ''
-    return explained(
+    const refusal = explained(
       error,
       `The index '${this.name}' cannot take the entry ${this.shownKey(primary)}. Correct or delete the entry${other}. If the build has failed, declare the index again afterwards.`
     )
+    refusals.add(refusal)
+    return refusal
   }
 
   /** Throws if the fields show that no entry can have a key of this form. */
@@ -144,3 +189,29 @@ export class Definition {
       throw invalid(`A key has the columns ${shown(fields)}. To give only the first ones, write { prefix: [...] }.`)
   }
 }
+
+function compiledOf(_schema: unknown): Coverage {
+  throw new VarveError('VARVE_UNSUPPORTED', 'This version of varve has no schemas.')
+}
+
+/** A schema refuses no write, so it leaves out a key that has no room beside a term. */
+const schemaKeyBytesMax = keyBytesMax - 1024
+
+const isOfRead = (error: unknown): boolean =>
+  error instanceof VarveError
+    ? error.code !== 'VARVE_TOO_LARGE' && error.code !== 'VARVE_INVALID_ARGUMENT'
+    : !(error instanceof RangeError)
+
+const listOf = (keys: IndexKeys): readonly unknown[] => (Array.isArray(keys) ? keys : [keys])
+
+// A function may change its value, and a codec may keep its bytes, so each call decodes a value of its own.
+const keysOfFunction = (keysOf: KeysOf, { keyEncoding, valueEncoding }: Encodings): KeySource => ({
+  keysOf: ({ key, bytes }) =>
+    listOf(
+      keysOf(
+        decodeBytes(valueEncoding, valueEncoding.isText ? bytes : Buffer.from(bytes)),
+        decodeBytes(keyEncoding, bytesOf(key))
+      )
+    ),
+  expiryOf: ({ expiresAt }) => expiresAt
+})

@@ -1,29 +1,94 @@
-// The index keys of an index by field. Every JSON value is accepted: what is no index key is left out.
+// The index keys or the vector of an index by field. Every document is accepted: what is no index key is left out.
 
-import { invalid, VarveError } from '../../base/errors.ts'
-import { shown } from '../../bytes/explained.ts'
-import type { IndexFields, IndexKey } from './types.ts'
+import { isUtf8 } from 'node:buffer'
+import { VarveError } from '../../base/errors.ts'
+import { type Attribute, noTerms } from './attribute.ts'
+import type { FieldDeclaration } from './declaration.ts'
+import { type Document, earlier, jsonOf } from './document.ts'
+import type { IndexKey } from './types.ts'
+import { type VectorOptions, vectorOfBytes, vectorOfJson } from './vector.ts'
 
 /** Arrays in several columns multiply the keys of an entry. */
 const combinationsMax = 10_000
+const decimal = /^[-+]?(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?$/i
 
-export function checkFields(name: string, fields: unknown): asserts fields is IndexFields {
-  const paths: unknown[] = Array.isArray(fields) ? fields : [fields]
-  if (paths.length > 0 && paths.every((path) => typeof path === 'string' && !path.split('.').includes(''))) return
-  throw invalid(
-    `The index '${name}' takes a function that returns the index keys of a value, a field such as 'address.city', or an array of fields, not ${shown(fields)}.`
-  )
-}
+/** One of the fields of an index. */
+class Column {
+  readonly #path: readonly string[]
+  readonly #isJson: boolean
+  readonly #isNumeric: boolean
+  /** In a hash with JSON values, the rest of the path leads into the value of this field. */
+  readonly #field: string
 
-/** Returns the function of the index. */
-export function keysOfFields(fields: IndexFields): (value: unknown) => IndexKey[] {
-  if (typeof fields === 'string') {
-    const path = fields.split('.')
-    return (value) => collect(value, path, 0, [])
+  constructor(field: string, { hashes, numeric }: FieldDeclaration) {
+    this.#path = field.split('.')
+    this.#isJson = hashes === 'json'
+    this.#isNumeric = numeric?.includes(field) === true
+    this.#field = this.#isJson ? (this.#path[0] as string) : field
   }
-  const paths = fields.map((field) => field.split('.'))
-  return (value) => combinations(paths.map((path) => collect(value, path, 0, [])))
+
+  keysOf(document: Document): IndexKey[] {
+    if (document.kind === 'value') return collect(document.json(), this.#path, 0, [])
+    const bytes = document.field(this.#field)?.value
+    if (bytes === undefined) return []
+    const keys = this.#keysIn(bytes)
+    if (!this.#isNumeric) return keys
+    return keys.filter((key) => typeof key === 'number' || (typeof key === 'string' && decimal.test(key))).map(Number)
+  }
+
+  // A client of a server may write plain text among JSON values.
+  #keysIn(bytes: Buffer): IndexKey[] {
+    const json = this.#isJson ? jsonOf(bytes) : undefined
+    if (json !== undefined) return collect(json, this.#path, 1, [])
+    if (this.#isJson && this.#path.length > 1) return []
+    return [isUtf8(bytes) ? bytes.toString() : bytes]
+  }
+
+  vectorOf(document: Document, options: VectorOptions): Uint8Array | undefined {
+    if (document.kind === 'value') return vectorOfJson(valueAt(document.json(), this.#path), options)
+    const bytes = document.field(this.#field)?.value
+    if (bytes === undefined) return undefined
+    const json = jsonOf(bytes)
+    return (
+      vectorOfJson(this.#isJson ? valueAt(json, this.#path.slice(1)) : json, options) ?? vectorOfBytes(bytes, options)
+    )
+  }
+
+  expiryOf(document: Document): number | undefined {
+    return (document.field(this.#field) ?? document).expiresAt
+  }
 }
+
+/** The index keys of a document, and when it loses them. */
+export interface KeySource extends Pick<Attribute, 'expiryOf'> {
+  keysOf(document: Document): readonly unknown[]
+}
+
+export function keysOfFields(declaration: FieldDeclaration): KeySource {
+  const { fields } = declaration
+  if (typeof fields === 'string') return new Column(fields, declaration)
+  const columns = fields.map((field) => new Column(field, declaration))
+  return {
+    keysOf: (document) => combinations(columns.map((column) => column.keysOf(document))),
+    expiryOf: (document) => columns.map((column) => column.expiryOf(document)).reduce(earlier)
+  }
+}
+
+export function vectorAttribute(name: string, declaration: FieldDeclaration, vector: VectorOptions): Attribute {
+  const column = new Column(declaration.fields as string, declaration)
+  const terms = new Set([''])
+  return {
+    name,
+    prefix: '',
+    vector,
+    termsOf: (document) => (column.vectorOf(document, vector) === undefined ? noTerms : terms),
+    vectorOf: (document) => column.vectorOf(document, vector),
+    expiryOf: (document) => column.expiryOf(document)
+  }
+}
+
+const valueAt = (value: unknown, path: readonly string[]): unknown =>
+  path.reduce((outer, name) => (outer as Record<string, unknown> | null | undefined)?.[name], value)
 
 // Adds the strings, numbers and booleans at the end of the path. An array on the way stands for each of its elements.
 function collect(value: unknown, path: readonly string[], depth: number, keys: IndexKey[]): IndexKey[] {

@@ -2,16 +2,20 @@
 //
 //   term · primary key  →  primary key       in an index that is not unique, or whose build has found duplicates
 //   term                →  primary key       in other unique indexes
+//   prefix · primary key → 32-bit floats    for a vector
 //
 // A term is an index key in the encoding 'ordered'. An index entry expires together with the entry that it refers to.
-// The system space describes the index whose space has the id 5 like this:
+// The *catalog* in the system space describes the index whose space has the id 5 like this:
 //
-//   indexes            {"formatVersion":1}
+//   indexes            {"formatVersion":1}     is written with each change of the catalog, so readers can cache that
 //   index:5            {"space":"users","spaceId":2,"name":"email","fingerprint":"…"}
 //   index-complete:5   true     no index entry is missing
 //   index-swept:5      true     the index has no orphans: entries that are left over from a deleted range
+//   index-build:5      {"next":"k7","end":"k9","done":7}     the state of a build. Every write has maintained the index
+//   index-sweep:5      the key of the index entry at which a sweep continues
 //
-// The record of an index by field also has "definition":{"fields":"email","unique":true}. That of a unique index whose
+// The record of an index by field or a schema also has its declaration, such as
+// "definition":{"fields":"email","unique":true}. That of a unique index whose
 // build has found duplicates has "duplicates":"found" or "removed", and a "+" after its fingerprint. varve 0.2.0 knows
 // neither. No declaration there has these fingerprints, so its writes withdraw the mark 'complete'.
 // The record of a unique index by function has "unique":true, unless varve 0.3.0 or earlier has built it.
@@ -21,14 +25,14 @@
 
 import { VarveError } from '../../base/errors.ts'
 import { bytesOf } from '../../base/key-text.ts'
-import type { Batch } from '../../bytes/batch.ts'
+import { putFlags } from '../../base/source.ts'
 import { fromText } from '../../bytes/codec.ts'
 import { valueEncodingOf } from '../../bytes/encodings.ts'
-import type { Snapshot } from '../../engine/read/snapshot.ts'
-import { firstNamedId, systemSpace } from '../../engine/write/spaces/space-records.ts'
-import type { IndexStore, Pair } from '../local/store.ts'
-import { everything, prefixed } from './spans.ts'
-import type { IndexFields, IndexOptions } from './types.ts'
+import { firstNamedId } from '../../engine/write/spaces/space-records.ts'
+import type { Declaration } from './declaration.ts'
+import type { Definition } from './definition.ts'
+import type { IndexSource } from './document.ts'
+import type { Sink } from './sink.ts'
 
 export interface IndexRecord {
   /** The id of the space of the index entries. */
@@ -37,96 +41,128 @@ export interface IndexRecord {
   readonly spaceId: number
   readonly name: string
   /** Changes when the index entries have to be built again. */
-  fingerprint: string
-  /** Only for an index by field. */
-  readonly definition?: Pick<IndexOptions, 'unique' | 'version'> & { readonly fields: IndexFields }
+  readonly fingerprint: string
+  /** Missing for an index by function. */
+  readonly definition?: Declaration
   /** Only for an index by function. Use `isStoredAsUnique` to read it. */
   readonly unique?: true
-  duplicates?: 'found' | 'removed'
+  readonly duplicates?: 'found' | 'removed'
 }
 
-type Mark = 'complete' | 'swept'
+export interface Progress {
+  /** The number of keys that the build has visited. It may exceed `total`, if keys are added meanwhile. */
+  readonly done: number
+  readonly total?: number | undefined
+  /** Why the build has ended without a complete index. */
+  readonly failure?: string | undefined
+}
 
-const formatVersion = 1
-const rootKey = 'indexes'
-const recordPrefix = 'index:'
-const recordScan = { space: systemSpace, span: prefixed(recordPrefix, everything) }
-const json = valueEncodingOf('json')
+export interface BuildState extends Progress {
+  /** The keys that are left. The first step sets `end`. */
+  readonly next: string
+  readonly end?: string
+  /** Why the index has refused a document. It becomes the failure at the end of the build. */
+  readonly refusal?: string | undefined
+}
+
+const marks = ['complete', 'swept', 'build', 'sweep'] as const
+export type Mark = (typeof marks)[number]
+
+export const formatVersion = 1
+export const catalogKey: Buffer = bytesOf('indexes')
+export const recordPrefix = 'index:'
+export const newBuild: BuildState = { next: '', done: 0 }
 export const markKey = (id: number, mark: Mark): string => `index-${mark}:${id}`
 
-/** The sequence of the write that has set a mark; undefined if it is not set. */
-export const markedAt = (store: IndexStore, id: number, mark: Mark): number | undefined =>
-  store.entryNow(systemSpace, markKey(id, mark))?.sequence
+/** Its value is a new Buffer each time, by which a cache recognises a change that is not stored yet. */
+export const touchCatalog = (sink: Sink, system: number): void =>
+  sink.put(system, catalogKey, Buffer.from(JSON.stringify({ formatVersion })), undefined, putFlags.shrinking)
 
-export const hasMark = (store: IndexStore, id: number, mark: Mark): boolean => markedAt(store, id, mark) !== undefined
-
-/** `hasMark` at a snapshot. REQUIRES: the writes that the snapshot shows are applied. */
-export const isMarkedAt = async (store: IndexStore, id: number, mark: Mark, snapshot: Snapshot): Promise<boolean> =>
-  (await store.get(store.reader(systemSpace), markKey(id, mark), json, snapshot)) !== undefined
-
-export const putMark = (batch: Batch, id: number, mark: Mark): void => batch.put(systemSpace, markKey(id, mark), 'true')
-
-export const deleteMark = (batch: Batch, id: number, mark: Mark): void => batch.del(systemSpace, markKey(id, mark))
-
-/** Writes the record of an empty index that still has to be built. */
-export function putNewIndex(batch: Batch, record: IndexRecord): void {
-  batch.put(systemSpace, rootKey, JSON.stringify({ formatVersion }))
-  putRecord(batch, record)
-  putMark(batch, record.id, 'swept')
+function put(sink: Sink, system: number, key: string, value: unknown, flags = 0): void {
+  sink.put(system, bytesOf(key), Buffer.from(JSON.stringify(value)), undefined, flags)
+  touchCatalog(sink, system)
 }
 
-function putRecord(batch: Batch, { id, ...record }: IndexRecord): void {
-  batch.put(systemSpace, `${recordPrefix}${id}`, JSON.stringify(record))
+function deleteMarks(sink: Sink, system: number, id: number, ...deleted: Mark[]): void {
+  for (const mark of deleted) sink.del(system, bytesOf(markKey(id, mark)))
+  touchCatalog(sink, system)
 }
 
-/** Changes the record, and writes it. */
-export function noteDuplicates(batch: Batch, record: IndexRecord, duplicates: 'found' | 'removed'): void {
-  if (record.duplicates === undefined) record.fingerprint += '+'
-  record.duplicates = duplicates
-  putRecord(batch, record)
+export const putBuildState = (sink: Sink, system: number, id: number, state: BuildState): void =>
+  put(sink, system, markKey(id, 'build'), state)
+
+export function noteComplete(sink: Sink, system: number, id: number): void {
+  sink.del(system, bytesOf(markKey(id, 'build')))
+  put(sink, system, markKey(id, 'complete'), true)
+}
+
+/** Documents have changed without the index, so its build has to begin again. */
+export const noteOutdated = (sink: Sink, system: number, id: number): void =>
+  deleteMarks(sink, system, id, 'complete', 'build')
+
+/** A sweep has to pass over the whole index, even if one is running. */
+export const noteOrphans = (sink: Sink, system: number, id: number): void =>
+  deleteMarks(sink, system, id, 'swept', 'sweep')
+
+export function noteSwept(sink: Sink, system: number, id: number): void {
+  sink.del(system, bytesOf(markKey(id, 'sweep')))
+  put(sink, system, markKey(id, 'swept'), true, putFlags.shrinking)
+}
+
+export function newRecord(
+  { name, fingerprint, declaration, isUnique }: Definition,
+  { id, space, spaceId }: Pick<IndexRecord, 'id' | 'space' | 'spaceId'>
+): IndexRecord {
+  return {
+    id,
+    space,
+    spaceId,
+    name,
+    fingerprint,
+    ...(declaration ? { definition: declaration } : isUnique && { unique: true })
+  }
+}
+
+/** Writes the record of an empty index that still has to be built. REQUIRES: the directory has its format. */
+export function putNewIndex(sink: Sink, system: number, record: IndexRecord): void {
+  putRecord(sink, system, record)
+  put(sink, system, markKey(record.id, 'swept'), true)
+  putBuildState(sink, system, record.id, newBuild)
+}
+
+export const putRecord = (sink: Sink, system: number, { id, ...record }: IndexRecord): void =>
+  put(sink, system, `${recordPrefix}${id}`, record)
+
+/** Writes and returns the changed record. */
+export function noteDuplicates(
+  sink: Sink,
+  system: number,
+  record: IndexRecord,
+  duplicates: 'found' | 'removed'
+): IndexRecord {
+  const changed = {
+    ...record,
+    fingerprint: record.fingerprint + (record.duplicates === undefined ? '+' : ''),
+    duplicates
+  }
+  putRecord(sink, system, changed)
+  return changed
 }
 
 /** Whether the index was built for a declaration with this fingerprint. */
 export const isBuiltFor = (record: IndexRecord, fingerprint: string): boolean =>
   record.fingerprint === (record.duplicates === undefined ? fingerprint : `${fingerprint}+`)
 
-/** Whether an index by function is unique. If the record does not say so, the form of the first entries does. */
-export function isStoredAsUnique(store: IndexStore, { id, unique, duplicates }: IndexRecord): boolean {
-  if (unique === true || duplicates !== undefined) return true
-  return store
-    .pageNow({ space: id, span: everything }, 4)
-    .some(([key, primary]) => key === primary || !key.endsWith(primary))
-}
-
 /** Removes an index with all of its entries. */
-export function eraseIndex(batch: Batch, id: number): void {
-  batch.deleteRange(id, '', null)
-  batch.del(systemSpace, `${recordPrefix}${id}`)
-  deleteMark(batch, id, 'complete')
-  deleteMark(batch, id, 'swept')
+export function eraseIndex(sink: Sink, at: Pick<IndexSource, 'system' | 'entriesOf'>, id: number): void {
+  sink.deleteRange(at.entriesOf(id), {})
+  sink.del(at.system, bytesOf(`${recordPrefix}${id}`))
+  deleteMarks(sink, at.system, id, ...marks)
 }
 
-export async function readRecords(store: IndexStore): Promise<IndexRecord[]> {
-  const root = await store.get(store.reader(systemSpace), rootKey, json)
-  if (root === undefined) return []
-  const found = (root as { readonly formatVersion?: unknown } | null)?.formatVersion
-  if (found !== formatVersion) {
-    throw new VarveError(
-      'VARVE_UNSUPPORTED',
-      `The indexes have format ${found}; this version of varve reads format ${formatVersion}. Use a later one.`
-    )
-  }
-  const records: IndexRecord[] = []
-  for await (const page of store.pages(recordScan)) records.push(...page.map(recordOf))
-  return records
-}
-
-/** `readRecords` that blocks if the disk is needed. */
-export const recordsNow = (store: IndexStore): IndexRecord[] => store.pageNow(recordScan, -1).map(recordOf)
-
-function recordOf([key, value]: Pair): IndexRecord {
+export function recordOf(key: string, value: Buffer): IndexRecord {
   const id = Number(key.slice(recordPrefix.length))
-  const record = { ...(fromText(json, bytesOf(value).toString()) as IndexRecord), id }
+  const record = { ...(fromText(valueEncodingOf('json'), value.toString()) as IndexRecord), id }
   if (id >= firstNamedId && typeof record.space === 'string' && typeof record.name === 'string') return record
   throw new VarveError('VARVE_CORRUPTION', `The entry '${key}' of the system space is not valid: ${value}.`)
 }

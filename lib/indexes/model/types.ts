@@ -4,6 +4,7 @@ import type { Input } from '../../bytes/input.ts'
 import type { OrderedKey } from '../../bytes/ordered.ts'
 import type { RangeOptions } from '../../engine/read/bounds.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
+import type { VectorOptions } from './vector.ts'
 
 /** A key of an index. An array is one key of several columns. A Date equals its text in JSON. */
 export type IndexKey = OrderedKey | Date | readonly IndexKey[]
@@ -26,6 +27,12 @@ export interface IndexOptions {
   readonly unique?: boolean
   /** The index is built again when this value changes. Default: the source text of the function. */
   readonly version?: string | number
+  /** true: an index by field also covers the fields of hashes. */
+  readonly hashes?: boolean
+  /** With `hashes`: the fields whose text is read as a number, or true for all of them. */
+  readonly numeric?: boolean | readonly string[]
+  /** The field has a vector, and the index answers `nearest`. */
+  readonly vector?: VectorOptions
   /** Called during a build with the number of indexed entries and the number of all entries. */
   readonly onProgress?: (done: number, total: number) => void
 }

@@ -6,6 +6,7 @@ import { decodeBytes } from '../../bytes/codec.ts'
 import type { Encodings } from '../../bytes/encodings.ts'
 import { decodeValueAt, fromTextAt } from '../../bytes/explained.ts'
 import type { Definition } from '../model/definition.ts'
+import { ValueDocument } from '../model/document.ts'
 
 /** The bytes of a value. For a text encoding, ASCII may be a string instead. */
 export type Stored = Buffer | string
@@ -41,11 +42,16 @@ export class ReadEntry {
     const { keyEncoding, valueEncoding } = definition.encodings
     const isAlike =
       valueEncoding === this.#encodings.valueEncoding &&
-      (definition.fields !== undefined || keyEncoding === this.#encodings.keyEncoding)
+      definition.fields === undefined &&
+      keyEncoding === this.#encodings.keyEncoding
     const decoded = isAlike ? this.#decodedIfFitting() : undefined
-    if (decoded !== undefined) return definition.termsOf(this.#primary, decoded[1], decoded[0])
+    if (decoded !== undefined) return definition.termsOfDecoded(this.#primary, decoded[1], decoded[0])
     const stored = this.#stored
-    return definition.storedTermsOf(this.#primary, { value: typeof stored === 'string' ? bytesOf(stored) : stored })
+    return (
+      definition.attributes[0]?.termsOf(
+        new ValueDocument(this.#primary, typeof stored === 'string' ? bytesOf(stored) : stored)
+      ) ?? new Set()
+    )
   }
 
   // The definition decides what bytes mean that do not fit.

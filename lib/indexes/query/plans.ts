@@ -3,7 +3,7 @@
 
 import type { Pair } from '../local/store.ts'
 import { beyond, intersection, isEmpty, prefixed, type Span } from '../model/spans.ts'
-import { isKeyedByTerm, storedKeyOf, termIn } from '../model/target.ts'
+import { isKeyedByTerm, storedKeyOf, termIn } from '../model/stored-index.ts'
 import type { Condition } from './condition.ts'
 import { aheadEntriesMax, type IndexEntry, pageAhead } from './read-ahead.ts'
 import type { Reading, TrackedScan } from './reading.ts'

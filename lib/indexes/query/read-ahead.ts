@@ -7,8 +7,8 @@ import { SlabBuffer } from '../../base/slab-buffer.ts'
 import { attempt } from '../../disk/fs.ts'
 import { type Slabs, slabValueBytesMax } from '../../engine/read/slabs.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
+import type { LiveIndex } from '../local/live-index.ts'
 import type { Span } from '../model/spans.ts'
-import type { Target } from '../model/target.ts'
 import type { Stored } from './entry.ts'
 
 export type IndexEntry = readonly [key: string, primary: string, stored?: Stored | undefined]
@@ -41,7 +41,7 @@ const sizes = new Uint32Array(2 * aheadEntriesMax)
 const answers = new Int32Array(aheadEntriesMax)
 
 /** Resolves to the first entries of a span. Only the last page may be empty; any page may be shorter than the limit. */
-export async function pageAhead(target: Target, request: AheadRequest): Promise<IndexPage> {
+export async function pageAhead(target: LiveIndex, request: AheadRequest): Promise<IndexPage> {
   const { store, record } = target
   const { context } = store
   const pause = context.turn.spend(pageWeight)
@@ -56,7 +56,7 @@ export async function pageAhead(target: Target, request: AheadRequest): Promise<
 }
 
 // Returns undefined if the first entry needs the disk, is very long, or follows many deleted ones.
-function pageNow({ store, record }: Target, request: AheadRequest): IndexPage | undefined {
+function pageNow({ store, record }: LiveIndex, request: AheadRequest): IndexPage | undefined {
   const { span, snapshot, asText } = request
   const result = attempt(() =>
     native.indexPage(

@@ -11,9 +11,8 @@ import {
 } from '../../bytes/encodings.ts'
 import { diskNeeded, tiers } from '../../engine/read/reader.ts'
 import type { LiveIndex } from '../local/live-index.ts'
-import { verifyIndex } from '../local/verify.ts'
 import { asciiTermOf, termBytesOf } from '../model/spans.ts'
-import { isKeyedByTerm } from '../model/target.ts'
+import { isKeyedByTerm } from '../model/stored-index.ts'
 import type { IndexKey, IndexRange, IndexReadOptions, IndexVerification } from '../model/types.ts'
 import { rangeNames } from './condition.ts'
 import { type AnyIndexOptions, IndexIterator } from './index-iterator.ts'
@@ -139,7 +138,7 @@ export class Index<Key = string, Value = string, Wanted = IndexKey> extends Inde
     await live.idle()
     const reading = await Reading.open(scope, [live], {})
     try {
-      return (await verifyIndex(live, reading.snapshot, scope.encodings.keyEncoding)) as IndexVerification<Key>
+      return (await live.verify(reading.snapshot, scope.encodings.keyEncoding)) as IndexVerification<Key>
     } finally {
       reading.close()
     }

@@ -1,129 +1,211 @@
-// Derives the operations on an index from the operations of a batch. Only the state after the whole batch counts, so
-// two entries can exchange their unique keys. REQUIRES, for all functions: earlier writes are applied.
+// Derivation: adds to an atomic unit the index writes that follow from its changes of documents.
+//
+// 1. Only the states before and after the whole unit count, so two documents can exchange their unique keys.
+// 2. `key` and `range` read before they write, so they can be repeated after a CacheMiss. After any other error, such as
+//    VARVE_DUPLICATE_KEY, the caller has to undo the unit.
+// 3. A term that a document keeps needs no write, even during a build, which has added it or will add it.
+// 4. The puts are shrinking: the writes of the documents decide whether a full disk accepts the unit.
 
 import { bytesOf, textOf } from '../../base/key-text.ts'
-import type { Batch } from '../../bytes/batch.ts'
-import type { LoggedOperation } from '../../bytes/batch-reader.ts'
-import { never } from '../../engine/write/expiry.ts'
-import type { IndexStore } from '../local/store.ts'
-import { beyond, contains, everything, prefixed, type Span } from '../model/spans.ts'
-import { isBacked, isKeyedByTerm, storedKeyOf, type Target } from '../model/target.ts'
+import { type PageRange, putFlags, type Range, type Steps } from '../../base/source.ts'
+import { type Attribute, noTerms } from '../model/attribute.ts'
+import { type Document, documentAt, HashDocument, type IndexSource } from '../model/document.ts'
+import { noteOrphans } from '../model/records.ts'
+import type { Sink } from '../model/sink.ts'
+import { contains, everything, prefixed } from '../model/spans.ts'
+import {
+  coveredBy,
+  hasTerm,
+  indexedTermsOf,
+  isKeyedByTerm,
+  type StoredIndex,
+  storedKeyOf
+} from '../model/stored-index.ts'
 import { duplicateError } from './duplicates.ts'
+import { holderOf } from './entries.ts'
+import { type Budget, costOf, entryCost, rangeOf, retried } from './slices.ts'
 
-interface Version {
-  readonly value: Buffer
-  readonly expiresAt: number
+/** A put, or without a value a delete. */
+interface Planned {
+  readonly index: StoredIndex
+  readonly term: string
+  readonly value: Uint8Array | undefined
+  readonly expiresAt: number | undefined
 }
 
-/** What a batch does to a space. */
-export interface Effect {
-  readonly nowMs: number
-  /** The entries before and after the batch, by their keys. */
-  readonly entries: Map<string, { before: Version | undefined; after: Version | undefined }>
-  /** Deleted ranges that have too many entries to list them. Their index entries are removed later. */
-  readonly ranges: Span[]
-  /** Whether all earlier entries are deleted. */
-  isCleared: boolean
+/** The key that is being derived. */
+interface Change {
+  readonly key: string
+  readonly keyBytes: Uint8Array
+  readonly writes: Planned[]
 }
 
-/** A deleted range with more entries than this is not read during the write. */
-const listedEntriesMax = 256
-const holdersPerPage = 16
+/** A deleted range with more keys than this is not read during the write. */
+const listedKeysMax = 256
+const listedPagesMax = 16
+const pageLimits = { entriesMax: 64, bytesMax: 2 ** 18 }
 
-export function effectOf(store: IndexStore, space: number, operations: readonly LoggedOperation[]): Effect {
-  const effect: Effect = { nowMs: store.context.time.now(), entries: new Map(), ranges: [], isCleared: false }
-  const { entries, nowMs } = effect
-  const set = (key: string, after: Version | undefined): void => {
-    entries.set(key, { before: effect.isCleared ? undefined : store.entryNow(space, key, nowMs), after })
+export class Derivation {
+  /** Whether a damaged hash may have left index entries behind. */
+  hasMetDamage = false
+  readonly #indexes: readonly StoredIndex[]
+  readonly #before: IndexSource
+  readonly #after: IndexSource
+  readonly #sink: Sink
+  #isCleared = false
+  /** The keys that have taken a term of a unique index in this unit, by `claimOf`. */
+  #claims: Map<string, string> | undefined
+
+  /** The sink has the numbers of `after`. REQUIRES: both sources have the same time. */
+  constructor(indexes: readonly StoredIndex[], before: IndexSource, after: IndexSource, sink: Sink) {
+    this.#indexes = indexes
+    this.#before = before
+    this.#after = after
+    this.#sink = sink
   }
-  const deleteRange = (span: Span): void => {
-    if (span.start === '' && span.end === undefined) {
-      effect.isCleared = true
-      entries.clear()
+
+  /**
+   * Takes a deleted range, and returns its keys for `key`. Undefined if there are too many, whose index entries are left
+   * to a sweep. REQUIRES: `key` was not called yet.
+   */
+  range(range: Range): Uint8Array[] | undefined {
+    if (this.#isCleared) return []
+    if ((range.gte?.length ?? 0) === 0 && range.lt === undefined) {
+      this.#isCleared = true
+      for (const { record } of this.#indexes) this.#sink.deleteRange(this.#after.entriesOf(record.id), {})
+      return []
     }
-    for (const [key, entry] of entries) if (contains(span, key)) entry.after = undefined
-    const listed = effect.isCleared ? [] : store.pageNow({ space, span, values: false }, listedEntriesMax + 1)
-    if (listed.length > listedEntriesMax) effect.ranges.push(span)
-    else for (const [key] of listed) set(key, undefined)
-  }
-  for (const operation of operations) {
-    if (operation.type === 'deleteRange') {
-      const { gte, lt } = operation.range
-      deleteRange({ start: textOf(gte), end: lt && textOf(lt) })
-    } else if (
-      operation.type === 'put' &&
-      !operation.isTyped &&
-      (operation.expiresAt ?? Number.POSITIVE_INFINITY) > nowMs
-    ) {
-      // The value is copied, because a codec may keep it and the memory of the batch is reused.
-      set(textOf(operation.key), {
-        value: Buffer.from(operation.value as Uint8Array),
-        expiresAt: operation.expiresAt ?? never
-      })
-    } else set(textOf(operation.key), undefined)
-  }
-  return effect
-}
-
-/**
- * Adds the operations that keep an index up to date. Throws VARVE_DUPLICATE_KEY, and the errors of its function. It
- * does not recognise the duplicate of an entry that the build has not reached.
- */
-export function derive(target: Target, effect: Effect, batch: Batch): void {
-  const { record, definition, isComplete } = target
-  const claimed = new Map<string, { readonly primary: string; readonly isKept: boolean }>()
-  // Puts follow all deletes, because one entry may take the unique key that another one gives up.
-  const puts: [key: string, primary: string, expiresAt: number][] = []
-  if (effect.isCleared) batch.deleteRange(record.id, '', null)
-  for (const [primary, { before, after }] of effect.entries) {
-    const old = definition.indexedTermsOf(primary, before)
-    const terms = definition.storedTermsOf(primary, after)
-    for (const term of old) {
-      if (terms.has(term)) continue
-      // The build may not have reached this entry, and have given its term to a duplicate.
-      if (!isComplete && isKeyedByTerm(target) && holderOf(target, effect, term) !== primary) continue
-      batch.del(record.id, bytesOf(storedKeyOf(target, term, primary)))
+    const { source, documents } = this.#before
+    const collections = this.#indexes.some(({ definition }) => definition.coversHashes)
+    const keys: Uint8Array[] = []
+    let rest: PageRange | undefined = { ...range, values: false, collections }
+    for (let pages = 0; rest !== undefined && pages < listedPagesMax && keys.length <= listedKeysMax; pages++) {
+      const page = source.page(documents, rest, pageLimits)
+      for (const [key] of page.entries) keys.push(key)
+      rest = page.rest
     }
-    for (const term of terms) {
-      const isKept = isComplete && old.has(term)
-      if (definition.isUnique) {
-        // Duplicates from the time before the index may keep their term.
-        const other = claimed.get(term)
-        const rival = isKept && other?.isKept !== false ? undefined : (other?.primary ?? rivalOf(target, effect, term))
-        if (rival !== undefined) throw duplicateError(definition, term, rival, primary)
-        claimed.set(term, { primary, isKept })
+    if (rest === undefined && keys.length <= listedKeysMax) return keys
+    this.#noteOrphans()
+    return undefined
+  }
+
+  /** Takes a changed key, whose bytes the sink keeps. Returns the work in units of a budget. */
+  key(keyBytes: Uint8Array): number {
+    const key = textOf(keyBytes)
+    if (!this.#mayCover(key)) return 1
+    const before = this.#isCleared ? undefined : documentAt(this.#before, key, keyBytes)
+    const after = documentAt(this.#after, key, keyBytes)
+    const change: Change = { key, keyBytes, writes: [] }
+    for (const index of this.#indexes) {
+      const old = coveredBy(index.definition, before)
+      const next = coveredBy(index.definition, after)
+      if (old === undefined && next === undefined) continue
+      for (const attribute of index.definition.attributes) this.#compare(index, attribute, old, next, change)
+    }
+    for (const write of change.writes) this.#write(write, key)
+    if (before instanceof HashDocument && before.isDamaged) {
+      this.hasMetDamage = true
+      this.#noteOrphans()
+    }
+    return costOf(before) + costOf(after) + entryCost * change.writes.length
+  }
+
+  /** The whole unit in slices. A key may be listed several times. */
+  *all(keys: Iterable<Uint8Array>, ranges: Iterable<Range>, budget: Budget): Steps<void> {
+    const lists = [keys]
+    for (const range of ranges) {
+      lists.push((yield* retried(() => this.range(range))) ?? [])
+      budget.spend(listedKeysMax)
+      if (budget.isSliceOver) yield
+    }
+    const seen = new Set<string>()
+    for (const list of lists) {
+      for (const key of list) {
+        const isNew = seen.size < seen.add(textOf(key)).size
+        budget.spend(isNew ? yield* retried(() => this.key(key)) : 1)
+        this.#before.source.forget()
+        if (budget.isSliceOver) yield
       }
-      if (isKept && before?.expiresAt === after?.expiresAt) continue
-      puts.push([storedKeyOf(target, term, primary), primary, after?.expiresAt ?? never])
     }
   }
-  for (const [key, primary, expiresAt] of puts) batch.put(record.id, bytesOf(key), bytesOf(primary), expiresAt)
-}
 
-// The primary key to which an index that is keyed by term refers for a term.
-function holderOf({ store, record }: Target, { isCleared, nowMs }: Effect, term: string): string | undefined {
-  const entry = isCleared ? undefined : store.entryNow(record.id, term, nowMs)
-  return entry && textOf(entry.value)
-}
-
-// The primary key of an entry that has the term and is not changed by the batch.
-function rivalOf(target: Target, effect: Effect, term: string): string | undefined {
-  if (isKeyedByTerm(target)) {
-    const holder = holderOf(target, effect, term)
-    return holder !== undefined && remains(target, effect, term, holder) ? holder : undefined
+  #mayCover(key: string): boolean {
+    for (const { definition } of this.#indexes) for (const span of definition.keys) if (contains(span, key)) return true
+    return false
   }
-  for (let span = prefixed(term, everything); !effect.isCleared; ) {
-    const page = target.store.pageNow({ space: target.record.id, span }, holdersPerPage)
-    const rival = page.find(([key, holder]) => remains(target, effect, key, holder))
-    const last = page[holdersPerPage - 1]
-    if (rival !== undefined || last === undefined) return rival?.[1]
-    span = beyond(span, last[0], false)
+
+  #noteOrphans(): void {
+    for (const { record } of this.#indexes) noteOrphans(this.#sink, this.#after.system, record.id)
   }
-  return undefined
+
+  #compare(
+    index: StoredIndex,
+    attribute: Attribute,
+    before: Document | undefined,
+    after: Document | undefined,
+    change: Change
+  ): void {
+    const { key, writes } = change
+    const old = indexedTermsOf(attribute, before)
+    const terms = after === undefined ? noTerms : attribute.termsOf(after)
+    for (const term of old)
+      if (!terms.has(term) && this.#holds(index, term, key))
+        writes.push({ index, term, value: undefined, expiresAt: undefined })
+    if (after === undefined || terms.size === 0) return
+    const expiresAt = attribute.expiryOf(after)
+    const vector = attribute.vectorOf?.(after)
+    const isSame =
+      before !== undefined &&
+      old.size > 0 &&
+      attribute.expiryOf(before) === expiresAt &&
+      (vector === undefined || Buffer.compare(vector, attribute.vectorOf?.(before) as Uint8Array) === 0)
+    for (const term of terms) {
+      // Duplicates from the time before the index may keep their term.
+      if (old.has(term)) {
+        if (isSame || !this.#holds(index, term, key)) continue
+      } else if (index.definition.isUnique) this.#checkUnique(index, term, key)
+      writes.push({ index, term, value: vector ?? change.keyBytes, expiresAt })
+    }
+  }
+
+  // Whether the index entry of an old term is still that of this key. A build may have given it to a duplicate.
+  #holds(index: StoredIndex, term: string, key: string): boolean {
+    if (!isKeyedByTerm(index)) return true
+    if (this.#claims?.has(claimOf(index, term)) === true) return false
+    return index.isComplete || holderOf(index, this.#before, term) === key
+  }
+
+  // It cannot recognise the duplicate of a document that the build has not reached. The build reports that one.
+  #checkUnique(index: StoredIndex, term: string, key: string): void {
+    const rival =
+      this.#claims?.get(claimOf(index, term)) ?? (this.#isCleared ? undefined : this.#rivalOf(index, term, key))
+    if (rival !== undefined && rival !== key) throw duplicateError(index.definition, term, rival, key)
+  }
+
+  // Another key that has the term both before and after the unit.
+  #rivalOf(index: StoredIndex, term: string, key: string): string | undefined {
+    const isRival = (holder: string | undefined): boolean =>
+      holder !== undefined && holder !== key && hasTerm(index, this.#after, holder, term)
+    if (isKeyedByTerm(index)) return [holderOf(index, this.#before, term)].find(isRival)
+    for (let rest: PageRange | undefined = rangeOf(prefixed(term, everything)); rest !== undefined; ) {
+      const page = this.#before.source.page(this.#before.entriesOf(index.record.id), rest, pageLimits)
+      const rival = page.entries.map(([, holder]) => textOf(holder)).find(isRival)
+      if (rival !== undefined) return rival
+      rest = page.rest
+    }
+    return undefined
+  }
+
+  #write({ index, term, value, expiresAt }: Planned, key: string): void {
+    const space = this.#after.entriesOf(index.record.id)
+    const storedKey = bytesOf(storedKeyOf(index, term, key))
+    if (value === undefined) {
+      this.#sink.del(space, storedKey)
+      return
+    }
+    this.#sink.put(space, storedKey, value, expiresAt, putFlags.shrinking)
+    if (index.definition.isUnique) this.#claims = (this.#claims ?? new Map()).set(claimOf(index, term), key)
+  }
 }
 
-// Whether an index entry is valid, and the batch leaves its entry alone.
-function remains(target: Target, { entries, ranges, nowMs }: Effect, storedKey: string, primary: string): boolean {
-  if (entries.has(primary) || ranges.some((span) => contains(span, primary))) return false
-  return isBacked(target, storedKey, primary, nowMs)
-}
+const claimOf = ({ record }: StoredIndex, term: string): string => `${record.id} ${term}`

@@ -1,45 +1,39 @@
 // Finds and describes the entries that have the same key in a unique index.
 
 import { VarveError } from '../../base/errors.ts'
-import { bytesOf } from '../../base/key-text.ts'
-import { valueEncodingOf } from '../../bytes/encodings.ts'
+import { bytesOf, textOf } from '../../base/key-text.ts'
+import type { Steps } from '../../base/source.ts'
 import { shown } from '../../bytes/explained.ts'
 import { decodeOrdered } from '../../bytes/ordered.ts'
-import type { Snapshot } from '../../engine/read/snapshot.ts'
 import type { Definition } from '../model/definition.ts'
-import { everything } from '../model/spans.ts'
-import { type Target, termIn } from '../model/target.ts'
+import type { IndexSource } from '../model/document.ts'
+import { hasTerm, type StoredIndex, termIn } from '../model/stored-index.ts'
+import { type Budget, entryCost, wholePass } from './slices.ts'
 
 /** For each term, the primary keys of its entries. */
 export type Duplicates = Map<string, string[]>
 
-const asBuffer = valueEncodingOf('buffer')
 const keysMax = 1000
 /** A message names this many terms, and this many entries of each. */
 const namedMax = 10
 
-/** Resolves to the first duplicates of an index whose build has found some. */
-export async function findDuplicates(target: Target, snapshot: Snapshot): Promise<Duplicates> {
-  const { store, record, definition } = target
-  const reader = store.reader(record.spaceId)
-  // An index entry may be left over from a deleted range.
-  const has = async (primary: string, term: string): Promise<boolean> => {
-    const value = (await store.get(reader, primary, asBuffer, snapshot)) as Buffer | undefined
-    return definition.indexedTermsOf(primary, value && { value }).has(term)
-  }
+/** The first duplicates of an index whose build has found some. REQUIRES: a snapshot. */
+export function* findDuplicates(index: StoredIndex, at: IndexSource, budget: Budget): Steps<Duplicates> {
   const found: Duplicates = new Map()
   let [lastTerm, holder, keys] = ['', '', 0]
-  for await (const page of store.pages({ space: record.id, span: everything, snapshot })) {
-    for (const [key, primary] of page) {
-      const term = termIn(target, key, primary)
-      if (term !== lastTerm || !(await has(holder, term))) [lastTerm, holder] = [term, primary]
-      else if (await has(primary, term)) {
-        keys += found.has(term) ? 1 : 2
-        found.set(term, [...(found.get(term) ?? [holder]), primary])
-        if (keys >= keysMax) return found
-      }
+  const visit = (key: string, _: Buffer, value: Buffer): boolean => {
+    const primary = textOf(value)
+    const term = termIn(index, key, primary)
+    // An index entry may be left over from a deleted range.
+    if (term !== lastTerm || !hasTerm(index, at, holder, term)) [lastTerm, holder] = [term, primary]
+    else if (hasTerm(index, at, primary, term)) {
+      keys += found.has(term) ? 1 : 2
+      found.set(term, [...(found.get(term) ?? [holder]), primary])
     }
+    budget.spend(entryCost)
+    return keys < keysMax
   }
+  yield* wholePass({ source: at.source, space: at.entriesOf(index.record.id), range: {}, visit }, budget)
   return found
 }
 

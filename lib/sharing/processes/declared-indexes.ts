@@ -5,12 +5,14 @@
 import { noop } from '../../base/empty.ts'
 import { invalid, type VarveError } from '../../base/errors.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
+import { hasMark, recordsNow } from '../../indexes/local/catalog.ts'
 import { type Declarations, droppedIndexError, IndexedSpace } from '../../indexes/local/indexed-space.ts'
 import { LiveIndex } from '../../indexes/local/live-index.ts'
 import { agreesWithFunction, agreesWithIndex } from '../../indexes/local/sample.ts'
 import { type IndexContext, IndexStore } from '../../indexes/local/store.ts'
+import type { FieldDeclaration } from '../../indexes/model/declaration.ts'
 import type { Definition } from '../../indexes/model/definition.ts'
-import { hasMark, type IndexRecord, isBuiltFor, recordsNow } from '../../indexes/model/records.ts'
+import { type IndexRecord, isBuiltFor } from '../../indexes/model/records.ts'
 import type { IndexClaim, IndexName, SentIndex, Task } from './messages.ts'
 
 /** What this file needs of SharingProcess. */
@@ -38,8 +40,9 @@ interface OwnClaim {
 }
 
 function sentIndex({ space, definition }: LiveIndex): SentIndex {
-  const { name, fingerprint, fields, isUnique, version } = definition
-  const options = { unique: isUnique, ...(version === undefined ? {} : { version }) }
+  const { name, fingerprint, declaration, isUnique, version } = definition
+  const ofFunction = { fields: undefined, unique: isUnique, ...(version === undefined ? {} : { version }) }
+  const { fields, ...options } = (declaration as FieldDeclaration | undefined) ?? ofFunction
   return { space: space.name, name, fingerprint, fields, options }
 }
 

@@ -3,7 +3,8 @@
 
 import type { DataFormat } from '../../base/data-format.ts'
 import type { EventName } from '../../base/events.ts'
-import type { IndexFields, IndexOptions } from '../../indexes/model/types.ts'
+import type { FieldDeclaration } from '../../indexes/model/declaration.ts'
+import type { IndexFields } from '../../indexes/model/types.ts'
 import type { CompressionName, Durability } from '../../options/options.ts'
 import type { Answer, CacheCall, Question, Replies, Requests, SentError } from '../rpc/messages.ts'
 
@@ -13,7 +14,7 @@ export interface SentIndex {
   readonly name: string
   readonly fingerprint: string
   readonly fields: IndexFields | undefined
-  readonly options: Pick<IndexOptions, 'unique' | 'version'>
+  readonly options: Omit<FieldDeclaration, 'fields'>
 }
 
 export type IndexName = Pick<SentIndex, 'space' | 'name'>

@@ -17,7 +17,7 @@ import { keepAliveTimers, timers } from '../../base/timers.ts'
 import type { Components } from '../../components/components.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { droppedIndexError, IndexedSpace } from '../../indexes/local/indexed-space.ts'
-import { Definition, fieldEncodings } from '../../indexes/model/definition.ts'
+import { Definition } from '../../indexes/model/definition.ts'
 import type { Refusals } from '../rpc/owner-calls.ts'
 import { type DeclaredIndexes, indexKey, otherKeysError } from './declared-indexes.ts'
 import { type IndexClaim, type IndexName, type News, ranks, type SentIndex } from './messages.ts'
@@ -300,10 +300,12 @@ export class OwnerIndexes {
   #definitionOf(index: SentIndex): Definition | undefined {
     const onProgress = (done: number, total: number): void =>
       this.#serving.announce({ notice: 'progress', index, done, total })
-    const options = { ...index.options, onProgress }
-    if (index.fields !== undefined) return new Definition(index.name, index.fields, options, fieldEncodings)
+    const { name, fields, options } = index
+    if (fields !== undefined) return Definition.of(name, { fields, ...options }, onProgress)
     const own = this.#own.definitionOf(index)
-    return own && new Definition(index.name, own.keysOf, options, own.encodings)
+    return (
+      own?.keysOf && Definition.declared(name, own.keysOf, { ...options, hashes: false, onProgress }, own.encodings)
+    )
   }
 }
 

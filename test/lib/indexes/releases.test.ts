@@ -1,7 +1,7 @@
 // An index that a process has declared holds for it whatever another release does, or its calls reject with the cause.
 // test/system/library/release-orders.test.ts has all orders of two releases.
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { isStoredAsUnique } from '../../../lib/indexes/model/records.ts'
+import { isStoredAsUnique } from '../../../lib/indexes/local/catalog.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { scratch } from '../../support/directory.ts'
 import { openRelease, whenRestored } from '../support/releases.ts'

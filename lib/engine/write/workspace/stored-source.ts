@@ -73,6 +73,8 @@ export interface SourceOptions {
    * safe only if `close` waits for the code that uses the source, or closes the snapshot, which makes reads throw.
    */
   readonly outlastsClose?: boolean
+  /** It shows what is applied, without waiting for earlier writes. Code that runs within the writer needs that. */
+  readonly skipsDrain?: true
 }
 
 interface Fetched {
@@ -117,7 +119,7 @@ export class StoredSource implements Source {
     this.#context = context
     this.#options = options
     this.#checkOpen()
-    this.#unapplied = context.writer.drain()
+    this.#unapplied = options.skipsDrain ? undefined : context.writer.drain()
     // A member applies long entries on a thread, also during synchronous reads.
     this.#sequence = snapshot?.sequence ?? (context.applier === undefined ? -1 : native.visibleSequence(context.engine))
     this.#timeMs = options.includesExpired ? 1 : (snapshot?.timeMs ?? context.time.now())

@@ -85,9 +85,9 @@ export const mixedMutants: readonly MixedMutant[] = [
   mutant(
     'gives up a unique index that has old duplicates',
     [unique],
-    'lib/indexes/local/build.ts',
-    "noteDuplicates(batch, record, 'found')",
-    "throw new Error('duplicate')"
+    'lib/indexes/write/build.ts',
+    'if (hasDuplicate) return false',
+    "if (hasDuplicate) throw new Error('duplicate')"
   ),
   mutant(
     'trusts the source text of an index function',

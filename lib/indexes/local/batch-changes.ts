@@ -1,0 +1,86 @@
+// Derives the index writes of a batch of the library. REQUIRES, for all functions: earlier writes are applied.
+
+import { textOf } from '../../base/key-text.ts'
+import { CacheMiss, putFlags, type Range } from '../../base/source.ts'
+import type { LoggedOperation } from '../../bytes/batch-reader.ts'
+import type { Fetches } from '../../engine/write/derived.ts'
+import { Workspace } from '../../engine/write/workspace/workspace.ts'
+import type { IndexSource } from '../model/document.ts'
+import type { Sink } from '../model/sink.ts'
+import { Derivation } from '../write/derive.ts'
+import type { LiveIndex } from './live-index.ts'
+
+/** What a batch does to a space. */
+export interface Changes {
+  readonly before: IndexSource
+  readonly after: IndexSource
+  readonly keys: Uint8Array[]
+  readonly ranges: Range[]
+}
+
+/** `withHashes`: `after` also shows the sub-entries that the batch writes. */
+export function changesOf(before: IndexSource, operations: readonly LoggedOperation[], withHashes: boolean): Changes {
+  const workspace = new Workspace(before.source)
+  const changes: Changes = { before, after: { ...before, source: workspace }, keys: [], ranges: [] }
+  for (const operation of operations) {
+    const { space } = operation
+    if (space !== before.documents && !(withHashes && space === before.system)) continue
+    if (operation.type === 'deleteRange') workspace.deleteRange(space, operation.range)
+    else if (operation.type === 'del') workspace.del(space, operation.key)
+    else
+      workspace.put(
+        space,
+        operation.key,
+        operation.value as Uint8Array,
+        operation.expiresAt,
+        operation.isTyped ? putFlags.typed : 0
+      )
+    if (space !== before.documents) continue
+    if (operation.type === 'deleteRange') changes.ranges.push(operation.range)
+    else changes.keys.push(operation.key)
+  }
+  return changes
+}
+
+/** The workspace lies on an older snapshot, in which the collection at the key was the same as in `before`. */
+export function changesOfCollection(before: IndexSource, workspace: Workspace, key: Uint8Array): Changes {
+  const latest = before.source
+  const source: IndexSource['source'] = {
+    nowMs: latest.nowMs,
+    get: (space, asked, wantsValue) =>
+      (workspace.hasWriteOf(space, asked) ? workspace : latest).get(space, asked, wantsValue),
+    page: (...asked) => workspace.page(...asked),
+    prefetch: (...asked) => latest.prefetch(...asked),
+    forget: () => latest.forget()
+  }
+  return { before, after: { ...before, source }, keys: [key], ranges: [] }
+}
+
+/** With `fetches`, a CacheMiss starts its fetch instead of being thrown, so that the disk reads for all keys at once. */
+export function fetching(fetches: Fetches | undefined, read: () => unknown): void {
+  try {
+    read()
+  } catch (error) {
+    if (fetches === undefined || !(error instanceof CacheMiss)) throw error
+    fetches.push(error.fetch())
+  }
+}
+
+export function deriveChanges(
+  indexes: readonly LiveIndex[],
+  { before, after, keys, ranges }: Changes,
+  sink: Sink,
+  fetches: Fetches | undefined
+): void {
+  const derivation = new Derivation(indexes, before, after, sink)
+  for (const range of ranges) {
+    fetching(fetches, () => {
+      const listed = derivation.range(range)
+      if (listed !== undefined) keys.push(...listed)
+      else for (const live of indexes) live.orphanGc.addRange(range, before.source.nowMs)
+    })
+  }
+  const distinct = keys.length < 2 ? keys : new Map(keys.map((key) => [textOf(key), key])).values()
+  for (const key of distinct) fetching(fetches, () => derivation.key(key))
+  if (derivation.hasMetDamage) for (const live of indexes) live.orphanGc.addWholeIndex()
+}

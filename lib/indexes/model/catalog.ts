@@ -1,0 +1,52 @@
+// Reads the catalog (records.ts) from a source. All functions may throw a CacheMiss.
+
+import { rangeOfPrefix } from '../../base/key-ranges.ts'
+import { bytesOf, textOf } from '../../base/key-text.ts'
+import type { PageRange, Source } from '../../base/source.ts'
+import { Definition } from './definition.ts'
+import { jsonOf } from './document.ts'
+import { type BuildState, type IndexRecord, isBuiltFor, type Mark, markKey, recordOf, recordPrefix } from './records.ts'
+import type { StoredIndex } from './stored-index.ts'
+
+const limits = { entriesMax: 64, bytesMax: 2 ** 20 }
+
+/** The records of all spaces, with those of indexes by function. */
+export function recordsIn(source: Source, system: number): IndexRecord[] {
+  const records: IndexRecord[] = []
+  for (let rest: PageRange | undefined = rangeOfPrefix(bytesOf(recordPrefix)); rest !== undefined; ) {
+    const page = source.page(system, rest, limits)
+    for (const [key, value] of page.entries) records.push(recordOf(textOf(key), value))
+    rest = page.rest
+  }
+  return records
+}
+
+export const markIn = (source: Source, system: number, id: number, mark: Mark): Buffer | undefined =>
+  source.get(system, bytesOf(markKey(id, mark)), true)?.value
+
+/** Undefined if the index is complete or outdated. */
+export function buildStateIn(source: Source, system: number, id: number): BuildState | undefined {
+  const value = markIn(source, system, id, 'build')
+  const state = value && (jsonOf(value) as BuildState | undefined)
+  return typeof state?.next === 'string' && typeof state.done === 'number' ? state : undefined
+}
+
+/** Whether the index is neither complete nor being built. */
+export const isOutdatedIn = (source: Source, system: number, id: number): boolean =>
+  (markIn(source, system, id, 'complete') ?? markIn(source, system, id, 'build')) === undefined
+
+/** The indexes of all spaces, except those by function. It reuses the definitions of an `earlier` result. */
+export function readCatalog(source: Source, system: number, earlier: readonly StoredIndex[] = []): StoredIndex[] {
+  const known = new Map(earlier.map(({ record, definition }) => [record.id, definition]))
+  return recordsIn(source, system).flatMap((record) => {
+    const { id, name, definition: declaration } = record
+    if (declaration === undefined) return []
+    const isComplete = markIn(source, system, id, 'complete') !== undefined
+    const isOrphanFree = markIn(source, system, id, 'swept') !== undefined
+    const progress = isComplete ? undefined : buildStateIn(source, system, id)
+    const kept = known.get(id)
+    const definition =
+      kept?.name === name && isBuiltFor(record, kept.fingerprint) ? kept : Definition.of(name, declaration)
+    return { record, definition, isComplete, isOrphanFree, progress }
+  })
+}

@@ -1,0 +1,173 @@
+// Document: what an index reads at a key, which is a value or a hash. It is decoded once for all indexes.
+
+import { noop } from '../../base/empty.ts'
+import { bytesOf } from '../../base/key-text.ts'
+import type { Entry, Source } from '../../base/source.ts'
+import { parseJson } from '../../bytes/json.ts'
+import { StoredHash } from '../../collections/structures/hash.ts'
+import { isDamagedCollection, knownTypeOf } from '../../collections/structures/head.ts'
+import { type CollectionStore, defaultThresholds } from '../../collections/structures/store.ts'
+
+/** A source, and the numbers that it has for the spaces that indexes use. */
+export interface IndexSource {
+  readonly source: Source
+  readonly documents: number
+  readonly system: number
+  /** The space of the entries of the index with this id. */
+  entriesOf(id: number): number
+}
+
+export interface Field {
+  readonly value: Buffer
+  /** When the field expires, by itself or with its key. */
+  readonly expiresAt: number | undefined
+}
+
+/** The reads of a hash may throw a CacheMiss, and can be repeated after it. */
+export interface Document {
+  /** As latin1 text. */
+  readonly key: string
+  readonly kind: 'value' | 'hash'
+  /** A hash also expires with its last field. */
+  readonly expiresAt: number | undefined
+  /** The value, or the head of the hash. */
+  readonly bytes: Buffer
+  /** Undefined for a hash, and for a value that is not JSON. All callers share the result. */
+  json(): unknown
+  /** Undefined if the field is missing or has expired, and for a value. */
+  field(name: string): Field | undefined
+}
+
+const unparsed = Symbol('unparsed')
+
+/** Undefined if the text is not JSON. */
+export function jsonOf(bytes: Buffer): unknown {
+  try {
+    return mayBeJson(bytes[0]) ? parseJson(bytes.utf8Slice(0, bytes.length)) : undefined
+  } catch {
+    return undefined
+  }
+}
+
+// A failed parse costs several microseconds, and the plain strings of a server share their space with its documents.
+const mayBeJson = (first = 0): boolean => '{["-0123456789tfn \t\r\n'.includes(String.fromCharCode(first))
+
+export const earlier = (a: number | undefined, b: number | undefined): number | undefined =>
+  a === undefined || (b !== undefined && b < a) ? b : a
+
+export class ValueDocument implements Document {
+  readonly kind = 'value'
+  readonly key: string
+  readonly bytes: Buffer
+  readonly expiresAt: number | undefined
+  #json: unknown = unparsed
+
+  constructor(key: string, bytes: Buffer, expiresAt?: number) {
+    this.key = key
+    this.bytes = bytes
+    this.expiresAt = expiresAt
+  }
+
+  json(): unknown {
+    if (this.#json === unparsed) this.#json = jsonOf(this.bytes)
+    return this.#json
+  }
+
+  field(): undefined {
+    return undefined
+  }
+}
+
+export class HashDocument implements Document {
+  readonly kind = 'hash'
+  readonly key: string
+  readonly bytes: Buffer
+  readonly expiresAt: number | undefined
+  /** A read of a field has found parts of the hash missing, as during its move between shards. The field counts as missing. */
+  isDamaged = false
+  readonly #at: Pick<IndexSource, 'source' | 'system'>
+  readonly #entry: Entry
+  readonly #fields = new Map<string, Field | undefined>()
+  #hash: StoredHash | undefined
+
+  constructor(at: Pick<IndexSource, 'source' | 'system'>, key: string, entry: Entry) {
+    this.key = key
+    this.bytes = entry.value
+    this.expiresAt = entry.expiresAt
+    this.#at = at
+    this.#entry = entry
+  }
+
+  /** For reading all fields with `scan`. It counts no work, so the caller has to end its slices. */
+  hash(): StoredHash {
+    this.#hash ??= new StoredHash(readOnlyStore(this.#at), bytesOf(this.key), this.#entry)
+    return this.#hash
+  }
+
+  json(): undefined {
+    return undefined
+  }
+
+  field(name: string): Field | undefined {
+    if (this.#fields.has(name)) return this.#fields.get(name)
+    let field: Field | undefined
+    try {
+      const hash = this.hash()
+      const bytes = Buffer.from(name)
+      const value = hash.get(bytes)
+      field = value && { value, expiresAt: earlier(this.expiresAt, hash.expiryOf(bytes)) }
+    } catch (error) {
+      if (!isDamagedCollection(error)) throw error
+      this.isDamaged = true
+    }
+    this.#fields.set(name, field)
+    return field
+  }
+}
+
+/** Other collections and paged strings are no documents. REQUIRES: the entry was read with its value. */
+export function documentOf(
+  at: Pick<IndexSource, 'source' | 'system'>,
+  key: string,
+  entry: Entry | undefined
+): ValueDocument | HashDocument | undefined {
+  if (entry === undefined) return undefined
+  if (entry.isTyped !== true) return new ValueDocument(key, entry.value, entry.expiresAt)
+  return knownTypeOf(entry.value) === 'hash' ? new HashDocument(at, key, entry) : undefined
+}
+
+export function documentAt(
+  at: IndexSource,
+  key: string,
+  keyBytes: Uint8Array = bytesOf(key)
+): ValueDocument | HashDocument | undefined {
+  const entry = at.source.get(at.documents, keyBytes, true)
+  // The sources of a cluster return an entry until its expiry is logged.
+  if (entry?.expiresAt !== undefined && entry.expiresAt <= at.source.nowMs) return undefined
+  return documentOf(at, key, entry)
+}
+
+function refuse(): never {
+  throw new TypeError('An index only reads the fields of a hash.')
+}
+
+const readOnlyStore = ({ source, system }: Pick<IndexSource, 'source' | 'system'>): CollectionStore => ({
+  spaceName: '',
+  thresholds: defaultThresholds,
+  nowMs: source.nowMs,
+  isSliceOver: false,
+  getSubEntry: (key, wantsValue) => source.get(system, key, wantsValue)?.value,
+  pageSubEntries: (range, limits) => source.page(system, range, limits),
+  spend: noop,
+  forget: noop,
+  get: refuse,
+  random: refuse,
+  randomBytes: refuse,
+  requireFormat: refuse,
+  putHead: refuse,
+  delHead: refuse,
+  putSubEntry: refuse,
+  delSubEntry: refuse,
+  deleteSubEntries: refuse,
+  flush: refuse
+})

@@ -1,0 +1,64 @@
+// StoredIndex: an index in one state of the database, and the keys of its entries (records.ts).
+
+import { type Attribute, noTerms } from './attribute.ts'
+import { type Definition, isRefusal } from './definition.ts'
+import { type Document, documentAt, type IndexSource } from './document.ts'
+import type { IndexRecord, Progress } from './records.ts'
+
+export interface StoredIndex {
+  readonly record: IndexRecord
+  readonly definition: Definition
+  /** No index entry is missing. */
+  readonly isComplete: boolean
+  /** No index entry is left over from a deleted range. */
+  readonly isOrphanFree: boolean
+  /** Of the build. An index that has none and is not complete is outdated, and its build begins again. */
+  readonly progress?: Progress | undefined
+}
+
+/** Whether the key of an index entry is only its term. */
+export const isKeyedByTerm = ({ definition, record }: StoredIndex): boolean =>
+  definition.isUnique && record.duplicates === undefined
+
+/** The key of an index entry. */
+export const storedKeyOf = (index: StoredIndex, term: string, primary: string): string =>
+  isKeyedByTerm(index) ? term : term + primary
+
+/** The term in the key of an index entry. */
+export const termIn = (index: StoredIndex, storedKey: string, primary: string): string =>
+  isKeyedByTerm(index) ? storedKey : storedKey.slice(0, storedKey.length - primary.length)
+
+/** The key of the document to which an index entry refers. */
+export function primaryOf({ definition }: StoredIndex, storedKey: string, value: Buffer): string {
+  const attribute = definition.attributeAt(storedKey)
+  return attribute?.vector === undefined ? value.latin1Slice(0, value.length) : storedKey.slice(attribute.prefix.length)
+}
+
+/** The document, if the index covers it. */
+export const coveredBy = (definition: Definition, document: Document | undefined): Document | undefined =>
+  document !== undefined && definition.covers(document) ? document : undefined
+
+/** The terms of a covered document that is already written. If the index refuses it, it has no index entries. */
+export function indexedTermsOf(attribute: Attribute, document: Document | undefined): ReadonlySet<string> {
+  try {
+    return document === undefined ? noTerms : attribute.termsOf(document)
+  } catch (error) {
+    if (isRefusal(error)) return noTerms
+    throw error
+  }
+}
+
+export function isTermOf({ definition }: StoredIndex, document: Document | undefined, term: string): boolean {
+  const attribute = definition.attributeAt(term)
+  return attribute !== undefined && indexedTermsOf(attribute, coveredBy(definition, document)).has(term)
+}
+
+/** Whether the document with this key has the term. */
+export const hasTerm = (index: StoredIndex, at: IndexSource, primary: string, term: string): boolean =>
+  isTermOf(index, documentAt(at, primary), term)
+
+/** Whether an index entry is no orphan. */
+export function isBacked(index: StoredIndex, at: IndexSource, storedKey: string, value: Buffer): boolean {
+  const primary = primaryOf(index, storedKey, value)
+  return hasTerm(index, at, primary, termIn(index, storedKey, primary))
+}

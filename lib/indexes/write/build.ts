@@ -1,0 +1,116 @@
+// The steps of a build, which adds the documents that existed before an index was declared. A step reads the latest
+// state, and its writes have to be the next ones, as one atomic unit. If it throws a CacheMiss, it has written nothing.
+
+import { textOf } from '../../base/key-text.ts'
+import { buildStateIn } from '../model/catalog.ts'
+import { documentAt, type IndexSource } from '../model/document.ts'
+import {
+  type BuildState,
+  type IndexRecord,
+  newBuild,
+  noteComplete,
+  noteDuplicates,
+  putBuildState
+} from '../model/records.ts'
+import type { Sink } from '../model/sink.ts'
+import { intersection, isEmpty } from '../model/spans.ts'
+import { hasTerm, isKeyedByTerm, type StoredIndex } from '../model/stored-index.ts'
+import { entriesOfDocument, holderOf } from './entries.ts'
+import { type Budget, costOf, entryCost, passStep, rangeOf, stepBudget } from './slices.ts'
+
+export interface BuildOptions {
+  readonly budget?: Budget
+  /** The number of keys that the build will visit, which only a driver can count. It is stored with the progress. */
+  readonly total?: number | undefined
+  readonly onRefusal?: (error: Error) => void
+}
+
+export interface BuildStep {
+  readonly state: BuildState
+  /** The index is complete, unless the state has a `failure`. */
+  readonly isDone: boolean
+  /** The new record, if the step has found the first duplicate. */
+  readonly record?: IndexRecord
+}
+
+export const needsBuild = ({ isComplete, progress }: StoredIndex): boolean =>
+  !isComplete && progress?.failure === undefined
+
+/** Continues at the stored position. An outdated index is emptied first. REQUIRES: `needsBuild`. */
+export function buildStep(index: StoredIndex, at: IndexSource, sink: Sink, options: BuildOptions = {}): BuildStep {
+  const { id } = index.record
+  const stored = buildStateIn(at.source, at.system, id)
+  const step = stored && addDocuments(index, at, sink, stored, options)
+  if (step === undefined) {
+    sink.deleteRange(at.entriesOf(id), {})
+    putBuildState(sink, at.system, id, newBuild)
+    // After a duplicate, the index changes to the keys that allow duplicates.
+    return {
+      state: newBuild,
+      isDone: false,
+      ...(stored && { record: noteDuplicates(sink, at.system, index.record, 'found') })
+    }
+  }
+  const { isDone } = step
+  const state = isDone ? { ...step.state, failure: step.state.refusal } : step.state
+  if (isDone && state.failure === undefined) noteComplete(sink, at.system, id)
+  else putBuildState(sink, at.system, id, state)
+  return { state, isDone }
+}
+
+/** The part of a step that writes only index entries. Undefined if it has met a duplicate that the index cannot store. */
+export function addDocuments(
+  index: StoredIndex,
+  at: IndexSource,
+  sink: Sink,
+  from: BuildState,
+  options: BuildOptions
+): BuildStep | undefined {
+  const { budget = stepBudget(), total = from.total } = options
+  const { definition, record } = index
+  const state = { ...from, total, end: from.end ?? endOf(at) }
+  const spans = definition.keys.map((one) => intersection(one, { start: state.next, end: state.end }))
+  const [span, following] = spans.filter((one) => !isEmpty(one))
+  if (span === undefined) return { state, isDone: true }
+  const claimed = isKeyedByTerm(index) ? new Set<string>() : undefined
+  let hasDuplicate = false
+  // The build continues after a refusal, so that a unique index holds for the other documents.
+  const onRefusal = (error: Error): void => {
+    state.refusal ??= error.message
+    options.onRefusal?.(error)
+  }
+  const visit = (key: string, keyBytes: Buffer): boolean => {
+    const document = documentAt(at, key, keyBytes)
+    const entries = entriesOfDocument(index, document, onRefusal)
+    hasDuplicate =
+      claimed !== undefined && entries.some(({ term }) => claimed.has(term) || isTaken(index, at, term, key))
+    if (hasDuplicate) return false
+    for (const entry of entries) {
+      claimed?.add(entry.term)
+      sink.put(at.entriesOf(record.id), entry.key, entry.value, entry.expiresAt)
+      budget.spend(entryCost + (entry.value.length >>> 8))
+    }
+    state.done++
+    budget.spend(costOf(document))
+    return true
+  }
+  const range = { ...rangeOf(span), values: false, collections: definition.coversHashes }
+  const next = passStep({ source: at.source, space: at.documents, range, visit }, budget) ?? following?.start
+  return hasDuplicate ? undefined : { state: { ...state, next: next ?? state.end }, isDone: next === undefined }
+}
+
+// The build ends at the present last key, so it ends even if keys are appended all the time.
+function endOf({ source, documents }: IndexSource): string {
+  const { entries, rest } = source.page(
+    documents,
+    { reverse: true, values: false, collections: true },
+    { entriesMax: 1, bytesMax: 1 }
+  )
+  const last = entries[0]?.[0] ?? rest?.lt
+  return last === undefined ? '' : `${textOf(last)}\0`
+}
+
+function isTaken(index: StoredIndex, at: IndexSource, term: string, key: string): boolean {
+  const holder = holderOf(index, at, term)
+  return holder !== undefined && holder !== key && hasTerm(index, at, holder, term)
+}

@@ -1,0 +1,50 @@
+// The index entries of one document.
+
+import { bytesOf, textOf } from '../../base/key-text.ts'
+import { isRefusal } from '../model/definition.ts'
+import type { Document, IndexSource } from '../model/document.ts'
+import { type StoredIndex, storedKeyOf } from '../model/stored-index.ts'
+
+export interface IndexEntry {
+  readonly term: string
+  readonly key: Buffer
+  readonly value: Uint8Array
+  readonly expiresAt: number | undefined
+}
+
+/** A document that the index refuses has none. */
+export function entriesOfDocument(
+  index: StoredIndex,
+  document: Document | undefined,
+  onRefusal?: (error: Error) => void
+): IndexEntry[] {
+  const entries: IndexEntry[] = []
+  if (document === undefined || !index.definition.covers(document)) return entries
+  const primary = bytesOf(document.key)
+  try {
+    for (const attribute of index.definition.attributes) {
+      const terms = attribute.termsOf(document)
+      if (terms.size === 0) continue
+      const value = attribute.vectorOf?.(document) ?? primary
+      const expiresAt = attribute.expiryOf(document)
+      for (const term of terms)
+        entries.push({ term, key: bytesOf(storedKeyOf(index, term, document.key)), value, expiresAt })
+    }
+  } catch (error) {
+    if (!isRefusal(error)) throw error
+    onRefusal?.(error)
+  }
+  return entries
+}
+
+/** Whether the index has exactly this entry. */
+export function isStored({ record }: StoredIndex, at: IndexSource, { key, value, expiresAt }: IndexEntry): boolean {
+  const stored = at.source.get(at.entriesOf(record.id), key, true)
+  return stored?.value.equals(value) === true && stored.expiresAt === expiresAt
+}
+
+/** The key to which an index that is keyed by term refers for a term. */
+export function holderOf({ record }: StoredIndex, at: IndexSource, term: string): string | undefined {
+  const entry = at.source.get(at.entriesOf(record.id), bytesOf(term), true)
+  return entry && textOf(entry.value)
+}

@@ -1,0 +1,98 @@
+// How long work on an index is divided into steps and slices.
+
+import { bytesOf, textOf } from '../../base/key-text.ts'
+import { CacheMiss, type PageRange, type Source, type Steps } from '../../base/source.ts'
+import type { Span } from '../model/spans.ts'
+
+/** Counts work in units of about a microsecond. */
+export interface Budget {
+  readonly isSliceOver: boolean
+  spend(units: number): void
+}
+
+/** The budget of one step of a build or sweep. */
+export function stepBudget(unitsMax = 2_000): Budget {
+  const budget = {
+    isSliceOver: false,
+    spend: (units: number): void => {
+      spent += units
+      budget.isSliceOver = spent >= unitsMax
+    }
+  }
+  let spent = 0
+  return budget
+}
+
+/** The work of reading and parsing a document. */
+export const costOf = (document: { readonly bytes: Buffer } | undefined): number =>
+  3 + ((document?.bytes.length ?? 0) >>> 6)
+export const entryCost = 2
+
+export const rangeOf = ({ start, end }: Span): PageRange =>
+  end === undefined ? { gte: bytesOf(start) } : { gte: bytesOf(start), lt: bytesOf(end) }
+
+export interface Pass {
+  readonly source: Source
+  readonly space: number
+  readonly range: PageRange
+  /** It has to read before it has any effect. After false, the step ends. */
+  visit(key: string, keyBytes: Buffer, value: Buffer): unknown
+}
+
+const limits = { entriesMax: 64, bytesMax: 2 ** 18 }
+const pageCost = 40
+
+/**
+ * Visits entries until the slice is over, and returns the key at which the next step begins; undefined at the end. A
+ * CacheMiss ends the step, and is thrown only if the step has done nothing.
+ */
+export function passStep({ source, space, range, visit }: Pass, budget: Budget): string | undefined {
+  let next: string | undefined
+  try {
+    for (let rest = range; ; ) {
+      const page = source.page(space, rest, limits)
+      for (const [keyBytes, value] of page.entries) {
+        const key = textOf(keyBytes)
+        const goesOn = visit(key, keyBytes, value) !== false
+        next = `${key}\0`
+        if (!goesOn || budget.isSliceOver) return next
+      }
+      if (page.rest === undefined) return undefined
+      rest = page.rest
+      next = textOf(rest.gte as Uint8Array)
+      budget.spend(pageCost)
+      if (budget.isSliceOver) return next
+    }
+  } catch (error) {
+    if (error instanceof CacheMiss && next !== undefined) return next
+    throw error
+  }
+}
+
+/** Repeats a read after each CacheMiss. */
+export function* retried<Result>(read: () => Result): Steps<Result> {
+  for (;;) {
+    try {
+      return read()
+    } catch (error) {
+      if (!(error instanceof CacheMiss)) throw error
+      yield error
+    }
+  }
+}
+
+/** Visits all entries, until a visit returns false. REQUIRES: a snapshot. */
+export function* wholePass({ source, space, range, visit }: Pass, budget: Budget): Steps<void> {
+  for (let rest: PageRange | undefined = range; rest !== undefined; ) {
+    const asked: PageRange = rest
+    const page = yield* retried(() => source.page(space, asked, limits))
+    for (const [key, value] of page.entries) {
+      if ((yield* retried(() => visit(textOf(key), key, value))) === false) return
+      source.forget()
+      if (budget.isSliceOver) yield
+    }
+    rest = page.rest
+    budget.spend(pageCost)
+    if (budget.isSliceOver) yield
+  }
+}

@@ -1,0 +1,49 @@
+// Compares an index with its documents, in both directions.
+
+import { bytesOf } from '../../base/key-text.ts'
+import type { Steps } from '../../base/source.ts'
+import { decodeOrdered } from '../../bytes/ordered.ts'
+import { documentAt, type IndexSource } from '../model/document.ts'
+import { primaryOf, type StoredIndex } from '../model/stored-index.ts'
+import type { IndexVerification } from '../model/types.ts'
+import { findDuplicates } from './duplicates.ts'
+import { entriesOfDocument, isStored } from './entries.ts'
+import { type Budget, costOf, entryCost, rangeOf, wholePass } from './slices.ts'
+
+/** Keys are latin1 text, also in the result. An entry with a wrong expiry or vector is both missing and extra. REQUIRES: a snapshot. */
+export function* verifyIndex(
+  index: StoredIndex,
+  at: IndexSource,
+  budget: Budget,
+  acceptsKey?: (key: string) => boolean
+): Steps<IndexVerification<string>> {
+  const { definition, record, isOrphanFree } = index
+  const { source } = at
+  let [entries, missing, extra] = [0, 0, 0]
+  const visit = (key: string, keyBytes: Buffer): void => {
+    const document = acceptsKey?.(key) === false ? undefined : documentAt(at, key, keyBytes)
+    let refused = 0
+    const expected = entriesOfDocument(index, document, () => refused++)
+    const found = expected.filter((entry) => isStored(index, at, entry)).length
+    if (document !== undefined && definition.covers(document)) entries++
+    missing += expected.length - found + refused
+    extra -= found
+    budget.spend(costOf(document) + entryCost * expected.length)
+  }
+  for (const span of definition.keys) {
+    const range = { ...rangeOf(span), values: false, collections: definition.coversHashes }
+    yield* wholePass({ source, space: at.documents, range, visit }, budget)
+  }
+  const count = (key: string, _: Buffer, value: Buffer): void => {
+    if (acceptsKey?.(primaryOf(index, key, value)) !== false) extra++
+  }
+  yield* wholePass(
+    { source, space: at.entriesOf(record.id), range: { values: acceptsKey !== undefined }, visit: count },
+    budget
+  )
+  // Until the sweep has ended, extra index entries are expected, and reads skip them.
+  const result = { ok: missing === 0 && (extra === 0 || !isOrphanFree), entries, missing, extra }
+  const found = record.duplicates === 'found' ? [...(yield* findDuplicates(index, at, budget))] : []
+  const duplicates = found.map(([term, keys]) => ({ indexKey: decodeOrdered(bytesOf(term)), keys }))
+  return duplicates.length === 0 ? result : { ...result, ok: false, duplicates }
+}
