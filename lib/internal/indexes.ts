@@ -18,6 +18,17 @@ export {
 } from '../indexes/model/records.ts'
 export type { Sink } from '../indexes/model/sink.ts'
 export type { StoredIndex } from '../indexes/model/stored-index.ts'
+export { type CompiledField, type CompiledSchema, compiledOf } from '../indexes/schema/attributes.ts'
+export type { FieldFlag, Schema, SchemaField, TagField, VectorField } from '../indexes/schema/schema.ts'
+export { comparedTag, decimalOf, pointsIn, tagsIn } from '../indexes/schema/values.ts'
+export {
+  caseFolded,
+  indexKeyOfText,
+  keyCharactersMax,
+  withoutEscapes,
+  wordSeparators,
+  wordsIn
+} from '../indexes/schema/words.ts'
 export { buildStep, needsBuild } from '../indexes/write/build.ts'
 export { Derivation } from '../indexes/write/derive.ts'
 export { findDuplicates, oldDuplicatesError } from '../indexes/write/duplicates.ts'

@@ -8,6 +8,7 @@ import { keyBytesMax } from '../../base/keys.ts'
 import { decodeBytes } from '../../bytes/codec.ts'
 import { type Encodings, keyEncodingOf, valueEncodingOf } from '../../bytes/encodings.ts'
 import { explained, shown, shownKey } from '../../bytes/explained.ts'
+import { compiledOf } from '../schema/attributes.ts'
 import { type Attribute, type Coverage, noTerms } from './attribute.ts'
 import {
   checkedDeclaration,
@@ -188,10 +189,6 @@ export class Definition implements Coverage {
     } else if (!Array.isArray(key) || key.length !== fields.length)
       throw invalid(`A key has the columns ${shown(fields)}. To give only the first ones, write { prefix: [...] }.`)
   }
-}
-
-function compiledOf(_schema: unknown): Coverage {
-  throw new VarveError('VARVE_UNSUPPORTED', 'This version of varve has no schemas.')
 }
 
 /** A schema refuses no write, so it leaves out a key that has no room beside a term. */

@@ -1,0 +1,181 @@
+// Turns a schema into the attributes of an index. The prefix of an attribute is its number in two bytes:
+//
+//   0        one term for every document
+//   2n + 1   the field n: its tags, words or numbers, the latitudes of its points, or its vector
+//   2n + 2   the whole first value of the field n, if that is SORTABLE and not NUMERIC
+
+import { compilePath, type JsonPath } from '../../json/paths/path.ts'
+import type { Attribute, Coverage } from '../model/attribute.ts'
+import type { Document } from '../model/document.ts'
+import { behind, type Span, termOf } from '../model/spans.ts'
+import { vectorOfBytes, vectorOfJson } from '../model/vector.ts'
+import type { Schema, SchemaField, VectorField } from './schema.ts'
+import { decimalOf, pointsIn, stringsIn, tagsIn } from './values.ts'
+import { caseFolded, defaultStopWords, indexKeyOfText, wordsIn } from './words.ts'
+
+export interface CompiledSchema extends Coverage {
+  readonly schema: Schema
+  /** By their names in queries. */
+  readonly fields: ReadonlyMap<string, CompiledField>
+  /** The fields that a word without a field searches. */
+  readonly texts: readonly CompiledField[]
+  readonly stopWords: ReadonlySet<string>
+  /** The attribute and the term that every document has. */
+  readonly all: Attribute
+  readonly termOfAll: string
+}
+
+const compiledSchemas = new WeakMap<Schema, CompiledSchema>()
+
+export function compiledOf(schema: Schema): CompiledSchema {
+  let compiled = compiledSchemas.get(schema)
+  if (compiled === undefined) {
+    compiled = compile(schema)
+    compiledSchemas.set(schema, compiled)
+  }
+  return compiled
+}
+
+const prefixOf = (number: number): string => String.fromCharCode(number >> 8, number & 0xff)
+
+function compile(schema: Schema): CompiledSchema {
+  const stopWords = new Set(schema.stopWords ?? defaultStopWords)
+  const fields = schema.fields.map((field, i) => new CompiledField(field, i, schema.on, stopWords))
+  const termOfAll = prefixOf(0) + termOf(null)
+  const terms = new Set([termOfAll])
+  const all: Attribute = {
+    name: '*',
+    prefix: prefixOf(0),
+    termsOf: () => terms,
+    expiryOf: ({ expiresAt }) => expiresAt
+  }
+  const hasKind = schema.on === 'hash' ? isHash : isJson
+  return {
+    schema,
+    fields: new Map(fields.map((field) => [field.declared.name, field])),
+    texts: fields.filter(({ declared }) => declared.type === 'TEXT' && !declared.flags.includes('NOINDEX')),
+    stopWords,
+    all,
+    termOfAll,
+    attributes: [all, ...fields.flatMap(({ stored }) => stored)],
+    keys: spansOf(schema.prefixes),
+    covers: (document) => schema.prefixes.some((prefix) => document.key.startsWith(prefix)) && hasKind(document)
+  }
+}
+
+const isHash = (document: Document): boolean => document.kind === 'hash'
+
+/** A counter is valid JSON too, so only objects and arrays count. */
+const isJson = (document: Document): boolean => typeof document.json() === 'object' && document.json() !== null
+
+function spansOf(prefixes: readonly string[]): Span[] {
+  const spans: Span[] = []
+  for (const start of [...prefixes].sort()) {
+    const last = spans.at(-1)
+    if (last === undefined || !start.startsWith(last.start))
+      spans.push({ start, end: /[^\xff]/.test(start) ? behind(start) : undefined })
+  }
+  return spans
+}
+
+/** Its reads of a hash may throw a CacheMiss. */
+export class CompiledField {
+  readonly declared: SchemaField
+  /** Undefined in a schema of hashes. */
+  readonly path: JsonPath | undefined
+  /** What conditions search. */
+  readonly attribute: Attribute
+  /** What SORTBY compares. */
+  readonly order: Attribute
+  /** Those of the two that have index entries. */
+  readonly stored: readonly Attribute[]
+  readonly #stopWords: ReadonlySet<string>
+
+  constructor(declared: SchemaField, position: number, on: Schema['on'], stopWords: ReadonlySet<string>) {
+    const { type, flags, identifier } = declared
+    this.declared = declared
+    this.path = on === 'json' ? compilePath(identifier) : undefined
+    this.#stopWords = stopWords
+    const prefix = prefixOf(2 * position + 1)
+    this.attribute =
+      type === 'VECTOR'
+        ? this.#vectorAttribute(prefix, declared)
+        : this.#attributeOf(prefix, (each) => this.#keysOf(each))
+    this.order =
+      type === 'NUMERIC'
+        ? this.attribute
+        : this.#attributeOf(prefixOf(2 * position + 2), (each) => this.#sortKeysOf(each))
+    const searched = flags.includes('NOINDEX') ? [] : [this.attribute]
+    this.stored = flags.includes('SORTABLE') ? [...new Set([...searched, this.order])] : searched
+  }
+
+  /** The text of a hash's field, or the matches of the path. An array stands for its items. */
+  valuesOf(document: Document): readonly unknown[] {
+    if (this.path !== undefined) {
+      const matches = this.path.select(document.json(), document.bytes)
+      return matches.some(Array.isArray) ? matches.flat() : matches
+    }
+    const field = document.field(this.declared.identifier)
+    return field === undefined ? [] : [field.value.toString()]
+  }
+
+  /** The words of each value, without stop words. */
+  wordsOf(document: Document): string[][] {
+    const indexesEmpty = this.declared.flags.includes('INDEXEMPTY')
+    return stringsIn(this.valuesOf(document)).map((text) =>
+      text === '' && indexesEmpty ? [''] : wordsIn(text).filter((word) => !this.#stopWords.has(word))
+    )
+  }
+
+  #keysOf(document: Document): readonly (string | number)[] {
+    const { declared } = this
+    if (declared.type === 'TEXT') {
+      const distinct = new Set<string>()
+      for (const words of this.wordsOf(document)) for (const word of words) distinct.add(word)
+      return [...distinct]
+    }
+    const values = this.valuesOf(document)
+    if (declared.type === 'TAG') return tagsIn(declared, values)
+    if (declared.type === 'GEO') return pointsIn(values).map(({ latitude }) => latitude)
+    const numbers = this.path === undefined ? stringsIn(values).map(decimalOf) : values
+    return numbers.filter((value) => typeof value === 'number')
+  }
+
+  #sortKeysOf(document: Document): readonly string[] {
+    const first = this.valuesOf(document).find((value) => typeof value !== 'object')
+    if (first === undefined) return []
+    const { flags } = this.declared
+    return [flags.includes('UNF') || flags.includes('CASESENSITIVE') ? String(first) : caseFolded(String(first))]
+  }
+
+  readonly #expiryOf = (document: Document): number | undefined =>
+    (document.field(this.declared.identifier) ?? document).expiresAt
+
+  #attributeOf(prefix: string, keysOf: (document: Document) => readonly (string | number)[]): Attribute {
+    const marksSeveral = this.declared.type === 'NUMERIC'
+    const termsOf = (document: Document): Set<string> => {
+      const terms = new Set<string>()
+      for (const key of keysOf(document))
+        terms.add(prefix + termOf(typeof key === 'string' ? indexKeyOfText(key) : key))
+      return marksSeveral && terms.size > 1 ? terms.add(`${prefix}\xff`) : terms
+    }
+    return {
+      name: this.declared.name,
+      prefix,
+      termsOf,
+      expiryOf: this.#expiryOf,
+      ...(marksSeveral && { marksSeveral })
+    }
+  }
+
+  #vectorAttribute(prefix: string, { name, identifier, dimensions, metric }: VectorField): Attribute {
+    const vector = { dimensions, metric }
+    const vectorOf = (document: Document): Uint8Array | undefined => {
+      if (this.path !== undefined) return vectorOfJson(this.path.select(document.json(), document.bytes)[0], vector)
+      const field = document.field(identifier)
+      return field && vectorOfBytes(field.value, vector)
+    }
+    const termsOf = (document: Document): Set<string> => new Set(vectorOf(document) === undefined ? [] : [prefix])
+    return { name, prefix, vector, vectorOf, termsOf, expiryOf: this.#expiryOf }
+  }
+}

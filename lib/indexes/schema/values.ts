@@ -1,0 +1,43 @@
+// Reads the values of a schema's fields as numbers, tags and points. A value of another form is left out.
+
+import type { TagField } from './schema.ts'
+import { caseFolded } from './words.ts'
+
+const decimal = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i
+const infinite = /^[+-]?inf(?:inity)?$/i
+
+export function decimalOf(text: string): number | undefined {
+  if (decimal.test(text)) return Number(text)
+  if (!infinite.test(text)) return undefined
+  return text[0] === '-' ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY
+}
+
+/** The form in which a field compares tags. */
+export const comparedTag = ({ flags }: TagField, tag: string): string =>
+  flags.includes('CASESENSITIVE') ? tag : caseFolded(tag)
+
+export function tagsIn(field: TagField, values: readonly unknown[]): string[] {
+  const tags: string[] = []
+  for (const value of values) {
+    if (typeof value === 'object') continue
+    const text = String(value)
+    for (const part of field.separator !== '' && text.includes(field.separator)
+      ? text.split(field.separator)
+      : [text]) {
+      const tag = comparedTag(field, part.trim())
+      if (tag !== '' || field.flags.includes('INDEXEMPTY')) tags.push(tag)
+    }
+  }
+  return tags
+}
+
+export const stringsIn = (values: readonly unknown[]): string[] => values.filter((value) => typeof value === 'string')
+
+/** Each is written "longitude,latitude". */
+export function pointsIn(values: readonly unknown[]): { longitude: number; latitude: number }[] {
+  return stringsIn(values).flatMap((text) => {
+    const parts = text.trim().split(/[ ,]+/, 3)
+    const [longitude = Number.NaN, latitude = Number.NaN] = parts.map(decimalOf)
+    return parts.length === 2 && Math.abs(longitude) <= 180 && Math.abs(latitude) <= 90 ? [{ longitude, latitude }] : []
+  })
+}

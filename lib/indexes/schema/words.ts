@@ -1,0 +1,41 @@
+// The words of a text, and the index keys of words and tags. Stored indexes depend on these rules.
+
+import { createHash } from 'node:crypto'
+import { isAscii } from '../../base/key-text.ts'
+
+/** Those of Redis. */
+export const defaultStopWords: readonly string[] =
+  'a an and are as at be but by for if in into is it no not of on or such that the their then there these they this to was will with'.split(
+    ' '
+  )
+
+/**
+ * White space and punctuation except `_`, for a character class. They are listed because the properties of Unicode
+ * depend on the version of Node.js.
+ */
+export const wordSeparators: string = String.raw`\0-/:-@\[-^\x60{-\xa1«»¿\u060c\u061f\u0964\u2000-\u200b\u2010-\u205f\u3000-\u3003\u3008-\u3011\ufeff！（），：；？`
+
+// An escaped quote separates words all the same, because LangChain escapes the quotes of JSON and searches its words.
+// The bound keeps the stack of the regular expression small; a longer word is split.
+const word = new RegExp(String.raw`(?:[^${wordSeparators}]|\\[^"]){1,10000}`, 'g')
+
+export const withoutEscapes = (text: string): string => (text.includes('\\') ? text.replace(/\\(.)/gs, '$1') : text)
+
+/** The form in which texts are compared without case. A final sigma would make it depend on where a prefix ends. */
+export const caseFolded = (text: string): string =>
+  isAscii(text) ? text.toLowerCase() : text.toLowerCase().normalize('NFC').replaceAll('ς', 'σ')
+
+/** In their order, case-folded. A backslash makes the next character a part of the word. */
+export const wordsIn = (text: string): string[] => caseFolded(text).match(word)?.map(withoutEscapes) ?? []
+
+/** An index key has so many characters of a text, and a hash if there are more. */
+export const keyCharactersMax = 200
+
+export function indexKeyOfText(text: string): string {
+  const short =
+    text.length <= keyCharactersMax
+      ? text
+      : text.slice(0, keyCharactersMax) + createHash('sha256').update(text).digest('base64url')
+  // The buffer replaces lone surrogates, which an index key cannot have.
+  return isAscii(short) ? short : Buffer.from(short).toString()
+}
