@@ -49,10 +49,10 @@ import type {
   IndexOptions,
   QueryPage
 } from '../indexes/model/types.ts'
+import type { AnyQuery } from '../indexes/query/options.ts'
 import { countMatches, explainQuery, hasConditions, queryEntries, queryPage } from '../indexes/query/query.ts'
 import type { Scope } from '../indexes/query/reading.ts'
 import { Index } from '../indexes/query/secondary-index.ts'
-import type { AnyQuery } from '../indexes/query/selection.ts'
 import { limits } from '../options/options.ts'
 import { EntryLoad } from './load.ts'
 import { PointReads, toEntry } from './point-reads.ts'

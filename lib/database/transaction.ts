@@ -37,10 +37,10 @@ import {
   type PendingWrites
 } from '../engine/write/transactions/pending.ts'
 import type { AnyIndexes, QueryPage } from '../indexes/model/types.ts'
+import type { AnyQuery } from '../indexes/query/options.ts'
 import { countMatches, hasConditions, queryEntries, queryPage } from '../indexes/query/query.ts'
 import type { Scope } from '../indexes/query/reading.ts'
 import { type Index, IndexReads } from '../indexes/query/secondary-index.ts'
-import type { AnyQuery } from '../indexes/query/selection.ts'
 import type { Space } from './space.ts'
 import { type CountIn, encodingOptions, entryOptions, type QueryIn } from './space-options.ts'
 
@@ -280,7 +280,9 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
   #scopeOf({ scope }: { readonly scope: Scope }): Scope {
     const attempt = this.#attempt
     attempt.check()
-    return { ...scope, transaction: { attempt, access: attempt.accessOf(scope.space) } }
+    const { space } = attempt.accessOf(scope.space)
+    const freeze = () => transactionCalls(this.#components, space, attempt).freeze(space)
+    return { ...scope, transaction: { attempt, freeze } }
   }
 
   /** Returns an object that reads and writes another space of the database within this transaction. */

@@ -1,5 +1,6 @@
 // Workspaces, in which requests collect their writes before these are stored.
 
+export { countRanges } from '../engine/write/workspace/counting.ts'
 export { compareKeys } from '../engine/write/workspace/key-index.ts'
 export { type Savepoint, Workspace } from '../engine/write/workspace/workspace.ts'
 export {

@@ -60,7 +60,7 @@ const rules = [
     /^lib\/(base\/|bytes\/(codec|explained|json|operations|ordered)$|collections\/structures\/(head|items|memory|sub-entries|field-expiry\/trailer)$)/
   ],
   ['eviction', /^lib\/(eviction\/|database\/evictor-of$)/],
-  ['structures', /^lib\/(collections\/structures\/|engine\/write\/workspace\/workspace$)/],
+  ['structures', /^lib\/(collections\/structures\/|engine\/write\/workspace\/(counting|workspace)$)/],
   ['write-sets', /^lib\/engine\/write\/workspace\/(key-index|member-run|write-set)$/],
   ['json', /^lib\/json\//],
   ['typed', /^lib\/collections\/api\//],

@@ -11,9 +11,14 @@ import { CacheMiss, type Entry } from '../../base/source.ts'
 import { never } from '../../engine/write/expiry.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { Attempt } from '../../engine/write/transactions/attempt.ts'
-import { isPendingHead, type KeyState, type Pending } from '../../engine/write/transactions/pending.ts'
+import {
+  entryOfPending,
+  type FrozenWrites,
+  type KeyState,
+  type Pending
+} from '../../engine/write/transactions/pending.ts'
 import type { StoredSource } from '../../engine/write/workspace/stored-source.ts'
-import { type KeyAccess, unwritten, Workspace } from '../../engine/write/workspace/workspace.ts'
+import { type KeyAccess, Workspace } from '../../engine/write/workspace/workspace.ts'
 import type { CollectionRequest, Cursor } from '../api/backend.ts'
 import type { CollectionsContext } from './context.ts'
 import { cursorOn, type Frozen } from './cursor.ts'
@@ -111,6 +116,18 @@ export class TransactionCalls {
     return cursorOn(this.#last === undefined ? freeze() : this.#queue(states, freeze), request, this.#context.turn)
   }
 
+  /** For a query: the transaction's earlier writes to a space, also those of queued calls, without its later ones. */
+  freeze(space: KnownSpace): Promise<FrozenWrites> {
+    const pending = this.#attempt.pendingOf(space).copy()
+    const states = this.#attempt.pendingOf(space).busyStates()
+    const freeze = async (): Promise<FrozenWrites> => {
+      for (const [text, { write }] of states) if (write !== undefined) pending.set(text, write)
+      const readers = this.#readers.add(pending)
+      return { pending, subEntries: this.#top(false), release: () => readers.delete(pending) }
+    }
+    return this.#last === undefined ? freeze() : this.#queue(states, freeze)
+  }
+
   /**
    * The attempt calls this at its end. It waits for the queued calls, and adds the sub-entries to the pending writes.
    */
@@ -171,7 +188,7 @@ export class TransactionCalls {
       get: (space, key, wantsValue = true) => {
         const text = textOf(key)
         const own = states.get(text)?.write
-        if (own !== undefined) return entryOf(own, timeMs)
+        if (own !== undefined) return entryOfPending(own, timeMs)
         const entry = this.#source.get(space, key, wantsValue)
         readSet.noteKey(space, text, key, entry?.sequence, entry?.expiresAt !== undefined)
         return entry
@@ -181,11 +198,4 @@ export class TransactionCalls {
       del: (_, key) => written.set(textOf(key), { type: 'del' })
     }
   }
-}
-
-function entryOf(write: Pending, nowMs: number): Entry | undefined {
-  if (write.type === 'del' || (write.expiresAtMs !== never && write.expiresAtMs <= nowMs)) return undefined
-  const expiresAt = write.expiresAtMs === never ? undefined : write.expiresAtMs
-  const value = Buffer.isBuffer(write.value) ? write.value : Buffer.from(write.value)
-  return { value, sequence: unwritten, expiresAt, isTyped: isPendingHead(write) || undefined }
 }

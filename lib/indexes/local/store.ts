@@ -186,11 +186,11 @@ export class IndexStore {
   }
 
   /** Counts the entries of the latest state in C++, but stops at `entriesMax + 1`. */
-  async count(space: number, span: Span, entriesMax: number): Promise<number> {
+  async count(space: number, span: Span, entriesMax: number, withHeads = false): Promise<number> {
     const { engine, turn, writer } = this.context
     await writer.drain()
     this.#checkOpen()
-    const range = this.#rangeOf(space, span, entriesMax)
+    const range = { ...this.#rangeOf(space, span, entriesMax), withHeads }
     const counted = countIn(engine, range, tiers.noWait)
     if (counted === diskNeeded) return (await countInFromDisk(engine, range)).entries
     return turn.answer(counted.entries, counted.entries / 8)

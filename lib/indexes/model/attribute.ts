@@ -13,6 +13,8 @@ export interface Attribute {
   termsOf(document: Document): ReadonlySet<string>
   /** When the document loses these terms. */
   expiryOf(document: Document): number | undefined
+  /** A document with several terms also has the prefix and the byte 255 as a term, so ranges can be counted by keys. */
+  readonly marksSeveral?: true
   readonly vector?: VectorOptions
   /** The value of the index entry: 32-bit floats. */
   vectorOf?(document: Document): Uint8Array | undefined

@@ -3,20 +3,21 @@
 
 import { invalid } from '../../base/errors.ts'
 import { shown } from '../../bytes/explained.ts'
+import type { IndexPosition, PlannedQuery, Ranked } from './planned.ts'
+import { conjunctsOf } from './predicate.ts'
+import { requiredOrderOf } from './selection.ts'
 
-/** `term` is '' in the order of the primary keys. */
-export interface IndexPosition {
-  readonly term: string
-  readonly primary: string
+function orderNameOf(query: PlannedQuery): string {
+  const isByKey = requiredOrderOf(query, conjunctsOf(query.where))?.term !== undefined
+  return `${query.reverse === true ? '-' : '+'}${isByKey ? '' : (query.order?.index.record.name ?? '')}`
 }
 
-/** `order` identifies the order of the query. */
-export const cursorOf = (order: string, { term, primary }: IndexPosition): string =>
-  Buffer.from(JSON.stringify([order, term, primary])).toString('base64url')
+export const cursorAfter = (query: PlannedQuery, { rank, key }: Ranked): string =>
+  Buffer.from(JSON.stringify([orderNameOf(query), rank.slice(0, rank.length - key.length), key])).toString('base64url')
 
-export function placeOf(order: string, cursor: unknown): IndexPosition {
-  const [found, term, primary] = decodeFields(cursor)
-  if (found === order && typeof term === 'string' && typeof primary === 'string') return { term, primary }
+export function placeOf(query: PlannedQuery, cursor: unknown): IndexPosition {
+  const [found, term, key] = decodeFields(cursor)
+  if (found === orderNameOf(query) && typeof term === 'string' && typeof key === 'string') return { term, key }
   throw invalid(
     `The cursor ${shown(cursor)} does not belong to this query. Pass what page() has returned for the same orderBy and reverse.`
   )

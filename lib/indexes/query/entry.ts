@@ -1,35 +1,52 @@
-// ReadEntry: an entry that a query or an iterator has read. It is decoded once, for the functions of the indexes and for
+// ReadEntry: a value that a query or an iterator of the library has read. It is decoded once, for the indexes and for
 // the result, and only when needed: an entry that is not selected need not fit the encodings of the call.
 
 import { bytesOf, isAscii } from '../../base/key-text.ts'
+import type { Steps } from '../../base/source.ts'
 import { decodeBytes } from '../../bytes/codec.ts'
 import type { Encodings } from '../../bytes/encodings.ts'
 import { decodeValueAt, fromTextAt } from '../../bytes/explained.ts'
 import type { Definition } from '../model/definition.ts'
-import { ValueDocument } from '../model/document.ts'
+import { type Document, type HashDocument, jsonOf } from '../model/document.ts'
+import { hashValueOf } from './hash-value.ts'
+import { fetched, type QueryReader, type Stored } from './reader.ts'
 
-/** The bytes of a value. For a text encoding, ASCII may be a string instead. */
-export type Stored = Buffer | string
+export type Decoded = [key: unknown, value: unknown]
 
-export class ReadEntry {
-  readonly #primary: string
+export class ReadEntry implements Document {
+  readonly kind = 'value'
+  readonly key: string
+  /** Reads do not need it. */
+  readonly expiresAt = undefined
   readonly #stored: Stored
   readonly #encodings: Encodings
-  #decoded: [unknown, unknown] | undefined
+  #decoded: Decoded | undefined
 
-  constructor(primary: string, stored: Stored, encodings: Encodings) {
-    this.#primary = primary
+  constructor(key: string, stored: Stored, encodings: Encodings) {
+    this.key = key
     this.#stored = stored
     this.#encodings = encodings
   }
 
-  /** The key and the value. */
-  decoded(): [unknown, unknown] {
+  get bytes(): Buffer {
+    return typeof this.#stored === 'string' ? bytesOf(this.#stored) : this.#stored
+  }
+
+  json(): unknown {
+    const decoded = this.#encodings.valueEncoding.kind === 'json' ? this.#decodedIfFitting() : undefined
+    return decoded === undefined ? jsonOf(this.bytes) : decoded[1]
+  }
+
+  field(): undefined {
+    return undefined
+  }
+
+  decoded(): Decoded {
     if (this.#decoded === undefined) {
       const { keyEncoding, valueEncoding } = this.#encodings
       // ASCII text is its own latin1 text.
-      const isPlain = keyEncoding.kind === 'utf8' && isAscii(this.#primary)
-      const key = isPlain ? this.#primary : bytesOf(this.#primary)
+      const isPlain = keyEncoding.kind === 'utf8' && isAscii(this.key)
+      const key = isPlain ? this.key : bytesOf(this.key)
       const stored = this.#stored
       const value =
         typeof stored === 'string' ? fromTextAt(key, valueEncoding, stored) : decodeValueAt(key, valueEncoding, stored)
@@ -38,28 +55,34 @@ export class ReadEntry {
     return this.#decoded
   }
 
-  termsIn(definition: Definition): ReadonlySet<string> {
+  /** Returns undefined unless the function can use the decoded entry. */
+  termsByFunction(definition: Definition): ReadonlySet<string> | undefined {
     const { keyEncoding, valueEncoding } = definition.encodings
-    const isAlike =
-      valueEncoding === this.#encodings.valueEncoding &&
-      definition.fields === undefined &&
-      keyEncoding === this.#encodings.keyEncoding
+    const isAlike = valueEncoding === this.#encodings.valueEncoding && keyEncoding === this.#encodings.keyEncoding
     const decoded = isAlike ? this.#decodedIfFitting() : undefined
-    if (decoded !== undefined) return definition.termsOfDecoded(this.#primary, decoded[1], decoded[0])
-    const stored = this.#stored
-    return (
-      definition.attributes[0]?.termsOf(
-        new ValueDocument(this.#primary, typeof stored === 'string' ? bytesOf(stored) : stored)
-      ) ?? new Set()
-    )
+    return decoded && definition.termsOfDecoded(this.key, decoded[1], decoded[0])
   }
 
   // The definition decides what bytes mean that do not fit.
-  #decodedIfFitting(): [unknown, unknown] | undefined {
+  #decodedIfFitting(): Decoded | undefined {
     try {
       return this.decoded()
     } catch {
       return undefined
     }
   }
+}
+
+const scannedFields = 64
+
+export function* decodeHash(reader: QueryReader, document: HashDocument, encodings: Encodings): Steps<Decoded> {
+  const fields: Record<string, unknown> = {}
+  let cursor = 0
+  do {
+    const scanned = yield* fetched(reader, () => document.hash().scan(cursor, scannedFields))
+    hashValueOf(scanned.elements, encodings.valueEncoding, fields)
+    cursor = scanned.cursor
+    if (reader.spend(1 + scanned.elements.length)) yield
+  } while (cursor !== 0)
+  return [decodeBytes(encodings.keyEncoding, bytesOf(document.key)), fields]
 }

@@ -4,21 +4,18 @@ import { checkSignal, unlessAborted } from '../../base/abort.ts'
 import { noop } from '../../base/empty.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
 import { checkOptions } from '../../base/known-options.ts'
-import {
-  type CallEncodings,
-  type Encodings,
-  encodingsOf,
-  type KeyEncoding,
-  type ValueEncoding
-} from '../../bytes/encodings.ts'
+import type { Steps } from '../../base/source.ts'
+import { type CallEncodings, encodingsOf, type KeyEncoding, type ValueEncoding } from '../../bytes/encodings.ts'
 import { limitOf } from '../../engine/read/bounds.ts'
 import type { LiveIndex } from '../local/live-index.ts'
+import type { Document } from '../model/document.ts'
 import type { IndexRange, IndexReadOptions } from '../model/types.ts'
 import { Condition, rangeNames } from './condition.ts'
-import { ReadEntry } from './entry.ts'
-import { scan } from './plans.ts'
+import type { Decoded } from './entry.ts'
+import { readNames } from './options.ts'
+import { fetched, type Stored } from './reader.ts'
 import { Reading, type Scope, theRead } from './reading.ts'
-import { readNames } from './selection.ts'
+import { Scan } from './scan.ts'
 
 /** @internal */
 export type AnyIndexOptions = IndexRange & IndexReadOptions & CallEncodings<KeyEncoding, ValueEncoding>
@@ -45,42 +42,46 @@ export class IndexIterator<Key, Value> {
   constructor(scope: Scope, live: LiveIndex, options: AnyIndexOptions) {
     checkOptions(`A read of the index '${live.record.name}'`, options, optionNames)
     const condition = new Condition(live, options)
-    this.#answers = this.#read(condition, encodingsOf(options, scope.encodings), options.reverse === true)
+    const encodings = encodingsOf(options, scope.encodings)
+    this.#answers = this.#read(condition, options.reverse === true)
     this.#signal = options.signal
     this.#loopEntries = scope.transaction === undefined ? 16 : 1
     this.#left = limitOf(options.limit)
-    this.#reading = Reading.open(scope, [live], { snapshot: options.snapshot, signal: options.signal })
+    this.#reading = Reading.open(scope, [live], { snapshot: options.snapshot, signal: options.signal, encodings })
     // The first read reports the error.
     this.#reading.catch(noop)
   }
 
   // Yields the answer of each call that gets all the entries that it wants, and returns the last answer.
-  async *#read(condition: Condition, encodings: Encodings, reverse: boolean): AsyncGenerator<Pairs, Pairs> {
-    const { live, spans } = condition
+  async *#read(condition: Condition, reverse: boolean): AsyncGenerator<Pairs, Pairs> {
     const reading = await this.#reading
+    const decode = (document: Document) => reading.run(fetched(reading, () => reading.decoded(document)))
     try {
       if (this.#left === 0) return []
-      const own = reading.isInTransaction ? await ownEntriesOf(reading, condition, encodings, reverse) : []
-      const wanted = (): number => Math.min(this.#left, this.#wanted - this.#answer.length)
-      const demand = { reverse, asText: encodings.valueEncoding.isText, wanted }
-      for await (const page of scan(reading, { space: live.record.id, spans, condition }, demand)) {
-        for (const { primary, term = '', stored: ahead } of page) {
-          for (let next = own.at(-1); next !== undefined && next.rank < term + primary !== reverse; next = own.at(-1)) {
+      const own = reading.hasOwnWrites ? await reading.run(ownEntriesOf(reading, condition, reverse)) : []
+      const scan = new Scan(reading, { condition, spans: condition.spans }, reverse)
+      while (await reading.run(scan.fill(Math.min(this.#left, this.#wanted - this.#answer.length)))) {
+        for (let candidate = scan.take(); candidate !== undefined; candidate = scan.take()) {
+          const { key, term = '', ahead } = candidate
+          for (let next = own.at(-1); next !== undefined && next.rank < term + key !== reverse; next = own.at(-1)) {
             own.pop()
-            if (this.#add(next.entry)) yield this.#answer
+            if (this.#add(await decode(next.document))) yield this.#answer
             if (this.#left === 0) return this.#answer
           }
-          const pause = ahead === undefined ? undefined : reading.take()
+          const pause = reading.store.context.turn.spend(4)
           if (pause !== undefined) await pause
-          const stored = ahead ?? (await reading.stored(primary))
-          const entry = stored === undefined ? undefined : new ReadEntry(primary, stored, encodings)
-          // The index entry may be left over from a deleted range.
-          if (entry === undefined || !entry.termsIn(live.definition).has(term)) continue
-          if (this.#add(entry)) yield this.#answer
+          const document =
+            ahead === undefined
+              ? await reading.run(fetched(reading, () => documentWith(reading, condition, key, term)))
+              : documentWith(reading, condition, key, term, ahead)
+          if (document === undefined) continue
+          if (this.#add(document.kind === 'value' ? reading.decoded(document) : await decode(document)))
+            yield this.#answer
           if (this.#left === 0) return this.#answer
         }
       }
-      for (const { entry } of own.reverse().slice(0, this.#left)) if (this.#add(entry)) yield this.#answer
+      for (const { document } of own.reverse().slice(0, this.#left))
+        if (this.#add(await decode(document))) yield this.#answer
       return this.#answer
     } finally {
       reading.close()
@@ -88,9 +89,9 @@ export class IndexIterator<Key, Value> {
   }
 
   /** Returns whether the current call has all the entries that it wants. */
-  #add(entry: ReadEntry): boolean {
+  #add(entry: Decoded): boolean {
     this.#left--
-    return this.#answer.push(entry.decoded()) === this.#wanted
+    return this.#answer.push(entry) === this.#wanted
   }
 
   /** Resolves to the next entry, or undefined at the end. */
@@ -155,18 +156,31 @@ export class IndexIterator<Key, Value> {
   }
 }
 
-/** The entries that a transaction has put, once for each accepted term. The one to be returned first is the last. */
-async function ownEntriesOf(
+// The index entry may be left over from a deleted range.
+function documentWith(
   reading: Reading,
   condition: Condition,
-  encodings: Encodings,
+  key: string,
+  term: string,
+  ahead?: Stored
+): Document | undefined {
+  const document = reading.isOwn(key) ? undefined : reading.document(key, ahead)
+  return document !== undefined && reading.termsOf(document, condition).has(term) ? document : undefined
+}
+
+/** The entries that a transaction has put, once for each accepted term. The one to be returned first is the last. */
+function* ownEntriesOf(
+  reading: Reading,
+  condition: Condition,
   reverse: boolean
-): Promise<{ rank: string; entry: ReadEntry }[]> {
-  const own: { rank: string; entry: ReadEntry }[] = []
-  for await (const [primary, stored] of reading.ownEntries()) {
-    const entry = new ReadEntry(primary, stored, encodings)
-    for (const term of entry.termsIn(condition.live.definition))
-      if (condition.accepts(term)) own.push({ rank: term + primary, entry })
+): Steps<{ rank: string; document: Document }[]> {
+  const own: { rank: string; document: Document }[] = []
+  for (const key of reading.ownKeys()) {
+    const document = reading.document(key)
+    if (reading.spend(2)) yield
+    if (document === undefined) continue
+    for (const term of yield* fetched(reading, () => reading.termsOf(document, condition)))
+      if (condition.accepts(term)) own.push({ rank: term + key, document })
   }
   return own.sort((a, b) => (a.rank < b.rank === reverse ? -1 : 1))
 }

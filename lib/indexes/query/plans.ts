@@ -1,178 +1,135 @@
-// The ways of finding the candidates of a query: a range of the space, a range of an index, or the intersection of
-// several index keys.
+// The ways of finding the candidates of a query: a range of the keys, a range of an index, the union of such ranges, or
+// a merge of equalities. An index that is not complete offers none.
 
-import type { Pair } from '../local/store.ts'
-import { beyond, intersection, isEmpty, prefixed, type Span } from '../model/spans.ts'
-import { isKeyedByTerm, storedKeyOf, termIn } from '../model/stored-index.ts'
-import type { Condition } from './condition.ts'
-import { aheadEntriesMax, type IndexEntry, pageAhead } from './read-ahead.ts'
-import type { Reading, TrackedScan } from './reading.ts'
-import type { Candidate, Selection } from './selection.ts'
+import type { Steps } from '../../base/source.ts'
+import { intersection, isEmpty, prefixed, type Span } from '../model/spans.ts'
+import { isKeyedByTerm, storedKeyOf } from '../model/stored-index.ts'
+import { Condition } from './condition.ts'
+import { hasFewTerms, isMergeable, Merge } from './merge.ts'
+import { childrenOf, isIndexed, type Predicate } from './predicate.ts'
+import { type Candidates, Chain, type Ranges, Scan } from './scan.ts'
+import type { Selection } from './selection.ts'
 
-/** Sorted ranges that contain all entries of the result. */
-export interface Source {
-  readonly space: number
-  readonly spans: readonly Span[]
-  /** undefined for the range of the space itself. */
-  readonly condition: Condition | undefined
+/** An access path: an indexed predicate that all matches meet, or the range of the keys. */
+export type Path = Predicate | 'keys'
+
+/** Ranges whose union has all candidates of a path. */
+export interface Cover {
+  readonly path: Path
+  readonly parts: readonly Ranges[]
+  readonly keys: number
 }
 
-/** How the caller of a scan uses its entries. */
-export interface Demand {
-  readonly reverse: boolean
-  /** Whether the values are decoded as text. */
-  readonly asText: boolean
-  /** Returns how many more entries the caller takes at least. */
-  readonly wanted: () => number
-}
-
-const intersectedKeysMax = 64
-
-/** The index entries of one term are in the order of their primary keys. */
-const isOneTerm = (condition: Condition | undefined): condition is Condition & { term: string } =>
-  condition?.term !== undefined && !isKeyedByTerm(condition.live)
-
-function spansOf(condition: Condition, { keys, order, after, reverse }: Selection): Span[] {
-  const { live, terms } = condition
-  let spans = terms === undefined || isKeyedByTerm(live) ? condition.spans : terms.map((term) => prefixed(term, keys))
-  if (condition === order && after !== undefined) {
+export function spansOf(condition: Condition, { keys, order, query, reverse }: Selection): Span[] {
+  const { index, terms } = condition
+  let spans = terms === undefined || isKeyedByTerm(index) ? condition.spans : terms.map((term) => prefixed(term, keys))
+  if (condition === order && query.after !== undefined) {
     // The key of the cursor is included, because it may be a term that another entry has taken since.
-    const key = storedKeyOf(live, after.term, after.primary)
+    const key = storedKeyOf(index, query.after.term, query.after.key)
     const rest = reverse ? { start: '', end: `${key}\0` } : { start: key, end: undefined }
     spans = spans.map((span) => intersection(span, rest))
   }
   return spans.filter((span) => !isEmpty(span))
 }
 
-export class Plans {
-  readonly sources: readonly Source[]
-  /** The sources whose intersection is in the order of the result. */
-  readonly inOrder: readonly Source[]
-  keysVisited = 0
-  readonly #selection: Selection
-  readonly #reading: Reading
+const isInKeyOrder = (predicate: Predicate): boolean =>
+  isMergeable(predicate, false) && (!(predicate instanceof Condition) || predicate.term !== undefined)
 
-  constructor(space: number, selection: Selection, reading: Reading) {
+export class Plans {
+  /** The paths of which one may be the smallest. */
+  readonly paths: readonly Path[]
+  /** The paths whose intersection is in the order of the result; none if that has no index. */
+  readonly inOrder: readonly Path[]
+  readonly #inKeyOrder: readonly Path[]
+  readonly #selection: Selection
+  #keysCounted = 0
+  #merge: Merge | undefined
+
+  constructor(selection: Selection) {
+    const { conjuncts, order, query } = selection
     this.#selection = selection
-    this.#reading = reading
-    const { conditions, keys, order } = selection
-    const indexes = conditions.map((condition) => ({
-      space: condition.live.record.id,
-      spans: spansOf(condition, selection),
-      condition
-    }))
-    const equalities = order === undefined ? indexes.filter(({ condition }) => isOneTerm(condition)) : []
-    // The range of the space contains that of each equality, so it is of no use beside one.
-    this.sources = equalities.length > 0 ? indexes : [...indexes, { space, spans: [keys], condition: undefined }]
-    this.inOrder = equalities.length > 0 ? equalities : this.sources.filter(({ condition }) => condition === order)
+    const indexed = conjuncts.filter(isIndexed)
+    const equalities = indexed.filter(isInKeyOrder)
+    while (equalities.length > 1 && !hasFewTerms(equalities)) equalities.length >>= 1
+    const whole = query.all?.index.isComplete === true ? query.all : 'keys'
+    this.#inKeyOrder = equalities.length > 0 ? equalities : [whole]
+    if (order === undefined) this.inOrder = this.#inKeyOrder
+    else this.inOrder = order.index.isComplete && query.order?.isUnindexed !== true ? [order] : []
+    // The range of the keys contains that of each equality, and `all` has the documents of every other path.
+    const isWholeUseful =
+      whole === 'keys' ? this.inOrder !== equalities : indexed.length === 0 && this.inOrder.length === 0
+    this.paths = isWholeUseful ? [...indexed, whole] : indexed
   }
 
-  /** Resolves to the source with the fewest keys, or to undefined if all have more than `keysMax`. */
-  async smallest(keysMax: number): Promise<{ source: Source; keys: number } | undefined> {
-    let best: { source: Source; keys: number } | undefined
-    for (const source of this.sources) {
-      const bound = best?.keys ?? keysMax
-      let keys = 0
-      for (const span of source.spans) {
-        this.#reading.check()
-        keys += await this.#reading.store.count(source.space, span, bound - keys)
-        if (keys > bound) break
-      }
-      this.keysVisited += keys
-      if (keys < bound || (keys === bound && (best === undefined || this.inOrder.includes(source))))
-        best = { source, keys }
+  get keysVisited(): number {
+    return this.#keysCounted + (this.#merge?.keysVisited ?? 0)
+  }
+
+  /** Returns the path with the fewest keys, or undefined if all have more than `keysMax`. */
+  *smallest(keysMax: number, paths: readonly Path[] = this.paths): Steps<Cover | undefined> {
+    let best: Cover | undefined
+    for (const path of paths) {
+      const cover = yield* this.#coverOf(path, best?.keys ?? keysMax)
+      if (cover !== undefined && (best === undefined || cover.keys < best.keys || this.inOrder.includes(path)))
+        best = cover
     }
     return best
   }
 
-  /** Yields the entries that all of the sources have. */
-  candidates(sources: readonly Source[], wanted: Demand['wanted']): AsyncGenerator<Candidate, void> {
-    return sources.length === 1 ? this.#scan(sources[0] as Source, wanted) : this.#intersect(sources)
-  }
-
-  async *#scan(source: Source, wanted: Demand['wanted']): AsyncGenerator<Candidate, void> {
-    const { reverse, encodings } = this.#selection
-    const demand = { reverse, asText: encodings.valueEncoding.isText, wanted }
-    for await (const page of scan(this.#reading, source, demand)) for (const one of page) yield one
-  }
-
-  // Reads a page of each source from the same primary key on. Then it skips to the first key that all could still have.
-  async *#intersect(sources: readonly Source[]): AsyncGenerator<Candidate, void> {
-    const { reverse, precedes } = this.#selection
-    const { store, snapshot } = this.#reading
-    for (let { keys } = this.#selection; ; ) {
-      const pages: string[][] = []
-      for (const { space, condition } of sources) {
-        this.#reading.check()
-        const part = { space, span: prefixed(condition?.term as string, keys), reverse, snapshot }
-        const page = await store.page(part, intersectedKeysMax)
-        const tracked = this.#reading.track(part)
-        for (const [key] of page) tracked?.pass(key)
-        if (page.length < intersectedKeysMax) tracked?.end()
-        if (page.length === 0) return
-        this.keysVisited += page.length
-        pages.push(page.map(([, primary]) => primary))
+  *#coverOf(path: Path, keysMax: number): Steps<Cover | undefined> {
+    let keys = 0
+    if (path === 'keys' || path instanceof Condition) {
+      const ranges = this.#rangesOf(path)
+      for (const span of ranges.spans) {
+        keys += yield* this.#selection.reader.estimate({ index: ranges.condition?.index, span }, keysMax - keys)
+        if (keys > keysMax) break
       }
-      for (const primary of pages.reduce((common, page) => common.filter((key) => page.includes(key))))
-        yield { primary }
-      const compared = pages.map((page) => page.at(-1) as string).reduce((a, b) => (precedes(a, b) ? a : b))
-      const next = pages
-        .map((page) => page.find((key) => precedes(compared, key)) ?? compared)
-        .reduce((a, b) => (precedes(a, b) ? b : a))
-      if (next === compared) keys = beyond(keys, compared, reverse)
-      else keys = reverse ? { start: keys.start, end: `${next}\0` } : { start: next, end: keys.end }
+      this.#keysCounted += keys
+      return keys > keysMax ? undefined : { path, parts: [ranges], keys }
     }
+    if ('and' in path) return yield* this.smallest(keysMax, path.and.filter(isIndexed))
+    const parts: Ranges[] = []
+    for (const child of childrenOf(path)) {
+      const cover = yield* this.#coverOf(child, keysMax - keys)
+      if (cover === undefined) return undefined
+      keys += cover.keys
+      for (const part of cover.parts) parts.push(part)
+    }
+    return { path, parts, keys }
+  }
+
+  #rangesOf(path: Condition | 'keys'): Ranges {
+    if (path !== 'keys') return { condition: path, spans: spansOf(path, this.#selection) }
+    const { keys, query } = this.#selection
+    const spans = query.all?.index.definition.keys.map((span) => intersection(span, keys)) ?? [keys]
+    return { condition: undefined, spans: spans.filter((span) => !isEmpty(span)) }
+  }
+
+  /** A document is taken from the first part that has it, so no keys have to be remembered. */
+  candidatesOf({ parts }: Cover): Candidates {
+    const { reader, reverse } = this.#selection
+    const earlier: Condition[] = []
+    return new Chain((at) => {
+      if (at > 0) earlier.push(parts[at - 1]?.condition as Condition)
+      const part = parts[at]
+      return part && new Scan(reader, part, reverse, earlier)
+    })
+  }
+
+  candidatesInOrder(): Candidates {
+    const { order, missingTerm } = this.#selection
+    const present = this.#intersect(this.inOrder)
+    if (missingTerm === undefined) return present
+    const parts = [present, this.#intersect(this.#inKeyOrder, [order as Condition])]
+    return new Chain((at) => parts[at])
+  }
+
+  #intersect(paths: readonly Path[], earlier?: readonly Condition[]): Candidates {
+    const { reader, reverse } = this.#selection
+    const first = paths[0]
+    if (paths.length === 1 && (first === 'keys' || first instanceof Condition))
+      return new Scan(reader, this.#rangesOf(first), reverse, earlier)
+    this.#merge = new Merge(this.#selection, paths as Predicate[], earlier)
+    return this.#merge
   }
 }
-
-/** Yields the entries of one source, page by page. A transaction depends on an entry from the moment it is taken. */
-export async function* scan(
-  reading: Reading,
-  source: Source,
-  { reverse, asText, wanted }: Demand
-): AsyncGenerator<Iterable<Candidate>, void> {
-  const { space, spans, condition } = source
-  const { store, snapshot } = reading
-  for (let span of reverse ? spans.toReversed() : spans) {
-    reading.check()
-    // A transaction reads each value itself, because it has to note the read.
-    if (condition === undefined || reading.isInTransaction) {
-      const part = { space, span, reverse, snapshot, values: condition !== undefined }
-      const tracked = reading.track(part)
-      for await (const page of store.pages(part)) {
-        reading.checkIndexes()
-        yield candidatesIn(page, condition, tracked)
-      }
-      tracked?.end()
-      continue
-    }
-    // The entries that are read ahead in vain are at most half as many as those before them.
-    for (let passed = 0; ; ) {
-      const limit = Math.min(aheadEntriesMax, Math.max(1, wanted(), passed >> 1))
-      const { entries, isLast } = await pageAhead(condition.live, { span, reverse, snapshot, limit, asText })
-      reading.checkIndexes()
-      yield entries.map((entry) => candidateOf(entry, condition))
-      if (isLast) break
-      passed += entries.length
-      span = beyond(span, (entries.at(-1) as IndexEntry)[0], reverse)
-    }
-  }
-}
-
-function* candidatesIn(
-  page: readonly Pair[],
-  through: Condition | undefined,
-  tracked: TrackedScan | undefined
-): Generator<Candidate> {
-  for (const entry of page) {
-    tracked?.pass(entry[0])
-    yield through === undefined ? { primary: entry[0] } : candidateOf(entry, through)
-  }
-}
-
-const candidateOf = (entry: IndexEntry, through: Condition): Candidate => ({
-  primary: entry[1],
-  through,
-  term: through.term ?? termIn(through.live, entry[0], entry[1]),
-  stored: entry[2]
-})

@@ -8,16 +8,8 @@ import { attempt } from '../../disk/fs.ts'
 import { type Slabs, slabValueBytesMax } from '../../engine/read/slabs.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import type { LiveIndex } from '../local/live-index.ts'
-import type { Span } from '../model/spans.ts'
-import type { Stored } from './entry.ts'
-
-export type IndexEntry = readonly [key: string, primary: string, stored?: Stored | undefined]
-
-export interface IndexPage {
-  readonly entries: readonly IndexEntry[]
-  /** Whether the span has no further entries. */
-  readonly isLast: boolean
-}
+import { beyond, type Span } from '../model/spans.ts'
+import type { IndexEntry, IndexPage, Stored } from './reader.ts'
 
 export interface AheadRequest {
   readonly span: Span
@@ -30,8 +22,6 @@ export interface AheadRequest {
 }
 
 export const aheadEntriesMax = 64
-/** The cost of a page in point reads. With this weight, the clock is read before each one. */
-const pageWeight = 16
 
 // Each page is converted before the next native call, so all reads share these buffers.
 const keys = Buffer.allocUnsafeSlow(16 << 10)
@@ -40,23 +30,11 @@ const values = Buffer.allocUnsafeSlow(aheadEntriesMax * slabValueBytesMax)
 const sizes = new Uint32Array(2 * aheadEntriesMax)
 const answers = new Int32Array(aheadEntriesMax)
 
-/** Resolves to the first entries of a span. Only the last page may be empty; any page may be shorter than the limit. */
-export async function pageAhead(target: LiveIndex, request: AheadRequest): Promise<IndexPage> {
-  const { store, record } = target
-  const { context } = store
-  const pause = context.turn.spend(pageWeight)
-  if (pause !== undefined) await pause
-  const applied = context.writer.drain()
-  if (applied !== undefined) await applied
-  context.checkOpen()
-  const page = pageNow(target, request)
-  if (page !== undefined) return page
-  const entries = await store.page({ ...request, space: record.id }, request.limit)
-  return { entries, isLast: entries.length < request.limit }
-}
-
-// Returns undefined if the first entry needs the disk, is very long, or follows many deleted ones.
-function pageNow({ store, record }: LiveIndex, request: AheadRequest): IndexPage | undefined {
+/**
+ * Returns undefined if the first entry needs the disk, is very long, or follows many deleted ones. REQUIRES: the writes
+ * that the snapshot shows are applied.
+ */
+export function pageAhead({ store, record }: LiveIndex, request: AheadRequest): IndexPage | undefined {
   const { span, snapshot, asText } = request
   const result = attempt(() =>
     native.indexPage(
@@ -78,7 +56,9 @@ function pageNow({ store, record }: LiveIndex, request: AheadRequest): IndexPage
     )
   )
   if (result === 0) return undefined
-  return { entries: entriesOf(result >> 1, asText, store.context.slabs), isLast: (result & 1) === 1 }
+  const entries = entriesOf(result >> 1, asText, store.context.slabs)
+  const isLast = (result & 1) === 1
+  return { entries, rest: isLast ? undefined : beyond(span, (entries.at(-1) as IndexEntry)[0], request.reverse) }
 }
 
 // Primary keys and values reach the user, so each is a string of its own. A substring would keep the whole page alive.

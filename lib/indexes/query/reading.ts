@@ -1,41 +1,63 @@
-// Reading: what a query or an iterator of an index reads through: its snapshot, and in a transaction the read set and
-// the transaction's own writes.
+// Reading: the QueryReader of the library. It reads a snapshot, and in a transaction it keeps the read set and shows the
+// transaction's own writes.
 
 import { checkSignal } from '../../base/abort.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
 import { bytesOf } from '../../base/key-text.ts'
-import { type Encodings, valueEncodingOf } from '../../bytes/encodings.ts'
-import type { Reader } from '../../engine/read/reader.ts'
+import { CacheMiss, type Entry, type Source, type Steps } from '../../base/source.ts'
+import type { Encodings } from '../../bytes/encodings.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
-import type { RangeCheck } from '../../engine/write/checks.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
-import type { Access, Accessible } from '../../engine/write/transactions/access.ts'
+import type { Accessible } from '../../engine/write/transactions/access.ts'
 import type { Attempt } from '../../engine/write/transactions/attempt.ts'
-import type { PendingWrites } from '../../engine/write/transactions/pending.ts'
+import { entryOfPending, type FrozenWrites, type PendingWrites } from '../../engine/write/transactions/pending.ts'
+import { StoredSource } from '../../engine/write/workspace/stored-source.ts'
 import type { IndexedSpace } from '../local/indexed-space.ts'
 import type { LiveIndex } from '../local/live-index.ts'
-import type { IndexStore, Scan } from '../local/store.ts'
+import { byIds, type IndexStore, type Scan } from '../local/store.ts'
+import { noTerms } from '../model/attribute.ts'
+import { type Document, documentOf, type HashDocument, type IndexSource } from '../model/document.ts'
 import { markKey } from '../model/records.ts'
+import { beyond, type Span } from '../model/spans.ts'
+import type { StoredIndex } from '../model/stored-index.ts'
+import type { Condition } from './condition.ts'
+import { type Decoded, decodeHash, ReadEntry } from './entry.ts'
+import { aheadEntriesMax, pageAhead } from './read-ahead.ts'
+import {
+  awaited,
+  type Extent,
+  fetched,
+  type IndexPage,
+  type PageRequest,
+  type QueryReader,
+  type Stored
+} from './reader.ts'
+import { TrackedScan } from './tracked-scan.ts'
 
 /** Where a read is called: on a space, or in a transaction on it. */
 export interface Scope {
   readonly space: Accessible
   readonly indexed: IndexedSpace
   readonly encodings: Encodings
-  readonly transaction?: { readonly attempt: Attempt; readonly access: Access }
+  readonly transaction?: { readonly attempt: Attempt; freeze(): Promise<FrozenWrites> }
 }
 
 interface ReadingOptions {
   readonly snapshot?: Snapshot | undefined
   readonly signal?: AbortSignal | undefined
+  /** Default: those of the scope. */
+  readonly encodings?: Encodings
 }
 
 /** Begins the message of VARVE_ABORTED. */
 export const theRead = 'The read'
 
-const asBuffer = valueEncodingOf('buffer')
+const firstPageEntries = 16
+/** The cost of a page in point reads. With this weight, the clock is read before each one. */
+const pageWeight = 16
 
-export class Reading {
+export class Reading implements QueryReader {
+  readonly limits = undefined
   readonly store: IndexStore
   readonly snapshot: Snapshot
   readonly signal: AbortSignal | undefined
@@ -43,8 +65,14 @@ export class Reading {
   readonly #own: PendingWrites | undefined
   readonly #transaction: Scope['transaction']
   readonly #space: number
+  readonly #encodings: Encodings
+  readonly #readsHashes: boolean
+  /** The sub-entries with those that the transaction has written. */
+  readonly #subEntries: Source | undefined
   /** Created for the first value that was not read ahead. */
-  #reader: Reader | undefined
+  #source: IndexSource | undefined
+  #hashes: WeakMap<Document, Decoded> | undefined
+  readonly #release: (() => void) | undefined
   readonly #ownsSnapshot: boolean
   readonly #indexes: readonly { readonly live: LiveIndex; readonly id: number }[]
 
@@ -55,7 +83,9 @@ export class Reading {
     if (transaction !== undefined && options.snapshot !== undefined)
       throw invalid('A transaction reads at its own snapshot. Leave out the option snapshot.')
     const given = transaction?.attempt.snapshot ?? options.snapshot
-    const own = transaction?.attempt.pendingOf(space).copy()
+    let own: Partial<FrozenWrites> | undefined
+    if (transaction !== undefined)
+      own = coverHashes(indexes) ? await transaction.freeze() : { pending: transaction.attempt.pendingOf(space).copy() }
     if (given === undefined && space.blocked !== undefined) await space.blocked.last
     for (;;) {
       for (const live of indexes) if (!live.isComplete) await live.whenBuilt()
@@ -63,7 +93,7 @@ export class Reading {
       if (store.context.settings.attach) await store.context.writer.drain()
       if (transaction !== undefined) for (const live of indexes) noteIndex(transaction.attempt, live)
       for (const live of indexes) live.check(given)
-      const reading = new Reading(scope, indexes, given, options.signal, own)
+      const reading = new Reading(scope, indexes, options, given, own)
       // Each of these steps catches up with the owner, which may have replaced an index.
       if (indexes.every((live) => live.isComplete && live.failure === undefined)) return reading
       reading.close()
@@ -73,23 +103,45 @@ export class Reading {
   private constructor(
     scope: Scope,
     indexes: readonly LiveIndex[],
+    { signal, encodings = scope.encodings }: ReadingOptions,
     given?: Snapshot,
-    signal?: AbortSignal,
-    own?: PendingWrites
+    own?: Partial<FrozenWrites>
   ) {
     const { store, space } = scope.indexed
     this.store = store
     this.snapshot = given ?? store.context.snapshot(Reading.open)
     this.signal = signal
-    this.#own = own
+    this.#own = own?.pending
+    this.#subEntries = own?.subEntries
+    this.#release = own?.release
+    this.#encodings = encodings
+    this.#readsHashes = coverHashes(indexes)
     this.#transaction = scope.transaction
     this.#space = space.id
     this.#ownsSnapshot = given === undefined
     this.#indexes = indexes.map((live) => ({ live, id: live.record.id }))
   }
 
-  get isInTransaction(): boolean {
-    return this.#transaction !== undefined
+  get source(): IndexSource {
+    this.#source ??= {
+      source: new StoredSource(this.store.context, { idOf: byIds.entriesOf, snapshot: this.snapshot }),
+      documents: this.#space,
+      ...byIds
+    }
+    return this.#source
+  }
+
+  get hasOwnWrites(): boolean {
+    return this.#own?.isEmpty === false
+  }
+
+  /** Takes all steps, and waits for what they yield. */
+  async run<Result>(steps: Steps<Result>): Promise<Result> {
+    for (let step = steps.next(); ; step = steps.next()) {
+      if (step.done === true) return step.value
+      await (step.value instanceof CacheMiss ? step.value.fetch() : (step.value ?? this.store.context.turn.spend(0)))
+      this.check()
+    }
   }
 
   check(): void {
@@ -106,45 +158,128 @@ export class Reading {
     }
   }
 
-  /** Accounts for a value that was read ahead. Returns a promise if the caller has to wait before it uses the value. */
-  take(): Promise<void> | undefined {
+  spend(units: number): boolean {
+    return this.store.context.turn.spend(units) !== undefined
+  }
+
+  forget(): void {
+    this.#source?.source.forget()
+    this.#subEntries?.forget()
+  }
+
+  *page(request: PageRequest): Steps<IndexPage> {
+    const { store, snapshot } = this
+    const { index, span, reverse } = request
+    let limit = Math.max(firstPageEntries, request.limit)
     this.check()
-    this.snapshot.check()
-    return this.store.context.turn.spend(4)
-  }
-
-  /** Resolves to the value in the snapshot; undefined if there is none, or if the transaction has replaced it. */
-  stored(primary: string): Promise<Buffer | undefined> {
-    this.check()
-    if (this.#transaction === undefined) {
-      this.#reader ??= this.store.reader(this.#space)
-      return this.store.get(this.#reader, primary, asBuffer, this.snapshot) as Promise<Buffer | undefined>
+    // A transaction reads each value itself, because it has to note the read.
+    if (index !== undefined && request.readsDocuments && this.#transaction === undefined) {
+      if (this.spend(pageWeight)) yield
+      const applied = store.context.writer.drain()
+      if (applied !== undefined) yield applied
+      store.context.checkOpen()
+      this.checkIndexes()
+      limit = Math.min(aheadEntriesMax, request.limit)
+      const asText = this.#encodings.valueEncoding.isText
+      const page = pageAhead(index as LiveIndex, { span, reverse, snapshot, limit, asText })
+      if (page !== undefined) return page
     }
-    if (this.#own?.get(primary) !== undefined) return this.store.context.turn.answer(undefined)
-    const { attempt, access } = this.#transaction
-    return attempt.read(access, bytesOf(primary), primary).then((entry) => (entry?.isTyped ? undefined : entry?.value))
+    const entries = yield* awaited(store.page(this.#scanOf(request, reverse), limit))
+    this.checkIndexes()
+    const last = entries[limit - 1]
+    return { entries, rest: last && beyond(span, last[0], reverse) }
   }
 
-  /** Yields the entries that the transaction has put. */
-  async *ownEntries(): AsyncGenerator<[primary: string, stored: Buffer], void> {
-    for (const [primary, value] of this.#own?.puts(this.snapshot.timeMs) ?? []) {
-      yield [primary, Buffer.from(value as Uint8Array)]
-      await this.store.context.turn.spend(2)
-    }
+  #scanOf({ index, span }: Extent, reverse: boolean): Scan {
+    const { snapshot } = this
+    if (index !== undefined) return { space: index.record.id, span, reverse, snapshot }
+    return { space: this.#space, span, reverse, snapshot, values: false, collections: this.#readsHashes }
   }
 
-  /** In a transaction: returns the record of a scan, to which the caller reports the keys that it has used. */
-  track(scan: Scan): TrackedScan | undefined {
+  track(extent: Extent, reverse: boolean): TrackedScan | undefined {
     if (this.#transaction === undefined) return undefined
-    const tracked = new TrackedScan(scan, this.snapshot.sequence)
+    const tracked = new TrackedScan(this.#scanOf(extent, reverse), this.snapshot.sequence)
     this.#transaction.attempt.readSet.noteScan(tracked)
     return tracked
   }
 
+  estimate({ index, span }: Extent, keysMax: number): Steps<number> {
+    this.check()
+    return awaited(this.store.count(index?.record.id ?? this.#space, span, keysMax, this.#readsHashes))
+  }
+
+  *isExact(index: StoredIndex): Steps<boolean> {
+    if (this.#transaction !== undefined) return false
+    const live = index as LiveIndex
+    const key = bytesOf(markKey(live.record.id, 'swept'))
+    const mark = yield* fetched(this, () => this.source.source.get(systemSpace, key, false))
+    live.check()
+    this.checkIndexes()
+    return mark !== undefined
+  }
+
+  count({ record }: StoredIndex, span: Span): Steps<number> {
+    return awaited(this.store.countAt(record.id, span, this.snapshot, this.signal))
+  }
+
+  ownKeys(): Iterable<string> {
+    return this.#own?.keys() ?? []
+  }
+
+  isOwn(key: string): boolean {
+    return this.#own?.get(key) !== undefined
+  }
+
+  document(key: string, ahead?: Stored): Document | undefined {
+    this.check()
+    this.snapshot.check()
+    if (ahead !== undefined) return new ReadEntry(key, ahead, this.#encodings)
+    const entry = this.#entryAt(key)
+    if (entry === undefined) return undefined
+    this.spend(entry.value.length >>> 7)
+    if (entry.isTyped !== true) return new ReadEntry(key, entry.value, this.#encodings)
+    if (!this.#readsHashes) return undefined
+    return documentOf({ source: this.#subEntries ?? this.source.source, system: systemSpace }, key, entry)
+  }
+
+  #entryAt(key: string): Entry | undefined {
+    const write = this.#own?.get(key)
+    if (write !== undefined) {
+      const own = entryOfPending(write, this.snapshot.timeMs)
+      // The caller may change the value that it gets.
+      return own && { ...own, value: Buffer.from(own.value) }
+    }
+    const bytes = bytesOf(key)
+    const entry = this.source.source.get(this.#space, bytes, true)
+    this.#transaction?.attempt.readSet.noteKey(this.#space, key, bytes, entry?.sequence, entry?.expiresAt !== undefined)
+    return entry
+  }
+
+  termsOf(document: Document, { index, attribute }: Condition): ReadonlySet<string> {
+    const { definition } = index
+    if (!definition.covers(document)) return noTerms
+    return (definition.keysOf && (document as ReadEntry).termsByFunction(definition)) ?? attribute.termsOf(document)
+  }
+
+  /** The key and the value in the encodings of the call. For a hash it throws a CacheMiss until all fields are read. */
+  decoded(document: Document): Decoded {
+    if (document instanceof ReadEntry) return document.decoded()
+    const hashes = this.#hashes ?? new WeakMap<Document, Decoded>()
+    this.#hashes = hashes
+    const known = hashes.get(document)
+    if (known !== undefined) return known
+    const steps = decodeHash(this, document as HashDocument, this.#encodings)
+    throw new CacheMiss(async () => hashes.set(document, await this.run(steps)))
+  }
+
   close(): void {
     if (this.#ownsSnapshot) this.snapshot.close()
+    this.#release?.()
   }
 }
+
+const coverHashes = (indexes: readonly LiveIndex[]): boolean =>
+  indexes.some(({ definition }) => definition.coversHashes)
 
 // The ranges of an index prove nothing once it is dropped or outdated, so the commit also checks its mark.
 function noteIndex(attempt: Attempt, live: LiveIndex): void {
@@ -157,39 +292,4 @@ function noteIndex(attempt: Attempt, live: LiveIndex): void {
   }
   const key = markKey(id, 'complete')
   attempt.readSet.noteKey(systemSpace, key, bytesOf(key), live.completeSequence, false)
-}
-
-/** The part of a scan that a transaction has used. */
-export class TrackedScan {
-  readonly #scan: Scan
-  readonly #sequence: number
-  #last: string | undefined
-  #entries = 0
-  #isAtEnd = false
-
-  constructor(scan: Scan, sequence: number) {
-    this.#scan = scan
-    this.#sequence = sequence
-  }
-
-  pass(key: string): void {
-    this.#last = key
-    this.#entries++
-  }
-
-  end(): void {
-    this.#isAtEnd = true
-  }
-
-  checks(): RangeCheck[] {
-    const { space, span, reverse } = this.#scan
-    let { start, end } = span
-    if (!this.#isAtEnd) {
-      if (this.#last === undefined) return []
-      if (reverse === true) start = this.#last
-      else end = `${this.#last}\0`
-    }
-    const bounds = { start: bytesOf(start), end: end === undefined ? null : bytesOf(end) }
-    return [{ type: 'range', space, ...bounds, sequence: this.#sequence, entries: this.#entries }]
-  }
 }

@@ -1,104 +1,160 @@
-// Selection: the checked conditions and the order of a query. It decides whether an entry belongs to the result.
+// Selection: the conditions and the order of a query. It decides whether a document belongs to the result, and where.
 
-import { invalid } from '../../base/errors.ts'
-import { checkOptions } from '../../base/known-options.ts'
-import { describeType } from '../../bytes/codec.ts'
-import {
-  type CallEncodings,
-  type Encodings,
-  encodingsOf,
-  type KeyEncoding,
-  type ValueEncoding
-} from '../../bytes/encodings.ts'
-import { limitOf } from '../../engine/read/bounds.ts'
-import { beyond, boundNames, contains, everything, intersection, keySpanOf, type Span } from '../model/spans.ts'
-import type { Query } from '../model/types.ts'
+import { CacheMiss, type Steps } from '../../base/source.ts'
+import type { Attribute } from '../model/attribute.ts'
+import type { Document } from '../model/document.ts'
+import { beyond, contains, everything, intersection, type Span } from '../model/spans.ts'
 import { Condition } from './condition.ts'
-import { cursorOf, type IndexPosition, placeOf } from './cursor.ts'
-import { ReadEntry, type Stored } from './entry.ts'
-import type { Scope } from './reading.ts'
+import type { Match, PlannedQuery } from './planned.ts'
+import { conjunctsOf, type Predicate } from './predicate.ts'
+import type { QueryReader, Stored } from './reader.ts'
 
-export type AnyQuery = Query<unknown, unknown> & CallEncodings<KeyEncoding, ValueEncoding>
-
-/** An entry that may belong to the result, and the index entry through which it was found. */
+/** A document that may belong to the result, and the index entry through which it was found. */
 export interface Candidate {
-  readonly primary: string
-  readonly through?: Condition
-  readonly term?: string
-  /** The value in the snapshot, if it was read ahead. */
-  readonly stored?: Stored | undefined
+  readonly key: string
+  readonly through?: Condition | undefined
+  readonly term?: string | undefined
+  /** The plan has found the documents that meet one of these conditions before. */
+  readonly earlier?: readonly Condition[] | undefined
+  readonly ahead?: Stored | undefined
 }
 
-export interface Match {
-  /** The result is sorted by this text: the term of the order, if there is one, and the primary key. */
-  readonly rank: string
-  readonly primary: string
-  readonly entry: [unknown, unknown]
-}
-
-export const readNames: readonly string[] = ['reverse', 'limit', 'snapshot', 'signal', 'keyEncoding', 'valueEncoding']
-const queryNames = ['where', 'range', 'filter', 'orderBy', 'cursor', ...readNames]
+/** The condition on the attribute of the order, if `where` requires one. */
+export const requiredOrderOf = ({ order }: PlannedQuery, conjuncts: readonly Predicate[]): Condition | undefined =>
+  order && conjuncts.find((one): one is Condition => one instanceof Condition && one.attribute === order.attribute)
 
 export class Selection {
-  readonly conditions: Condition[]
+  readonly reader: QueryReader
+  readonly query: PlannedQuery
+  /** A match meets all of these. */
+  readonly conjuncts: readonly Predicate[]
   readonly keys: Span
-  /** undefined if the result is in the order of the primary keys. */
+  /** undefined if the result is in the order of the keys. */
   readonly order: Condition | undefined
+  /** Stands for the term of the order in documents that have none, if they match. */
+  readonly missingTerm: string | undefined
   readonly reverse: boolean
-  readonly limit: number
-  /** The result begins behind this place. */
-  readonly after: IndexPosition | undefined
-  readonly filter: AnyQuery['filter']
-  readonly encodings: Encodings
+  /** The number of documents that were read. */
+  entriesRead = 0
+  /** The terms of the document that is being tested, because a tree may have many conditions on one attribute. */
+  readonly #terms: Map<Attribute, ReadonlySet<string>> | undefined
+  #units = 0
 
-  constructor({ indexed, encodings }: Scope, query: AnyQuery) {
-    checkOptions('query', query, queryNames)
-    const { where = {}, range = {}, orderBy, filter, cursor } = query
-    if (typeof where !== 'object' || where === null)
-      throw invalid(`where must be an object, not ${describeType(where)}.`)
-    if (filter !== undefined && typeof filter !== 'function')
-      throw invalid(`filter must be a function, not ${describeType(filter)}.`)
-    checkOptions('range', range, boundNames)
-    this.conditions = Object.entries(where).map(([name, wanted]) => Condition.of(indexed.named(name), wanted))
-    if (orderBy !== undefined && !Object.hasOwn(where, orderBy))
-      this.conditions.push(new Condition(indexed.named(orderBy), {}))
-    this.order = this.conditions.find(({ live, term }) => live.record.name === orderBy && term === undefined)
+  constructor(reader: QueryReader, query: PlannedQuery) {
+    const { order, after, keys = everything } = query
+    const conjuncts = conjunctsOf(query.where)
+    this.reader = reader
+    this.query = query
+    this.conjuncts = conjuncts
     this.reverse = query.reverse === true
-    this.limit = limitOf(query.limit)
-    this.filter = filter
-    this.encodings = encodingsOf(query, encodings)
-    this.after = cursor === undefined ? undefined : placeOf(this.#orderName, cursor)
-    this.keys = keySpanOf(range, this.encodings.keyEncoding)
-    if (this.after !== undefined && this.order === undefined)
-      this.keys = intersection(this.keys, beyond(everything, this.after.primary, this.reverse))
-  }
-
-  get #orderName(): string {
-    return `${this.reverse ? '-' : '+'}${this.order?.live.record.name ?? ''}`
-  }
-
-  cursorAfter({ rank, primary }: Match): string {
-    return cursorOf(this.#orderName, { term: rank.slice(0, rank.length - primary.length), primary })
+    const required = requiredOrderOf(query, conjuncts)
+    if (required !== undefined) this.order = required.term === undefined ? required : undefined
+    else if (order !== undefined) {
+      const any = new Condition(order.index, {}, order.attribute)
+      this.order = any
+      if (order.includesMissing === true) this.missingTerm = order.attribute.prefix + (this.reverse ? '\0' : '\xff')
+      else conjuncts.push(order.isUnindexed === true ? { test: (document) => this.#holds(any, document) } : any)
+    }
+    const isAfterKey = after !== undefined && this.order === undefined
+    this.keys = isAfterKey ? intersection(keys, beyond(everything, after.key, this.reverse)) : keys
+    if (conjuncts.length > 2 || !conjuncts.every((one) => one instanceof Condition)) this.#terms = new Map()
   }
 
   /** Whether `a` comes before `b` in the direction of the query. */
-  readonly precedes = (a: string, b: string): boolean => (this.reverse ? a > b : a < b)
+  precedes(a: string, b: string): boolean {
+    return this.reverse ? a > b : a < b
+  }
 
-  match({ primary, through, term }: Candidate, stored: Stored): Match | undefined {
-    if (!contains(this.keys, primary)) return undefined
-    const read = new ReadEntry(primary, stored, this.encodings)
-    let rank = primary
-    for (const condition of this.conditions) {
-      let first: string | undefined
-      for (const one of read.termsIn(condition.live.definition)) {
-        if (condition.accepts(one) && (first === undefined || this.precedes(one, first))) first = one
+  /** Reads and tests the document of a candidate. */
+  *examine(candidate: Candidate): Steps<Match | undefined> {
+    const { reader, query } = this
+    const { key } = candidate
+    let document: Document | undefined
+    let match: Match | undefined
+    const isAccepted = query.acceptsKey?.(key) !== false
+    if (isAccepted) this.entriesRead++
+    this.#units = 3
+    while (isAccepted && contains(this.keys, key)) {
+      try {
+        document ??= reader.document(key, candidate.ahead)
+        match = document && this.#match(candidate, document)
+        reader.forget()
+        break
+      } catch (error) {
+        if (!(error instanceof CacheMiss)) throw error
+        yield error
       }
-      // An entry with several accepted terms is taken at the first of them, so it is in the result only once.
-      if (first === undefined || (condition === through && first !== term)) return undefined
-      if (condition === this.order) rank = first + primary
     }
-    if (this.after !== undefined && !this.precedes(this.after.term + this.after.primary, rank)) return undefined
-    const entry = read.decoded()
-    return this.filter === undefined || this.filter(entry[1], entry[0]) ? { rank, primary, entry } : undefined
+    if (reader.spend(this.#units)) yield
+    return match
+  }
+
+  /** With `eachTerm`: all matches of a document. It may throw a CacheMiss. */
+  repeated({ key, document }: Match): Match[] {
+    const order = this.order as Condition
+    return [...this.reader.termsOf(document, order)]
+      .filter((term) => order.accepts(term) && this.#isAfterCursor(term + key))
+      .map((term) => ({ rank: term + key, key, document }))
+  }
+
+  #match({ key, through, term, earlier }: Candidate, document: Document): Match | undefined {
+    const { order, conjuncts, query } = this
+    this.#terms?.clear()
+    // Only an index makes a hash a document.
+    if (
+      query.all === undefined ? conjuncts.length === 0 && document.kind === 'hash' : !this.#holds(query.all, document)
+    )
+      return undefined
+    if (through !== undefined && !this.#isTakenAt(through, term as string, document)) return undefined
+    for (const one of conjuncts) if (one !== through && one !== order && !this.#holds(one, document)) return undefined
+    if (earlier?.some((one) => this.#holds(one, document))) return undefined
+    let rank = key
+    if (order !== undefined) {
+      const first = order === through ? term : (this.#firstTerm(order, document) ?? this.missingTerm)
+      if (first === undefined) return undefined
+      rank = first + key
+      if ((query.eachTerm !== true || order === through) && !this.#isAfterCursor(rank)) return undefined
+    }
+    return query.filter === undefined || query.filter(document) ? { rank, key, document } : undefined
+  }
+
+  // A document with several accepted terms is taken at the first of them, so it is in the result only once.
+  #isTakenAt(through: Condition, term: string, document: Document): boolean {
+    if (this.query.eachTerm === true && through === this.order) return this.#termsOf(through, document).has(term)
+    return this.#firstTerm(through, document) === term
+  }
+
+  #isAfterCursor(rank: string): boolean {
+    const { after } = this.query
+    return after === undefined || this.precedes(after.term + after.key, rank)
+  }
+
+  #holds(predicate: Predicate, document: Document): boolean {
+    if (predicate instanceof Condition) return this.#firstTerm(predicate, document) !== undefined
+    if ('and' in predicate) return predicate.and.every((one) => this.#holds(one, document))
+    if ('or' in predicate) return predicate.or.some((one) => this.#holds(one, document))
+    if ('not' in predicate) return !this.#holds(predicate.not, document)
+    this.#units += 1 + (document.bytes.length >>> 6)
+    return predicate.test(document)
+  }
+
+  #firstTerm(condition: Condition, document: Document): string | undefined {
+    const terms = this.#termsOf(condition, document)
+    this.#units += 0.1
+    if (condition.term !== undefined) return terms.has(condition.term) ? condition.term : undefined
+    this.#units += terms.size >>> 4
+    let first: string | undefined
+    for (const one of terms)
+      if (condition.accepts(one) && (first === undefined || this.precedes(one, first))) first = one
+    return first
+  }
+
+  #termsOf(condition: Condition, document: Document): ReadonlySet<string> {
+    let terms = this.#terms?.get(condition.attribute)
+    if (terms !== undefined) return terms
+    terms = this.reader.termsOf(document, condition)
+    this.#terms?.set(condition.attribute, terms)
+    this.#units += terms.size
+    return terms
   }
 }

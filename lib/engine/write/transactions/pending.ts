@@ -8,9 +8,11 @@
 // key, and strings as they are. So its memory grows only with the number of different keys.
 
 import { bytesOf, isAscii, textOf } from '../../../base/key-text.ts'
-import { putFlags } from '../../../base/source.ts'
+import { type Entry, putFlags, type Source } from '../../../base/source.ts'
 import type { Batch } from '../../../bytes/batch.ts'
 import { isPaged } from '../../../collections/structures/head.ts'
+import { never } from '../expiry.ts'
+import { unwritten } from '../workspace/workspace.ts'
 import type { Write } from '../workspace/write-set.ts'
 import { KeyMap } from './key-map.ts'
 
@@ -40,6 +42,14 @@ export interface KeyState {
  * garbage collector would have to copy.
  */
 type Kept = string | Uint8Array | Pending
+
+/** The writes of a transaction up to one moment. */
+export interface FrozenWrites {
+  readonly pending: PendingWrites
+  /** Has the sub-entries of all collections. */
+  readonly subEntries: Source
+  release(): void
+}
 
 export interface DeletedRange {
   readonly start: string
@@ -102,6 +112,11 @@ export class PendingWrites {
     return state?.busy && state
   }
 
+  /** `busyState` for all keys. */
+  busyStates(): Map<string, KeyState> {
+    return new Map([...(this.#states ?? [])].filter(([, { busy }]) => busy !== undefined))
+  }
+
   deleteRange(range: DeletedRange): void {
     for (const key of this.#writes.keys()) if (isIn(key, range)) this.#writes.delete(key)
     for (const key of this.#states?.keys() ?? []) if (isIn(key, range)) this.#states?.delete(key)
@@ -116,13 +131,9 @@ export class PendingWrites {
     return this.#ranges.some((range) => isIn(key, range)) ? deleted : undefined
   }
 
-  /** The keys and values of the puts that have not expired at this time. */
-  *puts(nowMs: number): Generator<[string, string | Uint8Array]> {
-    for (const [key, kept] of this.#writes.entries()) {
-      const write = pendingOf(kept)
-      if (isPendingHead(write)) continue
-      if (write.type === 'put' && (write.expiresAtMs === 0 || write.expiresAtMs > nowMs)) yield [key, write.value]
-    }
+  /** The keys that were put or deleted one by one. */
+  keys(): Iterable<string> {
+    return this.#writes.keys()
   }
 
   /** A copy, which later writes do not change. */
@@ -185,3 +196,10 @@ const deleted: Pending = { type: 'del' }
 
 const pendingOf = (kept: Kept): Pending =>
   typeof kept === 'string' || kept instanceof Uint8Array ? { type: 'put', value: kept, expiresAtMs: 0 } : kept
+
+export function entryOfPending(write: Pending, nowMs: number): Entry | undefined {
+  if (write.type === 'del' || (write.expiresAtMs !== never && write.expiresAtMs <= nowMs)) return undefined
+  const expiresAt = write.expiresAtMs === never ? undefined : write.expiresAtMs
+  const value = Buffer.isBuffer(write.value) ? write.value : Buffer.from(write.value)
+  return { value, sequence: unwritten, expiresAt, isTyped: isPendingHead(write) || undefined }
+}

@@ -121,8 +121,8 @@ export const mixedMutants: readonly MixedMutant[] = [
     'skips ties between pages',
     [scan],
     'lib/indexes/query/selection.ts',
-    'this.after.term + this.after.primary',
-    "this.after.term + '\\xff'"
+    'after.term + after.key',
+    "after.term + '\\xff'"
   ),
   mutant(
     'takes the time of expiry for the date of an archived write',

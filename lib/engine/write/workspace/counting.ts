@@ -1,0 +1,58 @@
+// Counts the keys of a source that may be a workspace. A snapshot knows the number of its own keys, and the writes on top
+// of it correct that.
+
+import { textOf } from '../../../base/key-text.ts'
+import { CacheMiss, type Range, type Source, type Steps } from '../../../base/source.ts'
+import { compareKeys } from './key-index.ts'
+import { Workspace } from './workspace.ts'
+
+/** Counts the work of a command. */
+export interface Slices {
+  /** In units of about a microsecond. */
+  spend(units: number): void
+  readonly isSliceOver: boolean
+}
+
+const prefetchedKeys = 32
+
+const isIn = ({ gte, lt }: Range, key: Uint8Array): boolean =>
+  (gte === undefined || compareKeys(key, gte) >= 0) && (lt === undefined || compareKeys(key, lt) < 0)
+
+/** Returns undefined if only reading all keys can tell their number. REQUIRES: the ranges are disjoint. */
+export function* countRanges(
+  top: Source,
+  topSpace: number,
+  ranges: readonly Range[],
+  slices: Slices
+): Steps<number | undefined> {
+  const { source, space } = top instanceof Workspace ? top.beneath(topSpace) : { source: top, space: topSpace }
+  if (source.count === undefined) return undefined
+  const written = new Map<string, Buffer>()
+  for (const write of top instanceof Workspace ? top.writes : []) {
+    slices.spend(1)
+    if (slices.isSliceOver) yield
+    if (write.space !== space || write.type === 'run') continue
+    if (write.type === 'deleteRange') return undefined
+    if (ranges.some((range) => isIn(range, write.key))) written.set(textOf(write.key), Buffer.from(write.key))
+  }
+  let count = 0
+  yield new CacheMiss(async () => {
+    for (const range of ranges) count += (await source.count?.(space, range)) as number
+  }, true)
+  const keys = [...written.values()]
+  for (let at = 0; at < keys.length; ) {
+    const key = keys[at] as Buffer
+    try {
+      count += Number(top.get(topSpace, key, false) !== undefined) - Number(source.get(space, key, false) !== undefined)
+      source.forget()
+      at++
+    } catch (error) {
+      if (!(error instanceof CacheMiss)) throw error
+      const ahead = keys.slice(at + 1, at + prefetchedKeys)
+      yield new CacheMiss(() => Promise.all([error.fetch(), source.prefetch(space, ahead)]), error.isLong)
+    }
+    slices.spend(2)
+    if (slices.isSliceOver) yield
+  }
+  return count
+}

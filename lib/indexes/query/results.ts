@@ -1,0 +1,83 @@
+// Results: collects the matches of one plan, and applies the offset and the limits.
+
+import { VarveError } from '../../base/errors.ts'
+import type { Steps } from '../../base/source.ts'
+import type { Document } from '../model/document.ts'
+import type { Match, Ranked } from './planned.ts'
+import { Ranking } from './ranking.ts'
+import { fetched } from './reader.ts'
+import type { Selection } from './selection.ts'
+
+/** The approximate memory of a match, without its rank and its document. */
+const matchBytes = 200
+/** Where memory is limited, a sort keeps documents of this size in all. Of further ones it keeps only the ranks. */
+const sortedDocumentBytesMax = 2 ** 20
+
+type Held = Ranked & { readonly document?: Document }
+
+const sizeOf = ({ rank, document }: Held): number => matchBytes + rank.length + (document?.bytes.length ?? 0)
+
+export class Results {
+  readonly matches: Match[] = []
+  /** Whether `bytesMax` of the query has kept a match out. */
+  isCut = false
+  readonly #selection: Selection
+  /** undefined if the matches arrive in order. */
+  readonly #ranking: Ranking<Held> | undefined
+  #toSkip: number
+  #bytes = 0
+
+  constructor(selection: Selection, sorts: boolean) {
+    const { offset = 0, limit = Number.POSITIVE_INFINITY } = selection.query
+    this.#selection = selection
+    this.#toSkip = offset
+    this.#ranking = sorts ? new Ranking(offset + limit, selection.reverse) : undefined
+  }
+
+  add(match: Match): void {
+    const ranking = this.#ranking
+    if (ranking === undefined) {
+      if (this.#toSkip-- <= 0) this.#append(match)
+    } else if (this.#selection.reader.limits === undefined) ranking.add(match)
+    else {
+      const held = this.#bytes + sizeOf(match) > sortedDocumentBytesMax ? { rank: match.rank, key: match.key } : match
+      const dropped = ranking.add(held)
+      this.#bytes += sizeOf(held) - (dropped === undefined ? 0 : sizeOf(dropped))
+      this.#check(ranking.size)
+    }
+  }
+
+  /** Completes `matches`. */
+  *finish(): Steps<void> {
+    if (this.#ranking === undefined) return
+    const { reader } = this.#selection
+    const sorted = yield* this.#ranking.sorted(reader)
+    this.#bytes = 0
+    for (let at = this.#toSkip; at < sorted.length && !this.isCut; at++) {
+      const { rank, key, document: kept } = sorted[at] as Held
+      const document = kept ?? (yield* fetched(reader, () => reader.document(key)))
+      if (document !== undefined) this.#append({ rank, key, document })
+      if (reader.spend(kept === undefined ? 3 : 0.1)) yield
+    }
+  }
+
+  #append(match: Match): void {
+    const { query, reader } = this.#selection
+    if ((query.bytesMax ?? reader.limits) !== undefined) {
+      this.#bytes += sizeOf(match)
+      this.isCut = query.bytesMax !== undefined && this.#bytes > query.bytesMax && this.matches.length > 0
+      if (this.isCut) return
+      this.#check(this.matches.length + 1)
+    }
+    this.matches.push(match)
+  }
+
+  #check(count: number): void {
+    const { limits } = this.#selection.reader
+    if (limits === undefined || count <= 1 || (count <= limits.matchesMax && this.#bytes <= limits.bytesMax)) return
+    throw new VarveError(
+      'VARVE_TOO_LARGE',
+      `A query can hold ${limits.matchesMax} matches and ${limits.bytesMax} bytes. Lower its limit or its offset, or narrow its conditions.`
+    )
+  }
+}

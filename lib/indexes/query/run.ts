@@ -1,0 +1,60 @@
+// The entry points of the planner. They are generators, which the library and the server drive in their own ways.
+
+import type { Steps } from '../../base/source.ts'
+import type { Explanation } from '../model/types.ts'
+import { explanationOf } from './explanation.ts'
+import type { Match, PlannedQuery, QueryResult } from './planned.ts'
+import type { QueryReader } from './reader.ts'
+import { Results } from './results.ts'
+import { type Choice, Search } from './search.ts'
+import { Selection } from './selection.ts'
+import { discarding, totalOf } from './total.ts'
+
+export function* runQuery(reader: QueryReader, query: PlannedQuery): Steps<QueryResult> {
+  const selection = new Selection(reader, query)
+  const search = new Search(selection, (sorts) => new Results(selection, sorts || reader.hasOwnWrites))
+  const choice = yield* search.run()
+  if (reader.hasOwnWrites) yield* search.addOwn(reader.ownKeys())
+  yield* search.sink.finish()
+  if (query.wantsTotal !== true) return new SearchResult(search, choice, undefined)
+  return new SearchResult(search, choice, search.isExhausted ? search.found : yield* totalOf(reader, query))
+}
+
+/** Runs a query without keeping its matches. */
+export function* explain(reader: QueryReader, query: PlannedQuery): Steps<Explanation> {
+  const search = new Search(new Selection(reader, query), discarding)
+  return explanationOf(search, yield* search.run())
+}
+
+/** Visits each match once, in any order. `offset` and `limit` do not matter. */
+export function* eachMatch(
+  reader: QueryReader,
+  query: PlannedQuery,
+  visit: (match: Match) => void
+): Steps<Explanation> {
+  const search = new Search(new Selection(reader, { ...query, offset: 0, limit: undefined }), () => ({ add: visit }))
+  const choice = yield* search.run(false)
+  yield* search.addOwn(reader.ownKeys())
+  return explanationOf(search, choice)
+}
+
+/** Few callers read the explanation, so it is made on demand. */
+class SearchResult implements QueryResult {
+  readonly matches: Match[]
+  readonly total: number | undefined
+  readonly isCut: boolean
+  readonly #search: Search<Results>
+  readonly #choice: Choice
+
+  constructor(search: Search<Results>, choice: Choice, total: number | undefined) {
+    this.matches = search.sink.matches
+    this.isCut = search.sink.isCut
+    this.total = total
+    this.#search = search
+    this.#choice = choice
+  }
+
+  get explanation(): Explanation {
+    return explanationOf(this.#search, this.#choice)
+  }
+}

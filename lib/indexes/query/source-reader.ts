@@ -1,0 +1,128 @@
+// SourceReader: the QueryReader of a server. Its source may be a workspace, whose writes must have their index entries.
+
+import { textOf } from '../../base/key-text.ts'
+import type { Page, PageRange, Steps } from '../../base/source.ts'
+import { countRanges, type Slices } from '../../engine/write/workspace/counting.ts'
+import { type Document, documentAt, type IndexSource } from '../model/document.ts'
+import type { Span } from '../model/spans.ts'
+import { coveredBy, indexedTermsOf, type StoredIndex } from '../model/stored-index.ts'
+import { rangeOf } from '../write/slices.ts'
+import type { Condition } from './condition.ts'
+import {
+  type Extent,
+  fetched,
+  type IndexEntry,
+  type IndexPage,
+  type PageRequest,
+  type QueryReader,
+  type ResultLimits
+} from './reader.ts'
+
+export const resultLimits: ResultLimits = { matchesMax: 1_000_000, bytesMax: 256 * 2 ** 20 }
+
+export const readerOn = (source: IndexSource, slices: Slices, limits: ResultLimits = resultLimits): QueryReader =>
+  new SourceReader(source, slices, limits)
+
+const pageBytesMax = 256 * 2 ** 10
+const walkedEntries = 256
+/** Up to so many keys are counted on the spot. `Source.count` needs a snapshot, so a short attempt begins again for it. */
+const fewKeys = 128
+/** Larger estimates use `Source.count`, which has no bound, but remembers what it has counted. */
+const estimatedKeysMax = 8_192
+
+class SourceReader implements QueryReader {
+  readonly source: IndexSource
+  readonly limits: ResultLimits
+  readonly hasOwnWrites = false
+  readonly #slices: Slices
+
+  constructor(source: IndexSource, slices: Slices, limits: ResultLimits) {
+    this.source = source
+    this.limits = limits
+    this.#slices = slices
+  }
+
+  *page({ index, span, reverse, limit }: PageRequest): Steps<IndexPage> {
+    const range = Object.assign(rangeOf(span), {
+      reverse,
+      values: index !== undefined,
+      collections: index === undefined
+    })
+    const { entries, rest } = yield* this.#page(this.#spaceOf(index), range, Math.max(4, limit))
+    return {
+      entries: entries.map((entry): IndexEntry => [textOf(entry[0]), index === undefined ? '' : textOf(entry[1])]),
+      rest: rest && { start: rest.gte === undefined ? '' : textOf(rest.gte), end: rest.lt && textOf(rest.lt) }
+    }
+  }
+
+  *#page(space: number, range: PageRange, entriesMax: number): Steps<Page> {
+    const page = yield* fetched(this, () =>
+      this.source.source.page(space, range, { entriesMax, bytesMax: pageBytesMax })
+    )
+    if (this.spend(8 + (page.entries.length >>> 1))) yield
+    return page
+  }
+
+  #spaceOf(index: StoredIndex | undefined): number {
+    return index === undefined ? this.source.documents : this.source.entriesOf(index.record.id)
+  }
+
+  estimate({ index, span }: Extent, keysMax: number): Steps<number> {
+    return keysMax > estimatedKeysMax ? this.count(index, span) : this.#countUpTo(this.#spaceOf(index), span, keysMax)
+  }
+
+  *count(index: StoredIndex | undefined, span: Span): Steps<number> {
+    const space = this.#spaceOf(index)
+    const few = yield* this.#countUpTo(space, span, fewKeys)
+    if (few <= fewKeys) return few
+    const counted = yield* countRanges(this.source.source, space, [rangeOf(span)], this.#slices)
+    return counted ?? (yield* this.#countUpTo(space, span, Number.POSITIVE_INFINITY))
+  }
+
+  *#countUpTo(space: number, span: Span, keysMax: number): Steps<number> {
+    let count = 0
+    let rest: PageRange | undefined = { ...rangeOf(span), values: false, collections: true }
+    while (rest !== undefined && count <= keysMax) {
+      const page: Page = yield* this.#page(space, rest, Math.min(walkedEntries, keysMax + 1 - count))
+      count += page.entries.length
+      rest = page.rest
+    }
+    return count
+  }
+
+  *isExact(index: StoredIndex): Steps<boolean> {
+    if (this.spend(1)) yield
+    return index.isOrphanFree
+  }
+
+  document(key: string): Document | undefined {
+    const document = documentAt(this.source, key)
+    this.#slices.spend(2 + ((document?.bytes.length ?? 0) >>> 6))
+    return document
+  }
+
+  termsOf(document: Document, { index, attribute }: Condition): ReadonlySet<string> {
+    return indexedTermsOf(attribute, coveredBy(index.definition, document))
+  }
+
+  track(): undefined {
+    return undefined
+  }
+
+  ownKeys(): Iterable<string> {
+    return []
+  }
+
+  isOwn(): boolean {
+    return false
+  }
+
+  forget(): void {
+    this.source.source.forget()
+  }
+
+  spend(units: number): boolean {
+    this.#slices.spend(Math.ceil(units))
+    return this.#slices.isSliceOver
+  }
+}
