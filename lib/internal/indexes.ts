@@ -18,7 +18,14 @@ export {
 } from '../indexes/model/records.ts'
 export type { Sink } from '../indexes/model/sink.ts'
 export type { StoredIndex } from '../indexes/model/stored-index.ts'
-<<<<<<< HEAD
+export { Condition } from '../indexes/query/condition.ts'
+export { cursorAfter } from '../indexes/query/cursor.ts'
+export { type AnyQuery, plannedOf } from '../indexes/query/options.ts'
+export type { Match, Order, PlannedQuery, QueryResult } from '../indexes/query/planned.ts'
+export type { Predicate } from '../indexes/query/predicate.ts'
+export { explain, runQuery } from '../indexes/query/run.ts'
+export { readerOn } from '../indexes/query/source-reader.ts'
+export { totalOf } from '../indexes/query/total.ts'
 export { type CompiledField, type CompiledSchema, compiledOf } from '../indexes/schema/attributes.ts'
 export type { FieldFlag, Schema, SchemaField, TagField, VectorField } from '../indexes/schema/schema.ts'
 export { comparedTag, decimalOf, pointsIn, tagsIn } from '../indexes/schema/values.ts'
@@ -30,16 +37,6 @@ export {
   wordSeparators,
   wordsIn
 } from '../indexes/schema/words.ts'
-=======
-export { Condition } from '../indexes/query/condition.ts'
-export { cursorAfter } from '../indexes/query/cursor.ts'
-export { type AnyQuery, plannedOf } from '../indexes/query/options.ts'
-export type { Match, Order, PlannedQuery, QueryResult } from '../indexes/query/planned.ts'
-export type { Predicate } from '../indexes/query/predicate.ts'
-export { explain, runQuery } from '../indexes/query/run.ts'
-export { readerOn } from '../indexes/query/source-reader.ts'
-export { totalOf } from '../indexes/query/total.ts'
->>>>>>> c86f667f (indexes: one planner for the library and the server)
 export { buildStep, needsBuild } from '../indexes/write/build.ts'
 export { Derivation } from '../indexes/write/derive.ts'
 export { findDuplicates, oldDuplicatesError } from '../indexes/write/duplicates.ts'

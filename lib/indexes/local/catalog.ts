@@ -3,7 +3,6 @@
 import { VarveError } from '../../base/errors.ts'
 import { bytesOf, textOf } from '../../base/key-text.ts'
 import { valueEncodingOf } from '../../bytes/encodings.ts'
-import type { Snapshot } from '../../engine/read/snapshot.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import {
   catalogKey,
@@ -26,10 +25,6 @@ export const markedAt = (store: IndexStore, id: number, mark: Mark): number | un
   store.entryNow(systemSpace, markKey(id, mark))?.sequence
 
 export const hasMark = (store: IndexStore, id: number, mark: Mark): boolean => markedAt(store, id, mark) !== undefined
-
-/** `hasMark` at a snapshot. REQUIRES: the writes that the snapshot shows are applied. */
-export const isMarkedAt = async (store: IndexStore, id: number, mark: Mark, snapshot: Snapshot): Promise<boolean> =>
-  (await store.get(store.reader(systemSpace), markKey(id, mark), json, snapshot)) !== undefined
 
 /** Whether an index by function is unique. If the record does not say so, the form of the first entries does. */
 export function isStoredAsUnique(store: IndexStore, { id, unique, duplicates }: IndexRecord): boolean {
