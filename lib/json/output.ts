@@ -59,3 +59,22 @@ export function* joined(parts: readonly Buffer[], meter: Meter): Steps<Buffer> {
   for (const part of parts) yield* output.add(part)
   return output.text
 }
+
+const [openText, closeText] = [Buffer.from('['), Buffer.from(']')]
+
+/** A JSON array with the texts of the items. */
+export function* arrayText<Item>(
+  items: readonly Item[],
+  textOf: (item: Item) => Buffer,
+  meter: Meter,
+  bytesMax: number
+): Steps<Buffer> {
+  const output = new TextOutput(meter, items.length === 1 ? textOf(items[0] as Item).length + 2 : 64, bytesMax)
+  yield* output.add(openText)
+  for (const item of items) {
+    if (output.length > 1) yield* output.add(commaText)
+    yield* output.add(textOf(item))
+  }
+  yield* output.add(closeText)
+  return output.text
+}

@@ -25,6 +25,7 @@ const groupCategories: Readonly<Record<CommandGroup, Category | undefined>> = {
   stream: 'stream',
   geo: 'geo',
   hyperloglog: 'hyperloglog',
+  json: 'json',
   connection: 'connection',
   transactions: 'transaction',
   scripting: 'scripting',

@@ -20,6 +20,12 @@ import { fieldExpiryCommands } from './hashes/field-expiry.ts'
 import { hashCommands } from './hashes/hash.ts'
 import { hyperLogLogCommands } from './hyperloglog/commands.ts'
 import { varveImport } from './import/import.ts'
+import { jsonArrays } from './json/arrays.ts'
+import { jsonDeletes } from './json/delete.ts'
+import { jsonReads } from './json/get.ts'
+import { jsonObjects } from './json/objects.ts'
+import { jsonScalars } from './json/scalars.ts'
+import { jsonStores } from './json/set.ts'
 import { changes } from './keys/changes.ts'
 import { copy, move, select, swapdb } from './keys/databases.ts'
 import { del, flushall, flushdb, unlink } from './keys/delete.ts'
@@ -98,6 +104,7 @@ const lists = [...listEnds, ...listPositions]
 const sets = [...setMembers, ...setAlgebra]
 const sortedSets = [...sortedSetMembers, ...sortedSetPops, ...sortedSetRanges, ...sortedSetAlgebra]
 const streams = [...streamEntries, ...streamReads, ...pendingCommands, xdelex, xackdel, xgroup, xinfo, ximport]
+const json = [...jsonStores, ...jsonReads, ...jsonDeletes, ...jsonScalars, ...jsonArrays, ...jsonObjects]
 const generic = [del, unlink, exists, touch, type, rename, renamenx, scan, keys, randomkey, dbsize, flushdb, flushall]
 /** A node of Redis Cluster sends it for MIGRATE. */
 const restoreAsking: Command = { ...restore, name: 'RESTORE-ASKING' }
@@ -146,6 +153,7 @@ const all: readonly Command[] = [
   ...geoMembers,
   ...geoSearches,
   ...hyperLogLogCommands,
+  ...json,
   ...generic,
   ...sortCommands,
   ...transfers,

@@ -3,8 +3,9 @@
 import { CacheMiss, type DataFormat, type Entry, type Steps } from '../../lib/internal/base.ts'
 import { type CollectionStore, type Thresholds, WorkspaceStore } from '../../lib/internal/collections.ts'
 import type { Workspace } from '../../lib/internal/workspace.ts'
+import { needsClusterVersion, noJsonCommands } from '../commands/base/cluster-version.ts'
 import { CommandRefusal, type Keyspace } from '../commands/base/keyspace.ts'
-import { errorReply, type Reply } from '../protocol/reply.ts'
+import type { Reply } from '../protocol/reply.ts'
 import { allowedFormat, type Key, systemDatabase } from '../store/store.ts'
 
 /** @see DatabaseView */
@@ -15,17 +16,14 @@ interface View extends Omit<Keyspace, 'collections'> {
   countWrite(isGranted: boolean, bytes: number): void
 }
 
-/** `subject` ends with its verb, as in "eviction needs". */
-export const needsClusterVersion = (subject: string, version: number): ReturnType<typeof errorReply> =>
-  errorReply(`${subject} cluster version ${version}: upgrade all members, then run \`varve cluster upgrade finalize\``)
-
 export const notFinalized = needsClusterVersion('hashes, lists, sets, sorted sets and streams need', 3)
 const noFieldExpiry = needsClusterVersion('the expiry of hash fields needs', 5)
 
-/** A leader of varve 0.2.0 lacks collections, and one of 0.3.0 the expiry of fields. Its refusal gets the advice of this version. */
+/** A leader of varve 0.2.0 lacks collections, and one of 0.3.0 JSON and the expiry of fields. Its refusal gets the advice of this version. */
 export function withUpgradeAdvice(reply: Reply): Reply {
   if (reply.kind !== 'error') return reply
   if (reply.message.endsWith('because varve has no expiry of hash fields')) return noFieldExpiry
+  if (reply.message.includes('because varve has no JSON module')) return noJsonCommands
   return /^varve holds strings only, and \w+ is for a (hash|list|set|sorted|stream)/.test(reply.message)
     ? notFinalized
     : reply

@@ -2,7 +2,7 @@
 // docs/server/redis.md all come from here. Every other command and subcommand of Redis 8.2 is in commands/table.ts.
 
 export interface Refused {
-  /** Separated by spaces. `CONFIG|REWRITE` is a subcommand, and `JSON.*` is every name that begins with `JSON.`. */
+  /** Separated by spaces. `CONFIG|REWRITE` is a subcommand, and `TS.*` is every name that begins with `TS.`. */
   readonly names: string
   /** Completes "… is not supported, because". */
   readonly reason: string
@@ -83,7 +83,11 @@ export const refusedOfOthers: readonly Refused[] = [
       'ARCOUNT ARDEL ARDELRANGE ARGET ARGETRANGE ARGREP ARINFO ARINSERT ARLASTITEMS ARLEN ARMGET ARMSET ARNEXT AROP ARRING ARSCAN ARSEEK ARSET',
     reason: 'varve has no arrays'
   },
-  { names: 'JSON.*', reason: 'varve has no JSON module. Store the document as a string, or its fields in a hash' },
+  { names: 'JSON.DEBUG', reason: 'a document is stored as text. STRLEN and MEMORY USAGE give its size' },
+  {
+    names: 'JSON.RESP JSON.NUMPOWBY',
+    reason: 'it is a deprecated or undocumented part of RedisJSON. Use JSON.GET and JSON.SET'
+  },
   { names: 'FT.*', reason: 'varve has no search module' },
   { names: 'TS.*', reason: 'varve has no module for time series. A stream or a sorted set can hold the samples' },
   { names: 'BF.* CF.* CMS.* TOPK.* TDIGEST.*', reason: 'varve has no module for probabilistic filters and sketches' }

@@ -98,7 +98,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/internal/tools.ts': lib('base bytes disk options collections/calls backup/buckets backup database repair'),
 
   'server/protocol': internal('base'),
-  'server/transfer/rdb': internal('base collections'),
+  'server/transfer/rdb': internal('base collections json'),
   'server/files': [],
   'server/net': internal('base'),
   'server/peers': internal('base'),
@@ -143,6 +143,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/commands/streams': forCommands,
   'server/commands/geo': [...forCommands, ...commands('sorted-sets')],
   'server/commands/hyperloglog': forCommands,
+  'server/commands/json': [...forCommands, ...internal('json')],
   'server/commands/keys': [...forCommands, ...server('transfer/rdb net')],
   'server/commands/sync': [...forCommands, ...server('transfer/rdb lua')],
   'server/commands/import': [...forCommands, ...commands('streams')],
@@ -156,7 +157,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   // The tables of all commands.
   'server/commands': [
     ...forCommands,
-    ...commands(`strings bitmaps hashes lists sets sorted-sets streams geo hyperloglog keys sessions pubsub cluster
+    ...commands(`strings bitmaps hashes lists sets sorted-sets streams geo hyperloglog json keys sessions pubsub cluster
       transactions scripting server connection sync import`)
   ],
   'server/execute': [

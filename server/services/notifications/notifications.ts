@@ -32,6 +32,7 @@ const eventsByClass: Readonly<Record<string, string>> = {
   h: 'hset hdel hincrby hincrbyfloat hexpire hpersist hexpired hchange',
   z: 'zadd zincr zrem zpopmin zpopmax zremrangebyrank zremrangebyscore zremrangebylex zrangestore zinterstore zunionstore zdiffstore geosearchstore georadiusstore zchange',
   t: 'xadd xtrim xdel xsetid xgroup-create xgroup-setid xgroup-destroy xgroup-createconsumer xgroup-delconsumer xchange',
+  d: 'json.set json.mset json.merge json.del json.clear json.numincrby json.nummultby json.toggle json.strappend json.arrappend json.arrinsert json.arrpop json.arrtrim',
   x: 'expired',
   e: 'evicted',
   m: 'keymiss',
