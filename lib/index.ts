@@ -111,9 +111,13 @@ export type {
   IndexRange,
   IndexReadOptions,
   IndexVerification,
+  Nearest,
+  Neighbour,
+  NeighbourPage,
   Query,
   QueryPage
 } from './indexes/model/types.ts'
+export type { Vector, VectorOptions } from './indexes/model/vector.ts'
 export type { IndexIterator } from './indexes/query/index-iterator.ts'
 export type { Index, IndexReads } from './indexes/query/secondary-index.ts'
 export type { ArchiveOptions } from './options/archive.ts'

@@ -71,8 +71,6 @@ export interface Neighbours {
   distanceAt(i: number): number
   /** As latin1 text. */
   keyAt(i: number): string
-  /** The memory that they take. */
-  readonly bytes: number
   /** The number of all entries in the part. */
   readonly compared: number
   /** The range after the part; undefined at its end. */

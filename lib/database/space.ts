@@ -47,6 +47,9 @@ import type {
   IndexFields,
   IndexKeys,
   IndexOptions,
+  Nearest,
+  Neighbour,
+  NeighbourPage,
   QueryPage
 } from '../indexes/model/types.ts'
 import type { AnyQuery } from '../indexes/query/options.ts'
@@ -415,18 +418,27 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
     await this.scope.indexed.drop(name)
   }
 
+  /** With `nearest`, the entries are `[key, value, distance]`, and the nearest comes first. */
+  query<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
+    query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue> & { readonly nearest: Nearest<Indexes> }
+  ): Promise<Neighbour<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>[]>
   /**
    * Resolves to the entries `[key, value]` that meet all conditions. It chooses the index through which they are read.
    *
    * @example
    * await users.query({ where: { country: { in: ['NO', 'SE'] }, born: { gte: 1900 } }, orderBy: 'born', limit: 10 })
    */
-  async query<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
+  query<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue>
-  ): Promise<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>][]> {
-    return (await queryEntries(this.scope, query as AnyQuery)) as [KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>][]
+  ): Promise<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>][]>
+  async query(query: object): Promise<unknown> {
+    return await queryEntries(this.scope, query as AnyQuery)
   }
 
+  /** With `nearest`, the entries are `[key, value, distance]`, and the nearest comes first. */
+  page<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
+    query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue> & { readonly nearest: Nearest<Indexes> }
+  ): Promise<NeighbourPage<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>>
   /**
    * Resolves to the first `limit` entries of a query (default 100), and a cursor for the following ones.
    *
@@ -434,13 +446,11 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
    * const first = await users.page({ orderBy: 'born', limit: 20 })
    * if (first.cursor !== undefined) await users.page({ orderBy: 'born', limit: 20, cursor: first.cursor })
    */
-  async page<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
+  page<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue>
-  ): Promise<QueryPage<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>> {
-    return (await queryPage(this.scope, query as AnyQuery)) as QueryPage<
-      KeyOf<AskedKey, Key>,
-      ValueOf<AskedValue, Value>
-    >
+  ): Promise<QueryPage<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>>
+  async page(query: object): Promise<unknown> {
+    return await queryPage(this.scope, query as AnyQuery)
   }
 
   /** Runs a query, and resolves to the plan that was chosen, the reason, and the cost. */

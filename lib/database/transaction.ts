@@ -36,7 +36,7 @@ import {
   type Pending,
   type PendingWrites
 } from '../engine/write/transactions/pending.ts'
-import type { AnyIndexes, QueryPage } from '../indexes/model/types.ts'
+import type { AnyIndexes, Nearest, Neighbour, NeighbourPage, QueryPage } from '../indexes/model/types.ts'
 import type { AnyQuery } from '../indexes/query/options.ts'
 import { countMatches, hasConditions, queryEntries, queryPage } from '../indexes/query/query.ts'
 import type { Scope } from '../indexes/query/reading.ts'
@@ -239,20 +239,28 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
     return iterator
   }
 
+  /** With `nearest`, the entries are `[key, value, distance]`, and the nearest comes first. */
+  query<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
+    query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue> & { readonly nearest: Nearest<Indexes> }
+  ): Promise<Neighbour<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>[]>
   /** Like `query` of a space. A write that would change the result before the commit is a conflict. */
-  async query<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
+  query<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue>
-  ): Promise<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>][]> {
-    const entries = await queryEntries(this.#scopeOf(this.#space), query as AnyQuery)
-    return entries as [KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>][]
+  ): Promise<[KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>][]>
+  async query(query: object): Promise<unknown> {
+    return await queryEntries(this.#scopeOf(this.#space), query as AnyQuery)
   }
 
+  /** With `nearest`, the entries are `[key, value, distance]`, and the nearest comes first. */
+  page<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
+    query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue> & { readonly nearest: Nearest<Indexes> }
+  ): Promise<NeighbourPage<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>>
   /** Like `page` of a space. */
-  async page<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
+  page<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
     query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue>
-  ): Promise<QueryPage<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>> {
-    const page = await queryPage(this.#scopeOf(this.#space), query as AnyQuery)
-    return page as QueryPage<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>
+  ): Promise<QueryPage<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>>
+  async page(query: object): Promise<unknown> {
+    return await queryPage(this.#scopeOf(this.#space), query as AnyQuery)
   }
 
   /** Like `count` of a space. Each counted entry is read. */

@@ -75,7 +75,6 @@ async function readPart(
     const { distances, spans, keys, entries, lastKey } = await outcome(job)
     return {
       count: spans.length / 2,
-      bytes: distances.length + spans.byteLength + keys.length,
       distanceAt: (i) => distances.readFloatLE(4 * i),
       keyAt: (i) => keys.toString('latin1', spans[2 * i], spans[2 * i + 1]),
       compared: entries,

@@ -4,7 +4,7 @@ import type { Input } from '../../bytes/input.ts'
 import type { OrderedKey } from '../../bytes/ordered.ts'
 import type { RangeOptions } from '../../engine/read/bounds.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
-import type { VectorOptions } from './vector.ts'
+import type { Vector, VectorOptions } from './vector.ts'
 
 /** A key of an index. An array is one key of several columns. A Date equals its text in JSON. */
 export type IndexKey = OrderedKey | Date | readonly IndexKey[]
@@ -85,6 +85,24 @@ export interface IndexVerification<Key = unknown> {
   readonly duplicates?: readonly Duplicate<Key>[]
 }
 
+/** Selects the entries that have a vector in an index, and sorts them by their distance from a given one. */
+export interface Nearest<Indexes = AnyIndexes> {
+  /** The name of an index with the option `vector`. */
+  readonly index: keyof Indexes & string
+  /** Its components, or their bytes as little-endian 32-bit floats. */
+  readonly vector: Vector | Uint8Array
+  /** Leaves out the entries at a greater distance. */
+  readonly distanceMax?: number | undefined
+}
+
+/** An entry in the result of a query with `nearest`. */
+export type Neighbour<Key, Value> = [key: Key, value: Value, distance: number]
+
+/** The result of `page` with `nearest`. */
+export interface NeighbourPage<Key, Value> extends Omit<QueryPage<Key, Value>, 'entries'> {
+  readonly entries: Neighbour<Key, Value>[]
+}
+
 /** The conditions of a query or count. An entry is selected if it meets all of them. */
 export interface Conditions<Key, Value, Indexes = AnyIndexes> {
   /** For each name of an index: an index key, a range, or `{ in: [...] }`. An array is one key of several columns. */
@@ -93,6 +111,8 @@ export interface Conditions<Key, Value, Indexes = AnyIndexes> {
     : { readonly [Name in keyof Indexes]?: Indexes[Name] | IndexRange<Indexes[Name]> }
   /** A range of the keys of the space. */
   readonly range?: RangeOptions<Input<Key>>
+  /** A vector, whose nearest neighbours come first. */
+  readonly nearest?: Nearest<Indexes>
   /** A condition for which there is no index. */
   filter?(value: Value, key: Key): boolean
 }

@@ -8,14 +8,15 @@ import { limitOf } from '../../engine/read/bounds.ts'
 import { boundNames, keySpanOf } from '../model/spans.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import type { Query } from '../model/types.ts'
+import { queryVectorOf } from '../model/vector.ts'
 import { Condition } from './condition.ts'
 import { placeOf } from './cursor.ts'
-import type { PlannedQuery } from './planned.ts'
+import type { PlannedNearest, PlannedQuery } from './planned.ts'
 
 export type AnyQuery = Query<unknown, unknown> & CallEncodings<KeyEncoding, ValueEncoding>
 
 export const readNames: readonly string[] = ['reverse', 'limit', 'snapshot', 'signal', 'keyEncoding', 'valueEncoding']
-const queryNames = ['where', 'range', 'filter', 'orderBy', 'cursor', ...readNames]
+const queryNames = ['where', 'range', 'filter', 'orderBy', 'nearest', 'cursor', ...readNames]
 
 /** The caller adds `filter`, because that needs decoded entries. */
 export function plannedOf(
@@ -35,8 +36,34 @@ export function plannedOf(
     where: { and: conditions },
     keys: range && keySpanOf(range, keyEncoding),
     order: conditions.find(({ index }) => index.record.name === orderBy),
+    nearest: nearestOf(query, indexNamed),
     reverse: query.reverse === true,
     limit: limitOf(query.limit)
   }
   return cursor === undefined ? planned : { ...planned, after: placeOf(planned, cursor) }
+}
+
+function nearestOf(
+  { nearest, orderBy, reverse }: AnyQuery,
+  indexNamed: (name: string) => StoredIndex
+): PlannedNearest | undefined {
+  if (nearest === undefined) return undefined
+  checkOptions('nearest', nearest, ['index', 'vector', 'distanceMax'])
+  const { index: name, vector, distanceMax } = nearest
+  if (orderBy !== undefined || reverse === true)
+    throw invalid('A query with nearest is sorted by distance. Leave out orderBy and reverse.')
+  if (typeof name !== 'string') throw invalid(`The index of nearest must be a name, not ${describeType(name)}.`)
+  if (distanceMax !== undefined && (typeof distanceMax !== 'number' || Number.isNaN(distanceMax)))
+    throw invalid(`distanceMax must be a number, not ${Number.isNaN(distanceMax) ? 'NaN' : describeType(distanceMax)}.`)
+  const index = indexNamed(name)
+  const attribute = index.definition.attributes[0]
+  if (attribute?.vector === undefined)
+    throw invalid(`The index '${name}' has no vectors. For nearest, declare an index with the option vector.`)
+  return {
+    index,
+    attribute,
+    vector: queryVectorOf(vector, attribute.vector),
+    count: Number.POSITIVE_INFINITY,
+    distanceMax
+  }
 }

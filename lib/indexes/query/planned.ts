@@ -23,6 +23,16 @@ export interface IndexPosition {
   readonly key: string
 }
 
+export interface PlannedNearest {
+  readonly index: StoredIndex
+  /** REQUIRES: it has vectors of the length of `vector`. */
+  readonly attribute: Attribute
+  readonly vector: Float32Array
+  /** Only the nearest so many match, before `offset` and `limit` apply. It may be Infinity. */
+  readonly count: number
+  readonly distanceMax?: number | undefined
+}
+
 export interface PlannedQuery {
   readonly where?: Predicate | undefined
   /** An equality that every document of a schema meets. REQUIRES: each condition of `where` implies it. */
@@ -34,6 +44,8 @@ export interface PlannedQuery {
   readonly filter?: ((document: Document) => boolean) | undefined
   /** Default: the keys. */
   readonly order?: Order | undefined
+  /** Sorts by distance, in place of `order` and `reverse`. Documents without a vector do not match. */
+  readonly nearest?: PlannedNearest | undefined
   /** A document matches once for each term of the order, and not only for the first. */
   readonly eachTerm?: boolean | undefined
   readonly reverse?: boolean | undefined

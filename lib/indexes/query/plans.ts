@@ -106,13 +106,13 @@ export class Plans {
   }
 
   /** A document is taken from the first part that has it, so no keys have to be remembered. */
-  candidatesOf({ parts }: Cover): Candidates {
+  candidatesOf({ parts }: Cover, readsDocuments = true): Candidates {
     const { reader, reverse } = this.#selection
     const earlier: Condition[] = []
     return new Chain((at) => {
       if (at > 0) earlier.push(parts[at - 1]?.condition as Condition)
       const part = parts[at]
-      return part && new Scan(reader, part, reverse, earlier)
+      return part && new Scan(reader, { ...part, readsDocuments }, reverse, earlier)
     })
   }
 

@@ -44,8 +44,8 @@ export function countMatches(
   return read(scope, { ...query, range, limit: -1, cursor: undefined }, totalOf)
 }
 
-export const hasConditions = ({ where, range, filter, orderBy }: AnyQuery): boolean =>
-  (where ?? range ?? filter ?? orderBy) !== undefined
+export const hasConditions = ({ where, range, filter, orderBy, nearest }: AnyQuery): boolean =>
+  (where ?? range ?? filter ?? orderBy ?? nearest) !== undefined
 
 function read<Result>(
   scope: Scope,
@@ -90,10 +90,11 @@ function* pageOf(reading: Reading, planned: PlannedQuery, limit: number): Steps<
 
 function* decodeAll(reading: Reading, matches: readonly Match[]): Steps<Decoded[]> {
   const entries: Decoded[] = []
-  for (const { document } of matches) {
-    entries.push(
+  for (const { document, distance } of matches) {
+    const entry =
       document.kind === 'value' ? reading.decoded(document) : yield* fetched(reading, () => reading.decoded(document))
-    )
+    // The overloads for nearest give users the longer type.
+    entries.push(distance === undefined ? entry : (entry.concat(distance) as Decoded))
     if (reading.spend(1)) yield
   }
   return entries

@@ -19,6 +19,10 @@ export class Ranking<Item extends Ranked> {
     return this.#heap.length
   }
 
+  get last(): Item | undefined {
+    return this.#heap[0]
+  }
+
   /** Returns the item that exceeds the limit, if there is one. */
   add(item: Item): Item | undefined {
     const heap = this.#heap

@@ -35,7 +35,8 @@ export interface IndexPage {
 /** Learns which part of a range a transaction depends on. */
 export interface Tracker {
   pass(storedKey: string): void
-  end(): void
+  /** `unreported`: the number of entries for which `pass` was not called. */
+  end(unreported?: number): void
 }
 
 /** For the matches that a query holds in memory. */
@@ -64,6 +65,8 @@ export interface QueryReader {
   /** This and the next may throw a CacheMiss. */
   document(key: string, ahead?: Stored): Document | undefined
   termsOf(document: Document, condition: Condition): ReadonlySet<string>
+  /** Throws if the entries that were read from `source` may be those of another build. */
+  checkIndexes?(): void
   /** @see Source.forget */
   forget(): void
   /** Counts work, in units of about a microsecond. Returns true if the caller has to yield. */

@@ -34,6 +34,11 @@ export class Results {
     this.#ranking = sorts ? new Ranking(offset + limit, selection.reverse) : undefined
   }
 
+  /** Of the matches that a sort holds. */
+  get lastRank(): string | undefined {
+    return this.#ranking?.last?.rank
+  }
+
   add(match: Match): void {
     const ranking = this.#ranking
     if (ranking === undefined) {

@@ -3,6 +3,7 @@
 import type { Steps } from '../../base/source.ts'
 import type { Explanation } from '../model/types.ts'
 import { explanationOf } from './explanation.ts'
+import { runNearest } from './nearest/plan.ts'
 import type { Match, PlannedQuery, QueryResult } from './planned.ts'
 import type { QueryReader } from './reader.ts'
 import { Results } from './results.ts'
@@ -11,6 +12,7 @@ import { Selection } from './selection.ts'
 import { discarding, totalOf } from './total.ts'
 
 export function* runQuery(reader: QueryReader, query: PlannedQuery): Steps<QueryResult> {
+  if (query.nearest !== undefined) return yield* runNearest(reader, query, query.nearest)
   const selection = new Selection(reader, query)
   const search = new Search(selection, (sorts) => new Results(selection, sorts || reader.hasOwnWrites))
   const choice = yield* search.run()
@@ -22,20 +24,9 @@ export function* runQuery(reader: QueryReader, query: PlannedQuery): Steps<Query
 
 /** Runs a query without keeping its matches. */
 export function* explain(reader: QueryReader, query: PlannedQuery): Steps<Explanation> {
+  if (query.nearest !== undefined) return (yield* runNearest(reader, query, query.nearest)).explanation
   const search = new Search(new Selection(reader, query), discarding)
   return explanationOf(search, yield* search.run())
-}
-
-/** Visits each match once, in any order. `offset` and `limit` do not matter. */
-export function* eachMatch(
-  reader: QueryReader,
-  query: PlannedQuery,
-  visit: (match: Match) => void
-): Steps<Explanation> {
-  const search = new Search(new Selection(reader, { ...query, offset: 0, limit: undefined }), () => ({ add: visit }))
-  const choice = yield* search.run(false)
-  yield* search.addOwn(reader.ownKeys())
-  return explanationOf(search, choice)
 }
 
 /** Few callers read the explanation, so it is made on demand. */

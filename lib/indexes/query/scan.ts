@@ -19,6 +19,8 @@ export interface Ranges {
   readonly condition: Condition | undefined
   /** Sorted. */
   readonly spans: readonly Span[]
+  /** Default: true. @see PageRequest */
+  readonly readsDocuments?: boolean
 }
 
 const pageEntriesMax = 256
@@ -53,7 +55,7 @@ export class Scan implements Candidates {
   }
 
   *fill(wanted: number): Steps<boolean> {
-    const { spans, condition } = this.#ranges
+    const { spans, condition, readsDocuments = true } = this.#ranges
     const index = condition?.index
     const reverse = this.#reverse
     if (this.#rest === undefined) {
@@ -64,7 +66,7 @@ export class Scan implements Candidates {
     }
     // The entries that are read in vain are at most half as many as those before them.
     const limit = Math.min(pageEntriesMax, Math.max(1, wanted, this.#passed >> 1))
-    const page = yield* this.#reader.page({ index, span: this.#rest, reverse, limit, readsDocuments: true })
+    const page = yield* this.#reader.page({ index, span: this.#rest, reverse, limit, readsDocuments })
     this.#entries = page.entries
     this.#rest = page.rest
     this.#at = 0

@@ -6,6 +6,7 @@ import { everything, prefixed } from '../model/spans.ts'
 import { isKeyedByTerm } from '../model/stored-index.ts'
 import { Condition, severalTermOf } from './condition.ts'
 import { isMergeable, Merge } from './merge.ts'
+import { runNearest } from './nearest/plan.ts'
 import type { PlannedQuery } from './planned.ts'
 import { spansOf } from './plans.ts'
 import { conditionsIn, isIndexed } from './predicate.ts'
@@ -18,6 +19,8 @@ export const discarding = (): Sink => ({ add: noop })
 
 /** `offset` and `limit` do not matter. */
 export function* totalOf(reader: QueryReader, query: PlannedQuery): Steps<number> {
+  if (query.nearest !== undefined)
+    return (yield* runNearest(reader, { ...query, limit: 0, wantsTotal: true }, query.nearest)).total as number
   const countsByOrder = query.order !== undefined && (query.after !== undefined || query.eachTerm === true)
   const order = query.order?.includesMissing === true && !countsByOrder ? undefined : query.order
   const selection = new Selection(reader, { ...query, order, offset: 0, limit: undefined })

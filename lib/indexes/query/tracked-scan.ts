@@ -22,7 +22,8 @@ export class TrackedScan implements Tracker {
     this.#entries++
   }
 
-  end(): void {
+  end(unreported = 0): void {
+    this.#entries += unreported
     this.#isAtEnd = true
   }
 

@@ -1,0 +1,162 @@
+// Best: the nearest matches so far. It tests the documents of candidates, the nearest first, and only while they can
+// still enter the result. So conditions, permissions and orphans never make the result short or inexact.
+
+import type { Steps } from '../../../base/source.ts'
+import type { Document } from '../../model/document.ts'
+import { coveredBy } from '../../model/stored-index.ts'
+import type { VectorOptions } from '../../model/vector.ts'
+import { distance } from '../../vectors/distance.ts'
+import type { Match, PlannedNearest, PlannedQuery } from '../planned.ts'
+import type { QueryReader } from '../reader.ts'
+import { Results } from '../results.ts'
+import { type Candidate, Selection } from '../selection.ts'
+
+/** Candidates, sorted by distance and then by key. */
+export interface Run {
+  readonly count: number
+  distanceAt(i: number): number
+  candidateAt(i: number): Candidate
+}
+
+const unlimited = Number.POSITIVE_INFINITY
+const bits = Buffer.alloc(4)
+const signBit = 1 << 31
+
+/** The rank begins with four bytes that sort like the distance. */
+function rankOf(distance: number, key: string): string {
+  bits.writeFloatBE(distance)
+  const word = bits.readInt32BE()
+  bits.writeInt32BE(word < 0 ? ~word : word ^ signBit)
+  return bits.toString('latin1') + key
+}
+
+function distanceIn(rank: string): number {
+  bits.write(rank, 'latin1')
+  const word = bits.readInt32BE()
+  bits.writeInt32BE(word < 0 ? word ^ signBit : ~word)
+  return bits.readFloatBE()
+}
+
+export class Best {
+  readonly nearest: PlannedNearest
+  readonly metric: VectorOptions['metric']
+  /** The conditions of the query, with those on the distance. */
+  readonly selection: Selection
+  results: Results
+  /** The number of matches, including those that nearer ones have replaced. */
+  found = 0
+  /** With so many matches, only nearer ones are of interest. */
+  readonly #enough: number
+  readonly #radius: number
+  readonly #cursorRank: string
+  /** Of the document that was tested last. */
+  #rank = ''
+
+  constructor(reader: QueryReader, query: PlannedQuery, nearest: PlannedNearest) {
+    const { after, offset = 0 } = query
+    const limit = Math.max(0, Math.min(query.limit ?? unlimited, nearest.count - offset))
+    const where = { and: [query.where ?? { and: [] }, { test: (document: Document) => this.#isInRange(document) }] }
+    const window = { offset: limit === 0 ? 0 : offset, limit }
+    const unordered = { nearest: undefined, order: undefined, after: undefined, reverse: false }
+    this.nearest = nearest
+    this.metric = (nearest.attribute.vector as VectorOptions).metric
+    this.selection = new Selection(reader, { ...query, ...unordered, ...window, where })
+    this.results = new Results(this.selection, true)
+    this.#enough = query.wantsTotal === true ? nearest.count : window.offset + limit
+    this.#radius = Math.fround(nearest.distanceMax ?? unlimited)
+    this.#cursorRank = after === undefined ? '' : after.term + after.key
+  }
+
+  /** Whether no further match can change the answer. */
+  get isFinal(): boolean {
+    return this.#lastRank === ''
+  }
+
+  /** Vectors beyond this distance cannot change the answer. REQUIRES: not `isFinal`. */
+  get distanceMax(): number {
+    const rank = this.#lastRank
+    return rank === undefined ? this.#radius : distanceIn(rank)
+  }
+
+  /** Undefined while every match counts. */
+  get #lastRank(): string | undefined {
+    return this.found < this.#enough ? undefined : (this.results.lastRank ?? '')
+  }
+
+  /** NaN if the bytes are no vector of the index. */
+  distanceTo(stored: Uint8Array): number {
+    this.selection.reader.spend(1 + (stored.length >>> 10))
+    return distance(this.metric, this.nearest.vector, stored)
+  }
+
+  /** REQUIRES: no other document was tested since. */
+  add(match: Match | undefined): void {
+    if (match === undefined) return
+    this.found++
+    this.results.add({ ...match, rank: this.#rank })
+  }
+
+  /** Merges a few runs. It asks `givesUp` before each candidate, and returns false if that has ended it. */
+  *addRuns(runs: readonly Run[], givesUp?: () => Steps<boolean>): Steps<boolean> {
+    const { reader } = this.selection
+    const heads = runs.flatMap((run) => headOf(run, 0))
+    while (heads.length > 0) {
+      const head = heads.reduce((a, b) => (a.rank <= b.rank ? a : b))
+      const lastRank = this.#lastRank
+      if (lastRank !== undefined && head.rank >= lastRank) break
+      if (givesUp !== undefined && (yield* givesUp())) return false
+      if (head.rank > this.#cursorRank && !reader.isOwn(head.candidate.key))
+        this.add(yield* this.selection.examine(head.candidate))
+      heads.splice(heads.indexOf(head), 1, ...headOf(head.run, head.at + 1))
+      if (reader.spend(2)) yield
+    }
+    return true
+  }
+
+  /** Forgets the matches, for another plan. */
+  clear(): void {
+    this.results = new Results(this.selection, true)
+    this.found = 0
+  }
+
+  *finish(): Steps<Match[]> {
+    yield* this.results.finish()
+    const matches: Match[] = []
+    for (const { rank, key, document } of this.results.matches) {
+      matches.push({ rank, key, document, distance: distanceIn(rank) })
+      if (this.selection.reader.spend(1)) yield
+    }
+    return matches
+  }
+
+  #isInRange(document: Document): boolean {
+    const { index, attribute } = this.nearest
+    const stored = coveredBy(index.definition, document) && attribute.vectorOf?.(document)
+    if (stored === undefined) return false
+    const distance = this.distanceTo(stored)
+    this.#rank = rankOf(distance, document.key)
+    return distance <= this.#radius && this.#rank > this.#cursorRank
+  }
+}
+
+/** The candidate at a position of a run; none at its end. */
+function headOf(run: Run, at: number): { run: Run; at: number; candidate: Candidate; rank: string }[] {
+  if (at === run.count) return []
+  const candidate = run.candidateAt(at)
+  return [{ run, at, candidate, rank: rankOf(run.distanceAt(at), candidate.key) }]
+}
+
+export interface Measured {
+  readonly key: string
+  readonly distance: number
+}
+
+/** Sorts the items in place. */
+export function runOf<Item extends Measured>(items: Item[], candidateOf: (item: Item) => Candidate): Run {
+  items.sort((a, b) => a.distance - b.distance || Number(a.key > b.key) - Number(a.key < b.key))
+  return {
+    count: items.length,
+    distanceAt: (i) => (items[i] as Item).distance,
+    candidateAt: (i) => candidateOf(items[i] as Item)
+  }
+}

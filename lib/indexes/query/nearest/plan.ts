@@ -1,0 +1,139 @@
+// Chooses and runs the plan of a query with `nearest`. All plans are exact:
+//
+// - Scanning all vectors. That costs little for each, but many documents are read in vain if few meet the conditions.
+// - Looking up the vectors of the candidates in the smallest range of another index.
+// - Reading the documents, while the index of the vectors is being built.
+//
+// Unless a range is small, the scan begins. The lookups take over when it has cost as much as they would.
+
+import { bytesOf } from '../../../base/key-text.ts'
+import type { Steps } from '../../../base/source.ts'
+import type { Explanation } from '../../model/types.ts'
+import { explanationOf } from '../explanation.ts'
+import type { PlannedNearest, PlannedQuery, QueryResult } from '../planned.ts'
+import { type Cover, Plans } from '../plans.ts'
+import { isIndexed } from '../predicate.ts'
+import { fetched, type QueryReader } from '../reader.ts'
+import { Search } from '../search.ts'
+import { type Candidate, Selection } from '../selection.ts'
+import { Best, type Measured, runOf } from './best.ts'
+import { VectorScan } from './vector-scan.ts'
+
+type Account = Omit<Explanation, 'sorts' | 'results'>
+
+/** In lookups of a vector. */
+const costs = { scannedVector: 1 / 16, document: 8 } as const
+const firstBound = 1_024
+/** So many candidates are sorted in about a millisecond. */
+const runLengthMax = 2_048
+
+export function* runNearest(reader: QueryReader, query: PlannedQuery, nearest: PlannedNearest): Steps<QueryResult> {
+  const best = new Best(reader, query, nearest)
+  const account = yield* nearest.index.isComplete ? new IndexedSearch(best).run() : readDocuments(best)
+  const matches = yield* best.finish()
+  return {
+    matches,
+    total: query.wantsTotal === true ? Math.min(best.found, nearest.count) : undefined,
+    isCut: best.results.isCut,
+    explanation: { ...account, sorts: true, results: matches.length }
+  }
+}
+
+function* readDocuments(best: Best): Steps<Account> {
+  const { reader, query } = best.selection
+  const search = new Search(new Selection(reader, { ...query, offset: 0, limit: undefined }), () => best)
+  const account = explanationOf(search, yield* search.run(false))
+  const { name } = best.nearest.index.record
+  return { ...account, reason: `The index '${name}' is not complete, so the vectors were taken from the documents.` }
+}
+
+class IndexedSearch {
+  readonly #best: Best
+  readonly #plans: Plans
+  readonly #scan: VectorScan
+  /** Every range has more keys than this, unless `#cover` is set. */
+  #bound = 0
+  #cover: Cover | undefined
+
+  constructor(best: Best) {
+    this.#best = best
+    this.#plans = new Plans(best.selection)
+    this.#scan = new VectorScan(best)
+  }
+
+  *run(): Steps<Account> {
+    const { selection } = this.#best
+    yield* this.#scanAll()
+    if (this.#cover !== undefined) yield* this.#lookUp(this.#cover)
+    selection.reader.checkIndexes?.()
+    for (const key of selection.reader.ownKeys()) this.#best.add(yield* selection.examine({ key }))
+    return this.#account()
+  }
+
+  *#scanAll(): Steps<void> {
+    const [best, scan] = [this.#best, this.#scan]
+    const givesUp = (): Steps<boolean> => this.#findsCheaperRange()
+    while (!scan.isAtEnd)
+      if (best.isFinal || (yield* givesUp()) || !(yield* best.addRuns(yield* scan.next(), givesUp))) return
+    best.selection.reader.track({ index: best.nearest.index, span: scan.span }, false)?.end(scan.compared)
+  }
+
+  *#findsCheaperRange(): Steps<boolean> {
+    const { selection, found } = this.#best
+    const cost = this.#scan.compared * costs.scannedVector + (selection.entriesRead - found) * costs.document
+    if (cost < 4 * this.#bound) return false
+    this.#bound = Math.max(firstBound, Math.floor(cost))
+    this.#cover = yield* this.#plans.smallest(this.#bound, selection.conjuncts.filter(isIndexed))
+    return this.#cover !== undefined
+  }
+
+  *#lookUp(cover: Cover): Steps<void> {
+    const best = this.#best
+    const candidates = this.#plans.candidatesOf(cover, false)
+    best.clear()
+    for (let hasMore = true; hasMore && !best.isFinal; ) {
+      const { distanceMax } = best
+      // The list `earlier` of a candidate grows as further candidates are taken.
+      const near: (Measured & { candidate: Candidate; earlier: number })[] = []
+      while (hasMore && near.length < runLengthMax) {
+        const candidate = candidates.take()
+        if (candidate === undefined) {
+          hasMore = yield* candidates.fill(runLengthMax)
+          continue
+        }
+        const { key, earlier } = candidate
+        const distance = yield* this.#distanceAt(key)
+        if (distance <= distanceMax) near.push({ key, distance, candidate, earlier: earlier?.length ?? 0 })
+      }
+      yield* best.addRuns([
+        runOf(near, ({ candidate, earlier }) => ({ ...candidate, earlier: candidate.earlier?.slice(0, earlier) }))
+      ])
+    }
+  }
+
+  /** NaN if the document has no vector. */
+  *#distanceAt(key: string): Steps<number> {
+    const { reader } = this.#best.selection
+    const { index, attribute } = this.#best.nearest
+    const start = attribute.prefix + key
+    const space = reader.source.entriesOf(index.record.id)
+    if (reader.spend(4)) yield
+    const entry = yield* fetched(reader, () => reader.source.source.get(space, bytesOf(start), true))
+    reader.track({ index, span: { start, end: `${start}\0` } }, false)?.end(entry === undefined ? 0 : 1)
+    return entry === undefined ? Number.NaN : this.#best.distanceTo(entry.value)
+  }
+
+  #account(): Account {
+    const { selection, nearest } = this.#best
+    const { name } = nearest.index.record
+    const { compared } = this.#scan
+    const cover = this.#cover
+    const counts = { entriesRead: selection.entriesRead, keysVisited: this.#plans.keysVisited + compared }
+    if (cover === undefined)
+      return { ...counts, indexes: [name], reason: `The index '${name}' was scanned (vectors: ${compared}).` }
+    const others = cover.parts.flatMap(({ condition }) => condition?.index.record.name ?? [])
+    const tried = compared === 0 ? '' : ` A scan was given up after ${compared} vectors.`
+    const reason = `The vectors of the smallest range (keys: ${cover.keys}) were looked up in the index '${name}'.${tried}`
+    return { ...counts, indexes: [...new Set([...others, name])], reason }
+  }
+}
