@@ -524,9 +524,9 @@ export class Server {
   }
 }
 
-/** Keeps writes off the fast path while an index of the program may refuse one of them. */
-const indexesOf = ({ library }: Store): Observer => ({
-  ignores: (_, { flags }) => library === undefined || !flags.includes('write') || !library.hasIndexes
+/** Keeps writes off the fast path while there are indexes, for which they have to read. */
+const indexesOf = ({ indexes }: Store): Observer => ({
+  ignores: (_, { flags }) => !flags.includes('write') || !indexes.mayExist
 })
 
 /** Clients can choose local reads with READONLY if the configuration bounds their staleness. */

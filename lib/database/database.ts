@@ -133,18 +133,27 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   }
 
   /** Writes one atomic batch. `idOf` creates a space if necessary; the name of the default space is empty. @internal */
-  writeBatch(encode: (batch: Batch, idOf: (name: string) => number) => void, sync: boolean): Promise<void> {
+  writeBatch(
+    encode: (batch: Batch, idOf: (name: string) => number) => void,
+    sync: boolean,
+    isOfServer = false
+  ): Promise<void> {
     const { spaces } = this.components
-    return spaces.write((batch, into) => {
-      encode(batch, (name) => {
-        const space = name === '' ? spaces.default : spaces.of(name)
-        into(space)
-        return space.id
-      })
-    }, sync)
+    return spaces.write(
+      (batch, into) => {
+        encode(batch, (name) => {
+          const space = name === '' ? spaces.default : spaces.of(name)
+          into(space)
+          return space.id
+        })
+      },
+      sync,
+      undefined,
+      isOfServer
+    )
   }
 
-  /** `writeBatch` for a batch that is filled over several turns of the event loop. @internal */
+  /** `writeBatch` for a server's batch that is filled over several turns of the event loop. @internal */
   prepareBatch(): { idOf(name: string): number; write(batch: Batch, sync: boolean): Promise<void> } {
     const { spaces } = this.components
     const used = new Set<typeof spaces.default>()
@@ -154,7 +163,7 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
         used.add(space)
         return space.id
       },
-      write: (batch, sync) => spaces.write((_, into) => used.forEach(into), sync, batch)
+      write: (batch, sync) => spaces.write((_, into) => used.forEach(into), sync, batch, true)
     }
   }
 

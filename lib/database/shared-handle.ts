@@ -56,8 +56,8 @@ export class SharedHandle {
     return this.#components.spaces.hasId(name, id)
   }
 
-  hasIndexes(names: readonly string[]): boolean {
-    return this.#components.spaces.hasDerived(names)
+  hasIndexesByFunction(names: readonly string[]): boolean {
+    return this.#components.spaces.hasFunctions(names)
   }
 
   isBlocked(spaceName: string, key: Uint8Array): boolean {

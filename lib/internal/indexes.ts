@@ -2,8 +2,13 @@
 
 export type { Attribute } from '../indexes/model/attribute.ts'
 export { isOutdatedIn, markIn, readCatalog, recordsIn } from '../indexes/model/catalog.ts'
-export { type Declaration, declarationOf, type FieldDeclaration } from '../indexes/model/declaration.ts'
-export { Definition } from '../indexes/model/definition.ts'
+export {
+  type Declaration,
+  declarationOf,
+  type FieldDeclaration,
+  formatOfDeclaration
+} from '../indexes/model/declaration.ts'
+export { Definition, isRefusal } from '../indexes/model/definition.ts'
 export { type Document, documentAt, HashDocument, type IndexSource } from '../indexes/model/document.ts'
 export {
   catalogKey,
@@ -14,6 +19,8 @@ export {
   noteOrphans,
   noteOutdated,
   putNewIndex,
+  recordOf,
+  recordPrefix,
   touchCatalog
 } from '../indexes/model/records.ts'
 export type { Sink } from '../indexes/model/sink.ts'
@@ -41,6 +48,6 @@ export { buildStep, needsBuild } from '../indexes/write/build.ts'
 export { Derivation } from '../indexes/write/derive.ts'
 export { findDuplicates, oldDuplicatesError } from '../indexes/write/duplicates.ts'
 export { entriesOfDocument } from '../indexes/write/entries.ts'
-export { type Budget, rangeOf, stepBudget } from '../indexes/write/slices.ts'
+export { type Budget, rangeOf, retried, stepBudget } from '../indexes/write/slices.ts'
 export { sweepStep } from '../indexes/write/sweep.ts'
 export { verifyIndex } from '../indexes/write/verify.ts'

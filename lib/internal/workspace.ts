@@ -2,7 +2,7 @@
 
 export { countRanges } from '../engine/write/workspace/counting.ts'
 export { compareKeys } from '../engine/write/workspace/key-index.ts'
-export { type Savepoint, Workspace } from '../engine/write/workspace/workspace.ts'
+export { type Savepoint, unsorted, unwritten, Workspace } from '../engine/write/workspace/workspace.ts'
 export {
   addWrite,
   contentBytesOf,

@@ -2,11 +2,20 @@
 // name, until one of these entries is applied. engine/write/spaces/spaces.ts specifies the records.
 import type { Batch } from '../bytes/batch.ts'
 import type { Database } from '../database/database.ts'
-import { firstNamedId, nextIdOf, putName, rootKey } from '../engine/write/spaces/space-records.ts'
+import {
+  defaultSpaceId,
+  firstNamedId,
+  nextIdOf,
+  putName,
+  putNextId,
+  rootKey
+} from '../engine/write/spaces/space-records.ts'
 
 export class SpaceIds {
   readonly #database: Database<Buffer, Buffer>
   readonly #proposed = new Map<string, number>()
+  /** The last id that was reserved for an index. */
+  #reserved = 0
 
   constructor(database: Database<Buffer, Buffer>) {
     this.#database = database
@@ -21,10 +30,20 @@ export class SpaceIds {
    * and the applied state has no such space.
    */
   create(name: string, batch: Batch): number {
-    const id = this.#proposed.get(name) ?? this.#nextId()
-    this.#proposed.set(name, id)
+    const id = this.#propose(name)
     putName(batch, name, id, this.#nextId())
     return id
+  }
+
+  /** @see Spaces.reserve */
+  reserve(name: string): { readonly id: number; readonly spaceId: number } {
+    const spaceId = name === '' ? defaultSpaceId : (this.#database.space(name).storedId ?? this.#propose(name))
+    this.#reserved = this.#nextId()
+    return { id: this.#reserved, spaceId }
+  }
+
+  storeReserved(batch: Batch): void {
+    putNextId(batch, this.#nextId())
   }
 
   /** Has to be called when the leadership changes, because another leader may give the ids to other names. */
@@ -32,9 +51,15 @@ export class SpaceIds {
     this.#proposed.clear()
   }
 
+  #propose(name: string): number {
+    const id = this.#proposed.get(name) ?? this.#nextId()
+    this.#proposed.set(name, id)
+    return id
+  }
+
   #nextId(): number {
     const root = this.#database.system.getSync(rootKey)
     const stored = root === undefined ? firstNamedId : nextIdOf(root)
-    return Math.max(stored, ...[...this.#proposed.values()].map((id) => id + 1))
+    return Math.max(stored, this.#reserved + 1, ...[...this.#proposed.values()].map((id) => id + 1))
   }
 }

@@ -69,7 +69,7 @@ const rules = [
   ['transactions', /^lib\/(database\/transaction|engine\/write\/transactions\/(attempt|read-set|iterator))$/],
   ['load', /^lib\/(engine\/load\/|database\/load$)/],
   ['indexes', /^lib\/indexes\//],
-  ['sources', /^lib\/(changes\/key-counts|database\/shared-handle)$/],
+  ['sources', /^lib\/(changes\/key-counts|database\/(served-indexes|shared-handle))$/],
   ['sources', /^lib\/engine\/(write\/workspace\/stored-source|read\/(bitmap-scan|counted-ranges|neighbours))$/],
   ['feeds', /^lib\/(changes\/|engine\/log\/entry$)/],
   ['archive', /^lib\/(backup\/archive\/|components\/archiving$|options\/archive$)/],

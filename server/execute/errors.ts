@@ -6,7 +6,8 @@
 // when theirs closes. Shortly after a change of leader, these connections are therefore closed without a reply.
 
 import { messageOf } from '../../lib/internal/base.ts'
-import { NotGranted } from '../auth/access.ts'
+import { isRefusal } from '../../lib/internal/indexes.ts'
+import { canAccessRange, NotGranted } from '../auth/access.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import { SlotError } from '../commands/base/slots.ts'
@@ -38,6 +39,8 @@ function storeErrorReply(error: unknown, asker: Caller, key?: Key): Reply {
       return notLeader(error instanceof StoreError ? error.leader : undefined, asker, key)
     case 'NO_LEADER':
       return errorReply(message, 'NO_LEADER')
+    case 'VARVE_DUPLICATE_KEY':
+      return errorReply(canAccessRange(asker.access, {}) ? message : withoutKeys(message), 'DUPLICATE')
     case 'BUSY':
       return errorReply(message, 'BUSY')
     case 'VARVE_HISTORY_GONE':
@@ -51,6 +54,14 @@ function storeErrorReply(error: unknown, asker: Caller, key?: Key): Reply {
     default:
       return errorReply(message)
   }
+}
+
+export const isRefusedByIndex = (error: unknown): boolean => codeOf(error) === 'VARVE_DUPLICATE_KEY' || isRefusal(error)
+
+/** The message of a duplicate for a user who may not read every key. */
+function withoutKeys(message: string): string {
+  const at = message.lastIndexOf(' in the unique index ')
+  return `Two entries cannot have the same key${at < 0 ? ' in a unique index.' : message.slice(at)}`
 }
 
 function notLeader(leader: string | undefined, asker: Caller, key?: Key): Reply {

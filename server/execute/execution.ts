@@ -24,6 +24,7 @@ import {
   CommandRefusal,
   isSteps,
   type Keyspace,
+  type KeyspaceIndexes,
   type ReplyOrSteps,
   type Steps,
   type ValueReply,
@@ -48,6 +49,7 @@ import type { Ownership } from '../topology/shards/ownership.ts'
 import { slotOf } from '../topology/slots.ts'
 import { CommandCollections } from './collections.ts'
 import { countKeys } from './counting.ts'
+import { CommandIndexes } from './indexes.ts'
 import { OpenCollections } from './open-collections.ts'
 import { letsScriptGoOn, removesOrMoves, reserveFlagsOf } from './reserve.ts'
 import { abortMove } from './slots.ts'
@@ -264,6 +266,23 @@ export class Execution implements Executed {
     this.open.clear()
   }
 
+  spend(units: number): void {
+    this.units += units
+  }
+
+  /** Whether `updateIndexes` has anything to do. A woken request changes no document, and has a partial workspace. */
+  get hasUnindexed(): boolean {
+    const { workspace, runner } = this
+    if (workspace.indexedEnd === workspace.writes.length && !this.#hasPostponed) return false
+    return runner.caller.server.store.indexes.mayExist && runner.waiting?.readyKey === undefined
+  }
+
+  /** Adds the index entries that follow from the writes so far. @see StoreIndexes.update */
+  updateIndexes(): Steps<void> | undefined {
+    if (this.open.hasPostponedHash) this.open.saveAll()
+    return this.runner.caller.server.store.indexes.update(this.workspace, this)
+  }
+
   /** Lets a short attempt repeat the requests that it has rolled back, although they have used up its slices. */
   repeat(hasOwnSaves: boolean): void {
     if (hasOwnSaves) this.#mayPostpone = false
@@ -350,6 +369,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   /** Set for the calls of a script that may not write. */
   isReadOnly = false
   #collections: CollectionStore | undefined
+  #indexes: KeyspaceIndexes | undefined
   #forScripts: DatabaseView | undefined
 
   constructor(execution: Execution, database: number, within: DatabaseView['within']) {
@@ -363,6 +383,11 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
   get collections(): CollectionStore {
     this.#collections ??= new CommandCollections(this)
     return this.#collections
+  }
+
+  get indexes(): KeyspaceIndexes {
+    this.#indexes ??= new CommandIndexes(this)
+    return this.#indexes
   }
 
   get workspace(): Workspace {
@@ -566,6 +591,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
     this.countWrite(canAccessRange(this.caller.access, {}, needs.write), 0)
     this.execution.open.closeAll()
     abortMove(this.workspace, 'A client swapped two databases.')
+    this.caller.server.store.indexes.beforeSwap(this.workspace)
     this.workspace.swap(this.database, database)
   }
 
@@ -670,8 +696,9 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
 
   *flush(): Steps<void> {
     if (this.within !== undefined && this.heldBytes > this.#heldBytesMax()) throw this.#tooLarge('result')
-    if (this.within === undefined && this.workspace.writes.length > 0)
-      yield this.execution.flush?.() ?? Promise.resolve()
+    if (this.within !== undefined || this.workspace.writes.length === 0) return
+    if (this.execution.hasUnindexed) yield* this.execution.updateIndexes() ?? []
+    yield this.execution.flush?.() ?? Promise.resolve()
   }
 
   waitFor(wait: Wait, reply: Reply): Reply {

@@ -10,7 +10,7 @@ import { notServed } from '../store/shard-state.ts'
 import type { Reads } from '../store/store.ts'
 import { admit } from './admit.ts'
 import { dispatchAll, forwardRefused } from './dispatch.ts'
-import { errorReplyTo } from './errors.ts'
+import { errorReplyTo, isRefusedByIndex } from './errors.ts'
 
 const samples = {
   GET: { name: 'GET', spelt: undefined, args: [noBytes] },
@@ -62,7 +62,7 @@ export function answerGets(
 
 /** Returns a reply for each SET of a burst that the store has refused. */
 export function refusedSets(burst: Burst, error: unknown, caller: Caller): Reply[] | Promise<Reply[]> {
-  if (error === notServed)
+  if (error === notServed || isRefusedByIndex(error))
     return dispatchAll(
       requestsOf(burst).map((request) => admit(request, caller, 'resp')),
       caller

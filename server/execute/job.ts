@@ -31,7 +31,7 @@ import type { Reply } from '../protocol/reply.ts'
 import { addsData } from '../services/quota.ts'
 import { stepOf } from '../services/sessions/request-id.ts'
 import { type Decision, type DecisionView, type Key, StoreError } from '../store/store.ts'
-import { errorReplyTo } from './errors.ts'
+import { errorReplyTo, isRefusedByIndex } from './errors.ts'
 import { DatabaseView, Execution, execute, tooLong, wantsWrite } from './execution.ts'
 import { runImported } from './imported.ts'
 import { areAlike, isJoinable, joinedMax } from './joining.ts'
@@ -206,12 +206,14 @@ export class Job implements Decision<Reply[]>, SlicedJob {
     // A client session records its replies, so that a request that is sent again is answered without running twice.
     const session = first.requestId && stepOf(execution.workspace, first.requestId)
     const db = new DatabaseView(execution, this.database, session && 'session')
-    // A program that shares the database may have a unique index, which can refuse a whole decision when it is stored.
-    // So that no other request fails with it, the job then runs only one.
-    const isAlone = first.kind === 'write' && caller.server.store.library?.hasIndexes === true
+    // A program that shares the database may have an index by function, which can refuse a whole decision when it is
+    // stored. So that no other request fails with it, the job then runs only one.
+    const isAlone = first.kind === 'write' && caller.server.store.library?.hasIndexesByFunction === true
     // Tracking looks at the writes of each request, and a session records each reply as final.
     const sharesSaves = session === undefined && caller.tracking === undefined
     const replies: Reply[] = []
+    const { workspace } = execution
+    let refusals: Map<number, Reply> | undefined
     let savepoint = execution.workspace.savepoint()
     // The first `saved` requests have their writes before the savepoint. The observers have seen the first `observed`,
     // and must not count them again after a rollback. A request that fails lowers `end`, and is left to the next job.
@@ -225,9 +227,12 @@ export class Job implements Decision<Reply[]>, SlicedJob {
         let reply = request.requestId && session?.check(request.requestId)
         const isRepeated = reply !== undefined
         if (reply === undefined) {
-          const outcome = request.reply ?? slotRefusalOf(db, request) ?? execute(db, request)
+          const outcome =
+            request.reply ?? refusals?.get(replies.length) ?? slotRefusalOf(db, request) ?? execute(db, request)
           reply = isSteps(outcome) ? yield* outcome : outcome
           execution.workspace.addedFlags = 0
+          const indexing = execution.hasUnindexed ? execution.updateIndexes() : undefined
+          if (indexing !== undefined) yield* indexing
           if (db.readyKey === undefined) execution.usedSlots?.end(request.command, db)
         }
         // A swap of databases ends its batch, so that WATCH sees each swap.
@@ -235,6 +240,8 @@ export class Job implements Decision<Reply[]>, SlicedJob {
         isLast = endsBatch || this.#begun === end || (execution.isSpent && this.#begun >= observed)
         mustServe = this.#wakesWaiters(execution, endsBatch)
         if (isLast || mustServe || !sharesSaves) execution.open.saveAll()
+        // The remaining saves are not of hashes, or there is no index.
+        execution.workspace.markIndexed()
         if (db.isWaiting) return [reply]
         if (!isRepeated && this.#begun > observed) {
           for (const observer of caller.server.observers.executed) observer.executed(execution, caller)
@@ -244,10 +251,13 @@ export class Job implements Decision<Reply[]>, SlicedJob {
         replies.push(reply)
       } catch (error) {
         const hasOwnSaves = error === needsOwnSaves
-        if (replies.length === 0 && !hasOwnSaves) throw error
+        // The refusal of an index depends on what the request has read, so it is a reply, unless a flush has stored a part.
+        const isRefused = isRefusedByIndex(error) && saved === replies.length && execution.workspace === workspace
+        if (isRefused) refusals = (refusals ?? new Map()).set(saved, errorReplyTo(request, error, caller))
+        else if (replies.length === 0 && !hasOwnSaves) throw error
         execution.rollback(savepoint)
         execution.repeat(hasOwnSaves)
-        if (!hasOwnSaves) end = replies.length
+        if (!hasOwnSaves && !isRefused) end = replies.length
         this.#begun = replies.length = saved
         continue
       }

@@ -44,6 +44,10 @@ export class OpenCollections {
     return this.#postponed.length > 0
   }
 
+  get hasPostponedHash(): boolean {
+    return this.#postponed.some(({ type }) => type === 'hash')
+  }
+
   get(database: number, key: Uint8Array, type: CollectionType): Collection<unknown> | undefined {
     const collection = this.#find(database, key)
     if (collection === undefined || (collection.type === type && !collection.isChanged)) return collection

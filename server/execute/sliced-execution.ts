@@ -172,7 +172,7 @@ class SlicedExecution {
           await commit(execution)
           // Sub-entries do not count: without a head they are invisible, and the orphan GC deletes them in the
           // background.
-          this.#isPartlyStored ||= execution.workspace.writes.some(({ space }) => space !== systemDatabase)
+          this.#isPartlyStored ||= execution.workspace.writes.some(({ space }) => space < systemDatabase)
           flushed?.close()
           flushed = store.library === undefined ? await store.reads.pin() : store.reads.snapshot()
           execution.workspace = workspaceOn(flushed)

@@ -78,6 +78,7 @@ export type ErrorCode =
   | 'TIMEOUT'
   | 'READONLY'
   | 'MISCONF'
+  | 'DUPLICATE'
   | 'MOVED'
   | 'NOEPOCH'
   | 'TRYAGAIN'

@@ -165,8 +165,15 @@ export class Waits implements WriteObserver {
   serveOn(workspace: Workspace): number | undefined {
     const { waiters } = this
     const { separateStarts } = waiters
-    const units = waiters.serve(this.#batchOf(workspace), servingUnitsMax)
+    const units = this.#serve(workspace)
     return waiters.isReady || waiters.separateStarts !== separateStarts ? undefined : units
+  }
+
+  #serve(workspace: Workspace): number {
+    const units = this.waiters.serve(this.#batchOf(workspace), servingUnitsMax)
+    // Waiters change only lists, sorted sets and streams, which no index covers.
+    workspace.markIndexed()
+    return units
   }
 
   urgent(): Decision | undefined {
@@ -175,7 +182,7 @@ export class Waits implements WriteObserver {
       keys: [],
       units: 0,
       decide: ({ workspace }: { workspace: Workspace }): void => {
-        decision.units = 1 + this.waiters.serve(this.#batchOf(workspace), servingUnitsMax)
+        decision.units = 1 + this.#serve(workspace)
       }
     }
     return decision

@@ -2,10 +2,13 @@
 
 import type { Database } from '../../lib/index.ts'
 import type { Source, Spans } from '../../lib/internal/base.ts'
+import { ServedIndexes } from '../../lib/internal/store.ts'
 import { isHead, type Workspace, type Write } from '../../lib/internal/workspace.ts'
 import { isLongArgument } from '../protocol/long-arguments.ts'
 import { type Change, Changes } from './changes.ts'
-import { Databases, type IdOf, spaceNameOf, swappedBy, writesAt } from './databases.ts'
+import { Databases, type IdOf, spaceNameOf, spaceNames, swappedBy, writesAt } from './databases.ts'
+import { changesCatalog } from './indexes/catalog.ts'
+import { StoreIndexes } from './indexes/store-indexes.ts'
 import type { LibraryWrites } from './library-writes.ts'
 import type { DecidedBatch, QueuedDatabase } from './queue.ts'
 import { eachLogged } from './sliced-commit.ts'
@@ -18,6 +21,8 @@ export class DatabaseWrites implements QueuedDatabase {
   readonly databases: Databases
   readonly changes: Changes
   readonly watches: Watches
+  readonly indexes: StoreIndexes
+  readonly #served: ServedIndexes
   readonly #engine: Database<Buffer, Buffer>
   readonly #library: LibraryWrites | undefined
   #isSwapping = false
@@ -29,7 +34,10 @@ export class DatabaseWrites implements QueuedDatabase {
     this.#library = library
     this.changes = library?.allChanges ?? new Changes()
     this.watches = library?.watches ?? new Watches()
-    this.databases = new Databases(engine, () => this.#isSwapping)
+    const served = new ServedIndexes(engine, spaceNames)
+    this.#served = served
+    this.databases = new Databases(engine, () => this.#isSwapping, served.ids)
+    this.indexes = new StoreIndexes({ databases: this.databases, hasApplied: () => served.exist })
     this.#sharePositions(databaseIndexes)
   }
 
@@ -47,7 +55,7 @@ export class DatabaseWrites implements QueuedDatabase {
   }
 
   roomBytes(): number {
-    return this.#library?.hasIndexes === true ? 1 : batchBytesMax
+    return this.#library?.hasIndexesByFunction === true ? 1 : batchBytesMax
   }
 
   putZeroCopy(bursts: readonly Spans[]): Promise<unknown> {
@@ -81,7 +89,9 @@ export class DatabaseWrites implements QueuedDatabase {
   async commitInSlices(workspace: Workspace, check: () => void, sync: boolean): Promise<void> {
     const prepared = this.#engine.prepareBatch()
     const long: Write[] = []
+    let isCatalogChanged = false
     const noteLong = (writes: readonly Write[]): readonly Write[] => {
+      isCatalogChanged ||= this.#changesCatalog(writes)
       for (const write of writes) if (write.type === 'put' && isLongArgument(write.value)) long.push(write)
       return writes
     }
@@ -89,6 +99,7 @@ export class DatabaseWrites implements QueuedDatabase {
     const { written } = await this.#engine.runDecision(() => {
       check()
       const stored = this.#own(() => prepared.write(batch, sync))
+      if (isCatalogChanged) this.#served.adopt()
       if (!workspace.isRead) this.#free(long)
       const emit = () => eachLogged(workspace, (writes) => this.changes.emit(changesOf(writes, workspace.nowMs)))
       return { written: this.#reports ? this.#report(stored, emit) : stored }
@@ -98,10 +109,19 @@ export class DatabaseWrites implements QueuedDatabase {
 
   #write({ writes, order, isRead }: DecidedBatch, sync: boolean): Promise<void> {
     const written = this.#own(() =>
-      this.#engine.writeBatch((batch, idOf) => this.databases.encode(batch, [writes], order, this.#idOf(idOf)), sync)
+      this.#engine.writeBatch(
+        (batch, idOf) => this.databases.encode(batch, [writes], order, this.#idOf(idOf)),
+        sync,
+        true
+      )
     )
+    if (this.#changesCatalog(writes)) this.#served.adopt()
     if (!isRead) this.#free(writes)
     return written
+  }
+
+  #changesCatalog(writes: readonly Write[]): boolean {
+    return this.indexes.mayExist && writes.some(changesCatalog)
   }
 
   #own(write: () => Promise<void>): Promise<void> {
@@ -152,7 +172,7 @@ export class DatabaseWrites implements QueuedDatabase {
 
 const changesOf = (writes: readonly Write[], timeMs: number): Change[] =>
   writes
-    .filter((write): write is Exclude<Write, { type: 'run' }> => write.space !== systemDatabase)
+    .filter((write): write is Exclude<Write, { type: 'run' }> => write.space < systemDatabase)
     .map((write) => ({
       ...write,
       database: write.space,

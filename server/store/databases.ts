@@ -14,6 +14,7 @@ import { Batch, type SourceOptions, type StoredSource } from '../../lib/internal
 import { addWrite, type Workspace, type Write } from '../../lib/internal/workspace.ts'
 import { countExpiringHashes } from './expiring-hashes.ts'
 import { type ImportRecord, importRecordKey } from './import-record.ts'
+import { declaredSpaceOf, isIndexRecord } from './indexes/catalog.ts'
 import { isRecordWrite } from './shard-state.ts'
 import { eachLogged } from './sliced-commit.ts'
 import {
@@ -78,7 +79,14 @@ export function recordWriteIn(all: readonly Writes[]): Write | undefined {
 /** The id of a position's space for a write; undefined if the space does not exist and the write is no put. */
 export type IdOf = (position: number, isPut: boolean) => number | undefined
 
+/** Gives out the ids of spaces. @see Spaces.reserve */
+export interface IdReserver {
+  reserve(name: string): { readonly id: number; readonly spaceId: number }
+  storeReserved(batch: Batch): void
+}
+
 export class Databases {
+  readonly ids: IdReserver
   readonly #engine: Database<Buffer, Buffer>
   readonly #isChanging: () => boolean
   /** The spaces that are known to exist, by position. */
@@ -89,7 +97,8 @@ export class Databases {
   /**
    * While `isChanging` returns true, a swap may become visible at any moment, so the positions are read at each use.
    */
-  constructor(engine: Database<Buffer, Buffer>, isChanging: () => boolean) {
+  constructor(engine: Database<Buffer, Buffer>, isChanging: () => boolean, ids: IdReserver) {
+    this.ids = ids
     this.#engine = engine
     this.#isChanging = isChanging
     this.#spaces = [engine]
@@ -187,6 +196,7 @@ export class Databases {
     const positions = this.#positions
     const ids: (number | null)[] = []
     const idOf = (database: number): number | undefined => {
+      if (database > systemDatabase) return database - systemDatabase
       if (ids[database] === undefined) ids[database] = this.storedIdAt(positions[database] ?? database) ?? null
       return ids[database] ?? undefined
     }
@@ -215,7 +225,11 @@ export class Databases {
     }
     for (const writes of all) {
       if (isZeroCopy(writes)) note(0, true)
-      else for (const { type, space } of writes) note(space, type === 'put')
+      else
+        for (const write of writes) {
+          note(write.space, write.type === 'put')
+          if (isIndexRecord(write)) this.#announce(batch, write, idOf)
+        }
     }
     for (const writes of all) {
       if (isZeroCopy(writes)) batch.putZeroCopy(ids[0] as number, writes)
@@ -234,6 +248,7 @@ export class Databases {
     convert = (writes: readonly Write[]): readonly Write[] => writes
   ): Promise<Batch> {
     const hasPuts: boolean[] = []
+    const indexRecords: Write[] = []
     let bytes = 4 << 10
     let record: Write | undefined
     await eachLogged(workspace, (writes) => {
@@ -241,6 +256,7 @@ export class Databases {
         hasPuts[write.space] ||= write.type === 'put'
         bytes += encodedBytesOf(write)
         if (isRecordWrite(write)) record = write
+        if (isIndexRecord(write)) indexRecords.push(write)
       }
     })
     // A batch that grows would be copied at once.
@@ -248,6 +264,7 @@ export class Databases {
     batch.beginBatch()
     if (record !== undefined) addWrite(batch, systemSpace, record)
     const idOf = idOfIn(batch)
+    for (const write of indexRecords) this.#announce(batch, write, idOf)
     const ids = hasPuts.map((isPut, database) => this.#idOf(database, isPut, idOf))
     await eachLogged(workspace, (writes) => {
       for (const write of convert(writes)) if (!isRecordWrite(write)) addWrite(batch, ids[write.space], write)
@@ -255,8 +272,17 @@ export class Databases {
     return batch
   }
 
+  /** Begins a batch that changes the record of an index: with the ids of its spaces, or with a copy of its delete. */
+  #announce(batch: Batch, record: Write, idOf: IdOf): void {
+    if (record.type !== 'put') addWrite(batch, systemSpace, record)
+    else {
+      idOf(spaceNames.indexOf(declaredSpaceOf(record.value)), true)
+      this.ids.storeReserved(batch)
+    }
+  }
+
   #idOf(database: number, isPut: boolean, idOf: IdOf): number | undefined {
-    return database === systemDatabase ? systemSpace : idOf(this.positionOf(database), isPut)
+    return database >= systemDatabase ? database - systemDatabase : idOf(this.positionOf(database), isPut)
   }
 
   /** The databases that have keys. */
@@ -314,7 +340,7 @@ async function estimated(space: KeySpace, estimate: number): Promise<Summary> {
   return { keys: estimate, expiring: Math.round(estimate * share), meanTtlMs, isExact: false }
 }
 
-function parsePositions(record: unknown): readonly number[] {
+export function parsePositions(record: unknown): readonly number[] {
   if (record === undefined) return databaseIndexes
   const { formatVersion: found, slots: positions } = (record ?? {}) as { formatVersion?: unknown; slots?: unknown }
   const isValid = found === formatVersion && Array.isArray(positions) && positions.length === databaseIndexes.length

@@ -25,13 +25,18 @@ export function runDecision(
   workspace: Workspace,
   decision: Decision,
   share = 0,
-  following = none
+  following = none,
+  indexes?: { updateNow(workspace: Workspace): void }
 ): DecisionOutcome | CacheMiss {
   const savepoint = workspace.savepoint()
   try {
     const result = decision.decide(new View(workspace, decision.database ?? 0, share, following))
     // A sliced execution has made its writes beforehand. Its `decide` has only checked that they are still valid.
-    if (decision.workspace !== undefined) workspace.absorb(decision.workspace)
+    if (decision.workspace === undefined) indexes?.updateNow(workspace)
+    else {
+      workspace.absorb(decision.workspace)
+      workspace.markIndexed()
+    }
     return { result }
   } catch (error) {
     workspace.rollback(savepoint)

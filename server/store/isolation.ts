@@ -18,7 +18,10 @@ import {
   type Source,
   textOf
 } from '../../lib/internal/base.ts'
+import { catalogKey } from '../../lib/internal/indexes.ts'
+import { type LoggedOperation, systemSpace } from '../../lib/internal/store.ts'
 import type { Change } from './changes.ts'
+import { indexSpaceOf } from './store.ts'
 
 /** The limit for the size of the keys that a footprint lists. */
 const listedBytesMax = 4 * 2 ** 20
@@ -94,6 +97,7 @@ export class Isolation implements Source {
   readonly #ignored: number
   readonly #read = new Map<number, Footprint>()
   readonly #written = new Map<number, Footprint>()
+  #isCatalogChanged = false
 
   /**
    * `ignored` is the system database. Its reads need no record, because a change of sub-entries also writes their head.
@@ -109,6 +113,7 @@ export class Isolation implements Source {
   }
 
   get hasConflict(): boolean {
+    if (this.#isCatalogChanged) return true
     return [...this.#written].some(([database, written]) => this.#read.get(database)?.meets(written))
   }
 
@@ -117,6 +122,15 @@ export class Isolation implements Source {
     for (const change of changes) {
       if (change.type === 'deleteRange') footprintAt(this.#written, change.database).addRange(change.range)
       else if (change.type !== 'reset') footprintAt(this.#written, change.database).addKey(textOf(change.key))
+    }
+  }
+
+  /** Records what the program's writes do to indexes. Any space may be that of an index. */
+  indexesWritten(operations: readonly LoggedOperation[]): void {
+    for (const operation of operations) {
+      if (operation.space !== systemSpace) this.written([{ ...operation, database: indexSpaceOf(operation.space) }])
+      else if (operation.type === 'put' && Buffer.compare(operation.key, catalogKey) === 0)
+        this.#isCatalogChanged = true
     }
   }
 

@@ -2,7 +2,8 @@
 //
 // 1. Watches and changes get all writes from the write observer, so those of clients and of the program keep one order.
 // 2. The write lock does not hold back the program. A request that runs under it reads through an Isolation instead.
-// 3. An index may refuse a write, and with it the whole batch. While there are indexes, each request has its own batch.
+// 3. The library maintains the indexes by function. One of them may refuse a write, and with it the whole batch, so each
+//    request has its own batch while there are any.
 import type { Source } from '../../lib/internal/base.ts'
 import type { Waiters } from '../../lib/internal/collections.ts'
 import { type LoggedOperation, SharedHandle, type WriteListener } from '../../lib/internal/store.ts'
@@ -39,12 +40,8 @@ export class LibraryWrites implements WriteListener {
     return spaceNames[this.#positions[database] as number] as string
   }
 
-  get hasIndexes(): boolean {
-    return this.handle.hasIndexes(spaceNames)
-  }
-
-  hasIndexesIn(database: number): boolean {
-    return this.handle.hasIndexes([this.spaceOf(database)])
+  get hasIndexesByFunction(): boolean {
+    return this.handle.hasIndexesByFunction(spaceNames)
   }
 
   isBlocked(spaceName: string, key: Uint8Array): boolean {
@@ -69,7 +66,10 @@ export class LibraryWrites implements WriteListener {
     this.allChanges.emit(changes)
     if (isOwn) return
     for (const change of changes) if (change.type === 'put') this.watches.put(change.key, change.database)
-    for (const isolation of this.#isolations) isolation.written(changes)
+    for (const isolation of this.#isolations) {
+      isolation.written(changes)
+      isolation.indexesWritten(operations)
+    }
     this.changes.emit(changes.filter((change) => !('hasExpired' in change)))
   }
 

@@ -18,7 +18,7 @@ export function ownedPart(source: Source): OwnedSource {
   const ownership = ownershipIn(source)
   if (ownership === undefined) return source
   const page = (space: number, range: PageRange, limits: PageLimits): Page => {
-    if (space === systemDatabase) return source.page(space, range, limits)
+    if (space >= systemDatabase) return source.page(space, range, limits)
     const stored = source.page(space, range, { ...limits, entriesMax: examinedBy(limits, ownership) })
     const entries = stored.entries.filter(([key]) => ownership.owns(slotOf(key)))
     const last = entries.splice(limits.entriesMax).length > 0 ? entries.at(-1) : undefined
@@ -30,7 +30,7 @@ export function ownedPart(source: Source): OwnedSource {
       return source.nowMs
     },
     get: (space, key, wantsValue) =>
-      space === systemDatabase || ownership.owns(slotOf(key)) ? source.get(space, key, wantsValue) : undefined,
+      space >= systemDatabase || ownership.owns(slotOf(key)) ? source.get(space, key, wantsValue) : undefined,
     page,
     prefetch: (space, keys) => source.prefetch(space, keys),
     forget: () => source.forget()

@@ -25,6 +25,7 @@ import { Workspace, type Write } from '../../lib/internal/workspace.ts'
 import type { Ownership } from '../topology/shards/ownership.ts'
 import { writesAt } from './databases.ts'
 import { bytesOf, type DecisionOutcome, runDecision, View, writeDecision } from './decisions.ts'
+import type { StoreIndexes } from './indexes/store-indexes.ts'
 import { checkServed, ownershipIn } from './shard-state.ts'
 import { eachSlice, isLong, writtenInSlices } from './sliced-commit.ts'
 import {
@@ -39,6 +40,7 @@ import type { WriteLock } from './write-lock.ts'
 
 /** The operations that the queue needs of a database. */
 export interface QueuedDatabase {
+  readonly indexes?: StoreIndexes
   /** Puts of keys and values that lie in chunks of bytes, each of them a write of its own. */
   putZeroCopy(bursts: readonly Spans[]): Promise<unknown>
   /**
@@ -159,7 +161,8 @@ export class DecisionQueue {
   putZeroCopy(puts: Spans): Promise<void> {
     if (this.#lock?.isReleased === false)
       return this.#after(this.#lock, bytesOf(puts), true, () => this.putZeroCopy(puts))
-    if (this.#waiting.length > 0) return this.decide(placedDecision(puts), false)
+    if (this.#waiting.length > 0 || this.#database.indexes?.mayExist === true)
+      return this.decide(placedDecision(puts), false)
     if (!this.#isAlwaysSynced && !this.#isBlocked && this.#zeroCopy.length === 0) {
       for (const observer of this.#observers) observer.written(puts)
       return this.#database.putZeroCopy([puts]) as Promise<void>
@@ -244,6 +247,9 @@ export class DecisionQueue {
     this.#zeroCopy = []
     this.#waiting = []
     this.#count = this.#bytes = 0
+    // An index may have been declared while the bursts have waited.
+    if (zeroCopy.length > 0 && this.#database.indexes?.mayExist === true)
+      waiting.unshift(...zeroCopy.splice(0).map(({ puts, ...call }) => ({ ...call, decision: placedDecision(puts) })))
     this.#heldBytes += bytesIn(waiting)
     if (zeroCopy.length > 0) void this.#track(this.#writeZeroCopy(zeroCopy))
     if (waiting.length > 0) void this.#track(this.#decideAll(waiting, sync))
@@ -368,11 +374,14 @@ export class DecisionQueue {
     let fetched: Ran['fetched']
     let isSpent = false
     const following = (distance: number) => waiting[outcomes.length + distance]?.decision
+    const { indexes } = this.#database
+    if (!this.isLocked) indexes?.beginBatch(workspace)
     this.#insertUrgent(waiting, 0)
     for (const { decision } of waiting) {
       const from = workspace.writes.length
+      const indexUnits = indexes?.units ?? 0
       const share = Math.floor(unitsLeft / (waiting.length - outcomes.length))
-      const outcome = runDecision(workspace, decision, share, following)
+      const outcome = runDecision(workspace, decision, share, following, indexes)
       if (outcome instanceof CacheMiss) {
         fetched = fetchFor(outcome, workspace, waiting.slice(outcomes.length))
         break
@@ -382,7 +391,7 @@ export class DecisionQueue {
         ends.push(workspace.writes.length)
         this.#show(workspace.writes, from, workspace.writes.length)
       }
-      unitsLeft -= decision.units ?? decision.count ?? 1
+      unitsLeft -= (decision.units ?? decision.count ?? 1) + (indexes?.units ?? 0) - indexUnits
       if (following(0)?.isDecided === true) continue
       if (decision.lock === undefined) this.#insertUrgent(waiting, outcomes.length)
       if (workspace.order !== undefined || workspace.bytes >= roomBytes) break
@@ -407,10 +416,11 @@ export class DecisionQueue {
     }
   }
 
-  /** Reports writes to the observers, except those of the system space. */
+  /** Reports writes to the observers, except those of the system space and of indexes. */
   #show(writes: readonly Write[], start: number, end: number): void {
     const shown: Write[] = []
-    for (let at = start; at < end; at++) if (writes[at]?.space !== systemDatabase) shown.push(writes[at] as Write)
+    for (let at = start; at < end; at++)
+      if ((writes[at] as Write).space < systemDatabase) shown.push(writes[at] as Write)
     if (shown.length > 0) for (const observer of this.#observers) observer.written(shown)
   }
 

@@ -12,6 +12,7 @@ import type { Changes } from './changes.ts'
 import { DatabaseWrites } from './database-writes.ts'
 import { type Databases, spaceNames } from './databases.ts'
 import { writeDecision } from './decisions.ts'
+import type { StoreIndexes } from './indexes/store-indexes.ts'
 import { LibraryWrites } from './library-writes.ts'
 import { DecisionQueue } from './queue.ts'
 import { PinnedDatabase, readEntries, readValues } from './reading.ts'
@@ -55,6 +56,7 @@ export class DatabaseStore implements Store {
   readonly changes: Changes
   readonly changeLog: ChangeLog
   readonly databases: Databases
+  readonly indexes: StoreIndexes
   readonly watches: Watches
   readonly writeObservers: Set<WriteObserver>
   readonly cluster = undefined
@@ -71,6 +73,7 @@ export class DatabaseStore implements Store {
     this.changes = writes.changes
     this.watches = writes.watches
     this.databases = writes.databases
+    this.indexes = writes.indexes
     this.reads = readsOf(this.databases)
     this.writeObservers = new Set([this.watches])
     const { history, dispatcher } = database

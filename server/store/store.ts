@@ -18,6 +18,7 @@ import type { ShardRecord } from '../topology/shards/record.ts'
 import type { ClusterView } from '../topology/view.ts'
 import type { ChangeLog } from './change-log.ts'
 import type { Changes } from './changes.ts'
+import type { StoreIndexes } from './indexes/store-indexes.ts'
 import type { Isolation } from './isolation.ts'
 import type { Watches } from './watches.ts'
 import type { WriteLock } from './write-lock.ts'
@@ -32,6 +33,9 @@ export const databaseIndexes: readonly number[] = Array.from({ length: 16 }, (_,
 
 /** Decisions reach the system space under this number. Clients cannot select it. @internal */
 export const systemDatabase = 16
+
+/** The number under which sources and workspaces have the entries of an index. @internal */
+export const indexSpaceOf = (id: number): number => systemDatabase + id
 
 /** @internal */
 export const countedKeysMax = 10_000
@@ -248,8 +252,7 @@ export interface StoredDatabases {
 /** @see LibraryWrites @internal */
 export interface Library {
   readonly changes: Changes
-  readonly hasIndexes: boolean
-  hasIndexesIn(database: number): boolean
+  readonly hasIndexesByFunction: boolean
   /** The lines in which both the program and the clients wait. */
   readonly waiters: Waiters
   /** The name of a database's space at the end of the log. */
@@ -277,6 +280,7 @@ export interface Store extends BasicStore {
   readonly databases: StoredDatabases
   readonly changes: Changes
   readonly changeLog: ChangeLog
+  readonly indexes: StoreIndexes
   readonly watches: Watches
   readonly records: SystemRecords
   /** They see the writes that this store executes itself. A follower executes none. */
@@ -354,6 +358,7 @@ const nothingWritten = new Set([
   'VARVE_INVALID_ARGUMENT',
   'VARVE_TOO_LARGE',
   'VARVE_READ_ONLY',
+  'VARVE_DUPLICATE_KEY',
   'VARVE_DISK_FULL',
   'VARVE_CLOSED',
   'TOO_LARGE',

@@ -104,7 +104,11 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/peers': internal('base'),
   'server/topology': [...internal('base'), ...server('peers')],
   'server/backup': ['lib', ...internal('base'), ...server('files')],
-  'server/store': ['lib', ...internal('base workspace collections store eviction'), ...server('protocol net topology')],
+  'server/store': [
+    'lib',
+    ...internal('base workspace collections store eviction indexes'),
+    ...server('protocol net topology')
+  ],
   'server/shards/copies': ['lib', ...internal('base tools'), ...server('topology store')],
   'server/auth': [...internal('base'), ...server('protocol net store')],
   'server/services': [
@@ -120,7 +124,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/cluster/snapshots': [...internal('base member'), ...server('peers cluster/raft cluster/transport')],
   'server/cluster/member': [
     'lib',
-    ...internal('base workspace collections store member'),
+    ...internal('base workspace collections store member indexes'),
     ...server('files net peers topology store cluster/raft cluster/transport cluster/snapshots')
   ],
   'server/shards/moves': [
@@ -131,7 +135,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/client': [...internal('base workspace client'), ...server('protocol net topology store')],
   'server/commands/base': [
     'lib',
-    ...internal('base workspace collections'),
+    ...internal('base workspace collections indexes'),
     ...server('protocol topology backup store auth services lua')
   ],
   'server/commands/strings': forCommands,
@@ -162,7 +166,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   'server/execute': [
     ...forCommands,
-    ...internal('workspace store'),
+    ...internal('workspace store indexes'),
     ...server('lua commands'),
     ...commands('sessions pubsub connection import')
   ],

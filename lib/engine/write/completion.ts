@@ -5,21 +5,21 @@
 // the write queue for the next round. `finish` is called just before the batch is written.
 
 import type { Batch } from '../../bytes/batch.ts'
-import { addDerived, type Derived, type Fetches } from './derived.ts'
+import { addDerived, type Deriving, type Fetches } from './derived.ts'
 
 /** After this many rounds the disk is read synchronously: the cache drops the blocks before they are used. */
 const roundsMax = 4
 
 export class Completion {
   readonly batch: Batch
-  readonly #spaces: ReadonlyMap<number, Derived>
+  readonly #spaces: ReadonlyMap<number, Deriving>
   #fetching: Promise<unknown> | undefined
   #rounds = 0
   #isDone = false
   /** The error of the last round, such as a duplicate in a unique index. Only that of the final round counts. */
   #failure: { readonly error: unknown } | undefined
 
-  constructor(batch: Batch, spaces: ReadonlyMap<number, Derived>) {
+  constructor(batch: Batch, spaces: ReadonlyMap<number, Deriving>) {
     this.batch = batch
     this.#spaces = spaces
   }

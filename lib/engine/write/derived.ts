@@ -14,12 +14,18 @@ export interface Derived {
   deriveHash(workspace: Workspace, key: Uint8Array, batch: Batch, mayBlock: boolean): void
   /** Whether the writes of hashes have derived operations, and so may be refused. */
   readonly coversHashes: boolean
+  /** Notes a batch of a server, which maintains the indexes with stored declarations itself. Returns what is left to derive. */
+  forServer(): Deriving | undefined
+  /** Whether `forServer` leaves anything. */
+  readonly hasFunctions: boolean
   /** Adds the operations that follow from dropping the space. */
   erase(batch: Batch): void
 }
 
+export type Deriving = Pick<Derived, 'derive'>
+
 /** Completes the open batch, which writes into these spaces. REQUIRES: all earlier writes are applied. */
-export function addDerived(batch: Batch, spaces: ReadonlyMap<number, Derived>, fetches: Fetches | undefined): void {
+export function addDerived(batch: Batch, spaces: ReadonlyMap<number, Deriving>, fetches: Fetches | undefined): void {
   const operations = [...operationsOf(batch.openPayload(), true)]
   for (const [id, derived] of spaces) {
     if (operations.some(({ space }) => space === id)) derived.derive(operations, batch, fetches)

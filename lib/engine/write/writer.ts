@@ -18,7 +18,7 @@ import type { Spans } from '../../base/spans.ts'
 import { Batch } from '../../bytes/batch.ts'
 import { limits } from '../../options/options.ts'
 import { Completion } from './completion.ts'
-import type { Derived } from './derived.ts'
+import type { Deriving } from './derived.ts'
 import { durablePart, newGroup, type WriteGroup } from './group.ts'
 import { GroupWriter, type GroupWriterContext } from './group-writer.ts'
 import type { WriteObservers } from './observer.ts'
@@ -151,7 +151,7 @@ export class Writer {
    * indexed spaces that it has written into.
    */
   derivedBatch(
-    each: (batch: Batch) => ReadonlyMap<number, Derived> | undefined,
+    each: (batch: Batch) => ReadonlyMap<number, Deriving> | undefined,
     sync: boolean,
     begun?: Batch
   ): Promise<void> {

@@ -1,6 +1,7 @@
 // MemberDatabases: the numbered databases (store/databases.ts) of a member. It encodes the leader's writes to them, and
 // reports the changes of applied entries.
 
+import { catalogKey, recordPrefix } from '../../../lib/internal/indexes.ts'
 import { type Batch, type EntryBody, type Member, operationsOf, SpaceIds } from '../../../lib/internal/member.ts'
 import { isMovedAfter } from '../../../lib/internal/store.ts'
 import { type Change, Changes } from '../../store/changes.ts'
@@ -29,16 +30,18 @@ export class MemberDatabases extends Databases {
   /** The record `shard` as it was last read. */
   #shard: { readonly bytes: Buffer; readonly ownership: Ownership } | undefined
   #isShardStale = true
+  #hasIndexes: boolean | undefined
   /** No later entry is visible. */
   lastApplying: LogIndex = 0
 
   /** `leadMs`: how far the stored expiry times are ahead of those that clients see. */
   constructor(member: Member, isInstalling: () => boolean, leadMs: () => number) {
-    super(member.database, () => this.#changingAt > 0 || isInstalling())
     const { database } = member
+    const ids = new SpaceIds(database)
+    super(database, () => this.#changingAt > 0 || isInstalling(), ids)
     this.#member = member
     this.#isInstalling = isInstalling
-    this.#ids = new SpaceIds(database)
+    this.#ids = ids
     this.#leadMs = leadMs
     this.#wakeFeeds = database.history.wake
   }
@@ -59,8 +62,24 @@ export class MemberDatabases extends Databases {
     return this.#shard?.ownership
   }
 
+  /** Whether the applied state may have the record of an index. */
+  get hasIndexes(): boolean {
+    if (this.#hasIndexes !== undefined) return this.#hasIndexes
+    try {
+      const { systemBytes: system } = this.#member.database
+      this.#hasIndexes =
+        system.getSync(catalogKey) !== undefined &&
+        [...system.keys({ prefix: Buffer.from(recordPrefix), limit: 1 })].length > 0
+      return this.#hasIndexes
+    } catch {
+      // The records lie in a damaged table. A write reports that when it reads them.
+      return true
+    }
+  }
+
   override invalidate(): void {
     super.invalidate()
+    this.#hasIndexes = undefined
     this.#isShardStale = true
   }
 

@@ -12,6 +12,7 @@ import { PeerDispatcher } from '../../peers/dispatcher.ts'
 import { ChangeLog } from '../../store/change-log.ts'
 import type { Changes } from '../../store/changes.ts'
 import { writeDecision } from '../../store/decisions.ts'
+import { StoreIndexes } from '../../store/indexes/store-indexes.ts'
 import { PinnedDatabase, readEntries, readValues } from '../../store/reading.ts'
 import { MemberShard } from '../../store/shard-state.ts'
 import type {
@@ -73,6 +74,7 @@ export class ClusterMember implements Store {
   readonly #expiries: LeaderExpiries | undefined
   readonly #orphanGc: LeaderOrphanGc = new LeaderOrphanGc(this)
   readonly databases: MemberDatabases
+  readonly indexes: StoreIndexes
   readonly shard: MemberShard
   readonly watches: Watches
   readonly time: LogTime
@@ -112,6 +114,7 @@ export class ClusterMember implements Store {
       () => this.time.leadMs
     )
     this.databases = databases
+    this.indexes = new StoreIndexes({ databases, hasApplied: () => databases.hasIndexes, member: this })
     this.shard = new MemberShard(this, () => databases.ownership)
     this.#watchedLog = new MemberWatchedLog(log, databases, () => this.#applied)
     this.watches = new Watches(this.#watchedLog)
@@ -131,6 +134,7 @@ export class ClusterMember implements Store {
     this.#writes = new LeaderWrites({
       member,
       observers: this.writeObservers,
+      indexes: this.indexes,
       databases,
       driver,
       leadership,

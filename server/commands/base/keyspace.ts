@@ -12,6 +12,7 @@ import {
   type Steps
 } from '../../../lib/internal/base.ts'
 import type { Collection, CollectionStore, CollectionType } from '../../../lib/internal/collections.ts'
+import type { Declaration, IndexSource, StoredIndex } from '../../../lib/internal/indexes.ts'
 import type { Workspace } from '../../../lib/internal/workspace.ts'
 import type { Invocation } from '../../lua/host.ts'
 import type { Shape } from '../../protocol/chunks.ts'
@@ -55,6 +56,7 @@ export interface Keyspace {
   readonly version: 2 | 3
   /** The store of collections in this database. It checks grants, but sends no notifications. */
   readonly collections: CollectionStore
+  readonly indexes: KeyspaceIndexes
   /** Set while a command that has waited runs again: the key that was written. */
   readonly readyKey: Buffer | undefined
   /** The arguments of the next few requests that have the same command and key. */
@@ -130,6 +132,30 @@ export interface Keyspace {
   runImported(requests: Iterable<CommandRequest>): Steps<void>
   /** Has to precede a write to the system space of `workspace`, in a command that may take long. */
   beforeSystemWrite(): void
+}
+
+/** The indexes of one database, in the state that a command sees. Below cluster version 5 there are none. */
+export interface KeyspaceIndexes {
+  /** Whether a query may show a key, which is latin1 text. Undefined if it may show all. */
+  readonly acceptsKey: ((key: string) => boolean) | undefined
+  /**
+   * Adds the earlier writes of the transaction or script to the indexes, and returns the workspace as their source, which
+   * checks no grants. A query has to call it before `named`, because it may change `isOrphanFree`.
+   */
+  open(): Steps<IndexSource>
+  /** Those whose declarations are stored. */
+  all(): readonly StoredIndex[]
+  named(name: string): StoredIndex | undefined
+  /** The records of the indexes by function, which a server can only list and drop. */
+  byFunction(): readonly StoredIndex['record'][]
+  /** Replaces an index of that name, unless it has the same declaration. A small database is indexed at once. */
+  declare(name: string, declaration: Declaration): Steps<StoredIndex>
+  /** Returns whether the index existed. */
+  drop(name: string): Steps<boolean>
+  /** Drops the indexes of FT.CREATE. */
+  dropSchemas(): void
+  /** Counts work for `isSliceOver`, in units of about a microsecond. */
+  spend(units: number): void
 }
 
 export interface Wait {

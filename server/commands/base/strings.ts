@@ -51,15 +51,16 @@ export function entryForBits(db: Keyspace, key: Buffer, use: 'readAny' | 'getAny
   return entry
 }
 
-/** Members of an earlier release cannot store a head, and an index of the program needs the whole value of each write. */
-function allowsPages({ caller, database }: Keyspace): boolean {
-  const { cluster, library } = caller.server.store
-  return (cluster?.version ?? 3) >= 3 && library?.hasIndexesIn(database) !== true
+/** Members of an earlier release cannot store a head, and an index needs the whole value of each write. */
+function allowsPages({ caller, database, workspace }: Keyspace, key: Uint8Array): boolean {
+  const { cluster, indexes } = caller.server.store
+  return (cluster?.version ?? 3) >= 3 && !indexes.mayCoverValue(workspace, database, key)
 }
 
 /** Prepares a bit write that makes the string at least this long. @see Bitmap.prepare */
 export function prepareBits(db: Keyspace, bitmap: Bitmap, length: number): Steps<void> {
-  const inPages = Math.max(length, bitmap.length) > plainBytesMax && (bitmap.id !== undefined || allowsPages(db))
+  const inPages =
+    Math.max(length, bitmap.length) > plainBytesMax && (bitmap.id !== undefined || allowsPages(db, bitmap.key))
   if (!inPages && length > Math.max(bitmap.length, valueBytesMax(db.caller))) refuse(tooLong)
   return bitmap.prepare(length, inPages)
 }

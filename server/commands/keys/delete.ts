@@ -48,7 +48,10 @@ function flushCommand(name: string, summary: string, databases?: readonly number
     run: (db, args) => {
       const word = args.length === 1 ? wordOf(argument(args, 0)) : undefined
       if (args.length > 0 && word !== 'SYNC' && word !== 'ASYNC') return syntaxError
-      for (const database of databases ?? [db.database]) db.in(database).deleteRange({ gte: Buffer.alloc(0) })
+      for (const database of databases ?? [db.database]) {
+        db.in(database).deleteRange({ gte: Buffer.alloc(0) })
+        db.in(database).indexes.dropSchemas()
+      }
       return ok
     }
   }

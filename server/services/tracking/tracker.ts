@@ -99,7 +99,7 @@ export class Tracker implements Tracked {
     if (!this.options.isNoLoop) return
     for (let at = firstWrite; at < workspace.writes.length; at++) {
       const write = workspace.writes[at]
-      if (write === undefined || !('key' in write) || write.space === systemDatabase) continue
+      if (write === undefined || !('key' in write) || write.space >= systemDatabase) continue
       // If puts were merged, the change of another client could be taken for one of these.
       workspace.logEachWrite()
       const key = latin1Key(write.key)

@@ -8,6 +8,7 @@ import type { ChangeLog } from '../../../server/store/change-log.ts'
 import { Changes } from '../../../server/store/changes.ts'
 import { writesAt } from '../../../server/store/databases.ts'
 import { type DecisionOutcome, runDecision, writeDecision } from '../../../server/store/decisions.ts'
+import { StoreIndexes } from '../../../server/store/indexes/store-indexes.ts'
 import { PinnedDatabase, readEntries, readValues } from '../../../server/store/reading.ts'
 import type {
   Decision,
@@ -54,6 +55,12 @@ export class MemoryStore implements Store {
       throw new Error('Eviction needs an engine.')
     }
   }
+  readonly indexes = new StoreIndexes({
+    hasApplied: () => false,
+    get databases(): never {
+      throw new Error('Indexes need an engine.')
+    }
+  })
   readonly #records = new Map<string, unknown>()
 
   readonly records: SystemRecords = {

@@ -28,7 +28,7 @@ import type { Slabs } from '../../read/slabs.ts'
 import type { Turn } from '../../read/turn.ts'
 import type { LsmTree } from '../../tree/lsm-tree.ts'
 import { type Blocked, BlockedWrites, blockedAt } from '../blocked-writes.ts'
-import type { Derived } from '../derived.ts'
+import type { Derived, Deriving } from '../derived.ts'
 import type { Writer } from '../writer.ts'
 import { KnownSpaces } from './known-spaces.ts'
 import { compareNames } from './name-order.ts'
@@ -196,6 +196,11 @@ export class Spaces {
     return this.#hasDerived && names.some((name) => this.#peek(name)?.derived !== undefined)
   }
 
+  /** `hasDerived` for indexes by function. */
+  hasFunctions(names: readonly string[]): boolean {
+    return this.#hasDerived && names.some((name) => this.#peek(name)?.derived?.hasFunctions === true)
+  }
+
   /** Whether the id is that of the named space, or of a former one that is being dropped. */
   hasId(name: string, id: number): boolean {
     return this.#peek(name)?.id === id || this.#dropping.get(name)?.id === id
@@ -228,6 +233,19 @@ export class Spaces {
     this.#checkLoaded()
     putNextId(batch, this.#nextId + 1)
     return this.#nextId++
+  }
+
+  /** Returns the ids for an index of the named space. The batch with its record has to call `storeReserved`. */
+  reserve(name: string): { readonly id: number; readonly spaceId: number } {
+    this.#checkLoaded()
+    const space = name === '' ? this.default : this.of(name)
+    // An unwritten space would lose its id to the garbage collector.
+    if (name !== '') this.#known.add(space)
+    return { id: this.#nextId++, spaceId: space.id }
+  }
+
+  storeReserved(batch: Batch): void {
+    putNextId(batch, this.#nextId)
   }
 
   /** Whether the names could be read. */
@@ -284,20 +302,22 @@ export class Spaces {
   /**
    * Writes one atomic batch to any spaces. `each` writes the operations, and calls `into` before the first operation of
    * each space, which stores the name of the space if necessary. `prepared` is a batch that already contains
-   * operations.
+   * operations. For `isOfServer` see `Derived.forServer`; such a batch is written within a decision.
    */
   write(
     each: (batch: Batch, into: (space: KnownSpace) => void) => void,
     sync: boolean,
-    prepared?: Batch
+    prepared?: Batch,
+    isOfServer = false
   ): Promise<void> {
     if (this.blocked.isActive) return this.#writeOrBlock(each, sync, prepared)
     let begun: Set<KnownSpace> | undefined
-    let derived: Map<number, Derived> | undefined
+    let derived: Map<number, Deriving> | undefined
     const { writer } = this.#context
     const fill = (batch: Batch): typeof derived => {
       each(batch, (space) => {
-        if (space.derived !== undefined) derived = (derived ?? new Map()).set(space.id, space.derived)
+        const left = isOfServer ? space.derived?.forServer() : space.derived
+        if (left !== undefined) derived = (derived ?? new Map()).set(space.id, left)
         if (space.state === 'stored' || begun?.has(space) === true) return
         checkNotDropped(space)
         begun ??= new Set()

@@ -37,6 +37,7 @@ export interface Savepoint {
   readonly calls: number
   readonly bytes: number
   readonly order: readonly number[] | undefined
+  readonly indexedEnd?: number
 }
 
 export interface WorkspaceOptions {
@@ -57,6 +58,8 @@ export type KeyAccess = Pick<Workspace, 'get' | 'put' | 'del'>
 export class Workspace implements Source {
   /** Flags for all further puts that are not shrinking. `rollback` clears them. */
   addedFlags = 0
+  /** For a server: the indexes agree with the writes below this position. */
+  indexedEnd = 0
   readonly #source: Source
   readonly #set: WriteSet
   readonly #checkRoom: WorkspaceOptions['checkRoom']
@@ -72,6 +75,8 @@ export class Workspace implements Source {
   #growsAt = never
   #usesReserveAt = never
   #order: readonly number[] | undefined
+  /** Reads see only the writes below this position. */
+  #end = never
 
   constructor(source: Source, options?: WorkspaceOptions) {
     this.#source = source
@@ -146,7 +151,7 @@ export class Workspace implements Source {
 
   get(space: number, key: Uint8Array, wantsValue = true): Entry | undefined {
     const own = this.#inSource(space)
-    const write = this.#set.find(own, key)
+    const write = this.#set.find(own, key, this.#end)
     if (write === undefined) return this.#source.get(own, key, wantsValue)
     if (write.type !== 'put') return undefined
     this.#isRead = true
@@ -175,7 +180,7 @@ export class Workspace implements Source {
     if (this.writes.length === 0) return this.#source.page(own, range, limits)
     if (!this.#set.sort(own)) throw unsorted
     const stored = this.#source.page(own, range, limits)
-    const merged = stored.entries.filter((entry) => this.#set.find(own, entry[0]) === undefined)
+    const merged = stored.entries.filter((entry) => this.#set.find(own, entry[0], this.#end) === undefined)
     const storedCount = merged.length
     const add = (put: Put): boolean => {
       const { key, value, expiresAt } = put
@@ -186,7 +191,7 @@ export class Workspace implements Source {
       merged.push(isHead(put) ? Object.assign(pair, { isTyped: true } as const) : pair)
       return merged.length < storedCount + limits.entriesMax
     }
-    if (this.#set.hasSorted(own)) this.#set.visitPuts(own, coveredBy(stored, range), add)
+    if (this.#set.hasSorted(own)) this.#set.visitPuts(own, coveredBy(stored, range), add, this.#end)
     if (merged.length === storedCount) return { entries: merged, rest: stored.rest }
     merged.sort(([a], [b]) => (range.reverse === true ? compareKeys(b, a) : compareKeys(a, b)))
     const entries: Pair[] = []
@@ -212,6 +217,16 @@ export class Workspace implements Source {
     if (end === undefined) return this.#source.nearest?.(own, range, around)
     const before = this.#source.nearest?.(own, { ...range, lt: end }, around)
     return before?.then((part) => ({ ...part, rest: { ...range, gte: part.rest?.gte ?? end } }))
+  }
+
+  /**
+   * The entries as they were before the write at a position, by default with all present and later writes. Its spaces
+   * have the numbers that the writes carry. REQUIRES: `markIndexed` was called at that position.
+   */
+  upTo(end: number = never): Source {
+    const view = new Workspace(this.#source, { writes: this.#set })
+    view.#end = end
+    return view
   }
 
   /** The source, which lacks the writes, and the number that a space has there. */
@@ -311,19 +326,27 @@ export class Workspace implements Source {
     return this.#called < calls.length
   }
 
-  /** @see WriteSet.compact */
+  /** @see WriteSet.compact. The values below `indexedEnd` stay, because the indexes need them. */
   compact(start: number): number {
-    const freed = this.#set.compact(start)
+    const freed = this.#set.compact(Math.max(start, this.indexedEnd))
     this.#bytes -= freed
     return freed
   }
 
   savepoint(): Savepoint {
     this.#set.endRun()
-    return { writes: this.writes.length, calls: this.#calls.length, bytes: this.#bytes, order: this.#order }
+    const { writes, indexedEnd } = this
+    return { writes: writes.length, calls: this.#calls.length, bytes: this.#bytes, order: this.#order, indexedEnd }
   }
 
-  rollback({ writes, calls, bytes, order }: Savepoint): void {
+  /** Notes that the indexes agree with all writes so far. */
+  markIndexed(): void {
+    this.#set.endRun()
+    this.indexedEnd = this.writes.length
+  }
+
+  rollback({ writes, calls, bytes, order, indexedEnd = 0 }: Savepoint): void {
+    this.indexedEnd = indexedEnd
     this.#set.truncate(writes)
     if (this.#growsAt >= writes) this.#growsAt = never
     if (this.#usesReserveAt >= writes) this.#usesReserveAt = never
@@ -362,7 +385,7 @@ export class Workspace implements Source {
 }
 
 /** Each repetition of the read sorts further writes. */
-const unsorted = new CacheMiss(async () => {}, true)
+export const unsorted: CacheMiss = new CacheMiss(async () => {}, true)
 
 const bufferOf = (bytes: Uint8Array): Buffer =>
   bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)

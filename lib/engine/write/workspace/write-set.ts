@@ -158,21 +158,24 @@ export class WriteSet {
     this.#members = 0
   }
 
-  /** The newest write that covers the key. It is never a run, but may be a part of one. */
-  find(space: number, key: Uint8Array): Write | undefined {
+  /** The newest write below the position `end` that covers the key. It is never a run, but may be a part of one. */
+  find(space: number, key: Uint8Array, end: number = this.writes.length): Write | undefined {
     const { writes } = this
     if (writes.length === 0) return undefined
-    let at = Math.max(this.#indexed().find(space, key), this.first - 1)
+    const index = this.#indexed()
+    let at = index.find(space, key)
+    while (at >= end) at = index.olderOf(at)
+    at = Math.max(at, this.first - 1)
     let inRun = -1
     for (let i = this.#runs.length - 1; i >= 0 && (this.#runs[i] as number) > at; i--) {
       const write = writes[this.#runs[i] as number] as Run
-      if (write.space === space) inRun = write.run.find(key)
+      if (write.space === space && (this.#runs[i] as number) < end) inRun = write.run.find(key)
       if (inRun >= 0) at = this.#runs[i] as number
     }
     const ranges = this.#ranges
     for (let i = ranges.length - 1; i >= 0 && (ranges[i] as number) > at; i--) {
       const write = writes[ranges[i] as number] as Extract<Write, { type: 'deleteRange' }>
-      if (write.space === space && contains(write.range, key)) return write
+      if (write.space === space && (ranges[i] as number) < end && contains(write.range, key)) return write
     }
     if (inRun >= 0) return writeOf(space, key, (writes[at] as Run).run.operationAt(inRun).value, 0)
     return at < this.first ? undefined : writes[at]
@@ -195,11 +198,11 @@ export class WriteSet {
    * Visits the puts in a range that no later write has replaced, in the direction of the range, until a visit returns
    * false. REQUIRES: `sort` is complete.
    */
-  visitPuts(space: number, range: PageRange, visit: (put: Put) => boolean): void {
+  visitPuts(space: number, range: PageRange, visit: (put: Put) => boolean, end?: number): void {
     const isReverse = range.reverse === true
     this.#sorted?.get(space)?.keys.visit(isReverse ? range.lt : range.gte, isReverse, (key) => {
       if (!contains(range, key)) return false
-      const write = this.find(space, key)
+      const write = this.find(space, key, end)
       return write?.type !== 'put' || visit(write)
     })
   }

@@ -10,12 +10,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { type DataFormat, laterFormat, newestFormat } from '../../../../lib/internal/base.ts'
-import {
-  type FlushedState,
-  formatOfEntry,
-  type IncomingSnapshot,
-  type Member
-} from '../../../../lib/internal/member.ts'
+import type { FlushedState, IncomingSnapshot, Member } from '../../../../lib/internal/member.ts'
 import { limitEntries } from '../../raft/entry.ts'
 import { invariant } from '../../raft/invariant.ts'
 import { emptyMembership, membersOf } from '../../raft/membership.ts'
@@ -31,7 +26,7 @@ import type {
   Term
 } from '../../raft/types.ts'
 import { none } from '../../raft/types.ts'
-import { namesRecord, toEntry, toLogEntry } from './entries.ts'
+import { formatOf, namesRecord, toEntry, toLogEntry } from './entries.ts'
 import { RecentEntries } from './recent-entries.ts'
 
 /** The membership as stored with the flushed state. `details` holds the caller's data as JSON: names and addresses. */
@@ -157,7 +152,7 @@ export class MemberLog implements LogStorage {
     const { dataFormat } = this.#member.database
     if (dataFormat === newestFormat) return undefined
     let needed: DataFormat = dataFormat
-    for (const entry of entries) needed = laterFormat(needed, formatOfEntry(toLogEntry(entry)))
+    for (const entry of entries) needed = laterFormat(needed, formatOf(entry))
     return needed > dataFormat ? needed : undefined
   }
 

@@ -15,6 +15,7 @@ import { type Batch, batchesOf, bodyOfBatch, emptyBody, type Member } from '../.
 import { addWrite, type Workspace, type Write } from '../../../../lib/internal/workspace.ts'
 import { type IdOf, systemSpace, type Writes } from '../../../store/databases.ts'
 import { bytesOf } from '../../../store/decisions.ts'
+import type { StoreIndexes } from '../../../store/indexes/store-indexes.ts'
 import { type DecidedBatch, DecisionQueue, type QueuedDatabase } from '../../../store/queue.ts'
 import { ownershipAfter } from '../../../store/shard-state.ts'
 import { type Decision, StoreError, type WriteObserver } from '../../../store/store.ts'
@@ -35,6 +36,7 @@ import { ProposedWrites } from './proposed-writes.ts'
 export interface LeaderWritesContext {
   readonly member: Member
   readonly databases: MemberDatabases
+  readonly indexes: StoreIndexes
   readonly driver: Driver
   readonly leadership: Leadership
   readonly reads: ReadIndex
@@ -76,6 +78,7 @@ export class LeaderWrites {
     this.#reads = reads
     this.#applied = applied
     const deciding: QueuedDatabase = {
+      indexes: context.indexes,
       putZeroCopy: (runs) => this.#propose(runs),
       decide: (run, { mayBlock }) => this.#decide(run, mayBlock),
       commitInSlices: (workspace, check) => this.#commitInSlices(workspace, check),

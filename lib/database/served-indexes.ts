@@ -1,0 +1,29 @@
+// ServedIndexes: the library's side of the indexes in the spaces of a single server. The server writes their records and
+// maintains their entries. The library builds and sweeps them.
+
+import type { Components } from '../components/components.ts'
+import type { Spaces } from '../engine/write/spaces/spaces.ts'
+import { IndexedSpace } from '../indexes/local/indexed-space.ts'
+import { Database } from './database.ts'
+
+export class ServedIndexes {
+  readonly ids: Pick<Spaces, 'reserve' | 'storeReserved'>
+  readonly #components: Components
+  readonly #spaceNames: readonly string[]
+
+  constructor(database: Database<Buffer, Buffer>, spaceNames: readonly string[]) {
+    this.#components = Database.componentsOf(database)
+    this.#spaceNames = spaceNames
+    this.ids = this.#components.spaces
+  }
+
+  get exist(): boolean {
+    return this.#components.spaces.hasDerived(this.#spaceNames)
+  }
+
+  /** Has to follow a batch that changes the catalog, before a program can write past a new index. */
+  adopt(): void {
+    this.#components.writer.drainSync()
+    IndexedSpace.adopt(this.#components)
+  }
+}
