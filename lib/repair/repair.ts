@@ -1,5 +1,6 @@
 // repair: saves what can be read of a damaged database. It repairs the files (files/repair.ts), and then the
-// collections in them (collections/repair.ts). Each call checks the collections, so it completes an interrupted repair.
+// collections in them (collections/repair.ts) and the indexes (indexes.ts). Each call checks both, so
+// it completes an interrupted repair.
 
 import { Cancellation, type CopyOptions, checkOptions, checkPath } from '../backup/copies/cancellation.ts'
 import { invalid } from '../base/errors.ts'
@@ -7,6 +8,7 @@ import { type Environment, realEnvironment } from '../options/options.ts'
 import { type RepairedCollection, repairCollections } from './collections/repair.ts'
 import type { DamagedFile } from './files/lost.ts'
 import { repairFiles } from './files/repair.ts'
+import { type IndexName, repairIndexes } from './indexes.ts'
 import { openAlone } from './verify.ts'
 
 /** Options of `repair`. */
@@ -19,7 +21,7 @@ export interface RepairOptions extends CopyOptions {
 
 /** The result of `repair`. */
 export interface Repair {
-  /** true if no file and no collection was damaged. In that case no key was changed. */
+  /** true if no file, collection or index was damaged. In that case no key was changed. */
   readonly ok: boolean
   /** The damaged files, each with its lost entries. */
   readonly files: readonly DamagedFile[]
@@ -28,6 +30,8 @@ export interface Repair {
    * damaged file.
    */
   readonly collections?: readonly RepairedCollection[]
+  /** The indexes that the next `open` or declaration builds again. Left out if there are none. */
+  readonly indexes?: readonly IndexName[]
   /** Whether any entry was lost. */
   readonly isLossy: boolean
   /** The directory that contains the original files that were replaced. */
@@ -72,14 +76,17 @@ export async function repairIn(
     { ...options, isDryRun, cancellation },
     environmentOf
   )
-  if (dataFormat < 3 || (isDryRun && !report.ok)) return report
-  const collections = await repairCollections({
-    open: (readOnly) => openAlone(path, readOnly, environmentOf),
-    lost: report.files.flatMap((file) => file.lost.flatMap((one) => (one.kind === 'keys' ? one : []))),
+  if (isDryRun && !report.ok) return report
+  const common = {
+    open: (readOnly: boolean) => openAlone(path, readOnly, environmentOf),
     isDryRun,
-    onProgress,
     checkGoesOn: () => cancellation.check()
-  })
-  const isWell = collections.length === 0
-  return { ...report, ok: report.ok && isWell, collections, isLossy: report.isLossy || !isWell }
+  }
+  const lost = report.files.flatMap((file) => file.lost.flatMap((one) => (one.kind === 'keys' ? one : [])))
+  const collections = dataFormat < 3 ? undefined : await repairCollections({ ...common, lost, onProgress })
+  const isWell = (collections?.length ?? 0) === 0
+  const isLossy = report.isLossy || !isWell
+  const indexes = await repairIndexes({ ...common, isLossy })
+  const ok = report.ok && isWell && indexes.length === 0
+  return { ...report, ok, ...(collections && { collections }), ...(indexes.length > 0 && { indexes }), isLossy }
 }

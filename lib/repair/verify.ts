@@ -1,4 +1,4 @@
-// verify: checks every byte of the files of a closed or shared database, and then the collections in them.
+// verify: checks every byte of the files of a closed or shared database, and then the collections and indexes in them.
 
 import native from '#native'
 import { withDatabase } from '../backup/copies/environment.ts'
@@ -15,6 +15,7 @@ import { replay } from '../engine/log/replay.ts'
 import { bytesOf, type Version } from '../engine/tree/version.ts'
 import { type Environment, realEnvironment } from '../options/options.ts'
 import { checkCollections, type VerifiedCollections } from './collections/check.ts'
+import { checkIndexes, type VerifiedIndex } from './indexes.ts'
 import { loadVersion } from './inspect.ts'
 
 /** A file that `verify` has checked. All segments of the log are reported as one file with the name 'wal'. */
@@ -29,11 +30,13 @@ export interface VerifiedFile {
 
 /** The result of `verify`. */
 export interface Verification {
-  /** Whether all files and collections are intact. */
+  /** Whether all files, collections and indexes are intact. */
   readonly ok: boolean
   readonly files: readonly VerifiedFile[]
   /** Left out if the database has never had a collection. */
   readonly collections?: VerifiedCollections
+  /** The built indexes, except those by function. Left out if there are none, or if anything else is damaged. */
+  readonly indexes?: readonly VerifiedIndex[]
 }
 
 /** Options of `verify`. */
@@ -45,8 +48,8 @@ export interface VerifyOptions {
 }
 
 /**
- * Verifies every byte of a closed or shared database, and every collection in it. If there is damage, the call does not
- * reject; the result reports the damage.
+ * Verifies every byte of a closed or shared database, and every collection and index in it. If there is damage, the call
+ * does not reject; the result reports the damage.
  *
  * @throws VarveError: VARVE_NOT_FOUND, VARVE_LOCKED; VARVE_CORRUPTION if no manifest describes the files
  * @example
@@ -76,8 +79,7 @@ export function verifyIn(
       try {
         const loaded = await loadVersion(disk, path)
         const files = await verifyFiles(disk, path, loaded, options)
-        if ((loaded.version.dataFormat ?? 1) < 3) return files
-        return await withCollections(files, options, () => openAlone(path, true, environmentOf))
+        return await withContents(files, loaded.version, options, () => openAlone(path, true, environmentOf))
       } finally {
         native.release(lock)
       }
@@ -122,7 +124,7 @@ async function verifyShared(
       options,
       components
     )
-    return (version.dataFormat ?? 1) >= 3 ? await withCollections(files, options, async () => database) : files
+    return await withContents(files, version, options, async () => database)
   } finally {
     await database.close()
   }
@@ -204,17 +206,22 @@ export async function openAlone(
   return new Database(await openComponents(path, options, environmentOf, 'standalone'))
 }
 
-async function withCollections(
+async function withContents(
   files: Verification,
+  { dataFormat = 1, member }: Version,
   { onCollectionProgress: onProgress }: VerifyOptions,
   open: () => Promise<Database<unknown, unknown>>
 ): Promise<Verification> {
+  if (dataFormat < 3 && (!files.ok || member !== undefined)) return files
   let database: Database<unknown, unknown> | undefined
   try {
     database = await open()
-    const collections = await checkCollections(database, { onProgress })
+    const collections = dataFormat < 3 ? undefined : await checkCollections(database, { onProgress })
     // Unreadable names of spaces are an error of the check, but no damage of a file or a collection.
-    return { ...files, ok: files.ok && collections.damaged.length === 0, collections }
+    const isIntact = files.ok && (collections?.damaged.length ?? 0) === 0
+    const indexes = isIntact ? await checkIndexes(database) : []
+    const ok = isIntact && indexes.every((index) => index.ok)
+    return { ...files, ok, ...(collections && { collections }), ...(indexes.length > 0 && { indexes }) }
   } catch (error) {
     if (files.ok) throw error
     return { ...files, collections: { count: 0, damaged: [], orphans: 0, error: toVarveError(error).message } }

@@ -3,7 +3,13 @@ import { Command } from 'commander'
 import type { DamagedFile, KeyBound, Lost, RepairedCollection } from '../../lib/index.ts'
 import { isSubEntryKey } from '../../lib/internal/collections.ts'
 import { copying, entriesOf, type JsonFlag, plural } from './local/copying.ts'
-import { CollectionProgress, collectionJson, collectionText, keyText } from './terminal/damaged-collections.ts'
+import {
+  CollectionProgress,
+  collectionJson,
+  collectionText,
+  indexText,
+  keyText
+} from './terminal/damaged-collections.ts'
 import { exitCodes } from './terminal/exit.ts'
 import { examples, print, printJson, say } from './terminal/output.ts'
 
@@ -29,6 +35,8 @@ export const repairCommand = (): Command =>
       if (json) printJson({ ...repaired, files: files.map(withText), collections: collections?.map(collectionJson) })
       else {
         for (const line of [...files.flatMap(linesOf), ...(collections ?? []).map(lineOf)]) print(line)
+        for (const one of repaired.indexes ?? [])
+          print(`outdated ${indexText(one)}: it is built again after the repair`)
         print(ok ? 'nothing is damaged' : isLossy ? 'some of it is lost' : 'nothing is lost')
       }
       if (keptIn !== undefined)

@@ -10,7 +10,7 @@ import { placesIn } from './copies/places.ts'
 import { addBucketFlags, type BucketFlags, bucketOptionsOf } from './local/bucket.ts'
 import { plural } from './local/copying.ts'
 import { databaseExit } from './local/database-errors.ts'
-import { CollectionProgress, collectionJson, collectionText } from './terminal/damaged-collections.ts'
+import { CollectionProgress, collectionJson, collectionText, indexText } from './terminal/damaged-collections.ts'
 import { exit, exitCodes } from './terminal/exit.ts'
 import { examples, print, printJson, say } from './terminal/output.ts'
 import { isBucketUrl } from './terminal/paths.ts'
@@ -21,7 +21,7 @@ type Verification = Awaited<ReturnType<typeof import('../../lib/index.ts').verif
 export const verifyCommand = (): Command =>
   addBucketFlags(new Command('verify'))
     .description(
-      'check every file and collection of a data directory, of backups or of an archive; exit code 1 if one is damaged'
+      'check every file, collection and index of a data directory, of backups or of an archive; exit code 1 if one is damaged'
     )
     .argument('<dir|bucket>', 'backup directory, s3://bucket/prefix, or data directory that is closed or shared')
     .option('--restore', 'restore the newest state to a temporary directory, check and open it, and print its age')
@@ -90,7 +90,7 @@ function collectionLinesOf({ count, damaged, orphans, error }: NonNullable<Verif
 }
 
 /** An archive has an object for each second, so only the damaged objects of a bucket are listed. */
-function linesOf({ files, collections }: Verification, isBucket: boolean): string[] {
+function linesOf({ files, collections, indexes = [] }: Verification, isBucket: boolean): string[] {
   const lines = files
     .filter(({ ok }) => !ok || !isBucket)
     .map(({ name, bytes, ok, error }) =>
@@ -99,7 +99,14 @@ function linesOf({ files, collections }: Verification, isBucket: boolean): strin
   const damaged = files.filter((file) => !file.ok).length
   const verdict = `${damaged} ${damaged === 1 ? 'file is' : 'files are'} damaged`
   lines.push(damaged === 0 ? `all ${files.length} files are well` : verdict)
-  return collections === undefined ? lines : [...lines, ...collectionLinesOf(collections)]
+  if (collections !== undefined) lines.push(...collectionLinesOf(collections))
+  for (const one of indexes)
+    lines.push(
+      one.ok
+        ? `ok       ${indexText(one)}`
+        : `DAMAGED  ${indexText(one)}: ${one.missing} missing and ${one.extra} extra entries`
+    )
+  return lines
 }
 
 /** The files of shards are named with their places. */

@@ -37,3 +37,6 @@ export class CollectionProgress {
     this.#progress?.end()
   }
 }
+
+export const indexText = ({ space, name }: { readonly space: string; readonly name: string }): string =>
+  `the index ${JSON.stringify(name)}${space === '' ? '' : ` of the space ${JSON.stringify(space)}`}`
