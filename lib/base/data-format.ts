@@ -1,6 +1,7 @@
 /**
- * The format version that the entries of a database need: 3 for collections, and 4 for hash fields with an expiry. The
- * manifest states it before the first such entry is logged, and it never falls. Format 2 concerns only files.
+ * The format version that the entries of a database need: 3 for collections, and 4 for hash fields with an expiry and
+ * for schemas and indexes of hashes or vectors. The manifest states it before the first such entry is logged, and it
+ * never falls. Format 2 concerns only files.
  */
 export type DataFormat = 1 | 3 | 4
 

@@ -19,7 +19,7 @@ import native from '#native'
 import type { Archiver } from '../backup/archive/writer/archiver.ts'
 import { checkTableOpens, verifyTableFile } from '../backup/copies/tables.ts'
 import { assert } from '../base/assert.ts'
-import type { DataFormat } from '../base/data-format.ts'
+import { type DataFormat, laterFormat } from '../base/data-format.ts'
 import { invalid, VarveError } from '../base/errors.ts'
 import { Batch } from '../bytes/batch.ts'
 import { formatOfHeads } from '../collections/structures/head-format.ts'
@@ -34,6 +34,7 @@ import type { PinnedVersion } from '../engine/tree/lsm-tree.ts'
 import { encodeState, readManifest } from '../engine/tree/manifest.ts'
 import type { FlushedState, MemberIdentity, TableFile, Version } from '../engine/tree/version.ts'
 import type { Applicable, Applier } from '../engine/write/applier.ts'
+import { formatOfRecords } from '../indexes/model/logged-format.ts'
 import { type Environment, type OpenOptions, realEnvironment, type Settings } from '../options/options.ts'
 import { Damage } from './damage.ts'
 import { ExpiryBound } from './expiry-bound.ts'
@@ -399,7 +400,9 @@ export const decodeVersion = (bytes: Buffer): Version => readManifest('a snapsho
 
 /** The entry may be appended only after `prepareFormat` with this format. */
 export const formatOfEntry = ({ kind, payload }: EntryBody): DataFormat =>
-  kind === 'batches' && native.holdsHeads(payload) ? formatOfHeads(payload) : 1
+  kind === 'batches'
+    ? laterFormat(native.holdsHeads(payload) ? formatOfHeads(payload) : 1, formatOfRecords(payload))
+    : 1
 
 /** The body of a log entry with the batches that `each` writes. The entry is atomic if there is one batch. */
 export function batchesOf(each: (batch: Batch) => void, timeMs: number): EntryBody {

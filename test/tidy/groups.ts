@@ -62,8 +62,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/backup': lib('bytes engine/write backup/copies backup/archive'),
   'lib/sharing/readers': lib('base disk options engine/log engine/tree engine/read indexes changes components'),
   'lib/sharing/rpc':
-    lib(`base bytes disk options collections/api engine/log engine/tree engine/read engine/write changes
-    collections/calls eviction components`),
+    lib(`base bytes disk options collections/structures collections/api engine/log engine/tree engine/read engine/write
+    changes collections/calls eviction components`),
   'lib/sharing/threads': lib(
     'base disk options engine/tree engine/compaction engine/read indexes components sharing/rpc'
   ),
@@ -75,11 +75,11 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     engine/write engine/load indexes changes collections/waits collections/calls eviction backup/copies components
     sharing/readers sharing/rpc sharing/threads sharing/processes`),
   'lib/repair': lib(`base disk options collections/structures engine/log engine/tree engine/read engine/write
-    collections/calls backup/copies repair/files components database`),
+    indexes collections/calls backup/copies repair/files components database`),
   // The storage of a cluster member. Its write-ahead log is the log of the Raft group.
   'lib/member':
     lib(`base bytes disk options collections/structures engine/log engine/tree engine/read engine/write backup/copies backup/archive
-    components database`),
+    indexes components database`),
   // lib/index.ts, the public API.
   lib: lib(`base bytes options collections/api engine/read engine/write indexes changes collections/calls eviction
     backup/copies backup/archive repair/files components backup database repair`),

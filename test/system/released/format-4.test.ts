@@ -1,13 +1,13 @@
 // Release 0.3.0 (commit c1a56ded) beside eviction and the expiry of hash fields: what it refuses, and upgrades from it.
 // RELEASED_VARVE_0_3 names a checkout of that commit in which `npm run build` has run.
-import { execFile, fork } from 'node:child_process'
+import { execFile, execFileSync, fork } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { open, restore } from '../../../lib/index.ts'
+import { open, restore, verify } from '../../../lib/index.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { scratch } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
@@ -61,6 +61,29 @@ async function shareWithOld(path: string): Promise<() => Promise<unknown>> {
 }
 
 describe.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELEASED_VARVE_0_3'))('0.3.0', () => {
+  test('maintains an index by field, and refuses the directory and its archive with an index of hashes', async () => {
+    const [directory, url] = [scratch(), pathToFileURL(scratch()).href]
+    const declare = async (hashes: boolean): Promise<void> => {
+      await using db = await open<string, unknown>(directory, {
+        valueEncoding: 'json',
+        ...(hashes && { archive: { url } })
+      })
+      await db.index('n', 'n', { hashes }).ready
+      if (hashes) await db.flushArchive()
+    }
+    await declare(false)
+    const script = `import { open } from '${pathToFileURL(join(checkout ?? '', 'dist', 'lib', 'index.js'))}'
+      const db = await open(process.argv[1], { valueEncoding: 'json' })
+      await db.index('n', 'n', { onProgress: () => process.exit(1) }).ready
+      await db.put('a', { n: 1 })
+      await db.close()`
+    execFileSync(process.execPath, ['--input-type=module', '-e', script, directory])
+    expect((await verify(directory)).indexes).toMatchObject([{ name: 'n', ok: true }])
+    await declare(true)
+    expect(await old('compact', directory)).toMatch(/^[1-9].*format 4/s)
+    expect(await old('restore', url, scratch())).toMatch(/^[1-9].*format/s)
+  })
+
   test('refuses a directory, its backup and its archive only once a field has an expiry', async () => {
     const [directory, backups, restored, url] = [scratch(), scratch(), scratch(), pathToFileURL(scratch()).href]
     const write = async (options: { expiresAt?: number }): Promise<void> => {

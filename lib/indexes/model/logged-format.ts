@@ -1,0 +1,23 @@
+// Tells which data format the records of indexes in a log record need, for a follower, which stores them unread.
+
+import type { DataFormat } from '../../base/data-format.ts'
+import { bytesOf, textOf } from '../../base/key-text.ts'
+import { operationsOf } from '../../bytes/batch-reader.ts'
+import { systemSpace } from '../../engine/write/spaces/space-records.ts'
+import { formatOfDeclaration } from './declaration.ts'
+import { jsonOf } from './document.ts'
+import { type IndexRecord, recordPrefix } from './records.ts'
+
+/** Each record with a declaration contains this text. Searching for it is much faster than decoding the operations. */
+const telltale = bytesOf('definition":{"')
+
+export function formatOfRecords(payload: Uint8Array): DataFormat {
+  if (!Buffer.from(payload.buffer, payload.byteOffset, payload.length).includes(telltale)) return 1
+  for (const operation of operationsOf(payload, true)) {
+    if (operation.space !== systemSpace || operation.type !== 'put' || !textOf(operation.key).startsWith(recordPrefix))
+      continue
+    const record = jsonOf(Buffer.from(operation.value as Uint8Array)) as IndexRecord | undefined
+    if (formatOfDeclaration(record?.definition) === 4) return 4
+  }
+  return 1
+}
