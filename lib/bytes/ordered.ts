@@ -53,6 +53,19 @@ export function encodeOrderedPrefix(key: unknown): Buffer {
   return encode(key, true)
 }
 
+let numberEncoder: Encoder | undefined
+
+/**
+ * `encodeOrdered` for a number, as latin1 text and without the cost of a buffer.
+ * @internal
+ */
+export function orderedTextOf(number: number): string {
+  numberEncoder ??= new Encoder(Buffer.alloc(9))
+  numberEncoder.end = 0
+  numberEncoder.value(number, 0)
+  return numberEncoder.bytes.latin1Slice(0, 9)
+}
+
 function encode(key: unknown, asPrefix: boolean): Buffer {
   const into = new Encoder(kept ?? Buffer.allocUnsafeSlow(4096))
   kept = undefined

@@ -4,7 +4,7 @@ import { types } from 'node:util'
 import { invalid } from '../../base/errors.ts'
 import { textOf } from '../../base/key-text.ts'
 import type { Encoding } from '../../bytes/codec.ts'
-import { encodeOrdered, encodeOrderedPrefix } from '../../bytes/ordered.ts'
+import { encodeOrdered, encodeOrderedPrefix, orderedTextOf } from '../../bytes/ordered.ts'
 import { boundsOf, type RangeOptions } from '../../engine/read/bounds.ts'
 import type { IndexRange } from './types.ts'
 
@@ -68,7 +68,8 @@ function withoutDates(key: unknown, depth = 0): unknown {
 }
 
 /** A term is an index key in the encoding 'ordered'. No term is a prefix of another. */
-export const termOf = (key: unknown): string => asciiTermOf(key) ?? textOf(termBytesOf(key))
+export const termOf = (key: unknown): string =>
+  typeof key === 'number' ? orderedTextOf(key) : (asciiTermOf(key) ?? textOf(termBytesOf(key)))
 
 export const termBytesOf = (key: unknown): Buffer => encodeOrdered(withoutDates(key))
 
