@@ -86,8 +86,8 @@ export class Components {
   readonly copies = new Set<Promise<unknown>>()
   /** Running passes of the orphan GC of indexes and collections. Closing the database waits for them. */
   readonly orphanGcPasses = new Set<Promise<void>>()
-  /** Whether an index that cannot take a write is left to a rebuild, instead of refusing the write. */
-  acceptsAllWrites = false
+  /** @see Database.skipUnbuiltIndexes */
+  skipsUnbuiltIndexes = false
   archiver: Archiver | undefined
   /** These two are undefined until a space gets a bound. */
   evictors: Evictors | undefined

@@ -107,12 +107,12 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
   }
 
   /**
-   * Lets no index refuse or delay a write. The server needs that, because it combines the writes of many clients in one
-   * batch. An index that cannot take a write is built again by the next `open`.
+   * Lets no write wait for the build of a unique index, or fail because that build has failed. A server must go on
+   * serving. The build reports the duplicates.
    * @internal
    */
-  acceptAllWrites(): void {
-    this.components.acceptsAllWrites = true
+  skipUnbuiltIndexes(): void {
+    this.components.skipsUnbuiltIndexes = true
     this.components.spaces.blocked.unguard()
   }
 

@@ -67,7 +67,7 @@ export class DatabaseStore implements Store {
   private constructor(database: Database<Buffer, Buffer>, isAlwaysSynced: boolean, library?: LibraryWrites) {
     this.database = database
     this.library = library
-    if (library === undefined) database.acceptAllWrites()
+    if (library === undefined) database.skipUnbuiltIndexes()
     this.records = recordsOf(database)
     const writes = new DatabaseWrites(database, library)
     this.changes = writes.changes

@@ -28,7 +28,7 @@ import { Workspace } from '../../engine/write/workspace/workspace.ts'
 import type { CollectionRequest, Cursor, Elements } from '../api/backend.ts'
 import type { CollectionsContext } from './context.ts'
 import { cursorOn, type Frozen } from './cursor.ts'
-import { writeLong } from './long-write.ts'
+import { guardOf, isIndexed, writeLong } from './long-write.ts'
 import { begin, formatFor, isBounded } from './operations.ts'
 import { runAtOnce, runInSlices, slicesAtOnceMax, tooLong } from './running.ts'
 import { SharedBatch } from './shared-batch.ts'
@@ -144,6 +144,7 @@ export class CollectionCalls {
     const isWrite = call.kind === 'write'
     // The first collection, and the first expiry of a field, have to wait until the manifest states their format.
     if (isWrite && context.dataFormat < formatFor(call.request)) return false
+    if (isWrite && guardOf(call) !== undefined) return false
     const mayBeLong = isWrite && !isBounded(call.request)
     // Very many items are encoded on demand instead of being held in an array. Such a write is always long.
     if (mayBeLong && !Array.isArray(call.request.items)) return false
@@ -161,6 +162,7 @@ export class CollectionCalls {
   protected async startLong(call: Call): Promise<void> {
     const { context } = this
     await context.prepareFormat(formatFor(call.request))
+    await guardOf(call)
     await context.writer.drain()
     // The write may be short after all, if it only had to wait for the format or for earlier writes.
     if (this.start(call)) return
@@ -300,6 +302,10 @@ export class CollectionCalls {
     const batch = this.#batch ?? this.#openBatch(sync, mayBlock)
     const { waits } = this
     if (waits.isReady && !waits.serve(batch)) return tooLong
+    // An index refuses a whole batch, so such a call shares it with no other.
+    const isAlone = isIndexed(call)
+    if (isAlone && !batch.isEmpty)
+      return context.writer.drain() === undefined ? this.#write(call, slicesMax, mayBlock) : tooLong
     const { length } = batch.workspace.writes
     const store = new LocalStore(context, space, batch.workspace)
     const answer = runAtOnce(store, () => (call.begin ?? begin)(store, request), slicesMax, mayBlock)
@@ -308,7 +314,7 @@ export class CollectionCalls {
     if (batch.workspace.writes.length > length) batch.spaces.add(space)
     waits.serveAfter(batch, space, length)
     // The first write of a space creates it. It is submitted at once, so that the space exists when the call returns.
-    if (batch.isFull || space.state !== 'stored') context.writer.interrupt()
+    if (isAlone || batch.isFull || space.state !== 'stored') context.writer.interrupt()
     return undefined
   }
 

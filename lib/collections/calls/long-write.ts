@@ -4,8 +4,10 @@
 //
 // Checking the head is enough, because each change of a collection rewrites it. Conflicts are rare, because later
 // writes of the key are blocked behind this one (calls.ts).
+
 import { CacheMiss } from '../../base/source.ts'
 import { Batch } from '../../bytes/batch.ts'
+import { tiers } from '../../engine/read/reader.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import type { KeyCheck } from '../../engine/write/checks.ts'
 import { checkNotDropped, type KnownSpace } from '../../engine/write/spaces/spaces.ts'
@@ -26,16 +28,24 @@ interface LongWrite {
 
 const sliceWrites = 256
 
+export const isIndexed = ({ space, request }: LongWrite): boolean =>
+  request.type === 'hash' && space.derived?.coversHashes === true
+
+/** Resolves when the unique index is built that has to check this write; undefined if there is none. */
+export const guardOf = (write: LongWrite): Promise<void> | undefined =>
+  isIndexed(write) ? write.space.owner.blocked.guardOf([write.space]) : undefined
+
 /**
  * Resolves when the writer has the batch, so that the next blocked call can begin. `written` resolves to the call's
  * answer when the batch is stored. REQUIRES: it runs as a blocked call.
  */
 export async function writeLong(
   context: CollectionsContext,
-  { space, request, sync }: LongWrite,
+  write: LongWrite,
   takeSnapshot: () => Promise<Snapshot>
 ): Promise<{ readonly written: Promise<unknown> }> {
   const { decisions, spaces, turn } = context
+  const { space, request, sync } = write
   const [key] = request.keys
   for (;;) {
     const snapshot = await takeSnapshot()
@@ -55,8 +65,11 @@ export async function writeLong(
         const failed = decisions.firstFailed([check], tier)
         if (failed !== undefined) return failed instanceof CacheMiss ? failed : undefined
         checkNotDropped(space)
-        // `into` creates a new space, but also lets the indexes of the space look through the batch. They have nothing
-        // to derive from a collection, so an existing space skips it.
+        const miss = isIndexed(write)
+          ? addIndexWrites(write, store.workspace, batch, tier === tiers.mayBlock)
+          : undefined
+        if (miss !== undefined) return miss
+        // `into` creates a new space, but also lets its indexes decode the whole batch. So an existing space skips it.
         const written = spaces.write((_, into) => space.state !== 'stored' && into(space), sync, batch)
         return { written: written.then(() => answer) }
       })
@@ -64,6 +77,25 @@ export async function writeLong(
     } finally {
       snapshot.close()
     }
+  }
+}
+
+function addIndexWrites(
+  write: LongWrite,
+  workspace: Workspace,
+  batch: Batch,
+  mayBlock: boolean
+): CacheMiss | undefined {
+  const guard = guardOf(write)
+  if (guard !== undefined) return new CacheMiss(() => guard)
+  const mark = batch.mark()
+  try {
+    write.space.derived?.deriveHash(workspace, write.request.keys[0], batch, mayBlock)
+    return undefined
+  } catch (error) {
+    batch.rewind(mark)
+    if (error instanceof CacheMiss) return error
+    throw error
   }
 }
 

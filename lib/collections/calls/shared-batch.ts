@@ -29,6 +29,10 @@ export class SharedBatch {
     })
   }
 
+  get isEmpty(): boolean {
+    return this.#waiting.length + this.workspace.writes.length === 0
+  }
+
   /** A much larger batch would be written on a thread, and later calls would have to wait for that. */
   get isFull(): boolean {
     const { operations, bytes } = this.workspace

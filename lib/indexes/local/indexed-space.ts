@@ -247,7 +247,7 @@ export class IndexedSpace implements Derived {
 
   #guarded(live: LiveIndex): LiveIndex {
     const { store, space } = this
-    if (!live.definition.isUnique || store.context.acceptsAllWrites) return live
+    if (!live.definition.isUnique || store.context.skipsUnbuiltIndexes) return live
     const scan = { space: space.id, span: everything, values: false, collections: live.definition.coversHashes }
     // In an empty space, the index sees the write of every entry.
     if (!live.isStored || store.pageNow(scan, 1).length > 0) space.owner.blocked.guard(space, live.built)
@@ -354,7 +354,8 @@ export class IndexedSpace implements Derived {
         continue
       }
       if (hasPuts && live === undefined && record.definition === undefined) this.#warnOnce(record)
-      else if (hasPuts && batch.puts > 0 && !this.store.context.acceptsAllWrites) this.#checkUnmaintained(record, live)
+      else if (hasPuts && batch.puts > 0 && !this.store.context.skipsUnbuiltIndexes)
+        this.#checkUnmaintained(record, live)
       if (!isOutdatedIn(source, systemSpace, record.id)) noteOutdated(sinkOf(batch), systemSpace, record.id)
     }
     return indexes
@@ -410,7 +411,7 @@ export const droppedIndexError = (name: string): VarveError =>
 
 // A server has a log of its own, to which it writes the events.
 function warn(context: IndexContext, name: string, text: string): void {
-  if (context.acceptsAllWrites) report(context, `maintaining the index '${name}'`, invalid(text))
+  if (context.skipsUnbuiltIndexes) report(context, `maintaining the index '${name}'`, invalid(text))
   else logWarning(context.settings, text)
 }
 

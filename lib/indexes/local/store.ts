@@ -30,7 +30,7 @@ export interface IndexContext extends LoadContext, SourceContext {
   readonly pins: Pins
   /** The running passes of the orphan GC, for which closing waits. */
   readonly orphanGcPasses: Set<Promise<void>>
-  readonly acceptsAllWrites: boolean
+  readonly skipsUnbuiltIndexes: boolean
   readonly emit: Emit
   /** It is paused while a server holds its write lock. */
   readonly orphanGc: { readonly isPaused: (() => boolean) | undefined }

@@ -64,7 +64,7 @@ export async function repairCollections(repair: CollectionRepair): Promise<Repai
     const components = Database.componentsOf(database)
     // It would delete the sub-entries of a head whose owner record names a former key.
     components.orphanGc.end()
-    database.acceptAllWrites()
+    database.skipUnbuiltIndexes()
     await database.prepareFormat(missingFormat ?? 1)
     const mending = new Mending(database, checkGoesOn)
     const repaired = await mending.rebuildAll(damaged)

@@ -198,13 +198,15 @@ export class OwnerIndexes {
   refusalsFor(from: Declarer): Refusals | undefined {
     if (this.#unrestricted.has(from) || this.#forgetful.has(from)) return undefined
     if (this.#suspendedOf(from).some(({ failure }) => failure !== undefined)) this.restore()
-    const refusals = new Map<KnownSpace, Error>()
+    const refusals = new Map<KnownSpace, { error: Error; coversHashes: boolean }>()
     for (const { index, knownSpace, hasOtherKeys } of this.#declarationsOf(from)) {
       if (index.options.unique !== true) continue
+      const coversHashes = index.options.hashes !== undefined || refusals.get(knownSpace)?.coversHashes === true
+      const refuse = (error: Error): unknown => refusals.set(knownSpace, { error, coversHashes })
       const changer = [...this.#changing].find(([changed]) => indexKey(changed) === indexKey(index))?.[1]
-      if (changer !== undefined) refusals.set(knownSpace, suspendedError(index, changer, 'is changing it'))
-      else if (!this.#of(index).maintains(index)) refusals.set(knownSpace, this.#causeOf(index, from))
-      else if (hasOtherKeys === true && !from.isLocal) refusals.set(knownSpace, otherKeysError(index.name))
+      if (changer !== undefined) refuse(suspendedError(index, changer, 'is changing it'))
+      else if (!this.#of(index).maintains(index)) refuse(this.#causeOf(index, from))
+      else if (hasOtherKeys === true && !from.isLocal) refuse(otherKeysError(index.name))
     }
     if (refusals.size > 0) return refusals
     this.#unrestricted.add(from)

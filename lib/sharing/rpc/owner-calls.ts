@@ -8,6 +8,7 @@ import { Batch } from '../../bytes/batch.ts'
 import { type LoggedOperation, operationsOf } from '../../bytes/batch-reader.ts'
 import { msgpackCounterCodec } from '../../bytes/encodings.ts'
 import type { CollectionRequest } from '../../collections/api/backend.ts'
+import { knownTypeOf } from '../../collections/structures/head.ts'
 import type { ConditionalWrites } from '../../components/open-mode.ts'
 import type { Time } from '../../engine/log/time.ts'
 import { weightOf } from '../../engine/read/turn.ts'
@@ -51,8 +52,8 @@ export interface ReceivedRequest {
   readonly indexed: Set<KnownSpace>
 }
 
-/** The spaces into which a sender must not put entries, each with the error to answer. */
-export type Refusals = ReadonlyMap<KnownSpace, Error>
+/** The spaces into which a sender must not put values, and perhaps hashes, each with the error to answer. */
+export type Refusals = ReadonlyMap<KnownSpace, { readonly error: Error; readonly coversHashes: boolean }>
 
 /** The operations of a request with the owner's ids, and their spaces. */
 interface Copied {
@@ -119,12 +120,20 @@ export class OwnerCalls {
   }
 
   async checkNotRefused(request: ReceivedRequest, refusals: Refusals): Promise<void> {
-    const { type } = request.call
+    const { call } = request
+    const { type } = call
+    if (call.type === 'collection') {
+      const { name, type } = receivedRequest(call.request)
+      if (type !== 'hash' || (name !== 'add' && name !== 'increment')) return
+      const refusal = refusals.get(this.#spaceOf(operandsAtOnce(request.payload).space, request))
+      if (refusal?.coversHashes === true) throw refusal.error
+    }
     if (type !== 'write' && type !== 'commit' && type !== 'writeIf' && type !== 'increment') return
     for (const operation of operationsOf(request.payload, true)) {
       const isPut = type === 'increment' || (operation.type === 'put' && !operation.isTyped)
-      const refusal = isPut ? refusals.get(this.#spaceOf(operation.space, request)) : undefined
-      if (refusal !== undefined) throw refusal
+      const isHash = operation.type === 'put' && !isPut && knownTypeOf(operation.value as Uint8Array) === 'hash'
+      const refusal = isPut || isHash ? refusals.get(this.#spaceOf(operation.space, request)) : undefined
+      if (refusal !== undefined && (isPut || refusal.coversHashes)) throw refusal.error
       // Its second operation only carries the expected value.
       if (type === 'writeIf') return
       const pause = this.#context.turn.spend(1)
@@ -138,7 +147,7 @@ export class OwnerCalls {
     try {
       this.#context.checkWritable()
       const space = this.#storedSpace(operation.space)
-      if (refusals?.has(space) === true && operation.type === 'put') throw refusals.get(space)
+      if (refusals?.has(space) === true && operation.type === 'put') throw refusals.get(space)?.error
       if (operation.type === 'put' && isPlain(space))
         return writer.put(space.id, operation.key, operation.value as Uint8Array, sync, operation.expiresAt ?? never)
       notePut(indexed, space, operation.type === 'put')

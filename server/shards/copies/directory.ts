@@ -82,7 +82,7 @@ export async function applyAssignment(
 ): Promise<number> {
   const bytes = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const
   await using db = await open(directory, { ...bytes, createIfMissing: false, durability: 'os' })
-  db.acceptAllWrites()
+  db.skipUnbuiltIndexes()
   await rm(join(directory, markName), { force: true })
   const before = await recordIn(db)
   const hasOthers =

@@ -103,7 +103,7 @@ describe('an index by field', () => {
     expect(await reader.count({ where: { email: 'u299' } })).toBe(1)
   })
 
-  test('gives way to the server, and the next open reports its duplicates', async () => {
+  test('refuses a duplicate on a server, and accepts the writes beside it', async () => {
     const first = await users(20)
     await first.index('email', 'email', unique).ready
     await first.close()
@@ -112,10 +112,10 @@ describe('an index by field', () => {
       store.write([{ type: 'put', key: Buffer.from(key), value: Buffer.from(JSON.stringify({ email })) }])
     await set('a', 'a')
     expect(await store.database.count({ where: { email: 'a' } })).toBe(1)
-    await Promise.all([set('b', 'a'), set('c', 'c')])
-    await store.close()
+    const [outcome] = await Promise.all([outcomeOf(set('b', 'a')), set('c', 'c')]).finally(() => store.close())
+    expect(outcome).toBe('VARVE_DUPLICATE_KEY')
     await using db = await openUsers(first.path)
-    await expect(db.index('email').ready).rejects.toThrow("'a' and 'b' have the key 'a'")
+    expect(await db.index('email').verify()).toMatchObject({ ok: true, entries: 22 })
     expect(await db.index('email').get('c')).toEqual({ email: 'c' })
   })
 

@@ -113,6 +113,80 @@ test('indexes equal a full scan after each power cut', async () => {
   }
 })
 
+/** Like `write`, on hashes with the fields `n` and `id`. Some become large, and some are replaced by other types. */
+async function writeHash(db: Database, { below, oneOf }: Draws): Promise<void> {
+  const at = below(oneOf([12, hashKeys]))
+  const [key, field, value, ttl] = [keyOf(at), oneOf(['n', 'id', 'other']), String(below(2 * hashKeys)), 1 + below(90)]
+  const hash = db.hash(key)
+  const many = (length: number) => Array.from({ length }, (_, i): [string, string] => [`f${i}`, value.repeat(70)])
+  const writes: (() => Promise<unknown>)[] = [
+    () => hash.set(field, value),
+    () => hash.set(field, value, { ttl }),
+    () => hash.setMany([[field, value], ...many(below(40) === 0 ? 5000 : 150)], oneOf([{}, { ttl }])),
+    () => hash.increment(field),
+    () => hash.touch(field, { ttl }),
+    () => hash.persist(field),
+    () => hash.delete(field),
+    () => oneOf([() => db.touch(key, { ttl }), () => db.persist(key)])(),
+    () => oneOf<() => Promise<unknown>>([() => hash.clear(), () => db.del(key), () => db.list(key).push(value)])(),
+    () => db.put(key, `{"${field}":${value}}`, { ttl }),
+    () => db.deleteRange({ gte: key, lt: keyOf(at + (below(40) === 0 ? 300 : 2)) }),
+    () =>
+      db.transaction(async (tx) => {
+        await tx.hash(keyOf(at + 1)).set(field, (await tx.hash(key).get(field)) ?? value)
+        await tx.hash(key).delete(field)
+      })
+  ]
+  await oneOf(writes)().catch((error) => error.code === 'VARVE_WRONG_TYPE' || unlessDuplicate(error))
+}
+
+/** The keys that have a number in the field, with these numbers and in their order. It uses no code of indexes. */
+async function scanField(db: Database, field: string): Promise<[string, number][]> {
+  const found: [string, number][] = []
+  for (const key of await db.keys({ collections: true }).all()) {
+    const value = await db.get(key).then(
+      (text) => JSON.parse(text as string)[field],
+      () =>
+        db
+          .hash(key)
+          .get(field)
+          .catch(() => undefined)
+    )
+    if (value !== undefined) found.push([key, Number(value)])
+  }
+  return found.sort(([, a], [, b]) => a - b)
+}
+
+const hashKeys = 500
+test('indexes of hashes equal a full scan during builds and after each power cut', async () => {
+  const draws = drawsOf(randomOf(seed))
+  const fs = native.memoryFileSystem()
+  let nowMs = 1000
+  const expectScanned = async (db: Database): Promise<void> => {
+    for (const name of db.indexes()) {
+      const scanned = await scanField(db, name)
+      expect((await db.query({ orderBy: name })).map(([key]) => key)).toEqual(scanned.map(([key]) => key))
+      expect(await db.index(name).verify()).toMatchObject({ ok: true, missing: 0, extra: 0 })
+      if (name === 'id') expect(new Set(scanned.map(([, id]) => id)).size).toBe(scanned.length)
+    }
+  }
+  for (let life = 0; life < (isLong ? 200 : 4); life++) {
+    const db = await openMemory(fs, { clock: () => nowMs, memtableBytes: 256 << 10 })
+    await expectScanned(db)
+    await Promise.allSettled(Array.from({ length: hashKeys }, (_, i) => db.hash(keyOf(i)).set('n', String(i % 7))))
+    for (let round = 0; round < 100; round++, nowMs += 3) {
+      // The power cut may interrupt the last of these builds.
+      const options = { hashes: true, numeric: true, version: nowMs }
+      if (round % 49 === 0) db.index('id', 'id', { ...options, unique: true })
+      if (round % 33 === 0) db.index('n', 'n', options)
+      await Promise.all([1, 2, 3, 4].map(() => writeHash(db, draws)))
+      if (round % 33 === 31) await expectScanned(db)
+    }
+    native.memoryCrash(fs, 1 + draws.below(2 ** 31))
+    await db.close().catch(() => undefined)
+  }
+})
+
 async function withRows(draws: Draws, count: number): Promise<{ db: Database<string, Row[1]>; rows: Row[] }> {
   const db = await open<string, Row[1]>(scratch(), { valueEncoding: 'json', durability: 'os' })
   const rows = Array.from({ length: count }, (_, i) => rowOf(draws, i, count))
