@@ -58,9 +58,15 @@ const hashingMax = 2
 const hashingWaitingMax = 64
 const reloadMs = 500
 
-const notFinalized =
-  'single commands, categories other than roles, %R~ and %W~ need cluster version 3: ' +
-  'upgrade all members, then run `varve cluster upgrade finalize`'
+/** The reason why a member of an earlier release could not read one of the users, if so. */
+function versionFault(users: readonly User[], clusterVersion = Number.POSITIVE_INFINITY): string | undefined {
+  const advice = 'upgrade all members, then run `varve cluster upgrade finalize`'
+  if (clusterVersion < 3 && users.some(needsVersion2))
+    return `single commands, categories other than roles, %R~ and %W~ need cluster version 3: ${advice}`
+  if (clusterVersion < 5 && users.some(({ rules }) => rules.some((rule) => /^[+-]@(json|search)$/.test(rule))))
+    return `the categories @json and @search need cluster version 5: ${advice}`
+  return undefined
+}
 
 export class Users {
   readonly denials = new Denials()
@@ -248,8 +254,7 @@ export class Users {
       const before = this.#known.get(name)?.user ?? newUser(name)
       const ruled = await applyRules(before, rules, context.commands)
       if ('fault' in ruled) return ruled.fault
-      if (needsVersion2(ruled.user) && (context.clusterVersion ?? 3) < 3) return notFinalized
-      const fault = this.#adminFault(name, ruled.user)
+      const fault = versionFault([ruled.user], context.clusterVersion) ?? this.#adminFault(name, ruled.user)
       if (fault !== undefined) return fault
       await this.#store(ruled.user)
       return undefined
@@ -257,11 +262,12 @@ export class Users {
   }
 
   /** Replaces all users, one by one. Resolves with the reason if that is refused. REQUIRES: the names differ. */
-  replace(users: readonly User[], clusterVersion = 3): Promise<string | undefined> {
+  replace(users: readonly User[], clusterVersion?: number): Promise<string | undefined> {
     return this.#serialize(async () => {
       if (users.length === 0 && this.isOpen) return undefined
       if (!users.some(isAdmin)) return 'one of the users must be an admin'
-      if (users.some(needsVersion2) && clusterVersion < 3) return notFinalized
+      const fault = versionFault(users, clusterVersion)
+      if (fault !== undefined) return fault
       for (const user of users.toSorted((a, b) => Number(isAdmin(b)) - Number(isAdmin(a)))) await this.#store(user)
       const names = new Set(users.map(({ name }) => name))
       for (const { name } of this.list()) if (!names.has(name)) await this.#delete(name)
