@@ -13,14 +13,7 @@ import { malformed, RdbFault } from '../../transfer/rdb/fault.ts'
 import { bytesOf, RdbInput } from '../../transfer/rdb/input.ts'
 import { RdbOutput } from '../../transfer/rdb/output.ts'
 import { opcodes } from '../../transfer/rdb/read-file.ts'
-import {
-  fillFrom,
-  type RdbCollection,
-  readValue,
-  redisHashType,
-  stringType,
-  typeIn
-} from '../../transfer/rdb/read-value.ts'
+import { fillFrom, type RdbCollection, readPacedValue, redisHashType, typeIn } from '../../transfer/rdb/read-value.ts'
 import { writeLibrary, writeValue, writtenVersions } from '../../transfer/rdb/write-value.ts'
 import { refuse } from '../base/arguments.ts'
 import type { Steps } from '../base/keyspace.ts'
@@ -95,7 +88,7 @@ export function* decodeDump(payload: Buffer, bytesMax = valueBytesMax): Steps<Bu
   const checkEnd = (): unknown => input.rest === 0 || malformed('bytes follow the value')
   try {
     const type = typeIn(payload.readUInt16LE(payload.length - footerBytes), input.byte())
-    const value = type === stringType ? yield* input.pacedString() : readValue(input, type)
+    const value = yield* readPacedValue(input, type)
     if (Buffer.isBuffer(value)) {
       checkEnd()
       return value

@@ -21,6 +21,7 @@ const isKeyAt = {
   all: () => true,
   afterFirst: (at) => at > 0,
   pairs: (at) => at % 2 === 0,
+  triples: (at) => at % 3 === 0,
   /** numkeys key [key …] */
   counted: (at, [count]) => at >= 1 && at <= Number(String(count)),
   /** numkeys key value [key value …] */
@@ -42,6 +43,8 @@ const keyPlaces: Readonly<Record<string, keyof typeof isKeyAt>> = {
       ...['HEXPIRE', 'HPEXPIRE', 'HEXPIREAT', 'HPEXPIREAT', 'HPERSIST', 'HSETEX', 'HGETEX', 'HGETDEL'],
       ...['LPUSH', 'RPUSH', 'LPUSHX', 'RPUSHX', 'LPOP', 'RPOP', 'LSET', 'LINSERT', 'LREM', 'LTRIM'],
       ...['ZADD', 'ZINCRBY', 'ZREM', 'ZPOPMIN', 'ZPOPMAX', 'ZREMRANGEBYRANK', 'ZREMRANGEBYSCORE', 'ZREMRANGEBYLEX'],
+      ...['JSON.SET', 'JSON.MERGE', 'JSON.DEL', 'JSON.FORGET', 'JSON.CLEAR', 'JSON.NUMINCRBY', 'JSON.NUMMULTBY'],
+      ...['JSON.TOGGLE', 'JSON.STRAPPEND', 'JSON.ARRAPPEND', 'JSON.ARRINSERT', 'JSON.ARRPOP', 'JSON.ARRTRIM'],
       ...['XADD', 'XDEL', 'XDELEX', 'XACKDEL', 'XTRIM', 'XSETID', 'XACK', 'XCLAIM', 'XAUTOCLAIM']
     ].map((name) => [name, 'first'])
   ),
@@ -57,6 +60,7 @@ const keyPlaces: Readonly<Record<string, keyof typeof isKeyAt>> = {
   LMPOP: 'counted',
   ZMPOP: 'counted',
   MSET: 'pairs',
+  'JSON.MSET': 'triples',
   MSETEX: 'countedPairs',
   MSETNX: 'pairs'
 }
@@ -87,7 +91,7 @@ export async function* readCommands(
 export const isSelect = ({ words: [name] }: FileCommand): boolean => String(name).toUpperCase() === 'SELECT'
 
 /** The commands that treat each key on its own, with the number of arguments for a key. */
-const divisible: Readonly<Record<string, number>> = { MSET: 2, DEL: 1, UNLINK: 1 }
+const divisible: Readonly<Record<string, number>> = { MSET: 2, 'JSON.MSET': 3, DEL: 1, UNLINK: 1 }
 
 /** Divides a command among the slots of its keys, if it can be. Otherwise it goes to the slot of its first key. */
 export function commandsBySlot({ words }: FileCommand): Map<number, readonly Buffer[]> {

@@ -89,7 +89,8 @@ export class ValueCheck {
     for (names.share = 0; names.share < names.shares; names.share++) {
       names.clear()
       this.#input.seek(start)
-      const isWhole = this.#readNames(readValue(this.#input, type, true) as RdbCollection)
+      const value = readValue(this.#input, type, true)
+      const isWhole = Buffer.isBuffer(value) || this.#readNames(value)
       if (names.hasTwins) return true
       if (isWhole) continue
       names.shares *= 2

@@ -70,6 +70,11 @@ export class RdbInput {
     return this.#bytes.length - this.offset
   }
 
+  /** The longest string that the limits still allow. */
+  get stringBytesLeft(): number {
+    return Math.min(this.#stringBytesMax, this.#bytesLeft)
+  }
+
   /** Whether the next string is compressed, and so may take long. */
   get isCompressed(): boolean {
     if (this.#at >= this.#window.length) this.#refill(1)

@@ -6,7 +6,7 @@
 // Opcodes before a key give its expiry time and its database. A checksum of 0 means that the server wrote none.
 import { malformed, RdbFault, unsupported } from './fault.ts'
 import type { RdbInput } from './input.ts'
-import { moduleNameIn, typeIn } from './read-value.ts'
+import { moduleIdIn, typeIn } from './read-value.ts'
 import { canSkip, skipModuleFields } from './skip-value.ts'
 
 export const opcodes = {
@@ -117,7 +117,7 @@ export class RdbRecords {
       return { kind: 'field', name: input.string().toString('latin1'), value: input.string() }
     if (opcode === opcodes.earlyLibrary) unsupported('it has functions of a release candidate of Redis 7.0')
     if (opcode === opcodes.moduleData) {
-      const module = moduleNameIn(input)
+      const module = moduleIdIn(input).name
       skipModuleFields(input)
       return { kind: 'moduleData', module }
     }

@@ -5,9 +5,10 @@
 //   compact     one string with all elements (compact.ts)
 //   quicklist   count · ziplists; from Redis 7.0 on, count · { 1 · one element | 2 · listpack }
 //   stream      see read-stream.ts
+//   module      the id of its type · fields. A document of RedisJSON is read as a string (json/read-document.ts)
 //
 // Hashes whose fields can expire have a time beside each field. Fields that have expired are read too.
-import { noBytes, type Steps } from '../../../lib/internal/base.ts'
+import { atOnce, noBytes, type Steps } from '../../../lib/internal/base.ts'
 import {
   type AnyElement,
   type Collection,
@@ -23,6 +24,7 @@ import {
 import { bytesOfItem, Intset, type Item, type Items, Listpack, Ziplist, Zipmap } from './compact.ts'
 import { malformed, unsupported } from './fault.ts'
 import type { RdbInput } from './input.ts'
+import { jsonTypeName, readDocument } from './json/read-document.ts'
 import { StreamFiller, StreamReader, streamTypes } from './read-stream.ts'
 
 /** It has to be read to its end before the input is used again. It does not notice a member that occurs twice. */
@@ -99,14 +101,26 @@ export function readValue(input: RdbInput, type: number, isCheck = false): Buffe
   if (Object.values<number>(streamTypes).includes(type)) return new StreamReader(input, type, isCheck)
   if (type === arrayType) unsupported('varve has no arrays')
   if (type !== moduleTypes.first && type !== moduleTypes.annotated) unsupported(`the type ${type % 256} is unknown`)
-  return unsupported(`varve has no types of modules, such as ${moduleNameIn(input)}`)
+  return atOnce(readModuleValue(input, type))
+}
+
+/** `readValue` with pauses within a long string. */
+export function* readPacedValue(input: RdbInput, type: number): Steps<Buffer | RdbCollection> {
+  if (type === moduleTypes.annotated) return yield* readModuleValue(input, type)
+  return type === stringType ? yield* input.pacedString() : readValue(input, type)
+}
+
+function readModuleValue(input: RdbInput, type: number): Steps<Buffer> {
+  const { name, version } = moduleIdIn(input)
+  if (name === jsonTypeName && type === moduleTypes.annotated) return readDocument(input, version)
+  return unsupported(`varve has no types of modules, such as ${name}`)
 }
 
 /** Reads the id of a module's type: nine characters of six bits each, and a version. */
-export function moduleNameIn(input: RdbInput): string {
+export function moduleIdIn(input: RdbInput): { readonly name: string; readonly version: number } {
   const id = Buffer.alloc(9)
   id.writeBigUInt64BE(input.uint64())
-  return id.toString('base64url').slice(0, 9)
+  return { name: id.toString('base64url').slice(0, 9), version: id.readUInt16BE(6) & 0x3ff }
 }
 
 /** One call of a reader handles about this many nodes and elements, or this many bytes. */

@@ -50,6 +50,7 @@ test('commands that varve lacks come with their calls, and those of operators on
     vadd: 5,
     vsim: 9,
     'JSON.SET': 1,
+    'JSON.RESP': 1,
     psync: 2,
     'config|rewrite': 1,
     'object|freq': 0,
@@ -63,7 +64,7 @@ test('commands that varve lacks come with their calls, and those of operators on
   expect(findings.filter(({ calls }) => calls).map(({ state, calls }) => [state, calls])).toEqual([
     ['bad', { VSIM: 9, VADD: 5 }],
     ['warning', { PSYNC: 2 }],
-    ['bad', { 'JSON.SET': 1 }],
+    ['bad', { 'JSON.RESP': 1 }],
     ['warning', { 'CONFIG REWRITE': 1 }]
   ])
   expect(lines).toContainEqual(expect.stringContaining('VSIM (9 calls), VADD (5 calls): varve has no vector sets'))
@@ -73,7 +74,7 @@ const typeOfB = (type: string) => ({ TYPE: ([key]: readonly string[]) => (key ==
 const huge = () => `:${2 ** 30}\r\n`
 
 test.each<[MockOptions, number, RegExp]>([
-  [{ keys: keysNamed('a', 'b'), on: typeOfB('ReJSON-RL') }, 1, /^bad types: .* ReJSON-RL: 1 key .* "b" in database 0/],
+  [{ keys: keysNamed('a', 'b'), on: typeOfB('TSDB-TYPE') }, 1, /^bad types: .* TSDB-TYPE: 1 key .* "b" in database 0/],
   [{ keys: keysNamed('b'), on: typeOfB('\x1b[2J') }, 1, /^bad types: varve has no type \?\[2J/],
   [{ keys: keysNamed('k'.repeat(65_536)) }, 1, /^bad limits: a key has at most 65535 bytes.*"k{80}…"/],
   [{ keys: keysNamed('b'), on: { MEMORY: huge, STRLEN: huge } }, 0, /^warning limits: .*"b".*limits\.bulk/],

@@ -29,7 +29,7 @@ test.each([
 
 test('supportOf takes the names of INFO commandstats', () => {
   for (const name of ['get', 'CLIENT|LIST', 'object']) expect(supportOf(name)).toEqual({ isOffered: true })
-  const reasons = ['vadd', 'json.set', 'hotkeys|get', 'get|x', 'other.command'].map((name) =>
+  const reasons = ['vadd', 'json.resp', 'hotkeys|get', 'get|x', 'other.command'].map((name) =>
     Object.values(supportOf(name)).join()
   )
   const parts = [/vector sets/, /JSON/, /traffic/, /no command of Redis 8.2/, /no command of Redis 8.2/]

@@ -138,7 +138,7 @@ test('a key that varve cannot hold stops the import, or is left out with all tha
   const base = rdbOf(records.module('used'), records.module('deleted'), records.string('fine', '1'))
   const log = logOf(
     ...['HSET h a 1', 'HFUTURE h a', 'HSET h b 2', 'RENAME h renamed', 'SET h new'],
-    ...['RESTORE z 0 nonsense', 'ZADD z 1 a', 'ZUNIONSTORE union 1 z', 'JSON.SET json $ 1', 'SET json replaced'],
+    ...['RESTORE z 0 nonsense', 'ZADD z 1 a', 'ZUNIONSTORE union 1 z', 'JSON.NUMPOWBY json $ 1', 'SET json replaced'],
     ...['RPUSH l 1', 'SORT l GET unio* STORE sorted', 'DEL l'],
     ...['RPUSH used x', 'DEL deleted', `MSET ${long} 1 short 2`]
   )

@@ -65,7 +65,7 @@ function commands(survey: Survey): Finding[] {
 
 function types({ types: all, sampled, isWhole, databases: counts, nodes }: Survey): Finding[] {
   if (sampled === 0 && !isWhole) return []
-  const isOffered = (type: string): boolean => ['string', ...redisTypes].includes(type)
+  const isOffered = (type: string): boolean => ['string', 'ReJSON-RL', ...redisTypes].includes(type)
   const total = nodes[0]?.info.size === 0 ? '' : ` of about ${sumOf(counts.values())}`
   const extent = isWhole
     ? `all ${plural(sampled, 'key')}`
@@ -110,8 +110,8 @@ function databases({ databases: counts, nodes }: Survey): Finding[] {
   return [bad('databases', `varve has the databases 0 to 15, and these have keys: ${above.join(', ')}. ${advice}`)]
 }
 
-/** Redis 8 and Valkey 9 list these parts of themselves as modules. */
-const builtIn = ['vectorset', 'lua']
+/** Redis 8 and Valkey 9 list the first two parts of themselves as modules. varve has the commands for JSON. */
+const builtIn = ['vectorset', 'lua', 'ReJSON', 'json']
 
 function modules(survey: Survey): Finding[] {
   const loaded = [...survey.modules].filter((name) => !builtIn.includes(name))

@@ -16,6 +16,7 @@ import { skipValue } from '../../rdb/skip-value.ts'
 import { shown } from '../entry.ts'
 import type { Report } from '../report.ts'
 import type { OpenFile } from './open-file.ts'
+import { isSearchModule, searchIndexesNote } from './search-indexes.ts'
 
 export interface RdbOptions {
   /** For messages. The default is the name of the file. */
@@ -244,7 +245,7 @@ export class Findings {
   /** Modules write such records also if they have no keys. */
   addModuleData(module: string | undefined): void {
     const what = module === undefined ? 'What modules have attached to keys' : 'What modules store beside the keys'
-    this.#options.report.assume(`${what}, such as search indexes, is not imported.`)
+    this.#options.report.assume(isSearchModule(module) ? searchIndexesNote : `${what} is not imported.`)
   }
 
   addSlots(name: string, slots: Buffer): void {

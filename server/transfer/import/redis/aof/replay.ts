@@ -9,6 +9,7 @@ import { type Arguments, type CommandRequest, keysOf, wordOf } from '../../../..
 import { databaseIndexes, keyBytesMax } from '../../../../store/store.ts'
 import { shown } from '../../entry.ts'
 import type { RdbOptions } from '../rdb-check.ts'
+import { isIndexCommand, searchIndexesNote } from '../search-indexes.ts'
 import type { LoggedCommand } from './log.ts'
 import { encodeMark, type Mark, markCommand, usesOf } from './marks.ts'
 import { planOf, type Step } from './plan.ts'
@@ -91,6 +92,7 @@ export class Replay {
       this.#push(this.#marking([plan.key], this.#markOf(logged, plan.reason)), logged)
       return
     }
+    if (plan.length === 0 && isIndexCommand(logged.name)) this.#options.report.assume(searchIndexesNote)
     for (const step of plan)
       this.#push(this.#scratch.admit({ name: step.name, args: this.#withShortKeys(step, logged) }), logged)
   }

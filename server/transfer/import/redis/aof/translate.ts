@@ -5,6 +5,7 @@
 import { randomBytes } from 'node:crypto'
 import { smallNumberOf } from '../../../../commands/base/number.ts'
 import { type Arguments, type CommandRequest, wordOf } from '../../../../protocol/description.ts'
+import { isIndexCommand } from '../search-indexes.ts'
 
 /** The beginning of the keys and values that the replay makes for itself. No file can know it. */
 export const ownPrefix = randomBytes(16)
@@ -152,4 +153,4 @@ const translations: ReadonlyMap<string, Translation> = new Map([
 
 /** Returns the requests that have the effect of the command, or the reason why there are none. */
 export const translate = (command: CommandRequest, version: RdbVersion): readonly CommandRequest[] | string =>
-  translations.get(command.name)?.(command.args, version) ?? [command]
+  translations.get(command.name)?.(command.args, version) ?? (isIndexCommand(command.name) ? [] : [command])

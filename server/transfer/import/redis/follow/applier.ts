@@ -4,7 +4,9 @@ import { setImmediate } from 'node:timers/promises'
 import type { CommandRequest } from '../../../../protocol/description.ts'
 import type { RdbVersion } from '../aof/translate.ts'
 import type { Info } from '../live/nodes.ts'
+import { isIndexCommand, searchIndexesNote } from '../search-indexes.ts'
 import { type Attempt, Restart } from './attempt.ts'
+import type { Display } from './display.ts'
 import { type Feed, type SourceContext, slotsMoved } from './feed.ts'
 import { Lag } from './lag.ts'
 import type { Position } from './masters.ts'
@@ -37,6 +39,7 @@ export class Applier {
   offsetMax = Number.POSITIVE_INFINITY
   readonly #writers: Writers
   readonly #attempt: Attempt
+  readonly #display: Display
   readonly #version: RdbVersion
   #database: number
 
@@ -48,6 +51,7 @@ export class Applier {
     this.lag = new Lag(feed, context)
     this.#writers = writers
     this.#attempt = context.attempt
+    this.#display = context.display
     this.#version = versionOf(info)
     this.#database = start.database
     context.attempt.spawn(() => this.#run(new UnitReader(feed.spool, start.offset)))
@@ -87,7 +91,10 @@ export class Applier {
     if (this.feed.master.isInCluster && (ofMoves.has(name) || forAllKeys.has(name)))
       throw new Restart(ofMoves.has(name) ? slotsMoved : 'a master of the source was flushed', { needsCopy: true })
     const requests = requestsOfCommand(name === 'RESTORE-ASKING' ? { name: 'RESTORE', args } : command, this.#version)
-    if (requests.length === 0) return []
+    if (requests.length === 0) {
+      if (isIndexCommand(name)) this.#display.notice('warning', searchIndexesNote)
+      return []
+    }
     this.writes++
     if (!ofExpiry.has(name)) this.clientWrites++
     const database = name === 'FLUSHALL' ? 0 : this.#database

@@ -5,12 +5,13 @@ import { itemsIn } from '../../../../cli/connection/replies.ts'
 import { temporaryExit } from '../../../../cli/connection/retry.ts'
 import { ReplyError, type ReplyValue } from '../../../../protocol/resp-replies.ts'
 import { type Expiring, releasedTime } from '../../../../store/import-record.ts'
+import { jsonTypeName } from '../../../rdb/json/read-document.ts'
 import type { SourceConnection } from '../live/connection.ts'
 import { infoIn } from '../live/nodes.ts'
 import type { Applier } from './applier.ts'
 import type { Attempt } from './attempt.ts'
 import { type Difference, dumpedBytesMax } from './comparison.ts'
-import { digestOf } from './dumps.ts'
+import { digestOf, documentDigestOf } from './dumps.ts'
 import type { Writers } from './writers.ts'
 
 export interface Verdict {
@@ -52,10 +53,7 @@ export async function compareKeys(keys: readonly Buffer[], sides: Sides): Promis
   const { nowMs, rows, targetRows } = await readBoth(keys, sides)
   return rows.map((row, at) => ({
     key: keys[at] as Buffer,
-    difference: differenceOf(
-      contentOf(row, nowMs, (ms) => ms),
-      contentOf(targetRows[at] as Row, nowMs, releasedTime)
-    ),
+    difference: differenceOf(row, targetRows[at] as Row, nowMs),
     isLarge: typeof row[2] === 'number'
   }))
 }
@@ -94,14 +92,24 @@ const readOf = (row: Row | undefined): string => /^((STR|[HLX])LEN|[SZ]CARD)$/.e
 type Content = Readonly<Record<'type' | 'expiry' | 'value', string | number>> | undefined
 
 /** What has expired by the clock of the source counts as missing, because its deletion may not have been sent yet. */
-function contentOf([type, time, read]: Row, nowMs: number, realTime: (ms: number, of: Expiring) => number): Content {
+function contentOf(
+  [type, time, read]: Row,
+  nowMs: number,
+  realTime: (ms: number, of: Expiring) => number,
+  isDocument: boolean
+): Content {
   const expiry = realTime(Number(time), 'key')
   if (expiry !== -1 && expiry <= nowMs) return undefined
+  if (isDocument && Buffer.isBuffer(read))
+    return { type: String(type).replace(jsonTypeName, 'string'), expiry, value: documentDigestOf(read) }
   const value = Buffer.isBuffer(read) ? digestOf(read, nowMs, (ms) => realTime(ms, 'field')) : String(read)
   return value === undefined ? undefined : { type: String(type), expiry, value }
 }
 
-function differenceOf(source: Content, target: Content): Difference | undefined {
+export function differenceOf(sourceRow: Row, targetRow: Row, nowMs: number): Difference | undefined {
+  const isDocument = String(sourceRow[0]) === jsonTypeName
+  const source = contentOf(sourceRow, nowMs, (ms) => ms, isDocument)
+  const target = contentOf(targetRow, nowMs, releasedTime, isDocument)
   if (source === undefined) return target && 'extra'
   if (target === undefined) return 'missing'
   return (['type', 'expiry', 'value'] as const).find((what) => source[what] !== target[what])

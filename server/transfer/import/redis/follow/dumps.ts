@@ -1,5 +1,6 @@
 // Reads the payloads of DUMP, whose bytes differ between servers for the same value.
 import { createHash } from 'node:crypto'
+import { stringify } from 'safe-stable-stringify'
 import { atOnce } from '../../../../../lib/internal/base.ts'
 import { type AnyElement, itemsOf, type StreamElement } from '../../../../../lib/internal/collections.ts'
 import { malformed } from '../../../rdb/fault.ts'
@@ -42,6 +43,24 @@ export function digestOf(payload: Buffer, nowMs: number, realTime: (timeMs: numb
   if (texts.length === 0 && value.type === 'hash') return undefined
   for (const text of value.type === 'list' ? texts : texts.sort()) digest.update(text, 'latin1')
   return digest.digest('hex')
+}
+
+/**
+ * `digestOf` for a JSON document. RedisJSON reorders members when it removes one, rewrites numbers, and may print an
+ * array of floats with the digits of 32 bits. So none of that counts.
+ */
+export function documentDigestOf(payload: Buffer): string {
+  const rounded = (_: string, value: unknown): unknown =>
+    typeof value === 'number' && !Number.isSafeInteger(value) ? Math.fround(value) : value
+  try {
+    const json: unknown = JSON.parse(String(valueOfDump(payload)), rounded)
+    return createHash('sha256')
+      .update(String(stringify(json)))
+      .digest('hex')
+  } catch (error) {
+    if (error instanceof SyntaxError) return 'no JSON'
+    throw error
+  }
 }
 
 const textOf = (item: Buffer | number): string =>
