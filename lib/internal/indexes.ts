@@ -24,12 +24,15 @@ export {
   touchCatalog
 } from '../indexes/model/records.ts'
 export type { Sink } from '../indexes/model/sink.ts'
+export { type Span, termOf } from '../indexes/model/spans.ts'
 export type { StoredIndex } from '../indexes/model/stored-index.ts'
+export { dimensionsMax, queryVectorOf } from '../indexes/model/vector.ts'
 export { Condition } from '../indexes/query/condition.ts'
 export { cursorAfter } from '../indexes/query/cursor.ts'
 export { type AnyQuery, plannedOf } from '../indexes/query/options.ts'
-export type { Match, Order, PlannedQuery, QueryResult } from '../indexes/query/planned.ts'
+export type { IndexPosition, Match, Order, PlannedQuery, QueryResult } from '../indexes/query/planned.ts'
 export type { Predicate } from '../indexes/query/predicate.ts'
+export type { QueryReader } from '../indexes/query/reader.ts'
 export { explain, runQuery } from '../indexes/query/run.ts'
 export { readerOn } from '../indexes/query/source-reader.ts'
 export { totalOf } from '../indexes/query/total.ts'
@@ -44,6 +47,7 @@ export {
   wordSeparators,
   wordsIn
 } from '../indexes/schema/words.ts'
+export { distance } from '../indexes/vectors/distance.ts'
 export { buildStep, needsBuild } from '../indexes/write/build.ts'
 export { Derivation } from '../indexes/write/derive.ts'
 export { findDuplicates, oldDuplicatesError } from '../indexes/write/duplicates.ts'

@@ -26,6 +26,7 @@ const groupCategories: Readonly<Record<CommandGroup, Category | undefined>> = {
   geo: 'geo',
   hyperloglog: 'hyperloglog',
   json: 'json',
+  search: 'search',
   connection: 'connection',
   transactions: 'transaction',
   scripting: 'scripting',

@@ -59,6 +59,10 @@ import {
 import { evalCommands } from './scripting/eval.ts'
 import { functionCommand } from './scripting/function.ts'
 import { script } from './scripting/script.ts'
+import { ftCreate, ftDropIndex } from './search/declarations.ts'
+import { ftExplain } from './search/explain.ts'
+import { ftInfo, ftList } from './search/info.ts'
+import { ftSearch } from './search/search.ts'
 import { acl } from './server/acl.ts'
 import { backupCommands } from './server/backup.ts'
 import { config } from './server/config.ts'
@@ -104,6 +108,7 @@ const lists = [...listEnds, ...listPositions]
 const sets = [...setMembers, ...setAlgebra]
 const sortedSets = [...sortedSetMembers, ...sortedSetPops, ...sortedSetRanges, ...sortedSetAlgebra]
 const streams = [...streamEntries, ...streamReads, ...pendingCommands, xdelex, xackdel, xgroup, xinfo, ximport]
+const search = [ftCreate, ftDropIndex, ftSearch, ftExplain, ftInfo, ftList]
 const json = [...jsonStores, ...jsonReads, ...jsonDeletes, ...jsonScalars, ...jsonArrays, ...jsonObjects]
 const generic = [del, unlink, exists, touch, type, rename, renamenx, scan, keys, randomkey, dbsize, flushdb, flushall]
 /** A node of Redis Cluster sends it for MIGRATE. */
@@ -154,6 +159,7 @@ const all: readonly Command[] = [
   ...geoSearches,
   ...hyperLogLogCommands,
   ...json,
+  ...search,
   ...generic,
   ...sortCommands,
   ...transfers,

@@ -70,7 +70,7 @@ export interface CommandDescription {
 export const categories = [
   ...(['keyspace', 'read', 'write', 'set', 'sortedset', 'list', 'hash', 'string', 'bitmap', 'hyperloglog'] as const),
   ...(['geo', 'stream', 'pubsub', 'admin', 'fast', 'slow', 'blocking', 'dangerous', 'connection'] as const),
-  ...(['transaction', 'scripting', 'json', 'varve'] as const)
+  ...(['transaction', 'scripting', 'json', 'search', 'varve'] as const)
 ]
 export type Category = (typeof categories)[number]
 
@@ -123,6 +123,7 @@ export type CommandGroup =
   | 'geo'
   | 'hyperloglog'
   | 'json'
+  | 'search'
   | 'connection'
   | 'server'
   | 'transactions'

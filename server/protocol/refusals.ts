@@ -88,7 +88,25 @@ export const refusedOfOthers: readonly Refused[] = [
     names: 'JSON.RESP JSON.NUMPOWBY',
     reason: 'it is a deprecated or undocumented part of RedisJSON. Use JSON.GET and JSON.SET'
   },
-  { names: 'FT.*', reason: 'varve has no search module' },
+  { names: 'FT.AGGREGATE FT.CURSOR', reason: 'varve does not group results. FT.SEARCH counts, sorts and pages them' },
+  { names: 'FT.HYBRID', reason: 'varve does not rank text. FT.SEARCH combines KNN with a filter' },
+  {
+    names: 'FT.ALTER FT.ALIASADD FT.ALIASDEL FT.ALIASUPDATE',
+    reason: 'an index keeps its name and schema. Create another one, and drop the first'
+  },
+  {
+    names: 'FT.PROFILE FT.EXPLAINCLI FT.CONFIG',
+    reason: 'it concerns the query engine of Redis. FT.EXPLAIN shows the plan'
+  },
+  {
+    names:
+      'FT.SUGADD FT.SUGDEL FT.SUGGET FT.SUGLEN FT.SPELLCHECK FT.DICTADD FT.DICTDEL FT.DICTDUMP FT.SYNDUMP FT.SYNUPDATE',
+    reason: 'varve has no suggestions, dictionaries or synonyms. FT.SEARCH finds prefixes and similar words'
+  },
+  {
+    names: 'FT.ADD FT.DEL FT.GET FT.MGET FT.DROP FT.TAGVALS',
+    reason: 'Redis has deprecated it. Use hashes, FT.SEARCH and FT.DROPINDEX'
+  },
   { names: 'TS.*', reason: 'varve has no module for time series. A stream or a sorted set can hold the samples' },
   { names: 'BF.* CF.* CMS.* TOPK.* TDIGEST.*', reason: 'varve has no module for probabilistic filters and sketches' }
 ]

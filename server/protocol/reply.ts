@@ -56,6 +56,8 @@ export const isNil = ({ kind }: Reply): boolean => kind === 'missing' || kind ==
 /** The first word of an error reply, which programs compare. */
 export type ErrorCode =
   | 'ERR'
+  /** The errors of Redis' search commands have none. */
+  | ''
   | 'WRONGTYPE'
   | 'INVALIDOBJ'
   | 'NOAUTH'

@@ -214,6 +214,7 @@ function reserve(bytes: number): void {
 /** The error codes that Redis clients know. */
 function errorText(code: ErrorCode, message: string): string {
   if (code === 'NOT_LEADER') return `READONLY You can't write against a read only replica. The leader is ${message}.`
+  if (code === '') return message
   return code === 'NO_LEADER' ? `CLUSTERDOWN ${message}` : `${code} ${message}`
 }
 

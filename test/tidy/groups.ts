@@ -41,7 +41,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'base bytes disk options collections/structures engine/log engine/tree engine/compaction engine/read'
   ),
   'lib/engine/load': lib('base bytes disk options engine/log engine/tree engine/compaction engine/write'),
-  'lib/indexes': lib('base bytes disk collections/structures engine/read engine/write engine/load'),
+  'lib/indexes': lib('base bytes disk json collections/structures engine/read engine/write engine/load'),
   'lib/changes': lib('base bytes disk collections/structures engine/log engine/tree engine/read engine/write indexes'),
   'lib/collections/waits': lib('base engine/write'),
   'lib/collections/calls':
@@ -149,6 +149,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/commands/hyperloglog': forCommands,
   'server/commands/json': [...forCommands, ...internal('json')],
   'server/commands/keys': [...forCommands, ...server('transfer/rdb net')],
+  'server/commands/search': [...forCommands, ...internal('indexes json'), ...commands('geo keys')],
   'server/commands/sync': [...forCommands, ...server('transfer/rdb lua')],
   'server/commands/import': [...forCommands, ...commands('streams')],
   'server/commands/sessions': forCommands,
@@ -162,7 +163,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/commands': [
     ...forCommands,
     ...commands(`strings bitmaps hashes lists sets sorted-sets streams geo hyperloglog json keys sessions pubsub cluster
-      transactions scripting server connection sync import`)
+      transactions scripting server connection search sync import`)
   ],
   'server/execute': [
     ...forCommands,

@@ -53,6 +53,36 @@ export const refusedOptions: readonly RefusedOptions[] = [
     commands: ['SHUTDOWN'],
     options: ['SAFE', 'FAILOVER'],
     reason: 'a leader always hands over before it stops. Send SHUTDOWN alone'
+  },
+  {
+    commands: ['FT.CREATE'],
+    options: ['FILTER', 'SKIPINITIALSCAN', 'TEMPORARY'],
+    reason: 'an index covers all documents with its prefixes until it is dropped'
+  },
+  {
+    commands: ['FT.CREATE'],
+    options: ['FLOAT64', 'FLOAT16', 'BFLOAT16', 'INT8', 'UINT8', 'SVS-VAMANA'],
+    reason: 'vectors are FLOAT32, with FLAT or HNSW'
+  },
+  {
+    commands: ['FT.CREATE'],
+    options: ['GEOSHAPE', 'PHONETIC', 'INDEXMISSING', 'PAYLOAD_FIELD'],
+    reason: 'varve indexes only tags, words, numbers, points and vectors'
+  },
+  {
+    commands: ['FT.SEARCH'],
+    options: ['WITHSCORES', 'EXPLAINSCORE', 'SCORER', 'EXPANDER', 'PAYLOAD'],
+    reason: 'varve has no ranking or stemming. Use SORTBY'
+  },
+  {
+    commands: ['FT.SEARCH'],
+    options: ['HIGHLIGHT', 'SUMMARIZE', 'WITHPAYLOADS', 'WITHSORTKEYS'],
+    reason: 'a result has only stored fields. Choose them with RETURN'
+  },
+  {
+    commands: ['FT.SEARCH'],
+    options: ['FILTER', 'GEOFILTER', 'INKEYS', 'INFIELDS', 'SLOP', 'INORDER', 'NOSTOPWORDS'],
+    reason: 'only the query selects documents. Write the condition there'
   }
 ]
 

@@ -17,12 +17,14 @@ export function pointAt(args: Arguments, at: number): Point {
   return { longitude, latitude }
 }
 
-const meters: ReadonlyMap<string, number> = new Map(Object.entries({ M: 1, KM: 1_000, FT: 0.3048, MI: 1609.34 }))
+export const metersOfUnits: ReadonlyMap<string, number> = new Map(
+  Object.entries({ M: 1, KM: 1_000, FT: 0.3048, MI: 1609.34 })
+)
 
 export const unitUsage = 'M | KM | FT | MI'
 
 export const unitAt = (args: Arguments, at: number): number =>
-  meters.get(wordOf(argument(args, at))) ?? refuse('unsupported unit provided. please use M, KM, FT, MI')
+  metersOfUnits.get(wordOf(argument(args, at))) ?? refuse('unsupported unit provided. please use M, KM, FT, MI')
 
 /** radius unit */
 export function circleAt(args: Arguments, at: number): Extent {

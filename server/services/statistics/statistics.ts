@@ -174,7 +174,8 @@ export class Statistics implements Observer {
 
   #failed({ code }: { readonly code: string }, count = 1): void {
     this.#counts.errors += count
-    this.#errors.set(code, (this.#errors.get(code) ?? 0) + count)
+    const name = code || 'ERR'
+    this.#errors.set(name, (this.#errors.get(name) ?? 0) + count)
   }
 
   reset(): void {

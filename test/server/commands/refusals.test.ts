@@ -38,8 +38,8 @@ test('supportOf takes the names of INFO commandstats', () => {
 
 test('a later command is unknown, as in a Redis without it, and the error says why', async () => {
   const ask = await connectTo((await served()).address)
-  expect(await ask('ft.search a')).toBe(
-    "-ERR unknown command 'FT.SEARCH': FT.SEARCH is not supported, because varve has no search module"
+  expect(await ask('vadd a')).toBe(
+    "-ERR unknown command 'VADD': VADD is not supported, because varve has no vector sets"
   )
   expect(await ask('SCRIPT SHOW a')).toMatch(/^-ERR unknown subcommand 'SHOW': SCRIPT SHOW is not sup/)
   expect(await ask('JSON.\r\n')).toMatch(/^-ERR unknown command .*, with args beginning with/)
@@ -62,6 +62,8 @@ test('an option that varve lacks is refused by its name, and listed in the manua
     XADD: 'k ? p 1 * f v',
     GEOSEARCH: 'k ? 3 0 0 0 1 1 1',
     GEOSEARCHSTORE: 'to k ? 3 0 0 0 1 1 1',
+    'FT.CREATE': 'i ? x',
+    'FT.SEARCH': 'i * ?',
     BGSAVE: '?'
   }
   for (const { commands, options, reason } of refusedOptions) {

@@ -64,7 +64,7 @@ export interface Call {
 
 function plain(value: ReplyValue): unknown {
   if (Buffer.isBuffer(value)) return value.toString('latin1')
-  if (value instanceof ReplyError) return `-${value.code} ${value.message}`
+  if (value instanceof ReplyError) return `-${`${value.code} ${value.message}`.trimStart()}`
   if (value instanceof Map) return [...value].map((pair) => pair.map(plain))
   return Array.isArray(value) ? value.map(plain) : value
 }

@@ -33,6 +33,27 @@ describe.each(versions)('%s', (_, createClient, RESP) => {
     return { client: await clientOf(), clientOf }
   }
 
+  test('creates, searches, describes and drops a search index', async () => {
+    const { client } = await connect()
+    const create = () => client.ft.create('i', { '$.n': { type: 'NUMERIC', AS: 'n' } }, { ON: 'JSON' })
+    await create()
+    await expect(create()).rejects.toThrow(/^Index already exists$/)
+    await client.json.set('a', '$', { n: 1 })
+    expect(await client.ft.search('i', '@n:[1 2]')).toMatchObject({
+      total: 1,
+      documents: [{ id: 'a', value: { n: 1 } }]
+    })
+    expect(await client.ft.searchNoContent('i', '*')).toMatchObject({ total: 1, documents: ['a'] })
+    expect(await client.ft.info('i')).toMatchObject({
+      num_docs: 1,
+      percent_indexed: 1,
+      attributes: [{ attribute: 'n' }]
+    })
+    expect(await client.ft._list()).toEqual(['i'])
+    await client.ft.dropIndex('i', { DD: true })
+    expect(await client.dbSize()).toBe(0)
+  })
+
   test('connects, stores, reads, deletes', async () => {
     stopClock()
     const { client } = await connect()
