@@ -37,10 +37,8 @@ export class NeighbourScans {
   }
 
   async next(scan: NeighbourScan, around: Neighbourhood): Promise<Neighbours> {
-    await new Promise<void>((resolve) => {
-      this.#waiting.push(resolve)
-      this.#admit()
-    })
+    if (this.#running < this.#runningMax) this.#running++
+    else await new Promise<void>((resolve) => this.#waiting.push(resolve))
     try {
       const before = blocksReadBy(scan)
       const part = await readPart(scan, around)

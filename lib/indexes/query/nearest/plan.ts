@@ -22,7 +22,7 @@ import { VectorScan } from './vector-scan.ts'
 type Account = Omit<Explanation, 'sorts' | 'results'>
 
 /** In lookups of a vector. */
-const costs = { scannedVector: 1 / 16, document: 8 } as const
+const costs = { scannedVector: 1 / 32, document: 8 } as const
 const firstBound = 1_024
 /** So many candidates are sorted in about a millisecond. */
 const runLengthMax = 2_048

@@ -14,6 +14,12 @@ interface Part {
   readonly rest: Range | undefined
 }
 
+interface Round {
+  readonly parts: Part[]
+  /** These never reject, because the query may end without waiting for them. */
+  readonly started: Promise<[PromiseSettledResult<Neighbours>]>[]
+}
+
 const rangesMax = 4
 const pageLimits = { entriesMax: 128, bytesMax: 256 * 2 ** 10 }
 const oneKey = { entriesMax: 1, bytesMax: 1 }
@@ -27,7 +33,8 @@ export class VectorScan {
   readonly #source: Source
   readonly #space: number
   #ranges: Range[]
-  #usesThreads = false
+  /** Threads read it while the caller tests the candidates of the round before. */
+  #ahead: Round | undefined
 
   constructor(best: Best) {
     const { reader, keys } = best.selection
@@ -47,25 +54,30 @@ export class VectorScan {
 
   /** Returns the candidates of the next round. The first has one range, because it lacks a bound for the distance. */
   *next(): Steps<Run[]> {
-    if (this.#usesThreads) yield* this.#divide()
-    const { metric, nearest, distanceMax } = this.#best
-    const around = { metric, vector: bytesOfVector(nearest.vector), distanceMax }
-    const parts: Part[] = []
-    // These never reject, because the query may end without waiting for them.
-    const started: Promise<[PromiseSettledResult<Neighbours>]>[] = []
-    for (const range of this.#ranges) {
-      const onThread = yield* fetched(this.#reader, () => this.#source.nearest?.(this.#space, range, around))
-      if (onThread === undefined) parts.push(yield* this.#readPage(range, distanceMax))
-      else started.push(Promise.allSettled([onThread]))
-    }
-    this.#usesThreads = started.length > 0
-    for (const [outcome] of this.#usesThreads ? yield* awaited(Promise.all(started)) : []) {
+    const { parts, started } = this.#ahead ?? (yield* this.#begin())
+    for (const [outcome] of started.length > 0 ? yield* awaited(Promise.all(started)) : []) {
       if (outcome.status === 'rejected') throw outcome.reason
       parts.push(this.#partOf(outcome.value))
     }
+    const isFirst = this.compared === 0
     for (const { compared } of parts) this.compared += compared
     this.#ranges = parts.flatMap(({ rest }) => rest ?? [])
+    const usesThreads = started.length > 0 && !this.isAtEnd
+    if (usesThreads) yield* this.#divide()
+    this.#ahead = usesThreads && !isFirst ? yield* this.#begin() : undefined
     return parts.map(({ run }) => run)
+  }
+
+  *#begin(): Steps<Round> {
+    const { metric, nearest, distanceMax } = this.#best
+    const around = { metric, vector: bytesOfVector(nearest.vector), distanceMax }
+    const round: Round = { parts: [], started: [] }
+    for (const range of this.#ranges) {
+      const onThread = yield* fetched(this.#reader, () => this.#source.nearest?.(this.#space, range, around))
+      if (onThread === undefined) round.parts.push(yield* this.#readPage(range, distanceMax))
+      else round.started.push(Promise.allSettled([onThread]))
+    }
+    return round
   }
 
   #partOf({ count, distanceAt, keyAt, compared, rest }: Neighbours): Part {
