@@ -34,6 +34,7 @@ export const suites = {
   turns: { file: './turns.mjs', names: ['turns'] },
   indexes: { file: './indexes.mjs', names: ['indexes'], entries: 1_000_000 },
   feeds: { file: './feeds.mjs', names: ['feeds'], entries: 4_000 },
+  vectors: { file: './vectors.mjs', names: ['vectors'], entries: 100_000 },
   scripts: { file: './scripts.mjs', names: ['scripts'], entries: 4_000 },
   queues: { file: './queues.mjs', names: ['queues'], entries: 20_000 },
   queue_bulk: { file: './queue-bulk.mjs', names: ['queue_bulk'], entries: 100_000 },
