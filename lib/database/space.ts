@@ -420,7 +420,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
 
   /** With `nearest`, the entries are `[key, value, distance]`, and the nearest comes first. */
   query<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue> & { readonly nearest: Nearest<Indexes> }
+    query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue> & { readonly nearest: Nearest }
   ): Promise<Neighbour<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>[]>
   /**
    * Resolves to the entries `[key, value]` that meet all conditions. It chooses the index through which they are read.
@@ -437,7 +437,7 @@ export class Space<Key = string, Value = string, Indexes = AnyIndexes> extends C
 
   /** With `nearest`, the entries are `[key, value, distance]`, and the nearest comes first. */
   page<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue> & { readonly nearest: Nearest<Indexes> }
+    query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue> & { readonly nearest: Nearest }
   ): Promise<NeighbourPage<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>>
   /**
    * Resolves to the first `limit` entries of a query (default 100), and a cursor for the following ones.

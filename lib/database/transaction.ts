@@ -241,7 +241,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
 
   /** With `nearest`, the entries are `[key, value, distance]`, and the nearest comes first. */
   query<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue> & { readonly nearest: Nearest<Indexes> }
+    query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue> & { readonly nearest: Nearest }
   ): Promise<Neighbour<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>[]>
   /** Like `query` of a space. A write that would change the result before the commit is a conflict. */
   query<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
@@ -253,7 +253,7 @@ export class Transaction<Key = string, Value = string, Indexes = AnyIndexes> ext
 
   /** With `nearest`, the entries are `[key, value, distance]`, and the nearest comes first. */
   page<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(
-    query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue> & { readonly nearest: Nearest<Indexes> }
+    query: QueryIn<Key, Value, Indexes, AskedKey, AskedValue> & { readonly nearest: Nearest }
   ): Promise<NeighbourPage<KeyOf<AskedKey, Key>, ValueOf<AskedValue, Value>>>
   /** Like `page` of a space. */
   page<AskedKey extends KeyEncoding = KeyEncoding, AskedValue extends ValueEncoding = ValueEncoding>(

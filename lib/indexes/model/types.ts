@@ -86,9 +86,9 @@ export interface IndexVerification<Key = unknown> {
 }
 
 /** Selects the entries that have a vector in an index, and sorts them by their distance from a given one. */
-export interface Nearest<Indexes = AnyIndexes> {
+export interface Nearest<Name extends string = string> {
   /** The name of an index with the option `vector`. */
-  readonly index: keyof Indexes & string
+  readonly index: Name
   /** Its components, or their bytes as little-endian 32-bit floats. */
   readonly vector: Vector | Uint8Array
   /** Leaves out the entries at a greater distance. */
@@ -111,8 +111,8 @@ export interface Conditions<Key, Value, Indexes = AnyIndexes> {
     : { readonly [Name in keyof Indexes]?: Indexes[Name] | IndexRange<Indexes[Name]> }
   /** A range of the keys of the space. */
   readonly range?: RangeOptions<Input<Key>>
-  /** A vector, whose nearest neighbours come first. */
-  readonly nearest?: Nearest<Indexes>
+  /** Only the entries that have a vector, within its `distanceMax`. */
+  readonly nearest?: Nearest
   /** A condition for which there is no index. */
   filter?(value: Value, key: Key): boolean
 }
@@ -121,6 +121,8 @@ export interface Conditions<Key, Value, Indexes = AnyIndexes> {
 export interface Query<Key, Value, Indexes = AnyIndexes> extends Conditions<Key, Value, Indexes>, IndexReadOptions {
   /** The name of the index by whose keys the result is sorted. Default: the keys of the space. */
   readonly orderBy?: keyof Indexes & string
+  /** A vector, whose nearest neighbours come first. */
+  readonly nearest?: Nearest<keyof Indexes & string>
   /** Continues behind the page that has returned this cursor. */
   readonly cursor?: string | undefined
 }

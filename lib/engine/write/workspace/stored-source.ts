@@ -24,6 +24,7 @@ import {
 } from '../../../base/source.ts'
 import { keyEncodingOf, valueEncodingOf } from '../../../bytes/encodings.ts'
 import { isPaged } from '../../../collections/structures/head.ts'
+import type { Settings } from '../../../options/options.ts'
 import type { Time } from '../../log/time.ts'
 import { type CountRequest, type KeyCount, type KeyCounter, noKeys } from '../../read/counted-ranges.ts'
 import { EntryReader, longValue, type StoredEntry } from '../../read/entry.ts'
@@ -50,7 +51,7 @@ export interface SourceContext {
   readonly writer: Writer
   readonly applier: Applier | undefined
   readonly keyCounts: KeyCounter
-  readonly settings: { readonly readThreads: number }
+  readonly settings: Settings
   checkOpen(): void
 }
 
