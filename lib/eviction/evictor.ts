@@ -38,6 +38,8 @@ export interface Registry {
   readonly isReading: boolean
   /** The last sequence of the last record that was read. */
   readonly sequence: number
+  /** Passes it the operations on these spaces, in place of those on its present `indexSpaces`. */
+  linkIndexes(evictor: Evictor, ids: readonly number[]): void
   remove(evictor: Evictor, ended: Promise<unknown>): void
 }
 
@@ -46,6 +48,8 @@ export class Evictor {
   readonly options: EvictorOptions
   /** The names of the spaces by their ids. */
   readonly spaces = new Map<number, string>()
+  /** The ids of the indexes whose entries count. They leave with their documents. */
+  indexSpaces: readonly number[] = []
   evictedKeys = 0
   sample!: Sample
   survey!: Survey
@@ -88,7 +92,7 @@ export class Evictor {
     const data = () => {
       if (this.#isClosed || this.#start !== undefined || !Number.isFinite(this.maxBytes)) return undefined
       const { bytes, hasCollections } = this.sample
-      return { bytes: Math.max(bytes / (1 + shares.slack), this.maxBytes), spaces: this.spaces.keys(), hasCollections }
+      return { bytes: Math.max(bytes / (1 + shares.slack), this.maxBytes), spaces: this.#countedSpaces, hasCollections }
     }
     this.#files = new FileBound(context, data, () => this.#relieve())
     context.scheduler.spaceLimits.add(this.#files)
@@ -147,6 +151,15 @@ export class Evictor {
     this.wake()
   }
 
+  /** Lets the entries of these indexes count towards the bound. REQUIRES: an index that is left out again was erased. */
+  countIndexes(ids: readonly number[]): void {
+    if (this.#isClosed || this.#registry.isReading) return
+    for (const id of ids) if (!this.indexSpaces.includes(id)) this.survey.addSpace(id)
+    this.#registry.linkIndexes(this, ids)
+    this.indexSpaces = ids
+    this.#work()
+  }
+
   /** Has to be called when `mayEvict` or `accepts` allow more than before. */
   wake(): void {
     if (this.#running === undefined || this.#hasGivenUp) this.#hand.laps = 0
@@ -183,15 +196,17 @@ export class Evictor {
     this.survey = new Survey(this.#context, this.sample)
     this.#hand = this.#newHand()
     this.#hasGivenUp = false
-    for (const id of this.spaces.keys()) this.survey.addSpace(id)
+    for (const id of this.#countedSpaces) this.survey.addSpace(id)
     this.#work()
   }
 
   notePut(entry: SizedEntry): SampledCollection | undefined {
     this.#record.putBytes += entry.bytes
+if (this.#isKey(entry)) {
     this.#record.hasVolatile ||= entry.keyExpiresAt !== Number.POSITIVE_INFINITY
     this.#writes.note(entry.hash)
     this.usage.notePut(entry)
+}
     this.survey.noteWritten(entry)
     const collection = this.sample.put(entry)
     if (collection !== undefined && this.survey.hasSpaces) this.survey.addCollection(collection)
@@ -206,8 +221,10 @@ export class Evictor {
   }
 
   noteDelete(entry: SizedEntry): void {
+if (this.#isKey(entry)) {
     this.#writes.note(entry.hash)
     this.usage.noteDelete(entry.hash)
+}
     this.survey.noteWritten(entry)
     this.sample.delete(entry)
   }
@@ -244,6 +261,14 @@ export class Evictor {
     this.#files.noteWritten(putBytes)
     this.#work()
     return putBytes > 0
+  }
+
+  #isKey({ space }: SizedEntry): boolean {
+    return this.indexSpaces.length === 0 || this.spaces.has(space)
+  }
+
+  get #countedSpaces(): number[] {
+    return [...this.spaces.keys(), ...this.indexSpaces]
   }
 
   get #mayEvict(): boolean {

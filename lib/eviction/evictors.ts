@@ -50,11 +50,17 @@ export class Evictors implements RecordMeter, Registry {
   remove(evictor: Evictor, ended: Promise<unknown>): void {
     this.#all.delete(evictor)
     for (const id of [...evictor.spaces.keys()]) this.#unlink(evictor, id)
+    this.linkIndexes(evictor, [])
     this.#ended = this.#ended.then(() => ended)
     if (this.#all.size > 0) return
     this.#context.writer.observers.meter = this.#rest = undefined
     this.#headless.clear()
     this.#endRecord(0)
+  }
+
+  linkIndexes(evictor: Evictor, ids: readonly number[]): void {
+    for (const id of evictor.indexSpaces) this.#unlink(evictor, id)
+    for (const id of ids) this.#bySpace.set(id, [...(this.#bySpace.get(id) ?? []), evictor])
   }
 
   async settled(): Promise<void> {

@@ -55,6 +55,8 @@ export class Hand {
   #ahead: Promise<Stretch> | undefined
   #probes: SampledKey[] = []
   #probesLeftBytes = 0
+  /** The bytes that an eviction frees for each byte of its key, with the index entries. */
+  #freedPerByte = 1
   #spaceIndex = 0
   #start: Uint8Array | null = null
 
@@ -71,7 +73,7 @@ export class Hand {
       const { entry, mark } = this.#candidates.pop() as Candidate
       const space = spaces.get(entry.space)
       if (space === undefined || (sparesRead && usage.markOf(entry.hash) !== mark)) continue
-      const bytes = sample.bytesOf(entry)
+      const bytes = sample.bytesOf(entry) * this.#freedPerByte
       const hasSubEntries = entry.collectionId !== undefined || entry.hasTimer === true
       const { sequence, hash, expiresAt } = entry
       victims.push({ space, key: keyOf(entry), sequence, bytes, hasSubEntries, hash, epoch: this.#epoch, expiresAt })
@@ -148,12 +150,15 @@ export class Hand {
 
   /** Each probe stands for the same number of bytes. */
   #chooseProbes(): void {
-    const { sample } = this.#context
-    const probeBytes = Math.max(1, sample.bytes / probes.count)
+    const { sample, spaces } = this.#context
+    const keyBytes = sample.bytes - sample.bytesOutside(spaces)
+    const probeBytes = Math.max(1, keyBytes / probes.count)
+    this.#freedPerByte = keyBytes > 0 ? sample.bytes / keyBytes : 1
     let bytes = probeBytes / 2
     this.#probes = []
     this.#probesLeftBytes = probes.share * sample.bytes
     sample.forEach((key) => {
+      if (!spaces.has(key.space)) return
       for (bytes += sample.weightOfKey(key); bytes >= probeBytes; bytes -= probeBytes) this.#probes.push(key)
     })
   }

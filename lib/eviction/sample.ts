@@ -203,6 +203,14 @@ export class Sample {
     for (const keys of this.#spaces.values()) for (const key of keys.values()) visit(key)
   }
 
+  /** The estimate for all spaces but these. */
+  bytesOutside(spaces: ReadonlyMap<number, unknown>): number {
+    let bytes = 0
+    for (const [space, keys] of this.#spaces)
+      if (!spaces.has(space)) for (const key of keys.values()) bytes += this.weightOfKey(key)
+    return bytes
+  }
+
   /** The bytes that the key stands for, with its sub-entries. */
   weightOfKey({ hash, bytes, collection }: SampledKey): number {
     return collection === undefined ? this.#weightOf(hash, bytes) : this.#weightOf(hash, bytes) + collection.bytes

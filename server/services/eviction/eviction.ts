@@ -61,6 +61,7 @@ export class Eviction {
       if (this.evictor.isExhausted) this.evictor.wake()
     })
     this.#noteRole()
+    this.#countIndexes()
   }
 
   get #effectiveBound(): EvictionBound {
@@ -104,6 +105,7 @@ export class Eviction {
   /** Has to be called about once a second. */
   tick(): void {
     this.#reports?.send()
+    this.#countIndexes()
     this.#isImporting = this.#context.store.databases.holds(systemDatabase, importRecordKey)
     this.resume()
   }
@@ -131,6 +133,15 @@ export class Eviction {
       return this.#mayEvict && this.#bound === chosenBy
     }
     return removeVictims({ ...this.#context, evictor: this.evictor, mayEvict }, victims)
+  }
+
+  #countIndexes(): void {
+    const { indexes } = this.#context.store
+    try {
+      this.evictor.countIndexes(indexes.appliedIds())
+    } catch {
+      // The store reports a damaged table itself. The next tick tries again.
+    }
   }
 
   #noteRole(): void {
