@@ -202,11 +202,11 @@ export class Evictor {
 
   notePut(entry: SizedEntry): SampledCollection | undefined {
     this.#record.putBytes += entry.bytes
-if (this.#isKey(entry)) {
-    this.#record.hasVolatile ||= entry.keyExpiresAt !== Number.POSITIVE_INFINITY
-    this.#writes.note(entry.hash)
-    this.usage.notePut(entry)
-}
+    if (this.#isKey(entry)) {
+      this.#record.hasVolatile ||= entry.keyExpiresAt !== Number.POSITIVE_INFINITY
+      this.#writes.note(entry.hash)
+      this.usage.notePut(entry)
+    }
     this.survey.noteWritten(entry)
     const collection = this.sample.put(entry)
     if (collection !== undefined && this.survey.hasSpaces) this.survey.addCollection(collection)
@@ -221,10 +221,10 @@ if (this.#isKey(entry)) {
   }
 
   noteDelete(entry: SizedEntry): void {
-if (this.#isKey(entry)) {
-    this.#writes.note(entry.hash)
-    this.usage.noteDelete(entry.hash)
-}
+    if (this.#isKey(entry)) {
+      this.#writes.note(entry.hash)
+      this.usage.noteDelete(entry.hash)
+    }
     this.survey.noteWritten(entry)
     this.sample.delete(entry)
   }

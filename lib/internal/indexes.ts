@@ -5,8 +5,7 @@ export { isOutdatedIn, markIn, readCatalog, recordsIn } from '../indexes/model/c
 export {
   type Declaration,
   declarationOf,
-  type FieldDeclaration,
-  formatOfDeclaration
+  type FieldDeclaration
 } from '../indexes/model/declaration.ts'
 export { Definition, isRefusal } from '../indexes/model/definition.ts'
 export { type Document, documentAt, HashDocument, type IndexSource } from '../indexes/model/document.ts'
@@ -19,7 +18,6 @@ export {
   noteOrphans,
   noteOutdated,
   putNewIndex,
-  recordOf,
   recordPrefix,
   touchCatalog
 } from '../indexes/model/records.ts'

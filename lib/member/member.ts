@@ -398,10 +398,13 @@ export const encodeVersion = (version: Version): Buffer => encodeState(version, 
 /** @throws VarveError VARVE_CORRUPTION or VARVE_UNSUPPORTED if the bytes are not a version */
 export const decodeVersion = (bytes: Buffer): Version => readManifest('a snapshot', bytes).version
 
-/** The entry may be appended only after `prepareFormat` with this format. */
-export const formatOfEntry = ({ kind, payload }: EntryBody): DataFormat =>
+/** The entry may be appended only after `prepareFormat` with this format. A caller that knows it to have no record of an index saves a search. */
+export const formatOfEntry = ({ kind, payload }: EntryBody, mayHaveRecords = true): DataFormat =>
   kind === 'batches'
-    ? laterFormat(native.holdsHeads(payload) ? formatOfHeads(payload) : 1, formatOfRecords(payload))
+    ? laterFormat(
+        native.holdsHeads(payload) ? formatOfHeads(payload) : 1,
+        mayHaveRecords ? formatOfRecords(payload) : 1
+      )
     : 1
 
 /** The body of a log entry with the batches that `each` writes. The entry is atomic if there is one batch. */

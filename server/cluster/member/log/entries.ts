@@ -6,15 +6,11 @@
 // The optional `payload` is the proposer's own data, for example addresses, encoded as base64url.
 
 import { setImmediate } from 'node:timers/promises'
-import { type DataFormat, laterFormat, textOf } from '../../../../lib/internal/base.ts'
 import { isSubEntryKey } from '../../../../lib/internal/collections.ts'
-import { formatOfDeclaration, recordOf, recordPrefix } from '../../../../lib/internal/indexes.ts'
 import {
   type EntryBody,
   emptyBody,
-  formatOfEntry,
   type LogEntry,
-  operationsOf,
   subBatchesOf,
   subBatchOperationsMax
 } from '../../../../lib/internal/member.ts'
@@ -89,20 +85,6 @@ export function namesRecord(entry: Entry, key: string): boolean {
   if (entry.kind !== 'normal' || !isOfSystem(entry)) return false
   const { buffer, byteOffset, length } = bodyOfPayload(entry.payload).payload
   return Buffer.from(buffer, byteOffset, length).includes(key)
-}
-
-/** The data format that the heads and the records of indexes in an entry need. */
-export function formatOf(entry: Entry): DataFormat {
-  const logged = toLogEntry(entry)
-  let format = formatOfEntry(logged)
-  if (!namesRecord(entry, recordPrefix)) return format
-  const mayBeRecord = (bytes: Uint8Array, start: number): boolean => bytes[start] === recordPrefix.charCodeAt(0)
-  for (const operation of operationsOf(logged.payload, true, 0, mayBeRecord)) {
-    if (operation.type !== 'put' || operation.space !== 0 || !textOf(operation.key).startsWith(recordPrefix)) continue
-    const { definition } = recordOf(textOf(operation.key), Buffer.from(operation.value as Uint8Array))
-    format = laterFormat(format, formatOfDeclaration(definition))
-  }
-  return format
 }
 
 const batchHeaderBytes = 8

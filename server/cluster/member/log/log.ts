@@ -10,7 +10,12 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { type DataFormat, laterFormat, newestFormat } from '../../../../lib/internal/base.ts'
-import type { FlushedState, IncomingSnapshot, Member } from '../../../../lib/internal/member.ts'
+import {
+  type FlushedState,
+  formatOfEntry,
+  type IncomingSnapshot,
+  type Member
+} from '../../../../lib/internal/member.ts'
 import { limitEntries } from '../../raft/entry.ts'
 import { invariant } from '../../raft/invariant.ts'
 import { emptyMembership, membersOf } from '../../raft/membership.ts'
@@ -26,7 +31,7 @@ import type {
   Term
 } from '../../raft/types.ts'
 import { none } from '../../raft/types.ts'
-import { formatOf, namesRecord, toEntry, toLogEntry } from './entries.ts'
+import { isOfSystem, namesRecord, toEntry, toLogEntry } from './entries.ts'
 import { RecentEntries } from './recent-entries.ts'
 
 /** The membership as stored with the flushed state. `details` holds the caller's data as JSON: names and addresses. */
@@ -152,7 +157,7 @@ export class MemberLog implements LogStorage {
     const { dataFormat } = this.#member.database
     if (dataFormat === newestFormat) return undefined
     let needed: DataFormat = dataFormat
-    for (const entry of entries) needed = laterFormat(needed, formatOf(entry))
+    for (const entry of entries) needed = laterFormat(needed, formatOfEntry(toLogEntry(entry), isOfSystem(entry)))
     return needed > dataFormat ? needed : undefined
   }
 
