@@ -24,6 +24,7 @@ import type { LogTime } from '../time/log-time.ts'
 export interface LeaderExpiriesContext {
   readonly database: Member['database']
   readonly databases: MemberDatabases
+  readonly indexes: { appliedIds(): readonly number[] }
   readonly leadership: Leadership
   readonly shard: ShardState
   readonly time: LogTime
@@ -74,9 +75,13 @@ export class LeaderExpiries {
   async #noteUpTo(sequence: number): Promise<void> {
     const { history, system } = this.#context.database
     this.#cursor ??= new Cursor(history, Math.max(Number((await system.get(positionKey)) ?? 0), history.start))
+    // No feed shows the entries of an index.
+    const indexIds = this.#context.indexes.appliedIds()
     for (const cursor = this.#cursor; cursor.sequence < sequence && !cursor.isAtEnd; ) {
       history.context.checkOpen()
-      const slice = [...cursor.take(), ...cursor.take()].filter(changesSchedule)
+      const slice = [...cursor.take(), ...cursor.take()].filter(
+        (one) => changesSchedule(one) && !indexIds.includes(one.space)
+      )
       if (slice.length === 0) await new Promise(setImmediate)
       else await this.#decide({ keys: [], decide: (view) => note(slice, view.in(systemDatabase)) })
     }
