@@ -11,7 +11,7 @@ import {
   type StoredIndex
 } from '../../lib/internal/indexes.ts'
 import { canAccessKey } from '../auth/access.ts'
-import { needsClusterVersion, noJsonCommands } from '../commands/base/cluster-version.ts'
+import { needsClusterVersion } from '../commands/base/cluster-version.ts'
 import { CommandRefusal, type Keyspace, type KeyspaceIndexes } from '../commands/base/keyspace.ts'
 import { errorReply } from '../protocol/reply.ts'
 import { Catalog, indexSourceOf } from '../store/indexes/catalog.ts'

@@ -159,6 +159,8 @@ export class StoreIndexes {
       const index = yield* retried(current)
       if (!needsBuild(index) || step.isSliceOver) return index
       yield* retried(() => buildStep(index, at, workspace, { budget: step }))
+      // The next update has to find these index entries in the state before its writes.
+      workspace.markIndexed()
       step.spend(catalogUnits * (catalog.records.length + 1))
     }
   }
@@ -185,9 +187,16 @@ export class StoreIndexes {
   }
 
   *#updateAll(workspace: Workspace, budget: Budget): Steps<void> {
-    for (const changed of yield* changedIn(workspace, budget)) {
-      const indexes = yield* retried(() => this.#maintainedIn(workspace, changed.database))
-      if (indexes.length > 0) yield* deriveAll(workspace, changed, indexes, budget)
+    const savepoint = workspace.savepoint()
+    try {
+      for (const changed of yield* changedIn(workspace, budget)) {
+        const indexes = yield* retried(() => this.#maintainedIn(workspace, changed.database))
+        if (indexes.length > 0) yield* deriveAll(workspace, changed, indexes, budget)
+      }
+    } catch (error) {
+      // A command may turn the error into its reply, and the transaction then goes on.
+      workspace.rollback(savepoint)
+      throw error
     }
     workspace.markIndexed()
   }

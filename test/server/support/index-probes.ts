@@ -57,6 +57,15 @@ export const withProbes = { commands: new Map([...commands, ...probes.map((one) 
 
 export const declaring = (name: string, declaration: object): Words => ['DECLARE', name, JSON.stringify(declaration)]
 
+export const schemaField = (name: string, type: string): object => ({
+  identifier: name,
+  name,
+  type,
+  flags: [],
+  separator: ',',
+  weight: 1
+})
+
 export const pipeline = (call: Call, requests: readonly Words[]): Promise<unknown[]> =>
   Promise.all(requests.map((words) => call(...words)))
 
