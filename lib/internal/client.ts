@@ -1,4 +1,5 @@
-// The classes of collections and streams, which `varve/client` offers with a backend of its own.
+// The classes of collections and streams, which `varve/client` offers with a backend of its own, and the types and checks
+// of indexes. None needs the addon.
 
 export type {
   Answers,
@@ -62,3 +63,24 @@ export {
   type StreamTrim
 } from '../collections/api/streams/stream.ts'
 export type { TypedHash } from '../collections/api/typed-hash.ts'
+export { declarationOf, type FieldDeclaration } from '../indexes/model/declaration.ts'
+export type { DeclaredIndexes, IndexDeclarations } from '../indexes/model/declarations.ts'
+export type {
+  AnyIndexes,
+  Conditions,
+  Duplicate,
+  Explanation,
+  IndexFields,
+  IndexKey,
+  IndexOptions,
+  IndexRange,
+  IndexReadOptions,
+  IndexVerification,
+  Nearest,
+  Neighbour,
+  NeighbourPage,
+  Query,
+  QueryPage
+} from '../indexes/model/types.ts'
+export { bytesOfVector, queryVectorOf, type Vector, type VectorOptions } from '../indexes/model/vector.ts'
+export type { IndexStatus } from '../indexes/write/status.ts'

@@ -3,11 +3,12 @@
 export type { Attribute } from '../indexes/model/attribute.ts'
 export { isOutdatedIn, markIn, readCatalog, recordsIn } from '../indexes/model/catalog.ts'
 export {
+  checkedDeclaration,
   type Declaration,
   declarationOf,
   type FieldDeclaration
 } from '../indexes/model/declaration.ts'
-export { Definition, isRefusal } from '../indexes/model/definition.ts'
+export { Definition, fieldEncodings, isRefusal } from '../indexes/model/definition.ts'
 export { type Document, documentAt, HashDocument, type IndexSource } from '../indexes/model/document.ts'
 export {
   catalogKey,
@@ -51,5 +52,6 @@ export { Derivation } from '../indexes/write/derive.ts'
 export { findDuplicates, oldDuplicatesError } from '../indexes/write/duplicates.ts'
 export { entriesOfDocument } from '../indexes/write/entries.ts'
 export { type Budget, rangeOf, retried, stepBudget } from '../indexes/write/slices.ts'
+export { type IndexStatus, statusOf, statusOfFunction } from '../indexes/write/status.ts'
 export { sweepStep } from '../indexes/write/sweep.ts'
 export { verifyIndex } from '../indexes/write/verify.ts'

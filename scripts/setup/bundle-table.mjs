@@ -68,6 +68,8 @@ const rules = [
   ['collections', /^lib\/sharing\/rpc\/remote-collections$/],
   ['transactions', /^lib\/(database\/transaction|engine\/write\/transactions\/(attempt|read-set|iterator))$/],
   ['load', /^lib\/(engine\/load\/|database\/load$)/],
+  // The client checks declarations without the addon.
+  ['declarations', /^lib\/indexes\/model\/(declaration|vector)$/],
   ['indexes', /^lib\/indexes\//],
   ['sources', /^lib\/(changes\/key-counts|database\/(served-indexes|shared-handle))$/],
   ['sources', /^lib\/engine\/(write\/workspace\/stored-source|read\/(bitmap-scan|counted-ranges|neighbours))$/],
@@ -93,6 +95,7 @@ const rules = [
   ],
   // The tests of the library use these without the server.
   ['virtual-time', /^server\/simulation\/(scheduler|production\/(engine-time|stepped-disk))$/],
+  ['client-indexes', /^server\/client\/indexes\//],
   ['client-shards', /^server\/client\/shards\//],
   ['cli-server', /^server\/cli\/serve\/(?!redis-flags$|serve$|signals$)/],
   ['cli-support', /^server\/cli\/(connection|local|terminal|serve)\//],
@@ -107,7 +110,7 @@ const rules = [
   ['cli-follow', /^server\/transfer\/import\/redis\/follow\//],
   ['cli-aof', /^server\/transfer\/import\/redis\/aof\//],
   ['cli-redis', /^server\/(transfer\/import\/redis\/|cli\/source-options$)/],
-  ['cli-$1', /^server\/(?:cli|transfer)\/(bench|doctor|export|import|shell)\b/],
+  ['cli-$1', /^server\/(?:cli|transfer)\/(bench|doctor|export|import|indexes|shell)\b/],
   ['cli-commands', /^server\/cli\//],
   ['rdb', /^server\/transfer\/rdb\//],
   ['http', /^server\/(console|rest)\//],

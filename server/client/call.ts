@@ -24,6 +24,8 @@ export class Call {
   number = 0
   /** The write was sent on a connection that broke, so only its session knows whether it was executed. */
   isInDoubt = false
+  /** The write needs no session to be sent again. */
+  isIdempotent = false
   /** The request changes nothing, so it can be sent again when its reply is lost. */
   readonly isRead: boolean
   readonly promise: Promise<ReplyValue>

@@ -2,13 +2,23 @@
 
 import { warnOfIgnored, warnOfIgnoredBounds } from '../../lib/internal/base.ts'
 import {
+  type AnyIndexes,
   type BoundKey,
   type Coder,
+  type Conditions,
+  type DeclaredIndexes,
+  type Explanation,
   Handle,
   Hash,
+  type IndexFields,
+  type IndexOptions,
   type KeyType,
   List,
   MemberSet,
+  type Nearest,
+  type Neighbour,
+  type NeighbourPage,
+  type QueryPage,
   SortedSet,
   Stream,
   type TypedHash
@@ -55,6 +65,10 @@ import {
 } from './encoding.ts'
 import { ClientError, forStrings, invalid } from './errors.ts'
 import { incrementExpiring } from './increment.ts'
+import { Catalog } from './indexes/catalog.ts'
+import { countMatches, RemoteQuery } from './indexes/query.ts'
+import { Index } from './indexes/remote-index.ts'
+import type { AnyQuery, IndexDeclarations, QueryIn } from './indexes/types.ts'
 import {
   type Condition,
   conditionOf,
@@ -111,6 +125,10 @@ export interface Decided<Key, Value, Result> {
 /** The type of the fields, members or values of a collection in an encoding; `Otherwise` if none is given. */
 type In<Asked extends ValueEncoding, Otherwise> = [Asked] extends [never] ? Otherwise : ValueOf<Asked>
 
+type JsonOptions<Key> = ClientOptions<KeyEncoding, 'json'> & { readonly valueEncoding: 'json' } & (Key extends Buffer
+    ? { readonly keyEncoding: 'buffer' }
+    : { readonly keyEncoding?: 'utf8' })
+
 /** Commands that change the state of their connection. They are not allowed, because calls share the connections. */
 const stateful =
   /^(MULTI|EXEC|DISCARD|WATCH|UNWATCH|[PS]?(UN)?SUBSCRIBE|MONITOR|SYNC|CLIENT REPLY|SELECT|HELLO|AUTH|QUIT|RESET|READONLY)$/i
@@ -141,7 +159,7 @@ function isBlockingRead([name, ...args]: readonly RequestArgument[]): boolean {
  * console.log(await client.get('hello')) // world
  * await client.close()
  */
-export class Client<Key = string, Value = string> {
+export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
   readonly #settings: Settings
   readonly #router: Router
   readonly #deciding: Deciding
@@ -150,6 +168,7 @@ export class Client<Key = string, Value = string> {
     (...request) => this.#router.wait(...request),
     () => this.#settings.environment.monotonicMs()
   )
+  #knownCatalog: Catalog | undefined
   /** Is called by `close`. @internal */
   onClose: (() => void) | undefined
 
@@ -170,11 +189,18 @@ export class Client<Key = string, Value = string> {
    * @example
    * const client = await Client.connect({ user: 'ann', password, tls: { ca }, valueEncoding: 'json' })
    */
-  static async connect<K extends KeyEncoding = 'utf8', V extends ValueEncoding = 'utf8'>(
-    options: ClientOptions<K, V> = {}
-  ): Promise<Client<KeyOf<K>, ValueOf<V>>> {
+  static connect<K extends KeyEncoding = 'utf8', V extends ValueEncoding = 'utf8'>(
+    options?: ClientOptions<K, V>
+  ): Promise<Client<KeyOf<K>, ValueOf<V>>>
+  /** Connects with an explicit type of the JSON values: `Client.connect<string, User>({ valueEncoding: 'json' })`. */
+  static connect<Key extends string | Buffer, Value>(options: JsonOptions<Key>): Promise<Client<Key, Value>>
+  /** The first form again, because `Parameters` and `ReturnType` describe the last one. */
+  static connect<K extends KeyEncoding = 'utf8', V extends ValueEncoding = 'utf8'>(
+    options?: ClientOptions<K, V>
+  ): Promise<Client<KeyOf<K>, ValueOf<V>>>
+  static async connect(options: ClientOptions<KeyEncoding, ValueEncoding> = {}): Promise<unknown> {
     const settings = settingsOf(options)
-    return new Client<KeyOf<K>, ValueOf<V>>(settings, await Router.open(settings))
+    return new Client(settings, await Router.open(settings))
   }
 
   /** Number of open connections. */
@@ -442,13 +468,102 @@ export class Client<Key = string, Value = string> {
     return this.#one(options, true)
   }
 
-  /** Returns the number of keys in a range. It reads them all. */
-  async count<K extends KeyEncoding = KeyEncoding>(
-    options: KeysOptions<KeyIn<K, Key>> & CallEncodings<K> = {}
+  /** Returns the number of keys in a range that meet the conditions of a query. Without conditions it reads them all. */
+  async count<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+    options: KeysOptions<KeyIn<K, Key>> &
+      Conditions<KeyIn<K, Key>, ValueIn<V, Value>, Indexes> &
+      CallEncodings<K, V> = {}
   ): Promise<number> {
+    const query = options as AnyQuery
+    if ((query.where ?? query.range ?? query.filter ?? query.orderBy ?? query.nearest) !== undefined)
+      return countMatches(this.#catalog, query)
     let count = 0
     for await (const _ of this.#range(options, false)) count++
     return count
+  }
+
+  /** Returns an index that the server has. Its reads reject if there is none. */
+  index<Name extends keyof Indexes & string>(name: Name): Index<Key, Value, Indexes[Name]>
+  /**
+   * Declares a secondary index by fields. The server stores it, updates it with every later write of any client, and adds
+   * the existing entries in the background. Repeating a declaration changes nothing, and another one replaces the index.
+   *
+   * @example
+   * const byEmail = client.index('email', 'email', { unique: true })
+   * const ada = await byEmail.get('ada@example.com')
+   */
+  index(name: string, fields: IndexFields, options?: IndexOptions): Index<Key, Value>
+  index(name: string, ...declared: [fields?: unknown, options?: IndexOptions | undefined]): Index<Key, Value, never> {
+    const catalog = this.#catalog
+    if (declared.length === 0) return new Index(catalog, name)
+    const [fields, options = {}] = declared
+    return new Index(catalog, name, catalog.declare(name, fields as IndexFields, options), options.onProgress)
+  }
+
+  /**
+   * Declares several indexes, and returns the client with a type that knows them.
+   *
+   * @example
+   * const users = client.withIndexes({ email: { on: 'email', unique: true }, place: ['address.city', 'born'] })
+   */
+  withIndexes<const Declared extends IndexDeclarations<Value>>(
+    declarations: Declared
+  ): Client<Key, Value, DeclaredIndexes<Value, Declared>> {
+    if (typeof declarations !== 'object' || declarations === null || Array.isArray(declarations))
+      throw invalid('withIndexes takes an object with the names of the indexes.')
+    for (const [name, declared] of Object.entries<unknown>(declarations)) {
+      const hasOptions = typeof declared === 'object' && !Array.isArray(declared)
+      const { on, ...options } = (hasOptions ? { ...declared } : { on: declared }) as { readonly on: IndexFields }
+      this.index(name, on, options)
+    }
+    return this as unknown as Client<Key, Value, DeclaredIndexes<Value, Declared>>
+  }
+
+  /** Returns the sorted names of the server's indexes. */
+  async indexes(options?: CallOptions): Promise<string[]> {
+    return (await this.#catalog.statuses([], options)).map(({ name }) => name)
+  }
+
+  /** Removes an index, and cancels its build. Does nothing if there is no such index. */
+  dropIndex(name: string, options: CallOptions = {}): Promise<void> {
+    return this.#catalog.drop(name, options)
+  }
+
+  /** With `nearest`, the entries are `[key, value, distance]`, and the nearest comes first. */
+  query<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+    query: QueryIn<Key, Value, Indexes, K, V> & { readonly nearest: Nearest<Indexes> }
+  ): Promise<Neighbour<KeyIn<K, Key>, ValueIn<V, Value>>[]>
+  /**
+   * Returns the entries `[key, value]` that meet all conditions. A large result is read in pages, which are not one
+   * snapshot, but no key appears twice.
+   *
+   * @example
+   * await users.query({ where: { country: { in: ['NO', 'SE'] }, born: { gte: 1900 } }, orderBy: 'born', limit: 10 })
+   */
+  query<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+    query: QueryIn<Key, Value, Indexes, K, V>
+  ): Promise<[KeyIn<K, Key>, ValueIn<V, Value>][]>
+  async query(query: object): Promise<unknown> {
+    return new RemoteQuery(this.#catalog, query).entries()
+  }
+
+  /** With `nearest`, the entries are `[key, value, distance]`, and the nearest comes first. */
+  page<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+    query: QueryIn<Key, Value, Indexes, K, V> & { readonly nearest: Nearest<Indexes> }
+  ): Promise<NeighbourPage<KeyIn<K, Key>, ValueIn<V, Value>>>
+  /** Returns the first `limit` entries of a query (default 100), and a cursor for the following ones. */
+  page<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+    query: QueryIn<Key, Value, Indexes, K, V>
+  ): Promise<QueryPage<KeyIn<K, Key>, ValueIn<V, Value>>>
+  async page(query: object): Promise<unknown> {
+    return new RemoteQuery(this.#catalog, query).page()
+  }
+
+  /** Runs a query, and returns the plan that was chosen, the reason, and the cost. */
+  async explain<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+    query: QueryIn<Key, Value, Indexes, K, V>
+  ): Promise<Explanation> {
+    return new RemoteQuery(this.#catalog, query as AnyQuery).explain()
   }
 
   /** Returns the hash at a key. Its fields are strings, and its values have the encoding of the client. */
@@ -594,6 +709,12 @@ export class Client<Key = string, Value = string> {
     } catch (error) {
       return Promise.reject(error)
     }
+  }
+
+  // A client without indexes does not load their code.
+  get #catalog(): Catalog {
+    this.#knownCatalog ??= new Catalog(this.#router)
+    return this.#knownCatalog
   }
 
   #write(operation: Operation<unknown, unknown>, options: WriteOptions & CallEncodings = {}): Promise<boolean> {

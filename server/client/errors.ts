@@ -4,9 +4,9 @@ import { shareClass } from '../../lib/internal/base.ts'
 import type { ReplyError } from '../protocol/resp-replies.ts'
 
 export const clientErrorCodes = {
-  INVALID_ARGUMENT: 'An argument or option is not what the call takes; nothing was sent.',
-  TOO_LARGE: 'A key or value is over its limit; nothing was written.',
-  CLOSED: 'The client was closed; nothing was sent.',
+  INVALID_ARGUMENT: 'An argument or option is not what the call takes; nothing was written.',
+  TOO_LARGE: 'A key, value or query is over its limit; nothing was written.',
+  CLOSED: 'The client or iterator was closed, or the index dropped; nothing was sent.',
   BUSY: 'Too much waits to be sent already; nothing of this was sent.',
   UNREACHABLE: 'There was no connection within the time given, or it was lost again and again; nothing was written.',
   TIMEOUT: 'A read was not answered in time, or a call was not sent in time; nothing was written.',
@@ -15,6 +15,7 @@ export const clientErrorCodes = {
   DENIED: 'The server does not know the user or the password, or does not let this user do this.',
   REFUSED: 'The server answered with an error.',
   WRONG_TYPE: 'The key holds another type than the call is for; nothing was written.',
+  DUPLICATE_KEY: 'Two entries would have the same key in a unique index; nothing was written.',
   NO_GROUP: 'The stream or its consumer group does not exist; nothing was written.',
   NOT_LEADER: 'The server is not the leader, so it takes no writes; nothing was written.',
   NO_LEADER: 'The cluster has no leader now; nothing was written.',
@@ -94,6 +95,9 @@ const codesOfReplies: Readonly<Record<string, ClientErrorCode>> = {
   WRONGPASS: 'DENIED',
   NOPERM: 'DENIED',
   TOO_LARGE: 'TOO_LARGE',
+  DUPLICATE: 'DUPLICATE_KEY',
+  BADQUERY: 'INVALID_ARGUMENT',
+  NOINDEX: 'INVALID_ARGUMENT',
   READONLY: 'NOT_LEADER',
   MOVED: 'NOT_LEADER',
   REDIRECT: 'NOT_LEADER',

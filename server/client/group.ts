@@ -2,6 +2,7 @@
 // leader's pool or to that of a follower, and gives each wait a pool of its own.
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestArgument } from '../protocol/resp-requests.ts'
+import { indexCommands } from '../protocol/shard-scopes.ts'
 import type { CallOptions } from './call.ts'
 import { collectionReads } from './collection-commands.ts'
 import type { Settings } from './options.ts'
@@ -30,6 +31,7 @@ const followerCommands: ReadonlySet<RequestArgument | undefined> = new Set([
   'PTTL',
   'ENTRIES',
   'PAGE',
+  ...indexCommands,
   ...collectionReads
 ])
 
@@ -55,6 +57,8 @@ export class ServerGroup {
     // Only the connection of an unanswered write shows that write to a read.
     const mayFollow = follower !== undefined && isRead && !this.leader.hasWrites && followerCommands.has(args[0])
     if (mayFollow && follower.openConnections > 0) return follower.submit(bytes, true, options)
+    // Shards refuse a declaration in a session.
+    if (args[0] === 'VARVE.INDEX') return this.leader.submit(bytes, isRead, { ...options, isIdempotent: !isRead })
     const window = isRead || !this.settings.exactlyOnce ? 0 : windowOf(args[0])
     return this.leader.submit(bytes, isRead, options, window)
   }

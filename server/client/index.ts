@@ -8,6 +8,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 export type {
+  AnyIndexes,
   Between,
   ClaimIdleOptions,
   ClaimOptions,
@@ -16,24 +17,37 @@ export type {
   CollectionReadOptions,
   CollectionWaitOptions,
   CollectionWriteOptions,
+  Conditions,
   Consumer,
   ConsumerFollowOptions,
   ConsumerGroup,
   ConsumerInfo,
   ConsumerReadOptions,
+  DeclaredIndexes,
+  Duplicate,
+  Explanation,
   FieldExpiryOptions,
   FollowOptions,
   GroupCreateOptions,
   GroupInfo,
   Hash,
   IdRange,
+  IndexFields,
+  IndexKey,
+  IndexOptions,
+  IndexRange,
+  IndexVerification,
   KeyType,
   List,
   ListDeleteOptions,
   MemberSet,
   MoveOptions,
+  Nearest,
+  Neighbour,
+  NeighbourPage,
   PendingEntry,
   PendingRange,
+  QueryPage,
   RandomOptions,
   ReadPendingOptions,
   ScoredMember,
@@ -50,7 +64,9 @@ export type {
   StreamRange,
   StreamReadOptions,
   StreamTrim,
-  TypedHash
+  TypedHash,
+  Vector,
+  VectorOptions
 } from '../../lib/internal/client.ts'
 export type { Push, ReplyValue } from '../protocol/resp-replies.ts'
 export { ReplyError } from '../protocol/resp-replies.ts'
@@ -72,6 +88,9 @@ export {
 export type { DecideOptions } from './decide.ts'
 export type { Input, KeyEncoding, ValueEncoding } from './encoding.ts'
 export { ClientError, type ClientErrorCode, clientErrorCodes } from './errors.ts'
+export type { IndexIterator } from './indexes/iterator.ts'
+export type { Index } from './indexes/remote-index.ts'
+export type { IndexDeclarations, IndexReadOptions, Query } from './indexes/types.ts'
 export type { Condition, ExpiryOptions, Operation } from './operations.ts'
 export type { ClientOptions } from './options.ts'
 export type { RangeOptions } from './ranges.ts'

@@ -147,7 +147,7 @@ export class Pool {
   submit(
     bytes: Buffer,
     isRead: boolean,
-    options: CallOptions = {},
+    options: CallOptions & { readonly isIdempotent?: boolean } = {},
     window = 0,
     remake?: () => Buffer
   ): Promise<ReplyValue> {
@@ -156,6 +156,7 @@ export class Pool {
     const call = new Call(bytes, isRead)
     call.window = window
     call.remake = remake
+    call.isIdempotent = options.isIdempotent === true
     call.order = ++this.#lastOrder
     this.#limit(call, options)
     const connection = this.#waiting.isEmpty ? this.#choose(call) : undefined

@@ -3,6 +3,7 @@
 // 1. A call that was refused because of the leader was not executed, and is sent to another member.
 // 2. A read whose connection broke is sent again, at most `triesMax` times.
 // 3. A write whose connection broke is *in doubt*. If it has a session, it is sent again until the session answers it.
+//    So is an idempotent write.
 // 4. A call that belongs to another shard rejects, and shards/slot-queues.ts takes it there.
 import { ReplyError, type ReplyValue } from '../protocol/resp-replies.ts'
 import type { Call } from './call.ts'
@@ -50,7 +51,7 @@ export class Retries {
 
   lost(call: Call, error: ClientError): void {
     if (call.state !== 'sent') return
-    if (call.session !== undefined) call.isInDoubt = true
+    if (call.session !== undefined || call.isIdempotent) call.isInDoubt = true
     if (!call.isRead && (!call.isInDoubt || error.code === 'PROTOCOL'))
       call.reject(outcomeUnknown(error.message, error))
     else if (call.isRead && ++call.losses >= triesMax) call.reject(lostTooOften(error))
@@ -61,6 +62,8 @@ export class Retries {
   answered(call: Call, reply: ReplyValue, move: Move, isSharded: boolean): void {
     if (reply instanceof ReplyError) {
       const error = errorOfReply(reply)
+      // The caller takes it to another shard, or sends it later, which is harmless.
+      if (call.isIdempotent && isRedirect(error)) call.isInDoubt = false
       if (isSharded && isRedirect(error) && this.#isForOtherShard(reply, call)) call.reject(error)
       else if (!this.#isRepeatedAfter(reply, error, call, move)) call.reject(error)
       else if (call.state === 'sent') {

@@ -1,11 +1,12 @@
 // Router: sends the requests of a client to the group at its addresses. Once a server has said that it belongs to a
 // shard, `Shards` takes over, also for the calls that are under way.
+import { onAbort } from '../../lib/internal/base.ts'
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import { encodeRequest, type RequestArgument } from '../protocol/resp-requests.ts'
 import { forEachShard, forOneShard } from '../protocol/shard-scopes.ts'
 import type { CallOptions } from './call.ts'
 import type { Target } from './endpoints.ts'
-import { type ClientError, isRedirect } from './errors.ts'
+import { aborted, ClientError, closedBefore, isRedirect } from './errors.ts'
 import { type RoutedRequest, ServerGroup } from './group.ts'
 import type { Settings } from './options.ts'
 import { Pool } from './pool.ts'
@@ -13,7 +14,7 @@ import { Shards } from './shards/shards.ts'
 import type { WaitingArguments, WaitOptions } from './waits.ts'
 
 export class Router {
-  /** The open change feeds, which end with the client. */
+  /** The open change feeds and long reads, which end with the client. */
   readonly feeds = new Set<() => void>()
   /** The `order` of the latest request that may write. */
   lastWrite = 0
@@ -70,6 +71,27 @@ export class Router {
         return this.shards.wait(argumentsFor, isRead, options, endMs)
       })
     )
+  }
+
+  /** Sends a long read on a connection of its own, where it holds up no other call and may be silent until `timeoutMs`. */
+  async readAlone(args: readonly RequestArgument[], timeoutMs: number, signal?: AbortSignal): Promise<ReplyValue> {
+    if (this.isClosed) throw closedBefore()
+    if (signal?.aborted === true) throw aborted(signal)
+    const { settings } = this.shards?.homeGroup ?? this.#first
+    const pool = Pool.forReads({ ...settings, poolSize: 1, silenceMs: timeoutMs })
+    const ending = new AbortController()
+    const end = (): void => ending.abort(signal?.reason)
+    const stopListening = signal && onAbort(signal, end)
+    this.feeds.add(end)
+    try {
+      return await pool.submit(encodeRequest(args), true, { timeoutMs, signal: ending.signal })
+    } catch (error) {
+      throw this.isClosed ? new ClientError('CLOSED', 'The client was closed while the call ran.') : error
+    } finally {
+      stopListening?.()
+      this.feeds.delete(end)
+      void pool.close()
+    }
   }
 
   async close(): Promise<void> {

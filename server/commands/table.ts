@@ -20,6 +20,7 @@ import { fieldExpiryCommands } from './hashes/field-expiry.ts'
 import { hashCommands } from './hashes/hash.ts'
 import { hyperLogLogCommands } from './hyperloglog/commands.ts'
 import { varveImport } from './import/import.ts'
+import { indexCommands } from './indexes/commands.ts'
 import { jsonArrays } from './json/arrays.ts'
 import { jsonDeletes } from './json/delete.ts'
 import { jsonReads } from './json/get.ts'
@@ -169,6 +170,7 @@ const all: readonly Command[] = [
   script,
   functionCommand,
   ...own,
+  ...indexCommands,
   ...connections,
   ...messages,
   ...objects,

@@ -71,6 +71,8 @@ export type ErrorCode =
   | 'BUSYKEY'
   | 'BUSYGROUP'
   | 'NOGROUP'
+  | 'NOINDEX'
+  | 'BADQUERY'
   | 'OOM'
   | 'IOERR'
   | 'TOO_LARGE'

@@ -5,6 +5,14 @@ export const forOneShard: ReadonlySet<string> = new Set(
   'CHANGES DBSIZE FLUSHALL FLUSHDB KEYS PAGE RANDOMKEY RANGE SCAN SWAPDB'.split(' ')
 )
 
+/** Any member answers these for all shards. @internal */
+export const indexCommands: ReadonlySet<string> = new Set([
+  'VARVE.COUNT',
+  'VARVE.EXPLAIN',
+  'VARVE.INDEX',
+  'VARVE.QUERY'
+])
+
 /** The subcommands that change what each shard has a copy of. @internal */
 export const forEachShard: ReadonlyMap<string, RegExp> = new Map([
   ['ACL', /^(SETUSER|DELUSER)$/i],

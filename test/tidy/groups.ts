@@ -89,7 +89,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/internal/base.ts': lib('base'),
   'lib/internal/workspace.ts': lib('engine/write'),
   'lib/internal/collections.ts': lib('collections/structures collections/waits collections/calls'),
-  'lib/internal/client.ts': lib('collections/api'),
+  'lib/internal/client.ts': lib('collections/api indexes'),
   'lib/internal/store.ts': lib('base bytes engine/write changes database'),
   'lib/internal/eviction.ts': lib('base eviction database'),
   'lib/internal/json.ts': lib('json'),
@@ -152,6 +152,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/commands/search': [...forCommands, ...internal('indexes json'), ...commands('geo keys')],
   'server/commands/sync': [...forCommands, ...server('transfer/rdb lua')],
   'server/commands/import': [...forCommands, ...commands('streams')],
+  'server/commands/indexes': [...forCommands, ...internal('indexes')],
   'server/commands/sessions': forCommands,
   'server/commands/pubsub': forCommands,
   'server/commands/cluster': forCommands,
@@ -163,7 +164,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/commands': [
     ...forCommands,
     ...commands(`strings bitmaps hashes lists sets sorted-sets streams geo hyperloglog json keys sessions pubsub cluster
-      transactions scripting server connection search sync import`)
+      transactions scripting server connection indexes search sync import`)
   ],
   'server/execute': [
     ...forCommands,
@@ -239,7 +240,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/cli': [
     'lib',
     'server',
-    ...internal('base collections member tools'),
+    ...internal('base collections client indexes member tools'),
     ...server(`protocol files net topology backup store shards/copies auth config logging cluster/member client
       commands console/directory shards/etcd simulation start cli/terminal cli/local cli/connection
       transfer`)

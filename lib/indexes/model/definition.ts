@@ -27,7 +27,10 @@ import type { IndexFields, IndexKeys, IndexOptions } from './types.ts'
 export type KeysOf = (value: unknown, key: unknown) => IndexKeys
 
 /** A declaration does not look at keys, so their encoding does not matter. */
-const fieldEncodings: Encodings = { keyEncoding: keyEncodingOf('buffer'), valueEncoding: valueEncodingOf('json') }
+export const fieldEncodings: Encodings = {
+  keyEncoding: keyEncodingOf('buffer'),
+  valueEncoding: valueEncodingOf('json')
+}
 
 /** The errors with which an index has refused a document, as opposed to those of reading it. */
 const refusals = new WeakSet<object>()

@@ -1,4 +1,4 @@
-// Opens a data directory in place of a server, for `varve import --dir` and `varve export --dir`, and tells it from the
+// Opens a data directory in place of a server, for the commands with `--dir`, and tells it from the
 // directory of another store.
 
 import type { Database } from '../../../lib/index.ts'
@@ -17,7 +17,8 @@ const blockCacheBytes = 8 * 2 ** 20
 export async function withDirectory<T>(
   dir: string,
   readOnly: boolean,
-  use: (db: Database<Buffer, Buffer>) => Promise<T>
+  use: (db: Database<Buffer, Buffer>) => Promise<T>,
+  { createIfMissing = true } = {}
 ): Promise<T> {
   try {
     const db = await openBeside<Buffer, Buffer>(dir, {
@@ -25,7 +26,7 @@ export async function withDirectory<T>(
       valueEncoding: 'buffer',
       blockCacheBytes,
       // An import reports nothing as stored before `close`, which syncs.
-      ...(readOnly ? { readOnly, lock: true } : { durability: 'os' })
+      ...(readOnly ? { readOnly, lock: true } : { durability: 'os', createIfMissing })
     })
     try {
       return await use(db)

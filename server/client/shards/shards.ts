@@ -1,7 +1,7 @@
 // Shards: answers the requests of a client from a sharded cluster, with the replies that a single server would give.
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import { encodeRequest, type RequestArgument } from '../../protocol/resp-requests.ts'
-import { forEachShard, forOneShard } from '../../protocol/shard-scopes.ts'
+import { forEachShard, forOneShard, indexCommands } from '../../protocol/shard-scopes.ts'
 import { allSlots, intersectionOf, parseSlots, type Slots, slotsText, without } from '../../topology/shards/slot-set.ts'
 import { listOf } from '../answers.ts'
 import type { Target } from '../endpoints.ts'
@@ -10,7 +10,7 @@ import type { RoutedRequest, ServerGroup } from '../group.ts'
 import type { Settings } from '../options.ts'
 import type { WaitingArguments, WaitOptions } from '../waits.ts'
 import { Directory } from './directory.ts'
-import { firstKeyOf, slotOfKey, startOfApply, touching, wordOf } from './keys.ts'
+import { firstKeyOf, noSlot, slotOfKey, startOfApply, touching, wordOf } from './keys.ts'
 import { Limits } from './limits.ts'
 import { mergedPage, shareOf } from './merged-page.ts'
 import { type CallOutcome, overtaken, type Precedence, SlotQueues } from './slot-queues.ts'
@@ -61,6 +61,11 @@ export class Shards {
 
   get openConnections(): number {
     return this.directory.openConnections
+  }
+
+  /** The shard that gets the requests without keys. */
+  get homeGroup(): ServerGroup | undefined {
+    return this.directory.ownerOf(noSlot)
   }
 
   /** Resolves when the map is known. Otherwise it closes all connections. */
@@ -158,6 +163,7 @@ export class Shards {
     if (needsLeader) return undefined
     const name = wordOf(args[0])
     if (name === 'MGET' || name === 'ENTRIES') return args.length > 2 ? this.#split(request, name) : undefined
+    if (indexCommands.has(name)) return this.#onIndexes(request)
     const ranges = deletedRangesOf(args)
     const isPage = isRead && name === 'PAGE'
     if (ranges.length === 0 && !isPage && !isForEachShard(request)) return undefined
@@ -168,6 +174,27 @@ export class Shards {
     const isInside = touching(ranges)
     const ordering = { follows: isInside, holds: isInside, isDeletion: true, passesDeletions: true }
     return this.inOrder(ordering, limits, () => this.#delete(request, limits), order)
+  }
+
+  /** A query follows the earlier writes and declarations. No write needs to wait for an index that is not unique. */
+  #onIndexes(request: RoutedRequest): Promise<ReplyValue> {
+    const limits = new Limits(this.#settings, request.options, request.startMs)
+    const follows = (earlier: RoutedRequest): boolean => !earlier.isRead
+    const ask = async (): Promise<ReplyValue> => {
+      for (let tries = 0; ; tries++) {
+        try {
+          const group = this.homeGroup
+          if (group !== undefined) return await group.send(request, limits.left)
+        } catch (caught) {
+          const error = caught as ClientError
+          if (!this.#isPassing(error) && error.code !== 'NO_LEADER') throw error
+          limits.obstacle = error
+        }
+        await this.#pause(limits, tries)
+      }
+    }
+    if (request.isRead) return this.#after(request.order, { follows }, limits, ask)
+    return this.inOrder({ follows, holds: () => false }, limits, ask, request.order)
   }
 
   #after<Result>(order: number, precedence: Precedence, limits: Limits, work: () => Promise<Result>): Promise<Result> {

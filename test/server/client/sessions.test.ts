@@ -45,8 +45,8 @@ test('the client uses a session for every command that the server takes in one',
   const taken = [...commands.values()]
     .filter((command) => [command, ...(command.subcommands?.values() ?? [])].some(takesRequestId))
     .map(({ name }) => name)
-  // Servers of version 0.2.0 refuse RESTORE in a session.
-  expect(new Set([...sessionCommands, 'RESTORE'])).toEqual(new Set(taken))
+  // Servers of version 0.2.0 refuse RESTORE in a session, and shards refuse declarations of indexes.
+  expect(new Set([...sessionCommands, 'RESTORE', 'VARVE.INDEX'])).toEqual(new Set(taken))
   expect(windowOf('RESTORE')).toBe(0)
 })
 

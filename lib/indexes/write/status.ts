@@ -1,0 +1,50 @@
+// Describes an index for the lists of a server and of the command line.
+
+import type { Steps } from '../../base/source.ts'
+import type { IndexSource } from '../model/document.ts'
+import type { IndexRecord } from '../model/records.ts'
+import type { StoredIndex } from '../model/stored-index.ts'
+import { findDuplicates, oldDuplicatesError } from './duplicates.ts'
+import type { Budget } from './slices.ts'
+
+export interface IndexStatus {
+  readonly name: string
+  readonly kind: 'field' | 'schema' | 'function'
+  /** As JSON; null for a function. */
+  readonly declaration: string | null
+  readonly state: 'ready' | 'building' | 'duplicates' | 'failed' | 'outdated'
+  /** The progress of a build, in keys. */
+  readonly done: number
+  readonly total: number
+  /** Explains a state other than 'ready' and 'building'. */
+  readonly error: string | null
+}
+
+/** If the build has found duplicates, this passes over the index to see whether some are left. */
+export function* statusOf(index: StoredIndex, at: IndexSource, budget: Budget): Steps<IndexStatus> {
+  const { record, definition, isComplete, progress } = index
+  const { done = 0, total = 0, failure } = progress ?? {}
+  const status: IndexStatus = {
+    name: record.name,
+    kind: definition.fields === undefined ? 'schema' : 'field',
+    declaration: JSON.stringify(definition.declaration),
+    state: isComplete ? 'ready' : failure === undefined ? 'building' : 'failed',
+    done,
+    total: Math.max(done, total),
+    error: failure ?? null
+  }
+  if (!isComplete || record.duplicates !== 'found') return status
+  const duplicates = yield* findDuplicates(index, at, budget)
+  if (duplicates.size === 0) return status
+  return { ...status, state: 'duplicates', error: oldDuplicatesError(definition, duplicates).message }
+}
+
+export const statusOfFunction = ({ name }: IndexRecord, isComplete: boolean): IndexStatus => ({
+  name,
+  kind: 'function',
+  declaration: null,
+  state: isComplete ? 'ready' : 'outdated',
+  done: 0,
+  total: 0,
+  error: isComplete ? null : `The index '${name}' is built again when a program declares its function with the library.`
+})

@@ -1,0 +1,59 @@
+// The indexes of a server. Any member answers for its cluster, and for all shards.
+import { setTimeout as sleep } from 'node:timers/promises'
+import { explanationOf, foundPageOf, statusesOf, verificationOf } from '../../client/indexes/replies.ts'
+import { clausesOf, createRequestOf } from '../../client/indexes/requests.ts'
+import type { ReplyValue } from '../../protocol/resp-replies.ts'
+import type { RequestArgument } from '../../protocol/resp-requests.ts'
+import { type ClientFlags, withClient } from '../connection/address.ts'
+import { retry } from '../connection/retry.ts'
+import { isReplyError, type Wire } from '../connection/wire.ts'
+import { codeOf, exit, exitCodes, messageOf } from '../terminal/exit.ts'
+import type { IndexHost, KeyQuery } from './host.ts'
+
+const pollMs = 100
+/** Reads outlast an election or the handover of slots. */
+const readPolicy = { timeoutMs: 20_000, pauseMs: pollMs }
+
+export const withServerHost = <T>(flags: ClientFlags, use: (host: IndexHost) => Promise<T>): Promise<T> =>
+  withClient(flags, (wire) => use(hostAt(wire)).catch(explain))
+
+function explain(error: unknown): never {
+  const word = isReplyError(error) ? error.word : codeOf(error)
+  if (word === 'BADQUERY' || word === 'INVALID_ARGUMENT') throw exit(exitCodes.usage, messageOf(error))
+  if (word === 'NOINDEX') throw exit(exitCodes.failed, messageOf(error))
+  if (word === 'ERR' && messageOf(error).startsWith('unknown command'))
+    throw exit(exitCodes.failed, 'The server has no indexes. They need a varve later than 0.3.0: upgrade the server.')
+  throw error
+}
+
+function hostAt(wire: Wire): IndexHost {
+  // A read may pass over all entries, so it has no time limit.
+  const read = (...args: RequestArgument[]): Promise<ReplyValue> =>
+    retry(readPolicy, () => wire.wait(args, new AbortController().signal))
+  return {
+    list: async () => statusesOf(await read('VARVE.INDEX', 'LIST')),
+    async create(name, declaration, onProgress) {
+      await wire.request(createRequestOf(name, declaration))
+      for (; onProgress !== undefined; await sleep(pollMs)) {
+        const [status] = statusesOf(await read('VARVE.INDEX', 'LIST', name))
+        if (status?.state === 'ready') return
+        if (status?.state !== 'building') throw exit(exitCodes.failed, String(status?.error))
+        onProgress(status.done, status.total)
+      }
+    },
+    drop: async (name) => (await wire.call('VARVE.INDEX', 'DROP', name)) === 1,
+    verify: async (name) => verificationOf(await read('VARVE.INDEX', 'VERIFY', name), (key) => key),
+    async page(query, hasValues) {
+      const reply = await read('VARVE.QUERY', ...wordsOf(query), ...(hasValues ? [] : ['KEYS']))
+      return foundPageOf(reply, query.nearest !== undefined, hasValues)
+    },
+    count: async (query) => Number(await read('VARVE.COUNT', ...wordsOf(query))),
+    explain: async (query) => explanationOf(await read('VARVE.EXPLAIN', ...wordsOf(query)))
+  }
+}
+
+const wordsOf = (query: KeyQuery): RequestArgument[] => [
+  ...clausesOf(query, 'buffer'),
+  ...(query.limit === undefined ? [] : ['LIMIT', query.limit]),
+  ...(query.cursor === undefined ? [] : ['CURSOR', query.cursor])
+]

@@ -1,0 +1,157 @@
+// RemoteQuery: one call of `query`, `page`, `count` or `explain`. It reads as many pages as it needs, and applies
+// `filter` to them. Each page is a snapshot of its own.
+import type { Explanation, QueryPage } from '../../../lib/internal/client.ts'
+import { defaultPageEntries, queryLimits } from '../../protocol/queries.ts'
+import type { ReplyValue } from '../../protocol/resp-replies.ts'
+import type { RequestArgument } from '../../protocol/resp-requests.ts'
+import { numberOf } from '../answers.ts'
+import { type Encodings, encodingsOf } from '../call-options.ts'
+import { decodeKey, decodeValue, type ValueEncoding } from '../encoding.ts'
+import { invalid } from '../errors.ts'
+import type { Catalog } from './catalog.ts'
+import { explanationOf, type Found, type FoundPage, foundPageOf } from './replies.ts'
+import { checkQuery, clausesOf, limitOf } from './requests.ts'
+import type { AnyQuery } from './types.ts'
+
+/** With `nearest`, the distance follows. */
+export type Pair = [key: unknown, value: unknown]
+
+/** With a filter, pages begin at this size and then double. */
+const filteredEntriesMin = 64
+
+export class RemoteQuery {
+  readonly limit: number
+  readonly #catalog: Catalog
+  readonly #query: AnyQuery
+  readonly #encodings: Encodings
+  readonly #clauses: RequestArgument[]
+  readonly #indexes: string[]
+
+  /** `eachTerm`: an entry appears once for each of its keys in the index of `orderBy`. */
+  constructor(catalog: Catalog, query: AnyQuery, eachTerm = false) {
+    checkQuery(query)
+    this.limit = limitOf(query.limit)
+    this.#catalog = catalog
+    this.#query = { ...query }
+    this.#encodings = encodingsOf(query, catalog.router.settings)
+    this.#clauses = clausesOf(query, this.#encodings.keyEncoding)
+    if (eachTerm) this.#clauses.push('EACH')
+    this.#indexes = Object.keys(query.where ?? {}).concat(query.orderBy ?? query.nearest?.index ?? [])
+  }
+
+  async entries(): Promise<Pair[]> {
+    const entries: Pair[] = []
+    await this.#each(this.limit, (entry) => entries.push(entry))
+    return entries
+  }
+
+  async page(): Promise<QueryPage<unknown, unknown>> {
+    const limit = this.#query.limit === undefined ? defaultPageEntries : this.limit
+    if (limit === 0) throw invalid('The limit of a page must be at least 1.')
+    const entries: Pair[] = []
+    if (this.#query.filter === undefined)
+      return { entries, cursor: (await this.#each(limit, (entry) => entries.push(entry))).cursor }
+    let cursor: string | undefined
+    const add = (entry: Pair, found: Found): void => {
+      if (entries.push(entry) === limit) cursor = found.cursor
+    }
+    // One more entry shows whether there is a next page.
+    const { results } = await this.#each(limit + 1, add, ['WITHCURSORS'])
+    return { entries: entries.slice(0, limit), cursor: results > limit ? cursor : undefined }
+  }
+
+  /** REQUIRES: the query has no cursor. */
+  async count(): Promise<number> {
+    if (this.#query.filter !== undefined) return (await this.#each(Number.POSITIVE_INFINITY)).results
+    return numberOf(await this.#send('VARVE.COUNT', Number.POSITIVE_INFINITY, undefined))
+  }
+
+  /** With a filter, the plan is that for as many entries as the filter has tested. */
+  async explain(): Promise<Explanation> {
+    const { filter, cursor } = this.#query
+    if (filter === undefined) return explanationOf(await this.#send('VARVE.EXPLAIN', this.limit, cursor))
+    const { results, tested } = await this.#each(this.limit)
+    const limit = results < this.limit ? Number.POSITIVE_INFINITY : tested
+    return { ...explanationOf(await this.#send('VARVE.EXPLAIN', limit, cursor)), results }
+  }
+
+  /** One reply of the server, which may have fewer entries although more follow. */
+  async fetch(count: number, cursor: string | undefined, words: readonly string[] = []): Promise<FoundPage> {
+    const reply = await this.#send('VARVE.QUERY', Math.min(count, queryLimits.pageEntriesMax), cursor, words)
+    return foundPageOf(reply, this.#query.nearest !== undefined)
+  }
+
+  decode({ key, value = [], distance }: Found): Pair {
+    const { keyEncoding, valueEncoding } = this.#encodings
+    const entry: Pair = [
+      decodeKey(keyEncoding, key),
+      Buffer.isBuffer(value)
+        ? decodeValue(valueEncoding, value)
+        : Object.fromEntries(value.map(([name, bytes]) => [name, decodeField(valueEncoding, bytes)]))
+    ]
+    if (distance !== undefined) entry.push(distance)
+    return entry
+  }
+
+  // Visits up to `limit` entries that pass the filter. `cursor` is that of the last reply.
+  async #each(
+    limit: number,
+    visit?: (entry: Pair, found: Found) => void,
+    words?: readonly string[]
+  ): Promise<{ results: number; tested: number; cursor: string | undefined }> {
+    const { filter, orderBy, nearest } = this.#query
+    let { cursor } = this.#query
+    let [results, tested] = [0, 0]
+    // A write between two pages can move an entry behind the cursor, unless the order is that of the keys.
+    const seen = new Set<string>()
+    do {
+      const surplus = filter === undefined ? 0 : Math.max(filteredEntriesMin, tested)
+      const page = await this.fetch(limit - results + surplus, cursor, words)
+      cursor = page.cursor
+      for (const found of page.found) {
+        if (results === limit) break
+        tested++
+        if (seen.size > 0 && seen.has(found.key.toString('latin1'))) continue
+        const entry = this.decode(found)
+        if (filter !== undefined && !filter(entry[1], entry[0])) continue
+        if (cursor !== undefined && (orderBy ?? nearest) !== undefined) seen.add(found.key.toString('latin1'))
+        results++
+        visit?.(entry, found)
+      }
+    } while (cursor !== undefined && results < limit)
+    return { results, tested, cursor }
+  }
+
+  #send(
+    command: string,
+    limit: number,
+    cursor: string | undefined,
+    words: readonly string[] = []
+  ): Promise<ReplyValue> {
+    const args = [command, ...this.#clauses, ...words]
+    if (Number.isFinite(limit)) args.push('LIMIT', limit)
+    if (cursor !== undefined) args.push('CURSOR', cursor)
+    return this.#catalog.read(args, this.#indexes, this.#query)
+  }
+}
+
+/** As in the library, text that is not JSON stays a string, because HSET may store any. */
+function decodeField(encoding: ValueEncoding, bytes: Buffer): unknown {
+  try {
+    return decodeValue(encoding, bytes)
+  } catch {
+    return bytes.toString()
+  }
+}
+
+/** The bounds of the keys may also stand beside `range`, as for other counts. */
+export function countMatches(
+  catalog: Catalog,
+  options: AnyQuery & AnyQuery['range'] & { readonly collections?: boolean }
+): Promise<number> {
+  const { gt, gte, lt, lte, prefix, collections, ...query } = options
+  if (collections === true)
+    throw invalid('A query has no option collections. Count them without where, range, filter and orderBy.')
+  const range = { gt, gte, lt, lte, prefix, ...query.range }
+  return new RemoteQuery(catalog, { ...query, range, limit: -1, cursor: undefined }).count()
+}

@@ -1,0 +1,113 @@
+// Index: the object that `client.index` returns.
+import { noop } from '../../../lib/internal/base.ts'
+import type { IndexKey, IndexOptions, IndexRange, IndexVerification } from '../../../lib/internal/client.ts'
+import type { CallOptions } from '../call.ts'
+import type { CallEncodings, KeyIn, ValueIn } from '../call-options.ts'
+import { decodeKey, type KeyEncoding, type ValueEncoding } from '../encoding.ts'
+import { ClientError } from '../errors.ts'
+import { type Catalog, type Declared, droppedError } from './catalog.ts'
+import { IndexIterator } from './iterator.ts'
+import { RemoteQuery } from './query.ts'
+import { verificationOf } from './replies.ts'
+import { callNames, checkedName, checkNames, conditionNames, readNames } from './requests.ts'
+import type { AnyQuery, IndexReadOptions } from './types.ts'
+
+const verifyTimeoutMs = 3_600_000
+
+/** A secondary index of a server. `Wanted` is the type of its keys. */
+export class Index<Key = string, Value = string, Wanted = IndexKey> {
+  readonly name: string
+  readonly #catalog: Catalog
+  readonly #declared: Declared | undefined
+  readonly #onProgress: IndexOptions['onProgress']
+  #ready: Promise<void> | undefined
+
+  /** @internal */
+  constructor(catalog: Catalog, name: string, declared?: Declared, onProgress?: IndexOptions['onProgress']) {
+    this.name = checkedName(name)
+    this.#catalog = catalog
+    this.#declared = declared
+    this.#onProgress = onProgress
+    if (onProgress !== undefined) declared?.stored?.then(() => this.ready).catch(noop)
+  }
+
+  /**
+   * Resolves when the index has all entries. Rejects if it could not be declared or built, and with DUPLICATE_KEY if a
+   * unique index has duplicates from the time before it. After a rejection, the next use asks again.
+   */
+  get ready(): Promise<void> {
+    if (this.#ready === undefined) {
+      this.#ready = this.#awaitBuild()
+      this.#ready.catch(() => {
+        this.#ready = undefined
+      })
+    }
+    return this.#ready
+  }
+
+  /** Resolves to the value of the first entry that has this index key, or to undefined if there is none. */
+  async get<V extends ValueEncoding = ValueEncoding>(
+    key: Wanted,
+    options?: CallOptions & CallEncodings<KeyEncoding, V>
+  ): Promise<ValueIn<V, Value> | undefined> {
+    const query = this.#queryOf({ ...options, eq: key, limit: 1 }, readNames)
+    const [entry] = await new RemoteQuery(this.#catalog, query).entries()
+    return entry?.[1] as ValueIn<V, Value> | undefined
+  }
+
+  /**
+   * Iterates over the entries `[key, value]` whose index keys are in a range, in the order of the index keys and then
+   * of their own keys. An entry appears once for each of its index keys in the range.
+   */
+  iterator<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
+    options: IndexRange<Wanted> & IndexReadOptions & CallEncodings<K, V> = {}
+  ): IndexIterator<KeyIn<K, Key>, ValueIn<V, Value>> {
+    const query = { ...this.#queryOf(options, readNames), orderBy: this.name }
+    return new IndexIterator(new RemoteQuery(this.#catalog, query, true), options.signal)
+  }
+
+  /** Resolves to the number of entries that have an index key in a range. */
+  async count(options: IndexRange<Wanted> & CallOptions = {}): Promise<number> {
+    return new RemoteQuery(this.#catalog, this.#queryOf(options, callNames)).count()
+  }
+
+  /** Waits for the build, and compares the index with all entries. Default of `timeoutMs`: one hour. */
+  async verify(options: CallOptions = {}): Promise<IndexVerification<Key>> {
+    checkNames('verify', options, callNames)
+    this.#checkPresent()
+    await this.#catalog.built(this.name, options)
+    const { router } = this.#catalog
+    const { timeoutMs = verifyTimeoutMs, signal } = options
+    const reply = await router.readAlone(['VARVE.INDEX', 'VERIFY', this.name], timeoutMs, signal)
+    return verificationOf(reply, (key) => decodeKey(router.settings.keyEncoding, key) as Key)
+  }
+
+  async #awaitBuild(): Promise<void> {
+    this.#checkPresent()
+    let lastTotal: number | undefined
+    const built = this.#catalog.built(this.name, {}, ({ state, done, total, declaration }) => {
+      if (this.#declared !== undefined && declaration !== JSON.stringify(this.#declared.declaration))
+        throw droppedError(this.name)
+      if (state !== 'building') return
+      lastTotal = total
+      this.#onProgress?.(done, total)
+    })
+    const { state, error } = await built.catch((cause: ClientError) => {
+      throw cause.reply === 'NOINDEX' && this.#declared !== undefined ? droppedError(this.name) : cause
+    })
+    if (state !== 'ready') throw new ClientError(state === 'duplicates' ? 'DUPLICATE_KEY' : 'REFUSED', error ?? state)
+    if (lastTotal !== undefined) this.#onProgress?.(lastTotal, lastTotal)
+  }
+
+  #checkPresent(): void {
+    if (this.#declared?.isGone === true) throw droppedError(this.name)
+  }
+
+  #queryOf(options: object, otherNames: readonly string[]): AnyQuery {
+    checkNames(`A read of the index '${this.name}'`, options, [...conditionNames, ...otherNames])
+    this.#checkPresent()
+    const pick = (names: readonly string[]): object =>
+      Object.fromEntries(Object.entries(options).filter(([name]) => names.includes(name)))
+    return { ...pick(otherNames), where: { [this.name]: pick(conditionNames) } }
+  }
+}

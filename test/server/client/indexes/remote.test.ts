@@ -1,0 +1,129 @@
+// What the indexes of varve/client have beyond the library's: lost replies, refusals, progress, and results in pages.
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { expect, expectTypeOf, test, vi } from 'vitest'
+import { root, runNode } from '../../../support/varve.ts'
+import { lead, startCluster } from '../../cluster/support/steered-cluster.ts'
+import { type Answering, FakeServer } from '../../support/fake-server.ts'
+import { LossyProxy } from '../../support/lossy-proxy.ts'
+import { atEnd, databaseStore, served } from '../../support/served.ts'
+import { turnEnvironment } from '../../support/turns.ts'
+import { useCheapHashes, usersWith } from '../../support/users.ts'
+import { codeOf, type Person } from './cases.ts'
+import { connected } from './connected.ts'
+
+useCheapHashes()
+
+const newServer = async (options = {}): Promise<number> =>
+  (await served({ store: await databaseStore(), ...options })).address.port
+
+async function faked(answer: Answering) {
+  const server = await FakeServer.listen((asked) => (asked.words[0] === 'HELLO' ? undefined : answer(asked)))
+  atEnd(() => server.close())
+  return { server, client: await connected({ port: server.port }) }
+}
+
+function statusReply(state: string, done: number): string {
+  const declaration = '{"fields":"born","unique":false}'
+  const fields = `+state\r\n+${state}\r\n+done\r\n:${done}\r\n+total\r\n:10\r\n+error\r\n_\r\n`
+  return `*1\r\n%5\r\n${fields}+declaration\r\n$${declaration.length}\r\n${declaration}\r\n`
+}
+
+test('the types know the declared indexes, and a function is refused', async () => {
+  const client = await connected({ port: await newServer() })
+  const people = client.withIndexes({ born: 'born', place: ['address.city', 'born'] })
+  expectTypeOf(await people.query({ where: { place: ['London', 1] } })).toEqualTypeOf<[string, Person][]>()
+  // @ts-expect-error: the keys are numbers.
+  await people.index('born').get('1815')
+  // @ts-expect-error: there is no such index.
+  await expect(people.query({ orderBy: 'bron' })).rejects.toMatchObject({ reply: 'NOINDEX' })
+  // @ts-expect-error: a server runs no function.
+  expect(() => client.withIndexes({ year: ({ born }: Person) => born })).toThrow('a server cannot run')
+})
+
+test('a declaration and a query are sent again after their replies were lost', async () => {
+  const proxy = await LossyProxy.listen(await newServer())
+  atEnd(() => proxy.close())
+  const client = await connected({ port: proxy.port, poolSize: 1 })
+  await client.put('ada', { born: 1815 })
+  proxy.drops = () => proxy.dropped === 0
+  const dropped = client.dropIndex('born')
+  expect(await Promise.all([dropped, client.index('born', 'born').count()])).toEqual([undefined, 1])
+  expect(proxy.dropped).toBe(1)
+})
+
+test('a declaration follows the leader, and stays ahead of later writes', async () => {
+  const { group } = await startCluster()
+  const client = await connected({ addresses: [1, 2, 3].map((id) => group.address(id)), environment: turnEnvironment })
+  await client.put('ada', { born: 1815 })
+  await lead(group, 2)
+  client.index('born', 'born', { unique: true })
+  expect(await codeOf(() => client.put('twin', { born: 1815 }))).toBe('DUPLICATE_KEY')
+})
+
+test('a reader may repeat a stored declaration, and a refused one is sent again', async () => {
+  const port = await newServer({ users: await usersWith('ann', '+@read ~*') })
+  const admin = await connected({ port, password: 'secret' })
+  const ann = await connected({ port, user: 'ann', password: 'ann' })
+  await admin.index('born', 'email').ready
+  const born = ann.index('born', 'born')
+  expect([await codeOf(() => born.ready), await codeOf(() => born.count())]).toEqual(['DENIED', 'DENIED'])
+  await admin.index('born', 'born').ready
+  expect([await born.ready, await born.count()]).toEqual([undefined, 0])
+})
+
+test('an earlier server is named, also if nothing awaits the declaration', async () => {
+  const { client } = await faked(({ words }) => `-ERR unknown command '${words[0]}'\r\n`)
+  const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  atEnd(() => warned.mockRestore())
+  client.index('born', 'born')
+  await expect
+    .poll(() => warned.mock.calls.join(), { interval: 1, timeout: 60_000 })
+    .toMatch(/'born' was not declared.*upgrade/)
+  await expect(client.query({ orderBy: 'born' })).rejects.toThrow('upgrade the server')
+})
+
+test('ready reports the progress, and outlasts an election', async () => {
+  const building = [0, 2, 7].map((done) => statusReply('building', done))
+  const replies = ['+OK\r\n', ...building, '-CLUSTERDOWN no leader\r\n', statusReply('ready', 0)]
+  const { client } = await faked(() => replies.shift())
+  const steps: string[] = []
+  await client.index('born', 'born', { onProgress: (done, total) => steps.push(`${done}/${total}`) }).ready
+  expect(steps).toEqual(['2/10', '7/10', '10/10'])
+})
+
+test('verify holds up no other call, and ends with the client, as does ready', async () => {
+  const { server, client } = await faked(({ words: [, word, name] }) =>
+    word === 'VERIFY' ? undefined : word === 'LIST' ? statusReply(String(name), 0) : '+PONG\r\n'
+  )
+  const codes = [codeOf(() => client.index('ready').verify()), codeOf(() => client.index('building').ready)]
+  await server.until(() => server.lines.includes('VARVE.INDEX VERIFY ready'))
+  await client.ping()
+  await client.close()
+  expect(await Promise.all(codes)).toEqual(['CLOSED', 'CLOSED'])
+})
+
+test('a query has more entries than a page, and none twice although one moves', async () => {
+  const client = await connected({ port: await newServer() })
+  const keys = Array.from({ length: 10_050 }, (_, i) => `k${i}`)
+  await client.batch(keys.map((key, born) => ({ type: 'put', key, value: { born } })))
+  await client.index('born', 'born').ready
+  const filter = (_: Person, key: string): boolean => {
+    if (key === 'k1') void client.put('k0', { born: 1e6 })
+    return true
+  }
+  expect((await client.query({ orderBy: 'born', filter })).map(([key]) => key).join()).toBe(keys.join())
+})
+
+test('indexes and queries load no addon', async () => {
+  const program = `
+    process.dlopen = () => { throw new Error('an addon') }
+    const { Client } = await import(${JSON.stringify(pathToFileURL(join(root, 'dist/server/client/index.js')))})
+    const client = await Client.connect({ port: ${await newServer()}, valueEncoding: 'json' })
+    client.withIndexes({ at: { on: 'at', hashes: true, vector: { dimensions: 1, metric: 'l2' } } })
+    await client.hash('a').set('at', [2])
+    console.log(JSON.stringify(await client.query({ nearest: { index: 'at', vector: [0] } })))
+    await client.close()`
+  const { stdout, stderr } = await runNode(['--input-type=module', '-e', program])
+  expect([stdout, stderr]).toEqual(['[["a",{"at":[2]},4]]\n', ''])
+})
