@@ -5,6 +5,7 @@
 //   shards          the status of all shards, for users that may read
 //   login, logout   need TLS or a browser on this machine, as does every use of a token
 //   list, value     read data, as far as the user's commands and grants allow; so do keys and entry
+//   indexes, query  list the indexes and run a query, on an ordinary connection of the user
 //   edit, command   use an ordinary connection of the user; visitor.ts decides from which browsers
 //   usage           the syntax of the commands
 //   disconnect      closes the connection of a command line
@@ -23,7 +24,9 @@ import { type Accept, connectAs } from '../http/clients.ts'
 import type { Checks } from '../http/metrics/all.ts'
 import type { Store } from '../store/store.ts'
 import { type Connect, PageConnection } from './commands/connection.ts'
+import { converse } from './commands/conversation.ts'
 import { allowedEdits, creatableTypes, planOf } from './commands/edits.ts'
+import { listIndexes, runQuery } from './commands/queries.ts'
 import { Sessions } from './commands/sessions.ts'
 import { runEdit } from './commands/transaction.ts'
 import { usageOf } from './commands/usage.ts'
@@ -116,6 +119,11 @@ export class ConsoleApi {
       case 'keys':
       case 'entry':
         return this.#read(name === 'keys' ? keysOf : entryOf, { ...fields, space: fields['database'] }, visitor)
+      case 'indexes':
+      case 'query':
+        return converse(this.#readingConnector(visitor, request), databaseOf(fields['space'] ?? '0'), (ask) =>
+          name === 'query' ? runQuery(ask, fields) : listIndexes(ask)
+        )
       case 'edit':
         return this.#edit(fields, this.#connector(visitor, request))
       case 'command':
@@ -142,6 +150,7 @@ export class ConsoleApi {
       role: roles.findLast((role) => hasRole(access, role) || (role === 'read' && mayRun('SCAN'))) ?? 'none',
       newKeyTypes: mayAddKeys ? creatableTypes(mayRun) : [],
       hasCommandLine: true,
+      hasQueries: true,
       hasUsers: !this.#sources.server.users.isOpen,
       obstacle: isSafe ? undefined : needsTls,
       writeObstacle
@@ -158,12 +167,18 @@ export class ConsoleApi {
   async #edit(fields: Fields, connect: Connect): Promise<object> {
     const plan = planOf(fields)
     this.#shards.checkOwns(bytesIn(fields, 'key'))
-    await runEdit(plan, databaseOf(fields['space'] ?? '0'), connect)
+    await converse(connect, databaseOf(fields['space'] ?? '0'), (ask) => runEdit(plan, ask))
     return {}
   }
 
-  #connector({ identity, writeObstacle }: Visitor, request: IncomingMessage): Connect {
-    if (identity === undefined || writeObstacle !== undefined) throw new HttpError(403, writeObstacle ?? '')
+  #connector(visitor: Visitor, request: IncomingMessage): Connect {
+    if (visitor.writeObstacle !== undefined) throw new HttpError(403, visitor.writeObstacle)
+    return this.#readingConnector(visitor, request)
+  }
+
+  /** Only for commands that the console chooses, and that do not write. */
+  #readingConnector({ identity, writeObstacle }: Visitor, request: IncomingMessage): Connect {
+    if (identity === undefined) throw new HttpError(403, writeObstacle ?? '')
     return (events) => new PageConnection(connectAs(identity, request, this.#sources.accept), events)
   }
 

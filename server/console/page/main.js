@@ -8,11 +8,12 @@ import * as command from './command.js'
 import * as indexes from './indexes.js'
 import * as keys from './keys.js'
 import * as overview from './overview.js'
+import * as queries from './queries.js'
 import { currentRoute, linkTo } from './route.js'
 import * as shards from './shards.js'
 import { byId, call, fieldsOf, handler, period, setText } from './shared.js'
 
-const views = { overview, shards, keys, indexes, command }
+const views = { overview, shards, keys, indexes, queries, command }
 const pollMs = 1_000
 /** After this time the page says that the server does not answer, but it still waits. */
 const lateMs = 2_000
@@ -24,9 +25,9 @@ let state
 function navigate() {
   if (state === undefined) return
   const route = currentRoute()
-  const { hasCommandLine: command = false, hasIndexes: indexes = false } = state.visitor
+  const { hasCommandLine: command = false, hasIndexes: indexes = false, hasQueries: queries = false } = state.visitor
   const names = Object.keys(views).filter(
-    (name) => ({ command, indexes, shards: state.shard !== undefined })[name] ?? true
+    (name) => ({ command, indexes, queries, shards: state.shard !== undefined })[name] ?? true
   )
   const shown = names.includes(route.view) ? route.view : 'overview'
   for (const name of Object.keys(views)) {

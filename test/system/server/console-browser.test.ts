@@ -131,6 +131,29 @@ describe.runIf(skipUnless('chromium', hasCommand('chromium'), 'needs the Debian 
     }
     const click = (name: string) => page.getByRole('button', { name, exact: true }).last().click()
 
+    test('lists indexes, and runs their queries with a plan', async () => {
+      const users = Array.from({ length: 25 }, (_, i) => [
+        'SET',
+        `user:${i}`,
+        JSON.stringify({ born: 1900 + i, markup })
+      ])
+      const schema = 'FT.CREATE users ON JSON SCHEMA $.born AS born NUMERIC $.city AS city TAG'.split(' ')
+      await showKeys('queries', ['VARVE.INDEX', 'CREATE', 'born', 'UNIQUE'], schema, ...users)
+      await shows('#query-indexes', /born \(unique\)Ready.*born NUMERIC, city TAG/)
+      await page.getByRole('link', { name: 'born' }).click()
+      await shows('#query-plan', "the index 'born'")
+      await page.click('#query-next')
+      await shows('#query-entries', /^user:20.*bold<\/b>/)
+      await expectToFit('indexes')
+      await page.getByRole('link', { name: 'users' }).click()
+      await shows('#query-note', 'Matching documents: 25')
+      await page.fill('#query input', '@born:[1907 1907]')
+      await click('Run')
+      await shows('#query-note', 'Matching documents: 1')
+      await page.click('#query-entries a')
+      await shows('#detail h2', 'user:7')
+    })
+
     test('shows stored markup, control and bidi characters as text in all views, until the user logs out', async () => {
       const hostile = `${markup}\u202e\x1b`
       const escaped = `${markup}\\xe2\\x80\\xae\\x1b`
