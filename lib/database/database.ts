@@ -203,6 +203,12 @@ export class Database<Key = string, Value = string> extends Space<Key, Value> {
     return new Space(this.components, this.components.spaces.system, encodings)
   }
 
+  /** The entries of the index with this id, for reading. @internal */
+  indexEntries(id: number): Space<Buffer, Buffer> {
+    const encodings = encodingsOf({ keyEncoding: 'buffer', valueEncoding: 'buffer' }, this.components.settings)
+    return new Space(this.components, { ...this.components.spaces.system, id }, encodings)
+  }
+
   /** @internal */
   get history(): Components['history'] {
     return this.components.history

@@ -2,7 +2,6 @@
 // stored indexes. It takes no lock and writes nothing. Unlike `readOnly`, it also follows a cluster member, whose log
 // may end with writes that the cluster has not committed.
 
-import { encodingsOf } from '../bytes/encodings.ts'
 import type { Components } from '../components/components.ts'
 import type { Version } from '../engine/tree/version.ts'
 import { hasMark, recordsNow } from '../indexes/local/catalog.ts'
@@ -12,7 +11,7 @@ import { realEnvironment } from '../options/options.ts'
 import { LogPoller } from '../sharing/readers/log-poller.ts'
 import { Database } from './database.ts'
 import { openComponents } from './open.ts'
-import { Space } from './space.ts'
+import type { Space } from './space.ts'
 
 export interface StoredIndex extends Readonly<IndexRecord> {
   /** False during its build, and after writes of a program that has not declared it. */
@@ -61,7 +60,6 @@ export class ReadOnlyInspector {
     const components = this.#components
     const { spaces } = components
     const store = new IndexStore(components)
-    const encodings = encodingsOf(asBytes, components.settings)
     // The ids differ if a version of varve without indexes has dropped the space.
     const isAttached = ({ space, spaceId }: IndexRecord): boolean => spaces.hasId(space, spaceId)
     return recordsNow(store)
@@ -70,7 +68,7 @@ export class ReadOnlyInspector {
         ...record,
         isComplete: hasMark(store, record.id, 'complete'),
         isOrphanFree: hasMark(store, record.id, 'swept'),
-        entries: new Space(components, { ...spaces.system, id: record.id }, encodings)
+        entries: this.database.indexEntries(record.id)
       }))
   }
 }

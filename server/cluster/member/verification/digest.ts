@@ -1,11 +1,14 @@
 // The digest of a member: SHA-256 over the keys, values, kinds and expiry times of all its spaces, as a snapshot shows
 // them. It does not depend on how the entries are spread over tables, which differs between members. Without
-// collections it equals that of version 0.2.0.
+// collections and indexes it equals that of version 0.2.0.
 import { createHash, type Hash } from 'node:crypto'
 import type { Snapshot, Space } from '../../../../lib/index.ts'
 import type { Pair } from '../../../../lib/internal/base.ts'
 import { allTimers } from '../../../../lib/internal/collections.ts'
+import { recordPrefix } from '../../../../lib/internal/indexes.ts'
 import type { Member } from '../../../../lib/internal/member.ts'
+import { indexesClusterVersion } from '../../../store/indexes/store-indexes.ts'
+import { memberListOf } from '../membership/member-list.ts'
 
 export interface DigestProgress {
   /** The entries of clients that were read so far. */
@@ -40,25 +43,31 @@ export async function digestOf(member: Member, snapshot: Snapshot, progress: Dig
   // Iterators do not return expiry times, which cost a lookup for each entry.
   const hasExpiry = member.mayExpireBy(Number.MAX_SAFE_INTEGER)
   const spaces: Space<Buffer, Buffer>[] = [database]
+  const indexes: Space<Buffer, Buffer>[] = []
+  // The members of earlier clusters may be of a release whose digest leaves out index entries.
+  const hasIndexes = memberListOf(member.applied.membership).version >= indexesClusterVersion
   const subEntriesEnd = Buffer.from(allTimers.lt)
-  let subEntries = 0
+  let internalEntries = 0
   for await (const [key, value] of database.systemBytes.iterator({ snapshot, lt: subEntriesEnd, fillCache: false })) {
     await digest.add(key, value, 0)
-    if (++subEntries % entriesAtOnce === 0) progress.check()
+    if (++internalEntries % entriesAtOnce === 0) progress.check()
   }
   const records = database.system.iterator({ snapshot, gte: subEntriesEnd.toString(), valueEncoding: 'buffer' })
   for await (const [key, value] of records) {
     await digest.add(Buffer.from(key), value, 0)
     if (key.startsWith(spacePrefix)) spaces.push(database.space(key.slice(spacePrefix.length)))
+    if (hasIndexes && key.startsWith(recordPrefix))
+      indexes.push(database.indexEntries(Number(key.slice(recordPrefix.length))))
   }
-  for (const space of spaces) {
+  for (const space of [...spaces, ...indexes]) {
+    const isOfClients = !indexes.includes(space)
     // No entry has a negative expiry time, so this marks the start of a space.
     await digest.add(Buffer.from(space.name), Buffer.alloc(0), -1)
     for await (const entry of space.iterator({ snapshot, fillCache: false, heads: 'marked' })) {
       const [key, value] = entry
       const stored = hasExpiry ? await space.storedEntry(key, snapshot, false) : undefined
       await digest.add(key, value, stored?.expiresAt ?? 0, (entry as Pair).isTyped)
-      if (++progress.entries % entriesAtOnce === 0) progress.check()
+      if ((isOfClients ? ++progress.entries : ++internalEntries) % entriesAtOnce === 0) progress.check()
     }
   }
   return digest.end()

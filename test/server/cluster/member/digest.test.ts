@@ -2,19 +2,21 @@
 import { beforeAll, expect, test } from 'vitest'
 import { putFlags } from '../../../../lib/base/source.ts'
 import { type Batch, batchesOf } from '../../../../lib/member/member.ts'
+import { storedOf } from '../../../../server/cluster/member/membership/member-list.ts'
 import { digestOf } from '../../../../server/cluster/member/verification/digest.ts'
+import { emptyMembership } from '../../../../server/cluster/raft/membership.ts'
 import { useMachineTime } from '../../../lib/support/machine.ts'
 import { at, enter, started } from '../../../lib/support/members.ts'
 
 beforeAll(useMachineTime)
 
-async function digestAfter(each: (batch: Batch) => void): Promise<string> {
+async function digestAfter(each: (batch: Batch) => void, version = 1): Promise<string> {
   const machine = await started()
   const member = await enter(machine)
   const entries = [at(1, 1, batchesOf(each, 1000))]
   await machine.run(member.database.prepareFormat(3))
   member.log.append(entries)
-  await machine.run(member.apply(entries))
+  await machine.run(member.apply(entries, storedOf(emptyMembership, { members: [], version })))
   const digest = await machine.run(digestOf(member, member.database.snapshot(), { entries: 0, check: () => {} }))
   await machine.run(member.close())
   machine.release()
@@ -36,4 +38,14 @@ test('it covers the kinds, values and expiry times of heads, and every byte of s
   const digests = new Set<string>()
   for (const write of [...writes, ...writes.slice(2, 3)]) digests.add(await digestAfter(write))
   expect(digests.size).toBe(writes.length)
+})
+
+test('it covers index entries from cluster version 5 on', async () => {
+  const digestWith = (key: string, version: number) =>
+    digestAfter((batch) => {
+      batch.put(0, 'index:2', '{"space":"","spaceId":1,"name":"mail","fingerprint":""}')
+      batch.put(2, 'term', key)
+    }, version)
+  expect(await digestWith('a', 4)).toBe(await digestWith('b', 4))
+  expect(await digestWith('a', 5)).not.toBe(await digestWith('b', 5))
 })
