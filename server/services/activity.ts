@@ -6,6 +6,7 @@ import type { DatabaseSummary, Store } from '../store/store.ts'
 import { CrossSlots } from './cross-slots.ts'
 import { FieldExpiry } from './field-expiry.ts'
 import { ImportGuard } from './import-guard.ts'
+import { IndexBuilds } from './index-builds.ts'
 import { KeyUsage } from './key-usage.ts'
 import { LongStrings } from './long-strings.ts'
 import { Monitors } from './monitors.ts'
@@ -39,6 +40,7 @@ export class Activity {
   /** As of the last `summarize`. @see StoredDatabases.expiringHashes */
   expiringHashes: readonly number[] = []
   readonly #store: Store
+  readonly #indexBuilds: IndexBuilds
   #summaries: readonly DatabaseSummary[] = []
 
   constructor(store: Store, broker: Broker, clock: Clock, statistics: Statistics, deliveries?: Deliveries) {
@@ -49,6 +51,7 @@ export class Activity {
     this.expiries = new Expiries(store, { ...clock, dateMs: () => store.cluster?.time?.clientMs() ?? clock.dateMs() })
     this.notifications = new Notifications(broker, this.expiries, store.cluster, deliveries, store.library?.changes)
     this.fieldExpiry = new FieldExpiry(store, clock, this.notifications, this.pause)
+    this.#indexBuilds = new IndexBuilds(store, this.pause)
     this.quota = new Quota({ store, clock, statistics, pause: this.pause, notifications: this.notifications })
     this.importGuard = new ImportGuard(store)
     this.usage = new KeyUsage(clock.monotonicMs, this.quota)
@@ -72,11 +75,13 @@ export class Activity {
     this.quota.tick()
     this.notifications.tick()
     this.fieldExpiry.start()
+    this.#indexBuilds.tick()
   }
 
   close(): void {
     this.pause.close()
     this.notifications.close()
     this.fieldExpiry.close()
+    this.#indexBuilds.close()
   }
 }

@@ -77,10 +77,23 @@ export class StoreIndexes {
     return this.#cache.in(source)
   }
 
-  /** The ids of the indexes in the applied state. It may wait for the disk. */
+  /** The catalog of the applied state. It may wait for the disk. */
+  applied(): Catalog {
+    return this.catalogIn(this.#context.databases.source(false, 'blocking'))
+  }
+
   appliedIds(): number[] {
-    if (!this.#context.hasApplied()) return []
-    return this.catalogIn(this.#context.databases.source(false, 'blocking')).records.map(({ id }) => id)
+    return this.#context.hasApplied() ? this.applied().records.map(({ id }) => id) : []
+  }
+
+  /** A cluster of an earlier version writes past the indexes that its first member had as a library. */
+  get areUnmaintained(): boolean {
+    return !this.isOffered && this.#context.hasApplied()
+  }
+
+  /** Has such indexes built again once the cluster offers them. */
+  markUnmaintained(workspace: Workspace): void {
+    for (const { id } of this.catalogIn(workspace).records) noteOutdated(workspace, systemDatabase, id)
   }
 
   /** Whether an index may read the string at a key. */

@@ -1,4 +1,4 @@
-// Release 0.3.0 (commit c1a56ded) beside eviction and the expiry of hash fields: what it refuses, and upgrades from it.
+// Release 0.3.0 (commit c1a56ded) beside eviction, expiring fields and remote indexes: what it refuses, and upgrades from it.
 // RELEASED_VARVE_0_3 names a checkout of that commit in which `npm run build` has run.
 import { execFile, execFileSync, fork } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
@@ -185,6 +185,48 @@ describe.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELE
     const verified = () => varve(['cluster', 'verify', '--port', String(first.port)])
     await expect.poll(async () => (await verified()).stdout, patiently).toContain('all 3 members hold the same data')
     console.log(`rolling upgrade from 0.3.0: all ${keys.length} acknowledged writes are on all members`)
+  })
+
+  test('offers indexes and JSON after finalize, and builds again what the old members have not maintained', async () => {
+    const directories = [scratch(), scratch(), scratch()]
+    {
+      await using db = await open<string, object>(directories[0] as string, { valueEncoding: 'json' })
+      await db.index('mail', 'mail', { unique: true }).ready
+      await db.put('!ann', { mail: 'old' })
+    }
+    await using cluster = await ClusterProcesses.start({
+      program: released,
+      directoryOf: (id) => directories[id - 1] as string
+    })
+    const [first, second, third] = cluster.nodes as [Node, Node, Node]
+    const verified = async () => (await varve(['cluster', 'verify', '--port', String(first.port)])).stdout
+    const schema = 'FT.CREATE users ON JSON SCHEMA $.mail AS mail TAG'
+    const requests = [schema, 'VARVE.INDEX CREATE born', 'VARVE.COUNT WHERE mail = old', 'JSON.SET !bob $ {}']
+    expect(await say(first, 'SET !ann {"mail":"new"}')).toBe('OK')
+    for (const node of cluster.nodes) {
+      expect(await cluster.end(node, 'SIGTERM')).toBe(0)
+      await cluster.restart(node, program)
+      for (const leader of [third, first]) {
+        await lead(cluster, leader)
+        for (const request of requests) expect(await say(node, request)).toMatch(/cluster version 5.*upgrade finalize/)
+      }
+      if (node === second) expect((await finalize(first)).stderr).toContain('3 runs an older varve')
+      await expect.poll(verified, patiently).toContain('all 3 members hold the same data')
+    }
+    await expect.poll(() => finalize(first), patiently).toMatchObject({ stdout: 'the cluster has version 5\n' })
+    expect([
+      await say(second, 'VARVE.COUNT WHERE mail = old'),
+      await say(third, 'VARVE.COUNT WHERE mail = new')
+    ]).toEqual(['0', '1'])
+    await expect
+      .poll(() => say(second, 'VARVE.INDEX VERIFY mail'), patiently)
+      .toMatch(/^ok,1,entries,1,missing,0,extra,0/)
+    expect(await say(second, 'JSON.SET !bob $ {"mail":"new"}')).toContain("unique index 'mail'")
+    for (const node of cluster.nodes) expect(formatOf(node)).toBeLessThan(4)
+    expect(await say(second, schema)).toBe('OK')
+    for (const node of cluster.nodes) expect(await say(node, 'FT.SEARCH users @mail:{new} NOCONTENT')).toBe('1,!ann')
+    expect(cluster.nodes.map(formatOf)).toEqual([4, 4, 4])
+    await expect.poll(verified, patiently).toContain('all 3 members hold the same data')
   })
 
   test.runIf(skipUnless(...needsEtcd))('gets no slots with such fields until its shard is finalized', async () => {

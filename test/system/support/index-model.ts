@@ -10,6 +10,7 @@ const connect = (addresses: readonly string[], readFrom: 'leader' | 'follower') 
   Client.connect<string, Row[1]>({ addresses, readFrom, valueEncoding: 'json', timeoutMs: 120_000 })
 type Connected = Awaited<ReturnType<typeof connect>>
 
+/** The hashes have keys before those of the documents, and no field in common with them. */
 const hashCount = 20
 const hourMs = 3_600_000
 const byKey = ([a]: [string, unknown], [b]: [string, unknown]): number => (a < b ? -1 : 1)
@@ -140,7 +141,9 @@ export class IndexModel {
       cursor = page.cursor
     } while (cursor !== undefined)
     const found = [await reader.query(query), paged, await reader.count(query)]
-    expect(JSON.stringify(found), JSON.stringify(query)).toBe(JSON.stringify([all.slice(0, query.limit), all, all.length]))
+    expect(JSON.stringify(found), JSON.stringify(query)).toBe(
+      JSON.stringify([all.slice(0, query.limit), all, all.length])
+    )
     const hashes = [...this.#colours].flatMap(([key, own]) => (own === colour ? key : []))
     expect((await reader.query({ where: { colour } })).map(([key]) => key)).toEqual(hashes.sort())
     this.counts.queries += 4

@@ -5,7 +5,7 @@ import { emptyMembership, isVoter } from '../../raft/membership.ts'
 import type { LogIndex, NodeId, Term } from '../../raft/types.ts'
 import { toEntry } from '../log/entries.ts'
 import type { StoredMembership } from '../log/log.ts'
-import { type MemberList, memberListOf, ownVersion, storedAfter } from '../membership/member-list.ts'
+import { type MemberList, memberListOf, storedAfter } from '../membership/member-list.ts'
 
 export interface SurvivingLog {
   readonly id: NodeId
@@ -18,6 +18,9 @@ export interface SurvivingLog {
   readonly isVoter: boolean
   readonly memberList: MemberList
 }
+
+/** Only `upgrade finalize` leads beyond this version, because it also has the indexes built again. */
+const recoveredVersionMin = 4
 
 export function survivingLogOf(survivor: Survivor): SurvivingLog {
   const { identity, applied, log } = survivor.member
@@ -52,7 +55,7 @@ export function recoveredMemberList({ id, memberList }: SurvivingLog, recovery: 
   const learners = members.flatMap((one) => (one.id === id ? [] : one.id)).sort((a, b) => a - b)
   return {
     index: 0,
-    version: ownVersion,
+    version: Math.max(memberList.version, recoveredVersionMin),
     members,
     founding: { ...emptyMembership, voters: [id], learners },
     invitations: [],

@@ -73,7 +73,8 @@ export class ServedMembers {
   /** As "from to": the first member sees a long message on its way to or from the second. */
   readonly transfers = new Set<string>()
   intercepts: Interceptor = () => false
-  readonly #version: number
+  /** The version of the cluster. */
+  version: number
   readonly #optionsOf: OptionsOf
   readonly #incarnations = new Map<NodeId, Incarnation>()
   #closed: Promise<void> | undefined
@@ -85,7 +86,7 @@ export class ServedMembers {
   ) {
     this.members = members
     this.ports = [...ports]
-    this.#version = version
+    this.version = version
     this.#optionsOf = optionsOf
   }
 
@@ -185,7 +186,7 @@ export class ServedMembers {
       ownId: id,
       members: () =>
         ids.map((one) => ({ id: one, name: `node${one}`, addresses: { peer: [], client: [this.address(one)] } })),
-      memberList: () => ({ ...memberListOf(undefined), version: this.#version }),
+      memberList: () => ({ ...memberListOf(undefined), version: this.version }),
       status: () => store.raftStatus,
       applied: () => store.status().commitIndex,
       isConnected,
