@@ -97,6 +97,11 @@ test.each<[MockOptions, number, RegExp]>([
   expect(await checkMock(options)).toMatchObject({ code, problems: [expect.stringMatching(problem)] })
 })
 
+test('the module and the type of RedisJSON are no problem', async () => {
+  const options = { keys: keysNamed('b'), on: typeOfB('ReJSON-RL'), info: { module: 'name=ReJSON,ver=80200' } }
+  expect(await checkMock(options)).toMatchObject({ code: 0, problems: [] })
+})
+
 test('the sample is bounded, covers each database, and is whole on request', async () => {
   const keys = [...keysNamed(...Array.from({ length: 500 }, (_, i) => `k${i}`)), { database: 1, key: 'c', value: 'v' }]
   const few = await checkMock({ keys }, '--sample', '20')
