@@ -15,6 +15,7 @@ export {
   eraseIndex,
   type IndexRecord,
   isBuiltFor,
+  markKey,
   newRecord,
   noteOrphans,
   noteOutdated,

@@ -109,7 +109,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...internal('base workspace collections store eviction indexes'),
     ...server('protocol net topology')
   ],
-  'server/shards/copies': ['lib', ...internal('base tools'), ...server('topology store')],
+  'server/shards/copies': ['lib', ...internal('base tools indexes'), ...server('topology store')],
   'server/auth': [...internal('base'), ...server('protocol net store')],
   'server/services': [
     'lib',
@@ -129,7 +129,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   'server/shards/moves': [
     'lib',
-    ...internal('base workspace collections store'),
+    ...internal('base workspace collections store indexes'),
     ...server('peers topology store services logging cluster/member')
   ],
   'server/client': [...internal('base workspace client'), ...server('protocol net topology store')],
@@ -179,7 +179,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   'server/forwarding': [
     ...internal('base'),
-    ...server('protocol peers topology store services execute connection'),
+    ...server('protocol peers topology store auth services execute connection'),
     ...commands('base pubsub cluster')
   ],
   'server/http': ['lib', ...server('net topology backup auth services')],
@@ -193,11 +193,12 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   // `varve console`, which reads a directory without a server.
   'server/console/directory': ['lib', ...internal('tools'), ...server('net store auth services http console')],
   'server/shards/links': [...internal('base'), ...server('peers topology store logging cluster/transport')],
+  'server/shards/indexes': [...internal('base'), ...server('topology store cluster/member')],
   'server/shards/etcd': [...internal('base'), ...server('net config')],
   'server/shards/controller': [...internal('base'), ...server('topology store config logging shards/etcd')],
   'server/shards': [
     ...internal('base'),
-    ...server('net topology config logging cluster/member shards/moves shards/links shards/controller')
+    ...server('net topology config logging cluster/member shards/moves shards/links shards/indexes shards/controller')
   ],
   // server/server.ts, which connects the components.
   server: [

@@ -7,6 +7,7 @@ import { readdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type CopyOptions, open } from '../../../lib/index.ts'
 import { invalid, VarveError } from '../../../lib/internal/base.ts'
+import { markKey, recordPrefix } from '../../../lib/internal/indexes.ts'
 import { Database } from '../../../lib/internal/tools.ts'
 import { Databases } from '../../store/databases.ts'
 import { databaseIndexes } from '../../store/store.ts'
@@ -88,10 +89,19 @@ export async function applyAssignment(
   const hasOthers =
     (before?.move ?? before?.outdated) !== undefined || without(slotsIn(before?.owned ?? []), kept).length > 0
   const deleted = hasOthers ? await deleteOthers(db, maskOf(kept), options) : 0
+  if (before?.move !== undefined && before.move.targetId === before.shardId) await askForSweeps(db)
   await (record === undefined ? db.system.del(shardRecordKey) : db.system.put(shardRecordKey, record))
   await db.flush()
   if (record !== undefined) await writeFile(join(directory, markName), '', { flush: true })
   return deleted
+}
+
+/** The hashes of an unfinished move can leave orphans in indexes (moves/moved-hashes.ts). */
+async function askForSweeps({ system }: Pick<Database, 'system'>): Promise<void> {
+  for await (const key of system.keys({ prefix: recordPrefix })) {
+    const id = Number(key.slice(recordPrefix.length))
+    await system.batch([markKey(id, 'swept'), markKey(id, 'sweep')].map((mark) => ({ type: 'del', key: mark })))
+  }
 }
 
 async function deleteOthers(db: Database<Buffer, Buffer>, kept: Uint8Array, options: CopyOptions): Promise<number> {

@@ -13,11 +13,14 @@ import { databaseIndexes } from '../../store/store.ts'
 import { maskOf } from '../../topology/shards/slot-set.ts'
 import { slotOf } from '../../topology/slots.ts'
 import { writeMoved } from './batch.ts'
+import { sweepHashIndexes } from './moved-hashes.ts'
 import type { MoveTask } from './task.ts'
 
 /** A delete counts against the rate with this size in addition to its key. */
 const deleteBytes = 64
 const ownersPerStep = 32
+/** The work on indexes in one decision, in units of about a microsecond. */
+const indexUnitsMax = 2_000
 /** The cleanup starts after this delay, so that the requests which have waited at the fence are answered first. */
 const delayMs = 100
 /** The limit for `#awaitPutBacks`. The stored replies of a member that has crashed would stay for hours. */
@@ -88,15 +91,7 @@ export class Cleanup {
     const task = this.#task
     const { entries, rest } = await this.#readPage()
     const keys = entries.map(([key]) => key).filter((key) => this.#mask[slotOf(key)] === 1)
-    if (keys.length > 0) {
-      await task.change((record, _, { workspace }) => {
-        const database = this.#database
-        writeMoved(workspace, () => {
-          for (const key of keys) workspace.del(database, key)
-        })
-        return record
-      })
-    }
+    for (let done = 0; done < keys.length && !task.isOver; ) done += await this.#deleteFirst(keys.slice(done))
     this.#from = rest?.gte
     if (rest === undefined) this.#space++
     this.#scanned += entries.length
@@ -104,6 +99,28 @@ export class Cleanup {
     task.spend(bytes)
     const share = Math.min(0.99, this.#scanned / Math.max(1, allKeys))
     task.progress = { keys: task.progress.keys + keys.length, bytes: task.progress.bytes + bytes, share }
+  }
+
+  /** Returns the number of deleted keys. That of a shard with indexes depends on the size of the documents. */
+  async #deleteFirst(keys: readonly Buffer[]): Promise<number> {
+    const { indexes, databases } = this.#task.context.store
+    if (indexes.mayExist) {
+      // All writes would wait while the decision reads from the disk.
+      const snapshot = databases.source(true)
+      await snapshot.prefetch(this.#database, keys).finally(() => snapshot.close())
+    }
+    let count = keys.length
+    await this.#task.change((record, _, { workspace }) => {
+      const [database, unitsEnd] = [this.#database, indexes.units + indexUnitsMax]
+      writeMoved(workspace, () => {
+        for (count = 0; count < keys.length && indexes.units < unitsEnd; count++) {
+          workspace.del(database, keys[count] as Buffer)
+          indexes.updateNow(workspace)
+        }
+      })
+      return record
+    })
+    return count
   }
 
   /**
@@ -119,7 +136,9 @@ export class Cleanup {
     let step: OrphanStep | undefined
     await task.change((record, _, { workspace }) => {
       step = orphanGcStep({ ...subEntriesIn(workspace), entryIn }, this.#from, ownersPerStep)
-      return step.next === undefined ? { ...record, move: undefined } : record
+      if (step.next !== undefined) return record
+      if (task.move.targetId === record.shardId) sweepHashIndexes(task.context.store, workspace)
+      return { ...record, move: undefined }
     })
     this.#from = step?.next
     task.spend(deleteBytes * ((step?.owners ?? 0) + (step?.orphans ?? 0)))

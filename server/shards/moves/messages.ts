@@ -90,6 +90,8 @@ export interface BatchHeader {
 export interface Fence {
   readonly sequence: number
   readonly timeMs: number
+  /** The declarations of all indexes, if the move has the slot whose owner decides them (store/shard-indexes.ts). */
+  readonly indexes?: unknown
 }
 
 export type Receiving = {

@@ -10,6 +10,8 @@
 
 import { type Fields, noop } from '../../../lib/internal/base.ts'
 import { allSubEntries } from '../../../lib/internal/collections.ts'
+import { fetched } from '../../store/reading.ts'
+import { declarationsIn, declaringSlot, needsIndexVersion, type SharedDeclaration } from '../../store/shard-indexes.ts'
 import { putMarker } from '../../store/shard-state.ts'
 import { slotsIn } from '../../topology/shards/map.ts'
 import { abortedIn, completedIn } from '../../topology/shards/move-steps.ts'
@@ -101,9 +103,10 @@ export class MoveSource {
     const { shard, database, time } = context.store
     // Expiry times can be converted only once this member has compared its clock with those of the others.
     if (!time.isSet) return time.reach(0)
-    if (shard.record?.move?.step === 'fenced') {
+    if (shard.record?.move?.step === 'fenced' && this.#fence === undefined) {
       const { sequence, timeMs } = database.history.end
-      this.#fence ??= { sequence, timeMs }
+      const indexes = move.slots[0]?.[0] === declaringSlot ? await this.#declarations() : undefined
+      this.#fence = { sequence, timeMs, indexes }
     }
     if (this.#target !== undefined && this.#target.waitMs === undefined) return this.#copy(this.#target)
     await this.#task.sleep(this.#target?.waitMs ?? 0)
@@ -119,6 +122,7 @@ export class MoveSource {
     this.#entries ??= await this.#estimateEntries()
     const read = await this.#stream.read(from)
     if (read.content.format > formatMax) throw new BrokenStream(notFinalized)
+    if (formatMax < 4 && (await this.#declarations()).length > 0) throw new BrokenStream(needsIndexVersion)
     await this.#send(read, batchCount)
     const position = this.#target?.position
     if (position === undefined) return
@@ -130,6 +134,12 @@ export class MoveSource {
     this.#throttle.reset()
     if (!isScanned(position)) await task.sleep(Math.min(task.restMs, changesEveryMs))
     else await this.#commitFence(position)
+  }
+
+  #declarations(): Promise<SharedDeclaration[]> {
+    const { store } = this.#task.context
+    const snapshot = store.databases.source(true)
+    return fetched(snapshot, () => declarationsIn(store, snapshot)).finally(() => snapshot.close())
   }
 
   /** The number of logged operations after the position. */

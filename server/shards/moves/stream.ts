@@ -148,13 +148,16 @@ export class MoveStream {
         if (isSubEntryKey(key) && scan.hasReached(systemDatabase, key)) await addPart(operation, key, reading)
         else if (key.length === positionsKey.length && Buffer.from(key).toString() === positionsKey)
           throw new BrokenStream('SWAPDB was run in the source. Repeat the move.')
-      } else if (operation.type === 'deleteRange')
-        throw new BrokenStream('A range of keys was deleted in the source. Repeat the move.')
-      else if (this.#mask[slotOf(operation.key)] === 1) {
-        const database = databases.get(space) ?? this.#task.context.store.databases.databaseOf(space)
-        databases.set(space, database)
-        if (database >= 0 && scan.hasReached(database, operation.key)) content.add(database, operation)
+        continue
       }
+      const database = databases.get(space) ?? this.#task.context.store.databases.databaseOf(space)
+      databases.set(space, database)
+      // The space is that of an index, whose entries the target derives itself.
+      if (database < 0) continue
+      if (operation.type === 'deleteRange')
+        throw new BrokenStream('A range of keys was deleted in the source. Repeat the move.')
+      if (this.#mask[slotOf(operation.key)] === 1 && scan.hasReached(database, operation.key))
+        content.add(database, operation)
     }
   }
 }

@@ -7,6 +7,7 @@
 import { VarveError } from '../../../lib/index.ts'
 import { dataFormatOf, type Fields, fieldsOf, noBytes } from '../../../lib/internal/base.ts'
 import { countOf } from '../../peers/calls.ts'
+import { changesTo, parseDeclarations } from '../../store/shard-indexes.ts'
 import { putMarker } from '../../store/shard-state.ts'
 import { allowedFormat, type DecisionView, systemDatabase } from '../../store/store.ts'
 import type { ShardMessage } from '../../topology/shards/calls.ts'
@@ -30,6 +31,7 @@ import {
   type Receiving,
   type SourceState
 } from './messages.ts'
+import { indexingLargeHashes, sweepHashIndexes } from './moved-hashes.ts'
 import { isScanned } from './scan.ts'
 import type { MoveTask } from './task.ts'
 
@@ -116,7 +118,8 @@ export class MoveTarget {
         const isWanted = isReceiving(move, name) && header?.number === received.pieces
         if (isWanted && header !== undefined && bytes !== undefined) {
           const { workspace } = view
-          writeBatch(bytes, { workspace, record, databases: store.databases, leadMs: store.time.leadMs })
+          const destination = { workspace, record, databases: store.databases, leadMs: store.time.leadMs }
+          indexingLargeHashes(store, workspace, bytes, () => writeBatch(bytes, destination))
           received = receivedWith(received, header, store.time.leadMs)
           workspace.put(systemDatabase, receivedKey, Buffer.from(JSON.stringify(received)))
         }
@@ -137,15 +140,19 @@ export class MoveTarget {
     received: Received,
     fence: Fence
   ): Decided<Answer> {
+    const { store } = this.#context
     const { position, shiftMs = 0 } = received
     const hasAll = position !== undefined && isScanned(position) && position.sequence >= fence.sequence
     if (!hasAll) return { result: this.#answerOf(received, view) }
     // A key that has expired in the source, such as a lock, would return if the target's log time were behind. So the
     // target waits until that has reached the time of the fence, shifted as the expiry times were.
-    const waitMs = countOf(fence.timeMs) + shiftMs - (view.nowMs + this.#context.store.time.leadMs)
+    const waitMs = countOf(fence.timeMs) + shiftMs - (view.nowMs + store.time.leadMs)
     if (waitMs > skewMsMax) return aborting(record, view, skewReason(waitMs))
     if (waitMs > 0) return { result: { ...this.#answerOf(received, view), waitMs } }
     const { id, slots, sourceId, targetId } = record.move
+    sweepHashIndexes(store, view.workspace)
+    if (fence.indexes !== undefined)
+      for (const change of changesTo(parseDeclarations(fence.indexes), store, view.workspace)) change()
     view.workspace.del(systemDatabase, receivedKey)
     // The marker tells the readers of change feeds that the changes of these slots continue here.
     putMarker(view.workspace, {

@@ -13,6 +13,8 @@ import { isSame } from './messages.ts'
 
 /** Both leaders handle such a batch in a few milliseconds. */
 const defaultBatchLimits: PageLimits = { entriesMax: 512, bytesMax: 256 * 2 ** 10 }
+/** The target parses and indexes the documents of a page in one decision. */
+const indexedPageLimits: PageLimits = { entriesMax: 128, bytesMax: 16 * 2 ** 10 }
 const backoff: Backoff = { firstMs: 10, mostMs: 250 }
 /** An obstacle is logged once it has lasted for this many attempts, which is longer than an election. */
 const quietFailures = 16
@@ -24,8 +26,6 @@ export class MoveTask {
   /** The move as it was recorded when the task began. Its `step` may be out of date. */
   readonly move: Move
   readonly batchLimits: PageLimits
-  /** The limits of one page of a scan or cleanup. At a low rate, pages are smaller so that the load stays even. */
-  readonly pageLimits: PageLimits
   progress: MoveProgress = { keys: 0, bytes: 0, share: 0 }
   /** Why the move does not advance, for status reports. It is cleared by a step that succeeds. */
   obstacle: string | undefined
@@ -39,10 +39,15 @@ export class MoveTask {
     this.context = context
     this.move = move
     this.batchLimits = context.batchLimits ?? defaultBatchLimits
-    const bytesMax = Math.min(this.batchLimits.bytesMax, Math.ceil((move.bytesPerSecond * windowMs) / 1000))
-    this.pageLimits = { ...this.batchLimits, bytesMax }
     this.term = context.store.status().term
     this.#dueMs = context.clock.monotonicMs()
+  }
+
+  /** The limits of one page of a scan or cleanup. At a low rate, pages are smaller so that the load stays even. */
+  get pageLimits(): PageLimits {
+    const { batchLimits, store } = this.context
+    const { entriesMax, bytesMax } = batchLimits ?? (store.indexes.mayExist ? indexedPageLimits : defaultBatchLimits)
+    return { entriesMax, bytesMax: Math.min(bytesMax, Math.ceil((this.move.bytesPerSecond * windowMs) / 1000)) }
   }
 
   get isOver(): boolean {

@@ -10,6 +10,7 @@ export type Obstacle =
   | 'noEpoch'
   | 'sequence'
   | 'sentinel'
+  | 'notAlone'
   | 'oneShard'
   | 'divided'
 
@@ -21,11 +22,22 @@ export interface CrossSlotCount {
   readonly examples: (readonly string[])[]
 }
 
+export interface UniqueIndex {
+  readonly database: number
+  readonly name: string
+}
+
 export interface CrossSlotReport {
   /** Changes whenever the counts begin at 0. */
   readonly id: string
   readonly commands: readonly CrossSlotCount[]
+  /** varve 0.3.0 does not report them. */
+  readonly uniqueIndexes?: readonly UniqueIndex[]
 }
+
+export const uniqueIndexText = ({ database, name }: UniqueIndex): string =>
+  `The index "${name}" of database ${database} is unique. Shards refuse that, because a write cannot check the keys of ` +
+  'other shards. Drop the index, or declare it without "unique".'
 
 export function addExample({ examples }: CrossSlotCount, keys: readonly string[]): void {
   if (examples.length < examplesMax && !examples.some(([a, b]) => a === keys[0] && b === keys[1])) examples.push(keys)

@@ -11,7 +11,7 @@ import {
   type Living,
   obstacleTo
 } from '../../../server/shards/copies/assign-slots.ts'
-import { recordAt, refuseUnassigned } from '../../../server/shards/copies/directory.ts'
+import { applyAssignment, recordAt, refuseUnassigned } from '../../../server/shards/copies/directory.ts'
 import { folderOfShard, groupPlace } from '../../../server/shards/copies/folders.ts'
 import { restoreMissing } from '../../../server/start/archive.ts'
 import { serve } from '../../../server/start/index.ts'
@@ -285,3 +285,24 @@ test('the drill needs all shards, and has the age of the oldest', async () => {
   await backUp(place, target.done, timeMs)
   expect(await drill()).toMatchObject({ ok: true, timeMs, shards: [{ name: 'a' }, { name: 'b' }] })
 })
+
+test.each([source.cleaning, target.receiving])(
+  'assigning slots removes the index entries of deleted keys ($move.step)',
+  async (record) => {
+    const dir = scratch()
+    {
+      await using db = await open<string, unknown>(dir, { valueEncoding: 'json' })
+      await db.index('n', 'n', { hashes: true }).ready
+      for (const tag of ['{a}', '{b}']) {
+        await db.put(tag, { n: 1 })
+        await db.hash(`${tag}hash`).set('long', 'long'.repeat(10_000))
+        await db.hash(`${tag}hash`).set('n', 1)
+      }
+      await db.system.put('shard', record)
+    }
+    expect(await applyAssignment(dir, { record: undefined, kept: [[0, 8191]] })).toBe(2)
+    await using db = await open(dir, { valueEncoding: 'json', readOnly: true })
+    expect(await db.index('n').verify()).toEqual({ ok: true, entries: 2, missing: 0, extra: 0 })
+    expect(await db.system.count({ prefix: 'index-swept:' })).toBe(record === target.receiving ? 0 : 1)
+  }
+)
