@@ -46,7 +46,7 @@ export class CrossSlots {
 export type ObstaclesIn = (args: Arguments) => Iterable<readonly [Obstacle, ...Key[]]>
 
 interface Request {
-  readonly command: CommandDescription & { readonly obstaclesIn?: ObstaclesIn }
+  readonly command: CommandDescription & { readonly obstaclesIn?: ObstaclesIn; readonly acrossShards?: unknown }
   readonly args: Arguments
 }
 
@@ -62,6 +62,7 @@ export class UsedSlots {
   readonly #counts: Map<string, CrossSlotCount>
   #first: { readonly key: Key; readonly slot: number } | undefined
   readonly #obstacles = new Map<Obstacle, readonly string[]>()
+  #commands = 0
 
   constructor(counts: Map<string, CrossSlotCount>) {
     this.#counts = counts
@@ -71,6 +72,7 @@ export class UsedSlots {
     const [{ name, obstaclesIn }, keys] = [request.command, slottedIn(request)]
     if (isInScript && this.#first === undefined && keys.length > 0) this.note('undeclared', keys)
     this.addKeys(keys)
+    if (++this.#commands > 1 && request.command.acrossShards !== undefined) this.note('notAlone')
     if (name.startsWith('SENTINEL')) this.note('sentinel')
     else if (divided.has(name)) this.note('divided')
     else if (forOneShard.has(name)) this.note('oneShard')

@@ -8,7 +8,8 @@ import {
   addExample,
   type CrossSlotCount,
   type CrossSlotReport,
-  type Obstacle
+  type Obstacle,
+  uniqueIndexText
 } from '../../topology/shards/cross-slots.ts'
 import { askState } from '../cluster/state.ts'
 import { addClientFlags, type ClientFlags, targetOf, withTarget } from '../connection/address.ts'
@@ -38,6 +39,7 @@ const advice: Readonly<Record<Obstacle, string>> = {
   noEpoch: 'These conditions fail with NOEPOCH. Upgrade varve/client, and pass { sequence, epoch } from getEntry.',
   sequence: 'These feeds resume from a sequence, but each shard has its own. Resume from feed.token.',
   sentinel: 'Shards refuse Sentinel. Switch these clients to their cluster mode.',
+  notAlone: 'These query or declare indexes, which fails with CROSSSLOT there. Send such commands by themselves.',
   oneShard: 'Note: these cover only one shard, and call() of varve/client refuses them.',
   divided: 'Note: this version of varve/client divides these among the shards. Other clients have to do so themselves.'
 }
@@ -63,7 +65,9 @@ export const checkSubcommand = (): Command =>
       const totals = totalsOf(members)
       const [commands, notes] = [totals.filter((total) => !isNote(total)), totals.filter(isNote)]
       const gaps = members.flatMap(({ name, gap }) => (gap === undefined ? [] : { member: name, reason: gap }))
-      if (flags.json) printJson({ ok: commands.length + gaps.length === 0, seconds, commands, notes, gaps })
+      const uniqueIndexes = [...(members[0]?.reports.values() ?? [])].at(-1)?.uniqueIndexes ?? []
+      const ok = commands.length + gaps.length + uniqueIndexes.length === 0
+      if (flags.json) printJson({ ok, seconds, commands, notes, gaps, uniqueIndexes })
       else
         print(
           [
@@ -72,6 +76,7 @@ export const checkSubcommand = (): Command =>
           ].join('\n\n')
         )
       const faults = gaps.map(({ member, reason }) => `Requests to member ${member} may be missing. ${reason}`)
+      faults.push(...uniqueIndexes.map(uniqueIndexText))
       if (commands.length > 0)
         faults.push('Some requests would fail with shards. Change them before "varve shards init".')
       if (faults.length > 0) throw exit(exitCodes.failed, faults.join('\n'))

@@ -2,6 +2,7 @@
 import { canAccessRange } from '../../auth/access.ts'
 import { argument } from '../../protocol/description.ts'
 import { errorReply, textValue } from '../../protocol/reply.ts'
+import { uniqueIndexesOf } from '../../store/shard-indexes.ts'
 import type { Command } from '../base/command.ts'
 import { smallNumberOf } from '../base/number.ts'
 
@@ -15,13 +16,14 @@ export const shardCheck: Command = {
   summary:
     'Counts the requests that shards would refuse for this time from now on, and returns the counts so far as JSON.',
   usage: 'seconds',
-  serve: ({ server, access }, args) => {
+  serve: async ({ server, access }, args) => {
     const seconds = smallNumberOf(argument(args, 0)) ?? -1
     if (seconds < 0 || seconds > secondsMax) return errorReply(`the time is from 0 to ${secondsMax} seconds`)
     if (!canAccessRange(access, {}))
       return errorReply('the counts show keys, so the user needs access to all', 'NOPERM')
     if (server.store.shard?.ownership !== undefined)
       return errorReply('this cluster has shards already, and refuses such requests: see CROSSSLOT in INFO errorstats')
-    return textValue(JSON.stringify(server.activity.crossSlots.countFor(seconds * 1_000)))
+    const counts = server.activity.crossSlots.countFor(seconds * 1_000)
+    return textValue(JSON.stringify({ ...counts, uniqueIndexes: await uniqueIndexesOf(server.store) }))
   }
 }

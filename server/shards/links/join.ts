@@ -1,6 +1,9 @@
 // The changes of the record by which a group becomes a shard, and stops being one.
 import { randomBytes } from 'node:crypto'
+import type { Source } from '../../../lib/internal/base.ts'
+import { uniqueIndexesIn } from '../../store/shard-indexes.ts'
 import { databaseIndexes, type Store, type WriteObserver } from '../../store/store.ts'
+import { uniqueIndexText } from '../../topology/shards/cross-slots.ts'
 import { mergeMaps, type Shard, type ShardMap, shardOf, slotsIn } from '../../topology/shards/map.ts'
 import { parseShard } from '../../topology/shards/map-parser.ts'
 import type { ShardRecord } from '../../topology/shards/record.ts'
@@ -34,11 +37,17 @@ function newShard({ view, members, state }: LinksContext, name: string): Shard {
   return parseShard({ id: newId(), name, members: members(), leaderId: view.ownId, stamp: [0, view.term, 0] })
 }
 
+function refuseUniqueIndexes(store: Store, source: Source): void {
+  const [unique] = uniqueIndexesIn(store, source)
+  if (unique !== undefined) throw refusal(uniqueIndexText(unique))
+}
+
 export async function found(context: LinksContext, name: string, isDryRun: boolean): Promise<void> {
   const shard = newShard(context, name)
   const owned = [{ first: 0, last: slotCount - 1, shardId: shard.id, epoch: 1 }]
   const map = { id: newId(), shards: [shard], removedIds: [], ranges: owned }
-  await context.state.change((record) => {
+  await context.state.change((record, { workspace }) => {
+    refuseUniqueIndexes(context.store, workspace)
     if (record === undefined || isRemoved(record))
       return isDryRun ? record : { formatVersion: 1, shardId: shard.id, owned, ended: [], map }
     if (shardNameOf(record) !== name) throw refusal(`This group is the shard ${shardNameOf(record)} already.`)
@@ -61,7 +70,8 @@ export async function join(context: LinksContext, name: string, given: ShardMap,
   try {
     await state.change((record) => record)
     if (await findsKey(store)) hasKeys = true
-    await state.change((record) => {
+    await state.change((record, { workspace }) => {
+      refuseUniqueIndexes(store, workspace)
       const next = joined(record, shard, given)
       if (next === record) return record
       if (context.view.term !== term) throw refusal('The leader of the group has changed. Try again.', true)

@@ -152,3 +152,19 @@ test('the command adds up all members, and names one that it could not watch', a
     gaps: [{ member: '3' }]
   })
 })
+
+test('it reports unique indexes, and queries in transactions and scripts', async () => {
+  const server = await served({ store: await databaseStore() })
+  const client = await connectTo(server.address)
+  await together(client, 'VARVE.INDEX CREATE city', 'VARVE.INDEX CREATE email UNIQUE')
+  expect(await check([server], () => client('VARVE.COUNT'))).toMatchObject({
+    code: 1,
+    stdout: expect.stringMatching(/^No request/),
+    stderr: expect.stringContaining('The index "email" of database 0 is unique.')
+  })
+  const traffic = () => together(client, 'MULTI', 'VARVE.COUNT', 'EXEC', 'EVAL redis.call("VARVE.COUNT") 0')
+  expect(JSON.parse((await check([server], traffic, '--json')).stdout)).toMatchObject({
+    commands: ['exec', 'eval'].map((command) => ({ command, cause: 'notAlone' })),
+    uniqueIndexes: [{ database: 0, name: 'email' }]
+  })
+})
