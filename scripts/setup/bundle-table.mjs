@@ -102,7 +102,7 @@ const rules = [
   ['cli-support', /^server\/transfer\/(formulas|import\/(entry|report))$/],
   ['cli-asn1', /^server\/cli\/certificates\/(?!certs$)/],
   ['cli-commands', /^server\/cli\/shell\/(history|shell)$/],
-  ['shard-links', /^server\/shards\/(links\/|sharding$|directory-marks$)/],
+  ['shard-links', /^server\/shards\/(links\/|indexes\/|sharding$|directory-marks$)/],
   ['shard-control', /^server\/shards\/(controller|etcd)\//],
   ['shard-copies', /^server\/shards\/copies\//],
   ['cli-copies', /^server\/cli\/copies\//],

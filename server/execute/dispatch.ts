@@ -6,7 +6,8 @@
 //   write          a job on this server, unless this is a follower that forwards the writes to the leader
 //
 // A blocking command such as BLPOP goes through waiting.ts. In a cluster, one that writes is first passed to the
-// forwarding, which keeps it waiting across changes of the leader. This file is the only place that forwards.
+// forwarding, which keeps it waiting across changes of the leader. In a shard, the forwarding also takes the commands
+// that concern all shards. This file is the only place that forwards.
 //
 // A member can lose the leadership between the admission of a write and its execution, as in every handover. The store
 // then refuses the write, and it goes to the new leader like the writes after it.
@@ -26,7 +27,8 @@ export const joins = (first: AdmittedRequest, next: AdmittedRequest): boolean =>
   first.kind === next.kind &&
   !standsAlone(first) &&
   first.requestId?.sessionId === next.requestId?.sessionId &&
-  !mayWait(next)
+  !mayWait(next) &&
+  (next.command.acrossShards === undefined || first.command.acrossShards !== undefined)
 
 /**
  * Whether the next request must not even be admitted before this one is answered. A `serve` request can change its
@@ -50,6 +52,8 @@ export function dispatch(
     const reply = forwarding.wait(first, caller)
     return (output?.wait(reply) ?? reply).then((late) => [late])
   }
+  if (forwarding !== undefined && needsAllShards(first, caller))
+    return forwarding.acrossShards(first, caller).then((reply) => [reply])
   if (needsLeader(first) && caller.forwardsWrites) return forward(requests, caller)
   const replies = first.kind === 'serve' ? serve(first, caller, false, output) : run(requests, caller, output)
   if (Array.isArray(replies) || forwarding === undefined || !needsLeader(first)) return replies
@@ -61,6 +65,10 @@ export function run(requests: readonly AdmittedRequest[], caller: Caller, output
   const first = requests[0] as AdmittedRequest
   return mayWait(first) ? runWaiting(first, caller, output) : new Job(requests, caller, output).run()
 }
+
+/** A client session belongs to one shard. */
+const needsAllShards = ({ command, requestId }: AdmittedRequest, { server }: Caller): boolean =>
+  command.acrossShards !== undefined && requestId === undefined && server.store.shard?.ownership !== undefined
 
 const needsLeader = ({ kind, command: { flags } }: AdmittedRequest): boolean =>
   kind === 'write' || (kind === 'serve' && flags.includes('write') && !flags.includes('local'))

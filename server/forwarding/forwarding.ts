@@ -9,6 +9,7 @@
 // 3. A transaction is one decision on the leader. The follower itself makes the replies of commands that concern the
 //    client's connection.
 // 4. Blocking writes take another way (waits/), on which they can be sent again.
+// 5. Queries and declarations of indexes go to all shards (shards/).
 
 import { sleep, WakeSignal } from '../../lib/internal/base.ts'
 import type { Forwarding } from '../commands/base/caller.ts'
@@ -44,6 +45,8 @@ import {
   tooLarge
 } from './messages.ts'
 import { hasManyArguments, packRequests, unpackRequests } from './packed-requests.ts'
+import { AllShardsRequest, type ReceivedTotal } from './shards/all-shards.ts'
+import { ServedParts } from './shards/served-parts.ts'
 import { ClusterWaits } from './waits/cluster-waits.ts'
 
 interface PendingRequest {
@@ -72,6 +75,8 @@ export class Forwarder implements Forwarding {
   readonly #context: ForwarderContext
   readonly #leaderQueue: LeaderQueue
   readonly #waits: ClusterWaits
+  readonly #parts: ServedParts
+  readonly #receivedParts: ReceivedTotal = { bytes: 0 }
   /** These calls have no timers, which would cost time for each write. `tick` checks their deadlines. */
   readonly #pending: PendingCalls<readonly Reply[], PendingRequest>
   readonly #stops: readonly ((() => void) | undefined)[]
@@ -90,6 +95,7 @@ export class Forwarder implements Forwarding {
     this.#leads = leads(view)
     this.#leaderQueue = new LeaderQueue({ isReady: () => leaderOf(view) !== undefined, nowMs, after })
     this.#waits = new ClusterWaits(context)
+    this.#parts = new ServedParts(context)
     this.#stops = [
       view.peerMessages?.on('forward', parseForwardRequest, (from, request) => {
         const end = (): void => void this.#executing.delete(request)
@@ -120,6 +126,10 @@ export class Forwarder implements Forwarding {
     return this.#waits.run(request, caller, this.#leads || this.serves(caller))
   }
 
+  acrossShards(request: AdmittedRequest, caller: Caller): Promise<Reply> {
+    return new AllShardsRequest(this.#context, this.#receivedParts, request, caller).run()
+  }
+
   async exec(requests: readonly CommandRequest[], watched: readonly Watched[], caller: Caller): Promise<Reply> {
     const { store } = this.#context
     // A leader of varve 0.2.0 checks only sequences, so this member first learns of all writes that came before EXEC.
@@ -147,6 +157,7 @@ export class Forwarder implements Forwarding {
       if (this.#context.view.peerMessages?.isTransferring(pending.to) === true) this.#extend(pending)
     this.#abandon(({ untilMs }) => nowMs >= untilMs)
     this.#waits.tick()
+    this.#parts.tick()
     this.#reportRunning()
   }
 
@@ -173,6 +184,7 @@ export class Forwarder implements Forwarding {
     for (const stop of this.#stops) stop?.()
     this.#leaderQueue.close()
     this.#waits.close()
+    this.#parts.close()
     this.#abandon(() => true)
     this.#wakeSignal.wake()
   }

@@ -25,7 +25,8 @@ const peerMessageKinds = [
   'deliveries',
   'waits',
   'waited',
-  'uses'
+  'uses',
+  'query'
 ] as const
 export type PeerMessageKind = (typeof peerMessageKinds)[number]
 

@@ -12,6 +12,7 @@ import type { ServedShards } from '../topology/shards/view.ts'
 import { Control } from './controller/control.ts'
 import { LossCheck } from './controller/loss-check.ts'
 import { notedLoss, noteLoss, openDirectory } from './directory-marks.ts'
+import { DeclarationCopier } from './indexes/declaration-copier.ts'
 import { findsKey } from './links/join.ts'
 import { Links } from './links/links.ts'
 import { Moves } from './moves/moves.ts'
@@ -70,6 +71,7 @@ export async function openSharding(options: ShardingOptions): Promise<Sharding> 
   const { store, view, shardChannel: channel } = node
   const links = new Links({ store, state: store.shard, view, channel, clock, log, directory })
   const moves = new Moves({ store, calls: links.calls, clock, log, isOverQuota })
+  const copier = new DeclarationCopier({ store, links, clock })
   const shards = Object.assign(links, { moves })
   const control = new Control({ store, shards, config, clock, log })
   const controlled = Object.assign(shards, { control })
@@ -83,6 +85,7 @@ export async function openSharding(options: ShardingOptions): Promise<Sharding> 
       lossCheck?.close()
       stopMeasuring()
       control.close()
+      copier.close()
       moves.close()
       await Promise.all([links.close(), directory.close()])
     }

@@ -286,6 +286,8 @@ export interface Forwarding {
   forward(requests: readonly CommandRequest[], caller: Caller): Promise<readonly Reply[]>
   /** Executes a write that may block, at whichever member leads. Never rejects. */
   wait(request: ObservedRequest, caller: Caller): Promise<Reply>
+  /** Executes a command that has `acrossShards`, in a sharded cluster. Never rejects. */
+  acrossShards(request: ObservedRequest, caller: Caller): Promise<Reply>
   /** Forwards a transaction. The reply has nil in the place of each request that the caller has to serve itself. */
   exec(requests: readonly CommandRequest[], watched: readonly Watched[], caller: Caller): Promise<Reply>
 }

@@ -14,7 +14,7 @@ export interface Recipient {
   readonly shardId: string
   readonly member: ShardMember
   /** Each kind has its own connection, so that none of them delays another. */
-  readonly kind: 'short' | 'long' | 'published' | 'inquiry'
+  readonly kind: 'short' | 'long' | 'query' | 'published' | 'inquiry'
 }
 
 const idleMsMax = 60_000

@@ -7,7 +7,7 @@
 import { fieldsOf, withinMs } from '../../../lib/internal/base.ts'
 import { faultOf } from '../../cluster/transport/fault.ts'
 import type { CallMessage } from '../../cluster/transport/shards/call-frames.ts'
-import type { ShardCalls, ShardMessage } from '../../topology/shards/calls.ts'
+import { type ShardCalls, type ShardMessage, unknownCall } from '../../topology/shards/calls.ts'
 import type { Shard, ShardMember } from '../../topology/shards/map.ts'
 import { parseMember } from '../../topology/shards/map-parser.ts'
 import { leaderOf, leads } from '../../topology/view.ts'
@@ -47,13 +47,14 @@ export class LeaderCalls implements ShardCalls {
     this.#handlers.set(name, handler)
   }
 
-  async call(shardId: string, name: string, { fields, bytes }: ShardMessage): Promise<ShardMessage> {
+  async call(shardId: string, name: string, { fields, bytes, isOfQuery }: ShardMessage): Promise<ShardMessage> {
     if (this.#live.muted !== undefined) throw new Error(this.#live.muted)
     const request = { head: { name, fields }, bytes }
+    const kind = isOfQuery === true ? 'query' : bytes === undefined ? 'short' : 'long'
     const isLocal = shardId === this.#live.ownId && leads(this.#context.view)
     const answer = await (isLocal
       ? withinMs(this.#context.clock, answerMsMax, this.answer(request, shardId), ownSilence)
-      : this.#search(shardId, request))
+      : this.#search(shardId, kind, request))
     const { error, fields: result } = fieldsOf(answer.head)
     if (typeof error === 'string') throw new Error(error)
     return { fields: fieldsOf(result), bytes: answer.bytes }
@@ -65,7 +66,7 @@ export class LeaderCalls implements ShardCalls {
       if (!leads(this.#context.view)) return { head: { isFollower: true, leader: this.#ownLeader() } }
       if (this.#live.muted !== undefined) throw new Error(this.#live.muted)
       const handler = this.#handlers.get(name)
-      if (handler === undefined) throw new Error(`The shard does not accept the request ${name}.`)
+      if (handler === undefined) throw new Error(unknownCall(name))
       const answer = await handler({ fields: fieldsOf(fields), bytes }, fromShardId)
       return { head: { fields: answer.fields }, bytes: answer.bytes }
     } catch (error) {
@@ -85,10 +86,10 @@ export class LeaderCalls implements ShardCalls {
     return own ?? guessed ?? members.find((member) => member.id === leaderId) ?? members[0]
   }
 
-  async #search(shardId: string, request: CallMessage): Promise<CallMessage> {
+  async #search(shardId: string, kind: Recipient['kind'], request: CallMessage): Promise<CallMessage> {
     const shard = this.#live.shard(shardId)
     if (shard === undefined) throw new Error(`The cluster has no shard with the id ${shardId}.`)
-    const [stamp, kind] = [String(shard.stamp), request.bytes === undefined ? 'short' : 'long'] as const
+    const stamp = String(shard.stamp)
     const tried = new Set<string>()
     const placeOf = ({ name, peer }: ShardMember): string => `${name} ${peer}`
     const untried = (members: readonly ShardMember[]) => members.find((one) => !tried.has(placeOf(one)))

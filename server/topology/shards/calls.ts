@@ -4,7 +4,12 @@ import type { Fields } from '../../../lib/internal/base.ts'
 export interface ShardMessage {
   readonly fields: Fields
   readonly bytes?: Uint8Array | undefined
+  /** Queries have a connection of their own, so that their results delay no move. */
+  readonly isOfQuery?: boolean
 }
+
+/** The error of a leader whose release lacks the call. */
+export const unknownCall = (name: unknown): string => `The shard does not accept the request ${name}.`
 
 export interface ShardCalls {
   /** Makes one attempt, with a time limit. If it rejects, the request may have been executed, or may be executed later. */

@@ -1,0 +1,56 @@
+// Runs this shard's part of a command that concerns all shards (commands/base/queries.ts), as an ordinary job.
+import type { Identity } from '../../auth/users.ts'
+import { Caller, type ServerView } from '../../commands/base/caller.ts'
+import type { AcrossShards, AdmittedRequest, Part } from '../../commands/base/command.ts'
+import { isSteps, type Keyspace, type Steps } from '../../commands/base/keyspace.ts'
+import { checkAllSlots, tryAgain } from '../../commands/base/slots.ts'
+import { run } from '../../execute/dispatch.ts'
+import type { Arguments } from '../../protocol/description.ts'
+import { ok, type Reply } from '../../protocol/reply.ts'
+import { declaringSlot, digestOfDeclarations } from '../../store/shard-indexes.ts'
+import { slotsIn } from '../../topology/shards/map.ts'
+import type { Slots } from '../../topology/shards/slot-set.ts'
+
+/** What a shard has to run, with the settings of the client. */
+export interface PartOrder extends Pick<Caller, 'version' | 'database' | 'readsLocally' | 'readsLatest'> {
+  readonly step: 'part' | 'declare'
+}
+
+export interface PartAnswer {
+  /** Without a part, it is the refusal, or the reply of the step `declare`. */
+  readonly reply: Reply
+  readonly part?: Part | undefined
+  /** The slots and the digest of the declarations in the state that was read. Missing if the command has not begun. */
+  readonly state?: { readonly slots: Slots; readonly digest: string } | undefined
+}
+
+/** A read of this caller ends once it is not wanted. */
+export function callerFor(server: ServerView, identity: Identity, order: PartOrder, isWanted: () => boolean): Caller {
+  const caller = Caller.detached(server, identity, order.version, order.database)
+  caller.readsLocally = order.readsLocally
+  caller.readsLatest = order.readsLatest
+  Object.defineProperty(caller.link, 'isGone', { get: () => !isWanted() })
+  return caller
+}
+
+/** Never rejects. */
+export async function runPart(request: AdmittedRequest, { step }: PartOrder, caller: Caller): Promise<PartAnswer> {
+  const across = request.command.acrossShards as AcrossShards
+  let state: PartAnswer['state']
+  let part: Part | undefined
+  function* attempt(db: Keyspace, args: Arguments): Steps<Reply> {
+    const { ownership } = db
+    state = part = undefined
+    checkAllSlots(ownership)
+    if (ownership === undefined) return tryAgain
+    if (step === 'declare' && across.declare !== undefined) {
+      const outcome = ownership.serves(declaringSlot) ? across.declare(db, args) : tryAgain
+      return isSteps(outcome) ? yield* outcome : outcome
+    }
+    state = { slots: slotsIn(ownership.record.owned), digest: digestOfDeclarations(db.indexes.all()) }
+    part = yield* across.part(db, args)
+    return ok
+  }
+  const [reply] = await run([{ ...request, command: { ...request.command, run: attempt } }], caller)
+  return { reply: reply as Reply, part: reply === ok ? part : undefined, state }
+}

@@ -1,0 +1,115 @@
+// DeclarationCopier: gives this shard the indexes that the owner of slot 0 has declared (store/shard-indexes.ts). The
+// leader copies them when a member asks it to, when its record changes, and at an interval.
+//
+// A copy reads the latest declarations, and is stored in the term in which it began. A member makes one at a time. So
+// older declarations never replace newer ones, and they need no versions.
+import { type Clock, type Fields, noop } from '../../../lib/internal/base.ts'
+import type { ClusterMember } from '../../cluster/member/member.ts'
+import {
+  changesTo,
+  copyCallName,
+  declarationsIn,
+  declaringSlot,
+  indexesIn,
+  needsIndexVersion,
+  parseDeclarations
+} from '../../store/shard-indexes.ts'
+import { ownershipIn } from '../../store/shard-state.ts'
+import type { DecisionView } from '../../store/store.ts'
+import { rangeOf } from '../../topology/shards/map.ts'
+import type { ShardLinks } from '../../topology/shards/view.ts'
+
+export interface CopierContext {
+  readonly store: ClusterMember
+  readonly links: Pick<ShardLinks, 'map' | 'calls'>
+  readonly clock: Pick<Clock, 'after'>
+}
+
+const readCallName = 'indexes.read'
+const copyEveryMs = 5_000
+
+export class DeclarationCopier {
+  readonly #context: CopierContext
+  readonly #stopListening: () => void
+  #last: Promise<unknown> = Promise.resolve()
+  /** The copy that waits for the running one. */
+  #next: Promise<void> | undefined
+  #cancelTimer: (() => void) | undefined
+
+  constructor(context: CopierContext) {
+    const { store, links } = context
+    this.#context = context
+    links.calls.handle(readCallName, async () => ({ fields: await this.#read() }))
+    links.calls.handle(copyCallName, async ({ fields: { isAfterChange } }) => {
+      await this.#copySoon()
+      if (isAfterChange === true) await this.#repeatFailedBuilds()
+      return { fields: {} }
+    })
+    this.#stopListening = store.shard.onChange(() => this.#tick())
+    this.#tick()
+  }
+
+  close(): void {
+    this.#stopListening()
+    this.#cancelTimer?.()
+  }
+
+  #tick(): void {
+    const { store, clock } = this.#context
+    this.#cancelTimer?.()
+    if (store.shard.ownership?.isOutside !== false) return
+    this.#cancelTimer = clock.after(copyEveryMs, () => this.#tick())
+    // The health of the shards reports one that is unreachable, and a query reports any other cause.
+    if (store.leadership.isReady) this.#copySoon().catch(noop)
+  }
+
+  #read(): Promise<Fields> {
+    const { store } = this.#context
+    const decide = ({ workspace }: DecisionView): Fields => {
+      if (ownershipIn(workspace)?.serves(declaringSlot) !== true) throw new Error(`Slot ${declaringSlot} is moving.`)
+      return { indexes: declarationsIn(store, workspace) }
+    }
+    return store.decide({ keys: [], decide })
+  }
+
+  /** A client restarts a failed build by repeating its declaration, which leaves nothing to copy. */
+  #repeatFailedBuilds(): Promise<void> {
+    const { store } = this.#context
+    const decide = ({ workspace }: DecisionView): void => {
+      if (ownershipIn(workspace)?.owns(declaringSlot) !== false) return
+      for (const [database, { progress, definition }] of indexesIn(store, workspace))
+        if (progress?.failure !== undefined) store.indexes.declare(workspace, database, definition)
+    }
+    return store.decide({ keys: [], decide })
+  }
+
+  /** Resolves after a copy that begins after the call. */
+  #copySoon(): Promise<void> {
+    this.#next ??= this.#last.then(() => {
+      this.#next = undefined
+      return this.#copy()
+    })
+    this.#last = this.#next.catch(noop)
+    return this.#next
+  }
+
+  async #copy(): Promise<void> {
+    const { store, links } = this.#context
+    if (!store.indexes.isOffered) throw new Error(needsIndexVersion)
+    if (store.shard.ownership?.owns(declaringSlot) !== false) return
+    const { term } = store.status()
+    const owner = rangeOf(links.map?.ranges ?? [], declaringSlot)
+    if (owner === undefined) throw new Error(`Slot ${declaringSlot} has no owner.`)
+    const { fields } = await links.calls.call(owner.shardId, readCallName, { fields: {} })
+    const wanted = parseDeclarations(fields['indexes'])
+    const decide = ({ workspace }: DecisionView): number => {
+      if (store.status().term !== term) throw new Error('Its leader has changed.')
+      if (ownershipIn(workspace)?.owns(declaringSlot) !== false) return 0
+      const changes = changesTo(wanted, store, workspace)
+      changes.shift()?.()
+      return changes.length
+    }
+    // A declaration includes the first step of its build, so each gets a decision of its own.
+    for (let left = await store.decide({ keys: [], decide }); left > 0; left--) await store.decide({ keys: [], decide })
+  }
+}
