@@ -3,7 +3,7 @@
 import { CacheMiss, type DataFormat, type Entry, type Steps } from '../../lib/internal/base.ts'
 import { type CollectionStore, type Thresholds, WorkspaceStore } from '../../lib/internal/collections.ts'
 import type { Workspace } from '../../lib/internal/workspace.ts'
-import { needsClusterVersion, noJsonCommands } from '../commands/base/cluster-version.ts'
+import { needsClusterVersion, noIndexes, noJsonCommands } from '../commands/base/cluster-version.ts'
 import { CommandRefusal, type Keyspace } from '../commands/base/keyspace.ts'
 import type { Reply } from '../protocol/reply.ts'
 import { allowedFormat, type Key, systemDatabase } from '../store/store.ts'
@@ -19,11 +19,12 @@ interface View extends Omit<Keyspace, 'collections'> {
 export const notFinalized = needsClusterVersion('hashes, lists, sets, sorted sets and streams need', 3)
 const noFieldExpiry = needsClusterVersion('the expiry of hash fields needs', 5)
 
-/** A leader of varve 0.2.0 lacks collections, and one of 0.3.0 JSON and the expiry of fields. Its refusal gets the advice of this version. */
+/** A leader of varve 0.2.0 lacks collections, and one of 0.3.0 JSON, indexes and the expiry of fields. Its refusal gets the advice of this version. */
 export function withUpgradeAdvice(reply: Reply): Reply {
   if (reply.kind !== 'error') return reply
   if (reply.message.endsWith('because varve has no expiry of hash fields')) return noFieldExpiry
   if (reply.message.includes('because varve has no JSON module')) return noJsonCommands
+  if (/^unknown command 'VARVE\.INDEX'|because varve has no search module$/i.test(reply.message)) return noIndexes
   return /^varve holds strings only, and \w+ is for a (hash|list|set|sorted|stream)/.test(reply.message)
     ? notFinalized
     : reply

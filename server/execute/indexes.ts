@@ -11,11 +11,11 @@ import {
   type StoredIndex
 } from '../../lib/internal/indexes.ts'
 import { canAccessKey } from '../auth/access.ts'
-import { needsClusterVersion } from '../commands/base/cluster-version.ts'
+import { noIndexes } from '../commands/base/cluster-version.ts'
 import { CommandRefusal, type Keyspace, type KeyspaceIndexes } from '../commands/base/keyspace.ts'
 import { errorReply } from '../protocol/reply.ts'
 import { Catalog, indexSourceOf } from '../store/indexes/catalog.ts'
-import { indexesClusterVersion, type StoreIndexes } from '../store/indexes/store-indexes.ts'
+import type { StoreIndexes } from '../store/indexes/store-indexes.ts'
 import { slotOf } from '../topology/slots.ts'
 
 /** @see DatabaseView */
@@ -110,7 +110,7 @@ export class CommandIndexes implements KeyspaceIndexes {
   }
 
   #checkOffered(): void {
-    if (!this.#stored.isOffered) throw new CommandRefusal(needsClusterVersion('indexes need', indexesClusterVersion))
+    if (!this.#stored.isOffered) throw new CommandRefusal(noIndexes)
   }
 }
 

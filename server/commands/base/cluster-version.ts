@@ -6,3 +6,4 @@ export const needsClusterVersion = (subject: string, version: number): Reply =>
   errorReply(`${subject} cluster version ${version}: upgrade all members, then run \`varve cluster upgrade finalize\``)
 
 export const noJsonCommands: Reply = needsClusterVersion('the JSON commands need', 5)
+export const noIndexes: Reply = needsClusterVersion('indexes need', 5)

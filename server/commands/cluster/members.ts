@@ -88,8 +88,12 @@ export const memberCommands: readonly Command[] = [
       if (args.length > 0 && words !== 'FORCE') return errorReply('syntax error')
       return change(caller, async (control) => {
         const { store } = caller.server
+        const isShard = store.shard?.ownership !== undefined
         if (store.indexes.areUnmaintained)
-          await store.decide({ keys: [], decide: ({ workspace }) => store.indexes.markUnmaintained(workspace) })
+          await store.decide({
+            keys: [],
+            decide: ({ workspace }) => store.indexes.markUnmaintained(workspace, isShard)
+          })
         await control.finalize(words === 'FORCE')
       })
     }

@@ -9,7 +9,7 @@ import {
   type Budget,
   buildStep,
   catalogKey,
-  type Definition,
+  Definition,
   eraseIndex,
   isBuiltFor,
   isOutdatedIn,
@@ -91,9 +91,13 @@ export class StoreIndexes {
     return !this.isOffered && this.#context.hasApplied()
   }
 
-  /** Has such indexes built again once the cluster offers them. */
-  markUnmaintained(workspace: Workspace): void {
-    for (const { id } of this.catalogIn(workspace).records) noteOutdated(workspace, systemDatabase, id)
+  /** Has such indexes built again once the cluster offers them. A shard cannot have a unique one. */
+  markUnmaintained(workspace: Workspace, isShard: boolean): void {
+    for (const record of this.catalogIn(workspace).records) {
+      if (isShard && record.definition !== undefined && Definition.of(record.name, record.definition).isUnique)
+        this.drop(workspace, { record })
+      else noteOutdated(workspace, systemDatabase, record.id)
+    }
   }
 
   /** Whether an index may read the string at a key. */

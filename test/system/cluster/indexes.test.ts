@@ -57,7 +57,7 @@ test('the next leader continues a build, refuses duplicates, and sweeps a delete
   const index = client.index('n', 'n', { unique: true, onProgress: (done) => progress.push(done) })
   await Promise.all([index.ready, cluster.restart(leader)])
   expect(progress).toEqual(progress.toSorted((a, b) => a - b))
-  await expect(client.put('other', { n: size - 2 })).rejects.toMatchObject({ code: 'VARVE_DUPLICATE_KEY' })
+  await expect(client.put('other', { n: size - 2 })).rejects.toMatchObject({ code: 'DUPLICATE_KEY' })
   await client.deleteRange({ gte: keyOf(size / 2) })
   await client.put('other', { n: size - 2 })
   await expect.poll(() => index.verify(), patiently).toEqual({ ok: true, entries: size / 2 + 1, missing: 0, extra: 0 })
