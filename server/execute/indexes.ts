@@ -48,6 +48,7 @@ export class CommandIndexes implements KeyspaceIndexes {
   }
 
   *open(): Steps<IndexSource> {
+    this.#checkOffered()
     const { execution, workspace, database } = this.#db
     const steps = execution.updateIndexes()
     if (steps !== undefined) yield* steps
@@ -68,7 +69,6 @@ export class CommandIndexes implements KeyspaceIndexes {
 
   *declare(name: string, declaration: Declaration): Steps<StoredIndex> {
     const db = this.#db
-    this.#checkOffered()
     const definition = definitionOf(name, declaration)
     if (definition.isUnique && db.ownership !== undefined) throw new CommandRefusal(uniqueInShard)
     yield* this.open()
