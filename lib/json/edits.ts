@@ -78,7 +78,7 @@ export class Edits {
     const output = new TextOutput(meter, Math.max(0, document.end(node) - copied + this.#growth), this.#bytesMax)
     for (let i = 0; i < count; i++) {
       const { start, end, text, addsChildren } = this.#splices[order?.[i] ?? i] as Splice
-      if (meter.add(100)) yield
+      if (meter.add(300)) yield
       if (start < copied) continue
       yield* output.add(bytes, copied, start)
       copied = end

@@ -17,7 +17,7 @@ export function* formatted(text: Buffer, layout: Layout, meter: Meter, bytesMax:
   let [copied, depth, isInString] = [0, 0, false]
   for (let at = 0; at < text.length; at++) {
     const byte = text[at]
-    if (meter.add(10)) yield
+    if (meter.add(25)) yield
     if (byte === quote) isInString = !isInString
     else if (isInString) at += Number(byte === backslash)
     else if (isOpening(byte) && isClosing(text[at + 1])) at++

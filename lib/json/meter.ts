@@ -5,7 +5,7 @@ import { JsonError, jsonLimits } from './limits.ts'
 const withoutSlices: WorkCounter = { isSliceOver: false, spend: () => {} }
 
 /** Loops over bytes count their work after this many. */
-export const stepBytes: number = 16 * 2 ** 10
+export const stepBytes: number = 8 * 2 ** 10
 
 export class Meter {
   readonly host: WorkCounter

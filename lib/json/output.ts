@@ -35,7 +35,7 @@ export class TextOutput {
       // A call of `copy` costs as much as a loop over some dozens of bytes.
       if (length > 48) this.length += from.copy(this.#bytes, this.length, at, at + length)
       else for (let i = 0; i < length; i++) this.#bytes[this.length++] = from[at + i] as number
-      if (this.#meter.add(80 + length)) yield
+      if (this.#meter.add(150 + length)) yield
     }
   }
 
@@ -69,7 +69,9 @@ export function* arrayText<Item>(
   meter: Meter,
   bytesMax: number
 ): Steps<Buffer> {
-  const output = new TextOutput(meter, items.length === 1 ? textOf(items[0] as Item).length + 2 : 64, bytesMax)
+  const only = items.length === 1 ? textOf(items[0] as Item) : undefined
+  if (only !== undefined && only.length < stepBytes) return Buffer.concat([openText, only, closeText])
+  const output = new TextOutput(meter, only === undefined ? 64 : only.length + 2, bytesMax)
   yield* output.add(openText)
   for (const item of items) {
     if (output.length > 1) yield* output.add(commaText)

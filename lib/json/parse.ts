@@ -24,7 +24,7 @@ export function* parseDocument(bytes: Buffer, meter: Meter): Steps<JsonDocument>
   }
 }
 
-const workOf = ({ at, document }: Scanner): number => 3 * at + 40 * document.nodeCount
+const workOf = ({ at, document }: Scanner): number => 5 * at + 150 * document.nodeCount
 
 /** A repeated name keeps its first place and its last value, as with JSON.parse. A moved value needs another pass. */
 function* withoutRepeats(document: JsonDocument, objects: readonly number[], meter: Meter): Steps<Buffer> {

@@ -27,6 +27,8 @@ const keptRegexesMax = 32
 export class Evaluation {
   readonly #document: JsonDocument
   readonly #meter: Meter
+  /** The short results of the filters' paths that begin with `$`, which are the same for each tested value. */
+  #constants: Map<Query, number[]> | undefined
   #regexes: Map<string, Regex | undefined> | undefined
 
   constructor(document: JsonDocument, meter: Meter) {
@@ -41,7 +43,7 @@ export class Evaluation {
       const found: number[] = []
       for (const node of nodes) {
         for (let parent = node, end = isDescendant ? document.after(node) : node + 1; parent < end; parent++) {
-          if (this.#meter.add(20)) yield
+          if (this.#meter.add(40)) yield
           const hasChildren = document.after(parent) > parent + 1
           if (hasChildren) for (const selector of selectors) yield* this.#select(selector, parent, found)
         }
@@ -95,12 +97,19 @@ export class Evaluation {
     }
   }
 
-  #query({ segments, isRelative }: Query, current: number): Steps<number[]> {
-    return this.find(segments, isRelative ? current : rootNode)
+  #query(query: Query, current: number): Steps<number[]> {
+    return query.isRelative ? this.find(query.segments, current) : this.#constant(query)
+  }
+
+  *#constant(query: Query): Steps<number[]> {
+    this.#constants ??= new Map()
+    const nodes = this.#constants.get(query) ?? (yield* this.find(query.segments))
+    if (nodes.length <= 1) this.#constants.set(query, nodes)
+    return nodes
   }
 
   *#holds(test: Test, current: number): Steps<boolean> {
-    if (this.#meter.add(300)) yield
+    if (this.#meter.add(800)) yield
     switch (test.kind) {
       case 'query':
         return (yield* this.#query(test, current)).length > 0

@@ -65,7 +65,7 @@ export const noFormat: Reply = errorReply('the option FORMAT is not supported; v
 export function pathOf({ meter }: Call, bytes: Buffer | undefined): JsonPath {
   if (bytes?.length === 1 && bytes[0] === 0x24) return compilePath('$')
   const path = compilePath(bytes?.toString('utf8', 0, 4 * jsonLimits.pathLength) ?? '.')
-  meter.add(300 * path.text.length)
+  meter.add(1_000 * path.text.length)
   return path
 }
 

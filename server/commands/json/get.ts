@@ -10,6 +10,7 @@ import {
   type JsonPath,
   type Layout,
   parseDocument,
+  rootNode,
   TextOutput
 } from '../../../lib/internal/json.ts'
 import { allButLast, argument, wordOf } from '../../protocol/description.ts'
@@ -61,7 +62,7 @@ function* textAt(
   path: JsonPath,
   isLegacy = path.isLegacy
 ): Steps<Buffer | undefined> {
-  const nodes = yield* path.find(document, meter)
+  const nodes = path.isRoot ? [rootNode] : yield* path.find(document, meter)
   if (isLegacy) return nodes[0] === undefined ? undefined : document.textOf(nodes[0])
   return yield* arrayText(nodes, (node) => document.textOf(node), meter, valueBytesMax(db.caller))
 }

@@ -96,7 +96,7 @@ export function* changeMatches(call: Call, path: JsonPath, change: Change): Step
   const seen = nodes.length > 1 ? new Int32Array(edits.document.nodeCount) : undefined
   let last = change.noMatch
   for (const node of nodes) {
-    if (meter.add(500)) yield
+    if (meter.add(1_000)) yield
     const fits = edits.document.typeOf(node) === change.type
     if (fits) {
       const outcome = seen?.[node] ? (results[seen[node] - 1] as Reply) : change.edit(edits, node)

@@ -93,9 +93,13 @@ test('a regular expression matches what that of JavaScript matches', () => {
   }
 })
 
+test('a path from the root in a filter is evaluated once', () => {
+  expect(find('$[?@ == $[-1]]', `[${[...new Array(5_000).keys()]}]`, new Meter(undefined, 20))).toBe('4999')
+})
+
 test('no path and no regular expression runs without a bound', () => {
   const nested = `${'['.repeat(100)}${']'.repeat(100)}`
-  const endless = `$${'..[?$'.repeat(10)}.x${']'.repeat(10)}`
+  const endless = `$${'..[?@'.repeat(10)}.x${']'.repeat(10)}`
   expect(() => find(endless, nested, new Meter(undefined, 10))).toThrow('exceeds the limit')
   expect(compilePath(endless).select(JSON.parse(nested), Buffer.from(nested))).toEqual([])
   expect(() => find(`$[${'*,'.repeat(1_000)}*]`, `[${new Array(1_000).fill(0)}]`)).toThrow('more than 1000000 values')
