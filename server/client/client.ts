@@ -531,7 +531,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
 
   /** With `nearest`, the entries are `[key, value, distance]`, and the nearest comes first. */
   query<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
-    query: QueryIn<Key, Value, Indexes, K, V> & { readonly nearest: Nearest<Indexes> }
+    query: QueryIn<Key, Value, Indexes, K, V> & { readonly nearest: Nearest }
   ): Promise<Neighbour<KeyIn<K, Key>, ValueIn<V, Value>>[]>
   /**
    * Returns the entries `[key, value]` that meet all conditions. A large result is read in pages, which are not one
@@ -549,7 +549,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
 
   /** With `nearest`, the entries are `[key, value, distance]`, and the nearest comes first. */
   page<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
-    query: QueryIn<Key, Value, Indexes, K, V> & { readonly nearest: Nearest<Indexes> }
+    query: QueryIn<Key, Value, Indexes, K, V> & { readonly nearest: Nearest }
   ): Promise<NeighbourPage<KeyIn<K, Key>, ValueIn<V, Value>>>
   /** Returns the first `limit` entries of a query (default 100), and a cursor for the following ones. */
   page<K extends KeyEncoding = KeyEncoding, V extends ValueEncoding = ValueEncoding>(
