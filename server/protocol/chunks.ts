@@ -28,15 +28,21 @@ export function* encodeInChunks(
 }
 
 /**
- * Splits replies into parts that are encoded separately: the header of an array, then its items. The result is valid in
- * RESP2 and RESP3. A long value is copied into several parts, after which `onCopied` gets it.
+ * Splits replies into parts that are encoded separately: the header of an array, then its items. Without `version`, maps
+ * stay whole, and the result is valid in RESP2 and RESP3. A long value is copied into several parts, after which
+ * `onCopied` gets it.
  */
-export function* splitReplies(replies: Reply[], onCopied?: (value: Reply) => void): Generator<Reply, void> {
+export function* splitReplies(
+  replies: Reply[],
+  onCopied?: (value: Reply) => void,
+  version?: 2 | 3
+): Generator<Reply, void> {
   for (const reply of consume(replies)) {
     if (reply.kind === 'array') {
       yield headOf(reply.items.length)
       for (const item of consume(reply.items)) {
         if (isLongValue(item)) yield* splitValue(item, onCopied)
+        else if (isLongAggregate(item)) yield* splitAggregate(item, version)
         else yield item
       }
     } else if (reply.kind === 'entries') {
@@ -48,9 +54,36 @@ export function* splitReplies(replies: Reply[], onCopied?: (value: Reply) => voi
     } else if (reply.kind === 'bulk-strings') {
       yield headOf(reply.values.count)
       for (const bytes of consume(reply.values.chunks)) yield { kind: 'encoded', bytes, count: 0 }
-    } else if (reply.kind === 'many') yield* splitReplies([...reply.replies], onCopied)
+    } else if (reply.kind === 'many') yield* splitReplies([...reply.replies], onCopied, version)
     else if (isLongValue(reply)) yield* splitValue(reply, onCopied)
+    else if (isLongAggregate(reply)) yield* splitAggregate(reply, version)
     else yield reply
+  }
+}
+
+const wholeAggregateBytesMax = 64 * 2 ** 10
+/** Each level measures its items again, and a script can nest its reply very deeply. */
+const splitDepthMax = 4
+
+const isLongAggregate = (reply: Reply): boolean =>
+  (reply.kind === 'array' || reply.kind === 'map') && sizeOfReply(reply) > wholeAggregateBytesMax
+
+/** Splits a map or a nested array, such as the result of a query. Other replies may share it, so it is not consumed. */
+function* splitAggregate(reply: Reply, version: 2 | 3 | undefined, depth = 1): Generator<Reply, void> {
+  let groups: readonly (readonly Reply[])[] = []
+  if (reply.kind === 'array') {
+    yield headOf(reply.items.length)
+    groups = [reply.items]
+  } else if (reply.kind === 'map' && version !== undefined) {
+    yield headOf(2 * reply.pairs.length, version === 3 ? 'map' : 'array')
+    groups = reply.pairs
+  } else yield reply
+  for (const group of groups) {
+    for (const item of group) {
+      if (isLongValue(item)) yield* splitValue(item, undefined)
+      else if (depth < splitDepthMax && isLongAggregate(item)) yield* splitAggregate(item, version, depth + 1)
+      else yield item
+    }
   }
 }
 

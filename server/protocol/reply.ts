@@ -113,6 +113,8 @@ export function sizeOfReply(reply: Reply): number {
     case 'array':
     case 'push':
       return sizeOf(reply.items) + 16
+    case 'map':
+      return reply.pairs.reduce((sum, pair) => sum + sizeOf(pair), 16)
     case 'encoded':
       return reply.bytes.length
     case 'entries':

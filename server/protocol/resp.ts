@@ -107,7 +107,12 @@ export class RespCodec implements Codec {
 
   chunks(replies: Reply[], bytes: number, onEncoded?: (part: Reply) => void): Generator<Buffer, void> {
     const { version } = this
-    return encodeInChunks(splitReplies(replies, onEncoded), bytes, (parts) => encodeResp(parts, version), onEncoded)
+    return encodeInChunks(
+      splitReplies(replies, onEncoded, version),
+      bytes,
+      (parts) => encodeResp(parts, version),
+      onEncoded
+    )
   }
 
   /** Copies the arguments of the unfinished request, so that they do not keep the chunk in memory. */

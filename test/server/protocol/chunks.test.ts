@@ -195,3 +195,16 @@ test('published messages that are sent in chunks arrive in order', async () => {
   expect(await published).toEqual(messages.map(() => ':1\r\n'))
   expect(arrived).toEqual(messages.map((message) => `*3\r\n${bulk('message')}${bulk('c')}${bulk(message)}`))
 })
+
+test.each([2, 3] as const)('long maps and nested arrays are split in RESP%i, and stay intact', (version) => {
+  const codec = Object.assign(new RespCodec(limits), { version })
+  const map: Reply = {
+    kind: 'map',
+    pairs: Array.from({ length: 100 }, (_, i) => [value(`f${i}`), value('v'.repeat(1_000))])
+  }
+  const nested = arrayReply([arrayReply([value('key'), map])])
+  const replies = (): Reply[] => [arrayReply([value('cursor'), nested]), map]
+  const chunks = collected(codec.chunks(replies(), 4_000))
+  expect(Math.max(...chunks.map(({ length }) => length))).toBeLessThan(6_000)
+  expect(Buffer.concat(chunks).equals(codec.encode(replies()))).toBe(true)
+})
