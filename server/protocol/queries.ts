@@ -10,13 +10,13 @@ export const queryLimits = {
   columnsMax: 64,
   argumentsMax: 1_024,
   /** In all lists of IN. */
-  listedKeysMax: 10_000,
+  listedKeysMax: 5_000,
   /** The elements of all JSON arrays of a request. */
   elementsMax: 65_536,
   /** As in the encoding 'ordered', and one for the list of IN. */
   depthMax: 65,
   /** Of a hash that is returned. */
-  hashFieldsMax: 65_536,
+  hashFieldsMax: 16_384,
   pageEntriesMax: 10_000,
   /** A page ends with the entry that reaches this size. */
   pageBytes: 4 * 2 ** 20

@@ -50,7 +50,9 @@ export class Index<Key = string, Value = string, Wanted = IndexKey> {
     key: Wanted,
     options?: CallOptions & CallEncodings<KeyEncoding, V>
   ): Promise<ValueIn<V, Value> | undefined> {
-    const query = this.#queryOf({ ...options, eq: key, limit: 1 }, readNames)
+    if (options !== undefined) checkNames(`A read of the index '${this.name}'`, options, readNames)
+    this.#checkPresent()
+    const query = { where: { [this.name]: { eq: key as IndexKey } }, limit: 1, ...options }
     const [entry] = await new RemoteQuery(this.#catalog, query).entries()
     return entry?.[1] as ValueIn<V, Value> | undefined
   }

@@ -10,7 +10,7 @@ export const clausesUsage =
 export interface Clauses {
   readonly query: {
     readonly where: Record<string, Partial<Record<Operator, unknown>>>
-    readonly range: { gte?: Buffer; lt?: Buffer; prefix?: Buffer }
+    range?: { gte?: Buffer; lt?: Buffer; prefix?: Buffer }
     orderBy?: string
     reverse?: boolean
     limit?: number
@@ -49,10 +49,10 @@ function parseCondition(words: Words, clauses: Clauses): void {
 type Parser = (words: Words, clauses: Clauses) => void
 
 const boundParser =
-  (bound: keyof Clauses['query']['range']): Parser =>
+  (bound: 'gte' | 'lt' | 'prefix'): Parser =>
   (words, { query }) => {
     const key = words.bytes('a key')
-    if (key.length > 0) query.range[bound] = key
+    if (key.length > 0) query.range = { ...query.range, [bound]: key }
   }
 
 const parsers = new Map(
@@ -94,7 +94,7 @@ const parsers = new Map(
 export function parseClauses(args: Arguments): Clauses {
   const words = new Words(args)
   // An index may have the name __proto__.
-  const query = { where: Object.create(null), range: {} }
+  const query = { where: Object.create(null) }
   const clauses: Clauses = { query, eachTerm: false, hasValues: true, hasCursors: false, listedKeys: 0 }
   while (!words.isAtEnd) words.oneOf(parsers, 'a clause')(words, clauses)
   return clauses

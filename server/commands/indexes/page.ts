@@ -1,7 +1,14 @@
 // VARVE.QUERY: one page of a query. It ends at its limit or its size, and its cursor is that of the library.
 
 import { fetched } from '../../../lib/internal/collections.ts'
-import { cursorAfter, HashDocument, type Match, runQuery } from '../../../lib/internal/indexes.ts'
+import {
+  cursorAfter,
+  HashDocument,
+  type Match,
+  type PlannedQuery,
+  type QueryReader,
+  runQuery
+} from '../../../lib/internal/indexes.ts'
 import { defaultPageEntries, queryLimits } from '../../protocol/queries.ts'
 import {
   arrayReply,
@@ -37,36 +44,42 @@ type PagePart = Part<Row, { readonly hasMore: boolean }>
 
 /** The memory of the objects of a row or field. */
 const itemBytes = 64
+/** In the units of `spend`. */
+const rowCost = 4
 const itemsPerSlice = 1_000
 const fieldsPerRead = 256
 
 const limitOf = ({ query }: Clauses): number => Math.min(query.limit ?? defaultPageEntries, queryLimits.pageEntriesMax)
 
 const pagePart = (db: Keyspace, clauses: Clauses, isWhole: boolean): Steps<PagePart> =>
-  withPlanned(db, clauses, function* (reader, planned) {
-    const limit = limitOf(clauses)
-    // One more match shows whether there is a next page.
-    const { matches, isCut } = yield* runQuery(reader, {
-      ...planned,
-      limit: limit && limit + 1,
-      bytesMax: queryLimits.pageBytes
-    })
-    const rows: Row[] = []
-    let bytes = 0
-    for (const match of matches) {
-      if (rows.length === limit || bytes >= queryLimits.pageBytes) break
-      const row = yield* rowOf(db, match, clauses.hasValues)
-      if (clauses.hasCursors || !isWhole) row.cursor = cursorAfter(planned, row)
-      rows.push(row)
-      bytes += row.bytes
-      db.indexes.spend(2)
-      if (db.isSliceOver) yield
-    }
-    const hasMore = isCut || rows.length < matches.length
-    const last = rows.at(-1)
-    if (hasMore && last !== undefined) last.cursor ??= cursorAfter(planned, last)
-    return { rows, summary: { hasMore } }
-  })
+  withPlanned(db, clauses, (reader, planned) => readPage(db, reader, planned, clauses, isWhole))
+
+function* readPage(
+  db: Keyspace,
+  reader: QueryReader,
+  planned: PlannedQuery,
+  clauses: Clauses,
+  isWhole: boolean
+): Steps<PagePart> {
+  const limit = limitOf(clauses)
+  // One more match shows whether there is a next page.
+  const { matches, isCut } = yield* runQuery(reader, { ...planned, limit: limit && limit + 1 })
+  const rows: Row[] = []
+  let bytes = 0
+  for (const match of matches) {
+    if (rows.length === limit || bytes >= queryLimits.pageBytes) break
+    const row = yield* rowOf(db, match, clauses.hasValues)
+    if (clauses.hasCursors || !isWhole) row.cursor = cursorAfter(planned, row)
+    rows.push(row)
+    bytes += row.bytes
+    db.indexes.spend(rowCost)
+    if (db.isSliceOver) yield
+  }
+  const hasMore = isCut || rows.length < matches.length
+  const last = rows.at(-1)
+  if (hasMore && last !== undefined) last.cursor ??= cursorAfter(planned, last)
+  return { rows, summary: { hasMore } }
+}
 
 function* rowOf(db: Keyspace, { rank, key, document, distance }: Match, hasValues: boolean): Steps<Row> {
   const [value, valueBytes] = !hasValues

@@ -9,6 +9,7 @@ import {
   readerOn,
   type StoredIndex
 } from '../../../lib/internal/indexes.ts'
+import { queryLimits } from '../../protocol/queries.ts'
 import { errorReply } from '../../protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
@@ -30,10 +31,24 @@ export function* withPlanned<Result>(
 ): Steps<Result> {
   const source = yield* db.indexes.open()
   try {
-    const planned = yield* fetched(db.collections, () =>
+    const { where, keys, order, nearest, reverse, limit, after } = yield* fetched(db.collections, () =>
       plannedOf(query as AnyQuery, (name) => fieldIndexNamed(db, name), fieldEncodings.keyEncoding)
     )
-    return yield* run(readerOn(source, db.collections), { ...planned, eachTerm, acceptsKey: db.indexes.acceptsKey })
+    // A spread that adds properties is slow in V8.
+    const { acceptsKey } = db.indexes
+    const planned = {
+      where,
+      keys,
+      order,
+      nearest,
+      reverse,
+      limit,
+      after,
+      eachTerm,
+      acceptsKey,
+      bytesMax: queryLimits.pageBytes
+    }
+    return yield* run(readerOn(source, db.collections), planned)
   } catch (error) {
     return refuseInvalid(error)
   }

@@ -1,6 +1,6 @@
 // VARVE.COUNT and VARVE.EXPLAIN, which run a query without keeping its entries.
 import type { Explanation } from '../../../lib/index.ts'
-import { explain as explainPlanned, runQuery } from '../../../lib/internal/indexes.ts'
+import { explain as explainPlanned, totalOf } from '../../../lib/internal/indexes.ts'
 import { arrayReply, integerReply, mapReply, type Reply, textValue } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'
 import { queryCommand } from '../base/queries.ts'
@@ -17,8 +17,8 @@ export const count: Command = {
   ...queryCommand({
     parse: parseClauses,
     *part(db, clauses) {
-      const { total = 0 } = yield* withPlanned(db, clauses, (reader, planned) =>
-        runQuery(reader, { ...planned, after: undefined, limit: 0, wantsTotal: true })
+      const total = yield* withPlanned(db, clauses, (reader, planned) =>
+        totalOf(reader, { ...planned, after: undefined, limit: undefined })
       )
       return { rows: [], summary: total }
     },

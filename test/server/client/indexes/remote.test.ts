@@ -108,6 +108,7 @@ test('a query has more entries than a page, and none twice although one moves', 
   const keys = Array.from({ length: 10_050 }, (_, i) => `k${i}`)
   await client.batch(keys.map((key, born) => ({ type: 'put', key, value: { born } })))
   await client.index('born', 'born').ready
+  expect(await client.query({ orderBy: 'born' })).toHaveLength(keys.length)
   const filter = (_: Person, key: string): boolean => {
     if (key === 'k1') void client.put('k0', { born: 1e6 })
     return true

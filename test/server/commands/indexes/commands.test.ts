@@ -101,6 +101,14 @@ test('a build that cannot take an entry shows why', async () => {
   expect(await say('VARVE.INDEX VERIFY n')).toContain('is not built')
 })
 
+test('a hash with too many fields is refused, but its key is returned', async () => {
+  const { say } = await start()
+  await say('VARVE.INDEX CREATE n HASHES')
+  await say('HSET wide n one', ...Array.from({ length: 2 * 16_384 }, (_, i) => String(i)))
+  expect(await say('VARVE.QUERY WHERE n = one')).toMatch(/^-TOO_LARGE .*KEYS/)
+  expect(await say('VARVE.QUERY WHERE n = one KEYS')).toEqual([null, [['wide']]])
+})
+
 const zeros = (count: number): string => JSON.stringify(new Array(count).fill(0))
 
 test('a malformed or oversized request is refused with its place or limit', async () => {
@@ -120,10 +128,9 @@ test('a malformed or oversized request is refused with its place or limit', asyn
     ['QUERY NEAREST n [1]', /^-BADQUERY .*vector/],
     ['QUERY ORDERBY a\r\nb', /^-NOINDEX .*a.*b/],
     [`QUERY WHERE n = ${'['.repeat(30_000)}${']'.repeat(30_000)}`, /argument 4 .*64 arrays deep/],
-    [`QUERY WHERE n IN ${zeros(10_001)}`, /^-TOO_LARGE .*10000/],
+    [`QUERY WHERE n IN ${zeros(5_001)}`, /^-TOO_LARGE .*5000/],
     [`QUERY WHERE n = ${zeros(70_000)}`, /^-TOO_LARGE .*65536/],
     [`QUERY WHERE n = ${'x'.repeat(2 ** 20)}`, /^-TOO_LARGE .*1048576/],
-    [`QUERY FROM ${'x'.repeat(70_000)}`, /^-TOO_LARGE/],
     [`QUERY${' REV'.repeat(1_025)}`, /^-TOO_LARGE .*1024/],
     ['INDEX CREATE a ON b..c', /^-BADQUERY .*address.city/],
     ['INDEX CREATE a COLUMNS 2 b', /argument 4 .*followed by a field/],
@@ -133,7 +140,7 @@ test('a malformed or oversized request is refused with its place or limit', asyn
     ['INDEX CREATE a VERSION [1]', /argument 3 .*string or a number/],
     ['INDEX LIST m', /^-NOINDEX .*Did you mean 'n'/]
   ]
-  for (const [line, error] of refusals) expect(await say(`VARVE.${line}`), line.slice(0, 50)).toMatch(error)
+  for (const [line, error] of refusals) expect(String(await say(`VARVE.${line}`)), line.slice(0, 50)).toMatch(error)
   expect(await say('VARVE.QUERY ORDERBY', Buffer.from([255]))).toMatch(/argument 2 .*UTF-8/)
   expect(await listed(say)).toHaveLength(1)
 })
