@@ -2,7 +2,6 @@
 // leader's pool or to that of a follower, and gives each wait a pool of its own.
 import type { ReplyValue } from '../protocol/resp-replies.ts'
 import type { RequestArgument } from '../protocol/resp-requests.ts'
-import { indexCommands } from '../protocol/shard-scopes.ts'
 import type { CallOptions } from './call.ts'
 import { collectionReads } from './collection-commands.ts'
 import type { Settings } from './options.ts'
@@ -31,7 +30,10 @@ const followerCommands: ReadonlySet<RequestArgument | undefined> = new Set([
   'PTTL',
   'ENTRIES',
   'PAGE',
-  ...indexCommands,
+  // Not VARVE.INDEX: a follower with stale reads would report a new index as dropped.
+  'VARVE.QUERY',
+  'VARVE.COUNT',
+  'VARVE.EXPLAIN',
   ...collectionReads
 ])
 
