@@ -255,6 +255,21 @@ export const cases: Record<string, (db: Subject) => Promise<void>> = {
     expect(await pagesOf(db, { orderBy: 'born', limit: 4 })).toEqual(['{a}1 {a}2 {a}3 {b}1', '{b}2'])
   },
 
+  async 'a long value appears for each of its index keys'(db) {
+    const value = { tags: ['a', 'b', 'c'], any: 'x'.repeat(300_000) }
+    db.index('tags', 'tags')
+    await db.put('long', value)
+    expect(await db.index('tags').iterator().all()).toEqual(new Array(3).fill(['long', value]))
+  },
+
+  async 'a failed build is repeated by the next declaration'(db) {
+    await db.put('long', { email: 'x'.repeat(70_000) })
+    await expect(db.index('email', 'email').ready).rejects.toThrow("cannot take the entry 'long'")
+    await db.del('long')
+    await db.index('email', 'email').ready
+    expect(await codeOf(() => db.put('long', { email: 'x'.repeat(70_000) }))).toBe('TOO_LARGE')
+  },
+
   async 'bad arguments and signals have their codes'(db) {
     await withPeople(db)
     for (const query of badQueries)
