@@ -191,7 +191,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...commands('base keys cluster')
   ],
   // `varve console`, which reads a directory without a server.
-  'server/console/directory': ['lib', ...internal('tools'), ...server('net store auth services http console')],
+  'server/console/directory': ['lib', ...internal('indexes tools'), ...server('net store auth services http console')],
   'server/shards/links': [...internal('base'), ...server('peers topology store logging cluster/transport')],
   'server/shards/indexes': [...internal('base'), ...server('topology store cluster/member')],
   'server/shards/etcd': [...internal('base'), ...server('net config')],

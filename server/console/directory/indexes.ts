@@ -2,6 +2,7 @@
 // entries are all that this needs, so it also works for an index whose function only the program has.
 
 import type { Database, Snapshot } from '../../../lib/index.ts'
+import { Definition } from '../../../lib/internal/indexes.ts'
 import { encodeOrderedPrefix, type StoredIndex } from '../../../lib/internal/tools.ts'
 import type { KeySpace } from '../../store/databases.ts'
 import { excerpt } from '../keys.ts'
@@ -12,11 +13,13 @@ const pageEntries = 50
 const shownBytes = 200
 
 export function descriptionOf({ name, definition, isComplete, isOrphanFree, duplicates }: StoredIndex): object {
-  const fields = definition && [definition.fields].flat()
+  const fields =
+    definition &&
+    ('schema' in definition ? definition.schema.fields.map((one) => one.name) : [definition.fields].flat())
   return {
     name,
     fields,
-    isUnique: definition?.unique,
+    isUnique: definition && 'unique' in definition && definition.unique,
     isComplete,
     isSwept: isOrphanFree,
     hasDuplicates: duplicates === 'found'
@@ -33,17 +36,22 @@ export async function indexPageOf(
   using snapshot = database.snapshot()
   const found: [Buffer, Buffer][] = []
   const rest = after === undefined ? {} : { gt: Buffer.from(after, 'base64') }
-  for (const prefix of prefixesOf(search)) {
+  const definition = index.definition && Definition.of(index.name, index.definition)
+  const starts = (definition?.attributes.map(({ prefix }) => prefix) ?? ['']).map((one) => Buffer.from(one, 'latin1'))
+  for (const prefix of starts.flatMap((start) => prefixesOf(search).map((one) => Buffer.concat([start, one])))) {
     const limit = pageEntries + 1 - found.length
     if (limit > 0) found.push(...(await index.entries.iterator({ ...rest, prefix, limit, snapshot }).all()))
   }
   const page = found.slice(0, pageEntries)
   const entries: object[] = []
-  for (const [stored, key] of page) {
+  for (const [whole, value] of page) {
+    const attribute = definition?.attributeAt(whole.toString('latin1'))
+    const stored = whole.subarray(attribute?.prefix.length)
+    const key = attribute?.vector === undefined ? value : stored
     // Only the entries of a unique index do not end with their key.
     const term = orderedTextOf(stored) ?? orderedTextOf(stored.subarray(0, stored.length - key.length))
     entries.push({
-      term: short(term ?? stored),
+      term: (attribute?.prefix ? `${attribute.name}: ` : '') + (attribute?.vector ? '(vector)' : short(term ?? stored)),
       id: key.toString('base64'),
       key: short(decodedKey(key)?.text ?? key),
       value: await previewOf(space, key, snapshot)
@@ -55,10 +63,12 @@ export async function indexPageOf(
 const short = (shown: string | Buffer): string =>
   excerpt(typeof shown === 'string' ? Buffer.from(shown) : shown, shownBytes)
 
-/** Undefined if the entry is outdated: its key was deleted, or holds a collection. */
+/** Undefined if the entry is outdated: its key was deleted. */
 async function previewOf(space: KeySpace, key: Buffer, snapshot: Snapshot): Promise<string | undefined> {
   const [value] = await space.values({ gte: key, lte: key, snapshot }).all()
-  return value && short(decodedValue(value)?.text ?? value)
+  if (value !== undefined) return short(decodedValue(value)?.text ?? value)
+  const [head] = await space.keys({ gte: key, lte: key, snapshot, collections: true }).all()
+  return head && '(collection)'
 }
 
 /**

@@ -141,6 +141,18 @@ test('indexes have their states, and entries that lead to the objects', async ()
   expect((await page('age', { search: '5' })).entries).toEqual([{ term: '5', id: btoa('u5'), key: 'u5' }])
 })
 
+test('the entries of a schema name their attributes, and lead to hashes', async () => {
+  await using local = await startServer()
+  await using wire = await Wire.connect({ host: '127.0.0.1', port: local.port })
+  await wire.call('FT.CREATE', ...'i SCHEMA t TAG v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2'.split(' '))
+  await wire.call('HSET', 'h', 't', 'tea', 'v', 'aaaa')
+  const { call, step } = await consoleOf(local.store.database.path)
+  const [{ space, fields }] = (await step()).directory.indexes
+  const entries = ['*: null', 't: "tea"', 'v: (vector)'].map((term) => ({ term, key: 'h', value: '(collection)' }))
+  expect([fields, await call('index', { space, name: 'i' })]).toMatchObject([['t', 'v'], { entries }])
+  expect((await call('index', { space, name: 'i', search: 'te' })).entries).toMatchObject([entries[1]])
+})
+
 test('the databases of a server have their numbers, also after SWAPDB', async () => {
   await using local = await startServer()
   await using wire = await Wire.connect({ host: '127.0.0.1', port: local.port })
