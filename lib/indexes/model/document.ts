@@ -1,7 +1,7 @@
 // Document: what an index reads at a key, which is a value or a hash. It is decoded once for all indexes.
 
 import { noop } from '../../base/empty.ts'
-import { bytesOf } from '../../base/key-text.ts'
+import { bytesOf, isAscii } from '../../base/key-text.ts'
 import type { Entry, Source } from '../../base/source.ts'
 import { parseJson } from '../../bytes/json.ts'
 import { StoredHash } from '../../collections/structures/hash.ts'
@@ -113,7 +113,7 @@ export class HashDocument implements Document {
     let field: Field | undefined
     try {
       const hash = this.hash()
-      const bytes = Buffer.from(name)
+      const bytes = isAscii(name) ? bytesOf(name) : Buffer.from(name)
       const value = hash.get(bytes)
       field = value && { value, expiresAt: earlier(this.expiresAt, hash.expiryOf(bytes)) }
     } catch (error) {

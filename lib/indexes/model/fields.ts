@@ -2,6 +2,7 @@
 
 import { isUtf8 } from 'node:buffer'
 import { VarveError } from '../../base/errors.ts'
+import { keyBytesMax } from '../../base/keys.ts'
 import { type Attribute, noTerms } from './attribute.ts'
 import type { FieldDeclaration } from './declaration.ts'
 import { type Document, earlier, jsonOf } from './document.ts'
@@ -41,7 +42,9 @@ class Column {
     const json = this.#isJson ? jsonOf(bytes) : undefined
     if (json !== undefined) return collect(json, this.#path, 1, [])
     if (this.#isJson && this.#path.length > 1) return []
-    return [isUtf8(bytes) ? bytes.toString() : bytes]
+    if (bytes.length > keyBytesMax) return [bytes]
+    const text = bytes.utf8Slice(0, bytes.length)
+    return [!text.includes('\ufffd') || isUtf8(bytes) ? text : bytes]
   }
 
   vectorOf(document: Document, options: VectorOptions): Uint8Array | undefined {
