@@ -7,7 +7,7 @@ import { VarveError } from '../../base/errors.ts'
 import { mayBypassLog } from '../../engine/load/context.ts'
 import { TableLoad } from '../../engine/load/table-load.ts'
 import { buildStateIn } from '../model/catalog.ts'
-import { type BuildState, putBuildState } from '../model/records.ts'
+import type { BuildState } from '../model/records.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import { addDocuments, type BuildOptions, type BuildStep, buildStep } from '../write/build.ts'
 import { type Budget, rangeOf } from '../write/slices.ts'
@@ -33,17 +33,16 @@ export class Build {
   }
 
   async run(): Promise<void> {
-    await this.#load()
-    let step = await this.#step()
+    let step = await this.#step(await this.#load())
     for (; !step.isDone; step = await this.#step()) await this.#report(step.state)
     const { done, failure } = step.state
     if (failure !== undefined) this.refusal ??= new VarveError('VARVE_TOO_LARGE', failure)
     this.#index.definition.onProgress?.(done, done)
   }
 
-  #step(): Promise<BuildStep> {
+  #step(loaded?: BuildState): Promise<BuildStep> {
     return this.#steps.write((at, sink, budget) => {
-      const step = buildStep(this.#index, at, sink, this.#optionsWith(budget))
+      const step = buildStep(this.#index, at, sink, { ...this.#optionsWith(budget), loaded })
       // The very next write has to use the new form of the index entries.
       Object.assign(this.#index.record, step.record)
       return step
@@ -80,19 +79,20 @@ export class Build {
   }
 
   /** Indexes the next documents, usually all or none, by a bulk load. */
-  async #load(): Promise<void> {
+  async #load(): Promise<BuildState | undefined> {
     const { context } = this.#steps.store
     const entriesMin = Math.ceil(context.settings.memtableBytes / memtableEntryBytes)
     const isLarge = mayBypassLog(context) && (await this.#count(entriesMin)) > entriesMin
-    if (!isLarge || !mayBypassLog(context)) return
+    if (!isLarge || !mayBypassLog(context)) return undefined
     const load = new TableLoad(context)
     try {
       const state = await this.#fill(load)
       if (state === undefined) this.refusal = undefined
-      else await this.#steps.write(({ system }, sink) => putBuildState(sink, system, this.#index.record.id, state))
+      return state
     } catch (error) {
       // The steps decide whether the build continues while the database is closing.
-      if (!context.isClosed) throw error
+      if (context.isClosed) return undefined
+      throw error
     } finally {
       await load.close()
     }

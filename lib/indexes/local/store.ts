@@ -25,7 +25,7 @@ import { type SourceContext, StoredSource } from '../../engine/write/workspace/s
 import type { IndexSource } from '../model/document.ts'
 import { beyond, type Span } from '../model/spans.ts'
 
-export interface IndexContext extends LoadContext, SourceContext {
+export interface IndexContext extends LoadContext, Omit<SourceContext, 'settings'> {
   readonly turn: Turn
   readonly pins: Pins
   /** The running passes of the orphan GC, for which closing waits. */

@@ -125,9 +125,10 @@ export function newRecord(
 
 /** Writes the record of an empty index that still has to be built. REQUIRES: the directory has its format. */
 export function putNewIndex(sink: Sink, system: number, record: IndexRecord): void {
+  const { id } = record
+  sink.put(system, bytesOf(markKey(id, 'swept')), Buffer.from('true'))
+  sink.put(system, bytesOf(markKey(id, 'build')), Buffer.from(JSON.stringify(newBuild)))
   putRecord(sink, system, record)
-  put(sink, system, markKey(record.id, 'swept'), true)
-  putBuildState(sink, system, record.id, newBuild)
 }
 
 export const putRecord = (sink: Sink, system: number, { id, ...record }: IndexRecord): void =>

@@ -22,6 +22,8 @@ export interface BuildOptions {
   readonly budget?: Budget
   /** The number of keys that the build will visit, which only a driver can count. It is stored with the progress. */
   readonly total?: number | undefined
+  /** The state after a bulk load, which is ahead of the stored one. */
+  readonly loaded?: BuildState | undefined
   readonly onRefusal?: (error: Error) => void
 }
 
@@ -40,7 +42,7 @@ export const needsBuild = ({ isComplete, progress }: StoredIndex): boolean =>
 export function buildStep(index: StoredIndex, at: IndexSource, sink: Sink, options: BuildOptions = {}): BuildStep {
   const { id } = index.record
   const stored = buildStateIn(at.source, at.system, id)
-  const step = stored && addDocuments(index, at, sink, stored, options)
+  const step = stored && addDocuments(index, at, sink, options.loaded ?? stored, options)
   if (step === undefined) {
     sink.deleteRange(at.entriesOf(id), {})
     putBuildState(sink, at.system, id, newBuild)

@@ -64,7 +64,7 @@ test('a follower finds the format in a record, and takes no entry of a user for 
   expect([...declarations.map((one) => formatWith(one)), formatWith(schema, 1)]).toEqual([1, 4, 4, 4, 1])
 })
 
-test('every open maintains a schema, which leaves out the documents that do not fit', async () => {
+test('every open maintains a schema, which refuses no document', async () => {
   const first = await open(scratch())
   for (const key of 'abc') await first.hash(key).set('n', '1')
   await first.scope.indexed.declare(Definition.of('schema', schema)).built
