@@ -41,6 +41,8 @@ interface ShardAnswer extends PartAnswer {
 const backoff: Backoff = { firstMs: 2, mostMs: 200 }
 /** All requests together may hold this many times as much as one. */
 const totalFactor = 2
+/** A client that has closed its side has probably gone, but may still read the reply to a short query. */
+const drainingMsMax = 1_000
 
 const removed = 'This shard was removed from its cluster. Connect to another one.'
 const notCovered = errorReply(
@@ -74,6 +76,7 @@ export class AllShardsRequest {
   #bytes = 0
   #failures = 0
   #untilMs: number | undefined
+  #drainingSinceMs: number | undefined
   #isEnded = false
 
   constructor(context: ForwarderContext, total: ReceivedTotal, request: AdmittedRequest, caller: Caller) {
@@ -100,7 +103,13 @@ export class AllShardsRequest {
     }
   }
 
-  readonly #isWanted = (): boolean => !this.#isEnded && !this.#caller.link.isGone
+  readonly #isWanted = (): boolean => {
+    const { isGone, isDraining } = this.#caller.link
+    if (this.#isEnded || isGone) return false
+    if (!isDraining || this.#request.kind === 'write') return true
+    this.#drainingSinceMs ??= this.#context.nowMs()
+    return this.#context.nowMs() - this.#drainingSinceMs < drainingMsMax
+  }
 
   async #declare(): Promise<Reply> {
     for (;;) {
@@ -203,7 +212,7 @@ export class AllShardsRequest {
         const answer = reader.add(message)
         if (answer !== undefined) return answer
       }
-      throw new Error('The request has ended.')
+      throw new CommandRefusal(errorReply('The connection is closed.'))
     } catch (error) {
       call(callNames.end).catch(noop)
       throw error
