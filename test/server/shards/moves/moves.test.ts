@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest'
-import native from '#native'
 import { allTimers } from '../../../../lib/collections/structures/sub-entries.ts'
 import { deleteReplies } from '../../../../server/services/sessions/member-session.ts'
 import { systemDatabase } from '../../../../server/store/store.ts'
@@ -8,7 +7,7 @@ import type { ShardOperation } from '../../../../server/topology/shards/operatio
 import { campaign, seedOf } from '../../../support/campaign.ts'
 import { randomOf } from '../../../support/random.mjs'
 import type { Ask } from '../../support/ask.ts'
-import { batchOf, type Call, endsScan, isFenced, isSecondBatch, Shards, words } from './support/shards.ts'
+import { batchOf, type Call, endsScan, fillDisk, isFenced, isSecondBatch, Shards, words } from './support/shards.ts'
 
 const back = { sourceId: 'b', targetId: 'a' }
 const nothing = { keys: 0, subEntries: 0 }
@@ -221,13 +220,6 @@ describe('the steps', () => {
     expect(await b('INCRBY {b}0 0')).toBe(`:${count}`)
   })
 })
-
-async function fillDisk({ members }: Shards, id: number): Promise<void> {
-  const { fs, member } = members.node(id)
-  native.memoryCapacity(fs, 1)
-  member?.checkSpace()
-  await members.until(() => member?.refusal !== undefined)
-}
 
 function commandsOf(below: (count: number) => number, serial: number): string[] {
   const tag = below(4) === 0 ? '{a}' : '{b}'

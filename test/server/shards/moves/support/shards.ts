@@ -1,5 +1,6 @@
 // Shards: groups of members in memory, each member with its Moves. The test sees every call between the groups.
 import { expect } from 'vitest'
+import native from '#native'
 import type { PageLimits } from '../../../../../lib/base/source.ts'
 import { allOwners, allSubEntries } from '../../../../../lib/collections/structures/sub-entries.ts'
 import type { ClusterMember } from '../../../../../server/cluster/member/member.ts'
@@ -177,6 +178,13 @@ export class Shards {
     const subEntries = await database.systemBytes.count({ gte: allSubEntries.gte, lt: allOwners.lt })
     return { keys, subEntries }
   }
+}
+
+export async function fillDisk({ members }: Shards, id: number): Promise<void> {
+  const { fs, member } = members.node(id)
+  native.memoryCapacity(fs, 1)
+  member?.checkSpace()
+  await members.until(() => member?.refusal !== undefined)
 }
 
 const copyOf = ({ fields, bytes }: ShardMessage): ShardMessage => ({
