@@ -78,7 +78,7 @@ async function library(entries, directory) {
 
 async function overRedis(name, server, port, { entries, loadMs = Number.POSITIVE_INFINITY, fields, bits = 32 }) {
   const newBytes = () => Buffer.from(new (bits === 32 ? Float32Array : Float64Array)(newVector()).buffer)
-  const redis = new Redis(port, '127.0.0.1')
+  const redis = new Redis(port, '127.0.0.1', { protocol: 2 })
   try {
     const tags = Object.keys(filters).map((field) => `${field} TAG`)
     const schema = `${tags.join(' ')} v VECTOR HNSW 6 TYPE FLOAT${bits} DIM ${dimensions} DISTANCE_METRIC COSINE`
