@@ -8,24 +8,21 @@
 import { textOf } from '../base/key-text.ts'
 import { type LoggedOperation, operationsOf } from '../bytes/batch-reader.ts'
 import {
-  type CountedRange,
+  Changes,
   type CountRequest,
-  holds,
+  groupsMax,
   type KeyCount,
   type KeyCounter,
   keysIn,
-  markChanged,
-  positionOf,
-  recount,
-  uncounted
+  nothingCounted,
+  type RangeGroup,
+  recount
 } from '../engine/read/counted-ranges.ts'
 import type { Lineage } from '../engine/tree/lineage.ts'
 import type { History, LogEnd, LogRecord } from './history.ts'
 
 interface Known {
-  readonly ranges: readonly CountedRange[]
-  /** All ranges as one, if the last count covered them and none was written since. */
-  readonly whole?: CountedRange | undefined
+  readonly groups: readonly RangeGroup[]
   /** The ranges know all writes up to here. */
   readonly end: LogEnd
   readonly lineage: Lineage
@@ -39,6 +36,8 @@ interface SpaceCounts {
 
 /** A write in the log costs about as much as to count this many keys, and so does each further amount of these bytes. */
 const writeCost = { keys: 32, bytes: 1_024 } as const
+/** Each index has a space, and may be dropped. So only the spaces that were counted last are kept. */
+const spacesMax = 128
 const readBytes = 64 << 10
 
 export class KeyCounts implements KeyCounter {
@@ -71,8 +70,11 @@ export class KeyCounts implements KeyCounter {
     const fresh = { queue: Promise.resolve() }
     // Its tables are no longer those of the database.
     if (snapshot.engine !== undefined) return fresh
-    if (!this.#spaces.has(space)) this.#spaces.set(space, fresh)
-    return this.#spaces.get(space) as SpaceCounts
+    const counts = this.#spaces.get(space) ?? fresh
+    this.#spaces.delete(space)
+    this.#spaces.set(space, counts)
+    if (this.#spaces.size > spacesMax) this.#spaces.delete(this.#spaces.keys().next().value as number)
+    return counts
   }
 
   async #count(counts: SpaceCounts, request: CountRequest, readMax: number): Promise<KeyCount | undefined> {
@@ -86,14 +88,10 @@ export class KeyCounts implements KeyCounter {
     }
     const options = { space, sequence: snapshot.sequence, nowMs, turn: context.turn, engine, readMax }
     const bounds = { gte: range.gte === undefined ? '' : textOf(range.gte), lt: range.lt && textOf(range.lt) }
-    const isWhole = bounds.gte === '' && bounds.lt === undefined
-    const { ranges, count } =
-      isWhole && known.whole !== undefined && holds(known.whole, options)
-        ? { ranges: known.ranges, count: known.whole }
-        : await recount(known.ranges, bounds, options)
+    const { groups, count } = await recount(known.groups, bounds, options)
     const isProgress = count !== undefined || (counts.known === before && !isSpare)
     if (isProgress && known.end.sequence >= snapshot.sequence)
-      counts.known = { ...known, ranges, whole: isWhole ? count : undefined }
+      counts.known = { ...known, groups: groups.length > groupsMax ? nothingCounted(known.end.sequence) : groups }
     return count && { keys: count.keys, expiring: count.expiring, expirySumMs: count.expirySumMs }
   }
 
@@ -110,11 +108,11 @@ export class KeyCounts implements KeyCounter {
       return [history.end, log.longIndex] as const
     })
     const { lineage } = history
-    const fresh = { ranges: [uncounted('', end.sequence)], end, lineage }
+    const fresh = { groups: nothingCounted(end.sequence), end, lineage }
     if (before?.lineage !== lineage || end.sequence < snapshot.sequence || longIndex > before.end.index)
       return { known: fresh, isSpare: false }
     const writes = end.sequence - before.end.sequence
-    const writesMax = (before.whole?.keys ?? keysIn(before.ranges)) / writeCost.keys
+    const writesMax = keysIn(before.groups) / writeCost.keys
     if (writes > Math.min(writesMax, readMax / writeCost.keys)) return { known: fresh, isSpare: writes <= writesMax }
     const marked = await this.#marked(before, end, space, Math.min(writesMax, readMax / writeCost.keys))
     return { known: marked ?? fresh, isSpare: false }
@@ -123,7 +121,7 @@ export class KeyCounts implements KeyCounter {
   /** Adds the writes up to `end`; undefined if they cannot be read at the cost of `writesMax`. */
   async #marked(known: Known, end: LogEnd, space: number, writesMax: number): Promise<Known | undefined> {
     const { writer, turn } = this.#history.context
-    let ranges: CountedRange[] | undefined
+    const changes = new Changes(known.groups)
     let { index, sequence } = known.end
     for (let bytes = 0; index < end.index; ) {
       const records = await writer.whenFree(() => this.#recordsAfter(index))
@@ -133,17 +131,13 @@ export class KeyCounts implements KeyCounter {
         bytes += payload.length
         for (const operation of kind === 'batches' ? operationsOf(payload) : []) {
           sequence++
-          if (operation.space === space) {
-            ranges ??= [...known.ranges]
-            mark(ranges, operation, sequence)
-          }
-          const pause = turn.spend(operation.type === 'deleteRange' ? known.ranges.length : 1)
+          const pause = turn.spend(operation.space === space ? mark(changes, operation, sequence) : 1)
           if (pause !== undefined) await pause
         }
       }
     }
     if (sequence !== end.sequence) return undefined
-    return ranges === undefined ? { ...known, end } : { ...known, end, ranges, whole: undefined }
+    return { ...known, end, groups: changes.groups }
   }
 
   #recordsAfter(index: number): LogRecord[] | undefined {
@@ -156,9 +150,8 @@ export class KeyCounts implements KeyCounter {
   }
 }
 
-function mark(ranges: CountedRange[], operation: LoggedOperation, sequence: number): void {
+function mark(changes: Changes, operation: LoggedOperation, sequence: number): number {
   const { gte, lt } = operation.type === 'deleteRange' ? operation.range : { gte: operation.key, lt: operation.key }
-  const first = positionOf(ranges, textOf(gte))
-  const last = lt === gte ? first : lt === undefined ? ranges.length - 1 : positionOf(ranges, textOf(lt))
-  for (let at = first; at <= last; at++) markChanged(ranges, at, sequence)
+  const first = textOf(gte)
+  return changes.mark(first, lt === gte ? first : lt && textOf(lt), sequence)
 }

@@ -4,6 +4,7 @@
 // 1. The ranges cover all keys. A range begins at its `start` and ends where the next one begins.
 // 2. A range is never modified, so that counts can run at the same time.
 // 3. Small neighbours are joined. That keeps about 2 × `rangesWanted` ranges, with a few hundred bytes for each.
+// 4. Consecutive ranges form groups, which have their sums. A count looks into only those that have changed or a bound.
 
 import native from '#native'
 import type { Range } from '../../base/source.ts'
@@ -45,6 +46,10 @@ export interface CountedRange extends KeyCount {
   readonly untilMs: number
 }
 
+export interface RangeGroup extends CountedRange {
+  readonly parts: readonly CountedRange[]
+}
+
 export interface Recount extends Pick<CountContext, 'space' | 'sequence' | 'nowMs' | 'turn'> {
   /** Throws if the snapshot is closed. */
   engine(): native.Engine
@@ -55,6 +60,9 @@ export interface Recount extends Pick<CountContext, 'space' | 'sequence' | 'nowM
 const never = Number.POSITIVE_INFINITY
 const keysMin = 64
 const rangesWanted = 16_384
+const groupRangesMax = 64
+/** Only counts with very many different bounds leave more groups. These are then forgotten. */
+export const groupsMax = 4_096
 /** A range with a longer start has more keys in proportion. */
 const startBytes = 256
 /** To begin a scan takes about as long as to count this many keys. */
@@ -62,24 +70,47 @@ const seekKeys = 32
 
 export const noKeys: KeyCount = { keys: 0, expiring: 0, expirySumMs: 0 }
 
-export const uncounted = (start: string, sequence: number, keys = 0): CountedRange => ({
-  start,
-  keys,
-  expiring: 0,
-  expirySumMs: 0,
-  sequence,
-  fromMs: never,
-  untilMs: 0
-})
+const noParts: readonly CountedRange[] = []
+
+/** Ranges, groups and sums are all made here, because V8 adds up objects of one shape much faster. */
+class Sum implements RangeGroup {
+  readonly start: string
+  readonly parts: readonly CountedRange[]
+  keys = 0
+  expiring = 0
+  expirySumMs = 0
+  sequence = 0
+  fromMs = 0
+  untilMs = never
+
+  constructor(start: string, parts = noParts) {
+    this.start = start
+    this.parts = parts
+    for (const part of parts) this.add(part)
+  }
+
+  add(next: CountedRange): this {
+    this.keys += next.keys
+    this.expiring += next.expiring
+    this.expirySumMs += next.expirySumMs
+    if (next.sequence > this.sequence) this.sequence = next.sequence
+    if (next.fromMs > this.fromMs) this.fromMs = next.fromMs
+    if (next.untilMs < this.untilMs) this.untilMs = next.untilMs
+    return this
+  }
+}
+
+const uncounted = (start: string, sequence: number, keys = 0): CountedRange =>
+  Object.assign(new Sum(start), { keys, sequence, fromMs: never, untilMs: 0 })
 
 export const keysIn = (ranges: readonly CountedRange[]): number => ranges.reduce((sum, { keys }) => sum + keys, 0)
 
 /** Whether the numbers of the range are those of this moment. */
-export const holds = (range: CountedRange, { sequence, nowMs }: Pick<Recount, 'sequence' | 'nowMs'>): boolean =>
+const holds = (range: CountedRange, { sequence, nowMs }: Pick<Recount, 'sequence' | 'nowMs'>): boolean =>
   range.sequence <= sequence && range.fromMs <= nowMs && nowMs < range.untilMs
 
 /** The position of the range that has the key. */
-export function positionOf(ranges: readonly CountedRange[], key: string): number {
+function positionOf(ranges: readonly CountedRange[], key: string): number {
   let [low, high] = [0, ranges.length - 1]
   while (low < high) {
     const middle = (low + high + 1) >>> 1
@@ -90,9 +121,45 @@ export function positionOf(ranges: readonly CountedRange[], key: string): number
 }
 
 /** Notes a write. The range keeps its number of keys as an estimate. */
-export function markChanged(ranges: CountedRange[], at: number, sequence: number): void {
+function markChanged(ranges: CountedRange[], at: number, sequence: number): void {
   const { start, keys } = ranges[at] as CountedRange
   ranges[at] = uncounted(start, sequence, keys)
+}
+
+const groupOf = (parts: readonly CountedRange[]): RangeGroup => new Sum((parts[0] as CountedRange).start, parts)
+
+export const nothingCounted = (sequence: number): RangeGroup[] => [groupOf([uncounted('', sequence)])]
+
+/** Notes writes in a copy of the groups. */
+export class Changes {
+  readonly #groups: readonly RangeGroup[]
+  /** By the position of their group. */
+  readonly #parts = new Map<number, CountedRange[]>()
+
+  constructor(groups: readonly RangeGroup[]) {
+    this.#groups = groups
+  }
+
+  get groups(): readonly RangeGroup[] {
+    if (this.#parts.size === 0) return this.#groups
+    const groups = [...this.#groups]
+    for (const [at, parts] of this.#parts) groups[at] = groupOf(parts)
+    return groups
+  }
+
+  /** A write of the keys from `first` to `last`. Returns the number of ranges that it has changed. */
+  mark(first: string, last: string | undefined, sequence: number): number {
+    const isReached = (range: CountedRange | undefined) =>
+      range !== undefined && (last === undefined || range.start <= last)
+    const groups = this.#groups
+    let marked = 0
+    for (let group = positionOf(groups, first); isReached(groups[group]); group++) {
+      const parts = this.#parts.get(group) ?? [...(groups[group] as RangeGroup).parts]
+      this.#parts.set(group, parts)
+      for (let at = positionOf(parts, first); isReached(parts[at]); at++, marked++) markChanged(parts, at, sequence)
+    }
+    return marked
+  }
 }
 
 /** Makes a range begin at the key, and returns its position. */
@@ -105,16 +172,53 @@ function split(ranges: CountedRange[], key: string): number {
   return at + 1
 }
 
-/** Returns the ranges for the next count, and those within the bounds as one, unless `readMax` is too small for that. */
+interface Bounds {
+  readonly gte: string
+  readonly lt: string | undefined
+}
+
+/** Returns the groups for the next count, and the sum within the bounds, unless `readMax` is too small for that. */
 export async function recount(
-  known: readonly CountedRange[],
-  { gte, lt }: { readonly gte: string; readonly lt: string | undefined },
+  known: readonly RangeGroup[],
+  { gte, lt }: Bounds,
   options: Recount
-): Promise<{ ranges: CountedRange[]; count: CountedRange | undefined }> {
-  const old = [...known]
+): Promise<{ groups: RangeGroup[]; count: CountedRange | undefined }> {
+  const pass = new Pass(options, keysIn(known))
+  const first = positionOf(known, gte)
+  const last = lt === undefined ? known.length - 1 : positionOf(known, lt)
+  const isSettled = (at: number): boolean =>
+    (at > first || known[at]?.start === gte) &&
+    (at < last || lt === undefined) &&
+    pass.isSettled(known[at] as RangeGroup)
+  const groups = known.slice(0, first)
+  for (let at = first; at <= last; ) {
+    const group = known[at] as RangeGroup
+    if (isSettled(at)) {
+      pass.skip(group)
+      groups.push(group)
+      at++
+      continue
+    }
+    const old: CountedRange[] = []
+    do old.push(...(known[at++] as RangeGroup).parts)
+    while (at <= last && !isSettled(at))
+    const bounds = { gte: gte > group.start ? gte : group.start, lt: at > last ? lt : undefined }
+    const ranges = await recountRanges(old, known[at]?.start, bounds, pass)
+    const size = Math.ceil(ranges.length / Math.ceil(ranges.length / groupRangesMax))
+    for (let i = 0; i < ranges.length; i += size) groups.push(groupOf(ranges.slice(i, i + size)))
+  }
+  return { groups: groups.concat(known.slice(last + 1)), count: pass.count }
+}
+
+/** The last of the ranges ends at `endKey`. */
+async function recountRanges(
+  old: CountedRange[],
+  endKey: string | undefined,
+  { gte, lt }: Bounds,
+  pass: Pass
+): Promise<CountedRange[]> {
   const first = split(old, gte)
   const end = lt === undefined ? old.length : split(old, lt)
-  const pass = new Pass(options, keysIn(old))
   for (let at = first; at < end; ) {
     const range = old[at++] as CountedRange
     let { sequence } = range
@@ -127,9 +231,9 @@ export async function recount(
       if (pass.isAhead(next.sequence) !== pass.isAhead(sequence)) break
       sequence = Math.max(sequence, next.sequence)
     }
-    await pass.read(range.start, old[at]?.start, sequence)
+    await pass.read(range.start, old[at]?.start ?? endKey, sequence)
   }
-  return { ranges: old.slice(0, first).concat(pass.ranges, old.slice(end)), count: pass.count }
+  return old.slice(0, first).concat(pass.ranges.splice(0), old.slice(end))
 }
 
 const facts = new Float64Array(3)
@@ -139,7 +243,7 @@ class Pass {
   readonly ranges: CountedRange[] = []
   readonly #options: Recount
   readonly #keysBefore: number
-  readonly #sum = { ...uncounted('', 0), fromMs: 0, untilMs: never }
+  readonly #sum = new Sum('')
   #isWhole = true
   #read = 0
 
@@ -169,13 +273,22 @@ class Pass {
     return holds(range, this.#options)
   }
 
+  /** Whether the group's sums hold, and few of its ranges could be joined. */
+  isSettled(group: RangeGroup): boolean {
+    return this.holds(group) && 3 * group.keys >= (group.parts.length - 1) * this.#keysPerRange
+  }
+
+  skip(group: RangeGroup): void {
+    this.#sum.add(group)
+  }
+
   add(range: CountedRange, isCounted = this.holds(range)): void {
     this.#isWhole &&= isCounted
-    extend(this.#sum, range)
+    this.#sum.add(range)
     const last = this.ranges.at(-1)
     const keysMax = this.#keysPerRange * Math.ceil(range.start.length / startBytes)
     if (last !== undefined && last.keys + range.keys <= keysMax && this.holds(last) === this.holds(range))
-      this.ranges[this.ranges.length - 1] = extend({ ...last }, range)
+      this.ranges[this.ranges.length - 1] = new Sum(last.start).add(last).add(range)
     else this.ranges.push(range)
   }
 
@@ -185,29 +298,25 @@ class Pass {
     const bounds = { start: Buffer.from(from, 'latin1'), end: to === undefined ? null : Buffer.from(to, 'latin1') }
     const prefixBytes = storedKey(space, new Uint8Array(0)).length
     this.#read += seekKeys
-    return withCountScan({ ...this.#options, engine: engine(), bounds, withHeads: true }, async (scan) => {
-      for (let start = from; ; ) {
-        const wanted = this.#keysPerRange
-        const keys = await countNext(scan, wanted, { turn, check: engine })
-        const lastKey = native.takeCounted(scan, facts)
-        const [expiring, expiresMs, expirySumMs] = [facts[0] as number, facts[1] as number, facts[2] as number]
-        const untilMs = this.isAhead(sequence) ? 0 : expiresMs
-        this.add({ start, keys, expiring, expirySumMs, sequence, fromMs: nowMs, untilMs }, true)
-        this.#read += keys
-        start = `${lastKey.slice(prefixBytes)}\0`
-        if (keys < wanted || start === to) return
-        if (this.isSpent) return this.add(uncounted(start, sequence))
+    return withCountScan(
+      { space, nowMs, turn, sequence: this.#options.sequence, engine: engine(), bounds, withHeads: true },
+      async (scan) => {
+        for (let start = from; ; ) {
+          const wanted = this.#keysPerRange
+          const keys = await countNext(scan, wanted, { turn, check: engine })
+          const lastKey = native.takeCounted(scan, facts)
+          const [expiring, expiresMs, expirySumMs] = [facts[0] as number, facts[1] as number, facts[2] as number]
+          const untilMs = this.isAhead(sequence) ? 0 : expiresMs
+          this.add(
+            Object.assign(new Sum(start), { keys, expiring, expirySumMs, sequence, fromMs: nowMs, untilMs }),
+            true
+          )
+          this.#read += keys
+          start = `${lastKey.slice(prefixBytes)}\0`
+          if (keys < wanted || start === to) return
+          if (this.isSpent) return this.add(uncounted(start, sequence))
+        }
       }
-    })
+    )
   }
-}
-
-function extend(sum: { -readonly [Name in keyof CountedRange]: CountedRange[Name] }, next: CountedRange): CountedRange {
-  sum.keys += next.keys
-  sum.expiring += next.expiring
-  sum.expirySumMs += next.expirySumMs
-  sum.sequence = Math.max(sum.sequence, next.sequence)
-  sum.fromMs = Math.max(sum.fromMs, next.fromMs)
-  sum.untilMs = Math.min(sum.untilMs, next.untilMs)
-  return sum
 }

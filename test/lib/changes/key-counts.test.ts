@@ -105,3 +105,21 @@ test('counts of old and new snapshots, in any order and at the same time, equal 
   }
   for (const { source } of pinned) source.close()
 })
+
+test('counts with any bounds among many keys are exact between writes, and read few keys', async () => {
+  const { below } = drawsOf(randomOf(seedOf('bounded counts')))
+  const { db, count } = await filled(40_000)
+  const model = Uint8Array.from({ length: 80_000 }, (_, i) => 1 - (i % 2))
+  await count()
+  for (let round = 0; round < 200; round++) {
+    const [first, end, written] = [below(40_000), 30_000 + below(50_000), below(80_000)]
+    const deleted = round >= 150 && round % 20 === 10 ? 17_000 : below(5)
+    model.fill(0, written, written + deleted)[written] = 1
+    await db.deleteRange({ gte: keyOf(written), lt: keyOf(written + deleted) })
+    await db.put(keyOf(written), 'v')
+    const [keys, read] = await count({ gte: Buffer.from(keyOf(first)), lt: Buffer.from(keyOf(end)) })
+    expect(keys).toBe(model.subarray(first, end).reduce((sum, one) => sum + one, 0))
+    // A scan also passes the entries of a deleted range.
+    if (round < 150) expect(read).toBeLessThan(1_000)
+  }
+})
