@@ -92,6 +92,8 @@ export interface Source {
   page(space: number, range: PageRange, limits: PageLimits): Page
   /** The number of keys, with those of collections. It may read far fewer of them than pages would. REQUIRES: a snapshot. */
   count?(space: number, range: Range): Promise<number>
+  /** `count` at once, which stops above `keysMax`. Undefined if only pages can tell, as when it needs the disk. */
+  countUpTo?(space: number, range: Range, keysMax: number): number | undefined
   /**
    * Compares the first few megabytes of a range on a thread. Undefined if the source cannot do that, as without a
    * snapshot, or if the range is empty. The caller then reads a page, and may ask again for the rest. @internal

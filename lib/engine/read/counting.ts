@@ -87,11 +87,16 @@ export interface CountedRange extends Bounds {
   readonly withHeads?: boolean | undefined
 }
 
-/** Counts synchronously in the latest state. Returns `diskNeeded` if the tier does not allow the necessary reads. */
-export function countIn(engine: native.Engine, range: CountedRange, tier: Tier): RangeCount | typeof diskNeeded {
+/** Counts synchronously, by default in the latest state. Returns `diskNeeded` if the tier does not allow its reads. */
+export function countIn(
+  engine: native.Engine,
+  range: CountedRange,
+  tier: Tier,
+  sequence = -1
+): RangeCount | typeof diskNeeded {
   const { space, start, end, nowMs, entriesMax, withHeads } = range
   const answer = attempt(() =>
-    native.checkRange(engine, space, start, end, -1, nowMs, tier, entriesMax, facts, withHeads)
+    native.checkRange(engine, space, start, end, sequence, nowMs, tier, entriesMax, facts, withHeads)
   )
   return answer === wouldBlock ? diskNeeded : { entries: facts[0] as number, sequenceLast: facts[1] as number }
 }

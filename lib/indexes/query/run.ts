@@ -9,17 +9,21 @@ import type { QueryReader } from './reader.ts'
 import { Results } from './results.ts'
 import { type Choice, Search } from './search.ts'
 import { Selection } from './selection.ts'
-import { discarding, totalOf } from './total.ts'
+import { discarding, totalByDocuments, totalByEntries, totalOf } from './total.ts'
 
 export function* runQuery(reader: QueryReader, query: PlannedQuery): Steps<QueryResult> {
   if (query.nearest !== undefined) return yield* runNearest(reader, query, query.nearest)
+  // A sorted page usually has a large total, for which a server begins again on a snapshot. So that is counted first.
+  const countsFirst = query.wantsTotal === true && query.order !== undefined
+  let total = countsFirst ? yield* totalByEntries(reader, query) : undefined
   const selection = new Selection(reader, query)
   const search = new Search(selection, (sorts) => new Results(selection, sorts || reader.hasOwnWrites))
   const choice = yield* search.run()
   if (reader.hasOwnWrites) yield* search.addOwn(reader.ownKeys())
   yield* search.sink.finish()
-  if (query.wantsTotal !== true) return new SearchResult(search, choice, undefined)
-  return new SearchResult(search, choice, search.isExhausted ? search.found : yield* totalOf(reader, query))
+  if (query.wantsTotal === true)
+    total ??= search.isExhausted ? search.found : yield* (countsFirst ? totalByDocuments : totalOf)(reader, query)
+  return new SearchResult(search, choice, total)
 }
 
 /** Runs a query without keeping its matches. */

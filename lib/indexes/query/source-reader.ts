@@ -6,7 +6,7 @@ import { countRanges, type Slices } from '../../engine/write/workspace/counting.
 import { type Document, documentAt, type IndexSource } from '../model/document.ts'
 import type { Span } from '../model/spans.ts'
 import { coveredBy, indexedTermsOf, type StoredIndex } from '../model/stored-index.ts'
-import { rangeOf } from '../write/slices.ts'
+import { costOf, rangeOf } from '../write/slices.ts'
 import type { Condition } from './condition.ts'
 import {
   type Extent,
@@ -80,8 +80,15 @@ class SourceReader implements QueryReader {
   }
 
   *#countUpTo(space: number, span: Span, keysMax: number): Steps<number> {
+    const range = rangeOf(span)
+    const atOnce =
+      keysMax > estimatedKeysMax
+        ? undefined
+        : yield* fetched(this, () => this.source.source.countUpTo?.(space, range, keysMax))
+    if (this.spend(4 + ((atOnce ?? 0) >>> 3))) yield
+    if (atOnce !== undefined) return atOnce
     let count = 0
-    let rest: PageRange | undefined = { ...rangeOf(span), values: false, collections: true }
+    let rest: PageRange | undefined = { ...range, values: false, collections: true }
     while (rest !== undefined && count <= keysMax) {
       const page: Page = yield* this.#page(space, rest, Math.min(walkedEntries, keysMax + 1 - count))
       count += page.entries.length
@@ -97,7 +104,7 @@ class SourceReader implements QueryReader {
 
   document(key: string): Document | undefined {
     const document = documentAt(this.source, key)
-    this.#slices.spend(2 + ((document?.bytes.length ?? 0) >>> 6))
+    this.#slices.spend(costOf(document))
     return document
   }
 

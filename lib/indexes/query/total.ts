@@ -21,19 +21,29 @@ export const discarding = (): Sink => ({ add: noop })
 export function* totalOf(reader: QueryReader, query: PlannedQuery): Steps<number> {
   if (query.nearest !== undefined)
     return (yield* runNearest(reader, { ...query, limit: 0, wantsTotal: true }, query.nearest)).total as number
-  const countsByOrder = query.order !== undefined && (query.after !== undefined || query.eachTerm === true)
-  const order = query.order?.includesMissing === true && !countsByOrder ? undefined : query.order
-  const selection = new Selection(reader, { ...query, order, offset: 0, limit: undefined })
-  const counted = countsByOrder || query.filter !== undefined ? undefined : yield* countEntries(selection)
-  if (counted !== undefined) return counted
-  const search = new Search(selection, discarding)
+  return (yield* totalByEntries(reader, query)) ?? (yield* totalByDocuments(reader, query))
+}
+
+const dependsOnOrder = ({ order, after, eachTerm }: PlannedQuery): boolean =>
+  order !== undefined && (after !== undefined || eachTerm === true)
+
+function selectAll(reader: QueryReader, query: PlannedQuery): Selection {
+  const order = query.order?.includesMissing === true && !dependsOnOrder(query) ? undefined : query.order
+  return new Selection(reader, { ...query, order, offset: 0, limit: undefined })
+}
+
+export function* totalByDocuments(reader: QueryReader, query: PlannedQuery): Steps<number> {
+  const search = new Search(selectAll(reader, query), discarding)
   yield* search.run()
   yield* search.addOwn(reader.ownKeys())
   return search.found
 }
 
-function* countEntries(selection: Selection): Steps<number | undefined> {
-  const { reader, query, conjuncts } = selection
+/** Returns undefined if only the documents can tell. */
+export function* totalByEntries(reader: QueryReader, query: PlannedQuery): Steps<number | undefined> {
+  if (dependsOnOrder(query) || query.filter !== undefined) return undefined
+  const selection = selectAll(reader, query)
+  const { conjuncts } = selection
   const required = conjuncts.some(isIndexed) ? conjuncts : query.all && [...conjuncts, query.all]
   if (required === undefined) return undefined
   for (const index of new Set(conditionsIn(required).map(({ index }) => index)))
@@ -63,7 +73,9 @@ function* countEntries(selection: Selection): Steps<number | undefined> {
 function* countRange(selection: Selection, condition: Condition): Steps<number | undefined> {
   const { reader, keys } = selection
   const { index, attribute, term } = condition
-  const hasAllKeys = keys.start === '' && keys.end === undefined
+  const hasAllKeys = index.definition.keys.every(
+    ({ start, end }) => keys.start <= start && (keys.end === undefined || (end !== undefined && end <= keys.end))
+  )
   if (isKeyedByTerm(index) || (term === undefined && !(hasAllKeys && attribute.marksSeveral === true))) return undefined
   let count = 0
   for (const span of spansOf(condition, selection)) count += yield* reader.count(index, span)

@@ -27,6 +27,7 @@ import { isPaged } from '../../../collections/structures/head.ts'
 import type { Settings } from '../../../options/options.ts'
 import type { Time } from '../../log/time.ts'
 import { type CountRequest, type KeyCount, type KeyCounter, noKeys } from '../../read/counted-ranges.ts'
+import { countIn } from '../../read/counting.ts'
 import { EntryReader, longValue, type StoredEntry } from '../../read/entry.ts'
 import { NeighbourScans } from '../../read/neighbours.ts'
 import { PageReader } from '../../read/page-reader.ts'
@@ -206,6 +207,15 @@ export class StoredSource implements Source {
   async count(space: number, range: Range): Promise<number> {
     const request = await this.#countRequest(space, range)
     return request === undefined ? 0 : (await this.#context.keyCounts.count(request)).keys
+  }
+
+  countUpTo(space: number, range: Range, keysMax: number): number | undefined {
+    const id = this.#idOf(space)
+    if (id === undefined || isEmpty(range)) return 0
+    const { gte: start = null, lt: end = null } = range
+    const asked = { space: id, start, end, nowMs: this.nowMs, entriesMax: keysMax, withHeads: true }
+    const counted = countIn(this.#options.snapshot?.engine ?? this.#context.engine, asked, this.#tier, this.#sequence)
+    return counted === diskNeeded ? undefined : counted.entries
   }
 
   /** @see KeyCounts.countBriefly */

@@ -229,6 +229,10 @@ export class Workspace implements Source {
     return view
   }
 
+  countUpTo(space: number, range: Range, keysMax: number): number | undefined {
+    return this.writes.length === 0 ? this.#source.countUpTo?.(this.#inSource(space), range, keysMax) : undefined
+  }
+
   /** The source, which lacks the writes, and the number that a space has there. */
   beneath(space: number): { readonly source: Source; readonly space: number } {
     return { source: this.#source, space: this.#inSource(space) }

@@ -90,6 +90,11 @@ export class TimedSource implements Snapshot {
     return (this.#source as Required<Source>).count(space, range)
   }
 
+  countUpTo(space: number, range: Range, keysMax: number): number | undefined {
+    if (this.#due.mayBeDue()) this.#due.onDue()
+    return this.#source.countUpTo?.(space, range, keysMax)
+  }
+
   nearest(space: number, range: Range, around: Neighbourhood): Promise<Neighbours> | undefined {
     if (this.#due.mayBeDue()) this.#due.onDue()
     return this.#source.nearest?.(space, range, around)
