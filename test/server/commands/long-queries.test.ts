@@ -1,0 +1,75 @@
+// Queries that take many slices.
+import { setImmediate } from 'node:timers/promises'
+import { expect, test, vi } from 'vitest'
+import { CacheMiss } from '../../../lib/base/source.ts'
+import { ClientConnection } from '../../../server/connection/client-connection.ts'
+import { callOf, DecodingClient } from '../support/decoding-client.ts'
+import { databaseStore, served } from '../support/served.ts'
+
+const documents = 2_000
+
+async function filled(padding = '') {
+  const store = await databaseStore()
+  const server = await served({ store })
+  const { port } = server.address
+  const call = await callOf(port)
+  const ask = (line: string) => call(...line.split(' '))
+  await ask('FT.CREATE docs ON JSON PREFIX 1 d: SCHEMA $.tag AS tag TAG $.n AS n NUMERIC')
+  await ask('VARVE.INDEX CREATE n ON n')
+  while (String(await ask('VARVE.INDEX LIST')).includes('building'));
+  await call(
+    'MSET',
+    ...Array.from({ length: documents }, (_, n) => [`d:${n}`, `{"tag":"tag${n}","n":${n}}${padding}`]).flat()
+  )
+  return { store, port, call, ask }
+}
+
+test.each([
+  'FT.SEARCH docs * SORTBY tag',
+  'FT.SEARCH docs @tag:{ta*}',
+  'VARVE.QUERY ORDERBY n LIMIT 5000',
+  'VARVE.COUNT WHERE n >= 0'
+])('%s ends when its client has gone', async (line) => {
+  const { store, port } = await filled()
+  using serve = vi.spyOn(ClientConnection.prototype, 'serve')
+  const isGone = () => (serve.mock.contexts[0] as ClientConnection).isGone
+  const client = new DecodingClient({ port })
+  const leave = async (): Promise<void> => {
+    client.socket.resetAndDestroy()
+    while (!isGone()) await setImmediate()
+  }
+  // The client leaves while the query waits for its hundredth document.
+  const snapshot = store.reads.snapshot()
+  const [get, close] = [snapshot.get.bind(snapshot), snapshot.close.bind(snapshot)]
+  let reads = 0
+  snapshot.get = (space, ...rest) => {
+    if (space === 0 && ++reads === 100) throw new CacheMiss(leave)
+    return get(space, ...rest)
+  }
+  const closed = new Promise((resolve) => (snapshot.close = () => resolve(close())))
+  vi.spyOn(store.reads, 'snapshot').mockReturnValueOnce(snapshot)
+  await Promise.all([client.ask([line.split(' ')]), closed])
+  expect([isGone(), reads]).toEqual([true, 100])
+})
+
+test('after the end of its input, a client gets the reply to a short query, and a long one is stopped', async () => {
+  const { port } = await filled(' '.repeat(4_000))
+  const client = new DecodingClient({ port })
+  const replies = client.ask(['VARVE.COUNT WHERE n < 200', 'VARVE.COUNT WHERE n >= 0'].map((line) => line.split(' ')))
+  client.socket.end()
+  expect(await replies).toMatchObject([200, { message: expect.stringContaining('The query was stopped') }])
+})
+
+test('a large total includes the earlier writes of its transaction or script', async () => {
+  const { call, ask } = await filled()
+  await ask('MULTI')
+  for (const line of ['DEL d:0 d:1500', 'SET d:new {"n":[5000,5001]}', 'SET d:1 {"n":7000}']) await ask(line)
+  for (const query of ['*', '@n:[1000 +inf]'])
+    await call('FT.SEARCH', 'docs', query, 'NOCONTENT', 'SORTBY', 'n', 'DESC', 'LIMIT', 0, 2)
+  expect(((await ask('EXEC')) as unknown[]).slice(3)).toEqual([
+    [1999, 'd:1', 'd:new'],
+    [1001, 'd:1', 'd:new']
+  ])
+  const script = "redis.call('DEL', KEYS[1]) return redis.call('FT.SEARCH', 'docs', '*', 'LIMIT', 0, 0)"
+  expect(await call('EVAL', script, 1, 'd:2')).toEqual([1998])
+})
