@@ -33,6 +33,7 @@ export const suites = {
   calls: { file: './calls.mjs', names: ['calls'], entries: 2_000_000 },
   turns: { file: './turns.mjs', names: ['turns'] },
   indexes: { file: './indexes.mjs', names: ['indexes'], entries: 1_000_000 },
+  search: { file: './search.mjs', names: ['search'] },
   feeds: { file: './feeds.mjs', names: ['feeds'], entries: 4_000 },
   vectors: { file: './vectors.mjs', names: ['vectors'], entries: 100_000 },
   scripts: { file: './scripts.mjs', names: ['scripts'], entries: 4_000 },

@@ -28,7 +28,7 @@ export const withServer = (directory, work, config) =>
     }
   })
 
-class WatchedServer {
+export class WatchedServer {
   #port
   #directory
   #clients = []

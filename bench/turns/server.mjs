@@ -3,6 +3,7 @@
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { steadyPorts } from '../../scripts/support/ports.mjs'
+import { frontEnds, kinds } from '../search/documents.mjs'
 import { keyOf, makeRandom, scattered } from '../support/data.mjs'
 import { waitFor } from '../support/nodes.mjs'
 import { sized } from '../support/trial.mjs'
@@ -51,6 +52,25 @@ export const geo = (path, measure) =>
       'GEOSEARCH, the nearest 1 000': `GEOSEARCH ${area} ASC COUNT 1000`,
       'GEOSEARCH, sorted and with details': `GEOSEARCH ${area} ASC WITHCOORD WITHDIST`,
       'GEOSEARCHSTORE with distances': `GEOSEARCHSTORE found ${area} STOREDIST`
+    })
+  })
+
+export const queries = (path, measure) =>
+  withServer(path, async (server) => {
+    const { redis } = server
+    await server.load(elements, (i) => kinds.json.writes.SET(i, `tag${i % 4}`, scattered(i)))
+    const builds = { 'FT.CREATE on 200 000 documents': frontEnds.ft, 'VARVE.INDEX CREATE, twice': frontEnds.varve }
+    for (const [name, { declare, untilBuilt }] of Object.entries(builds))
+      await measure({ [name]: server }, () => declare(redis, 'json').then(() => untilBuilt(redis)))
+    await measureEach(server, measure, {
+      'FT.SEARCH, the first total': 'FT.SEARCH docs * SORTBY n',
+      'FT.SEARCH, the total of a union': 'FT.SEARCH docs @tag:{tag0|tag1|tag2}',
+      'FT.SEARCH, the total of a prefix': 'FT.SEARCH docs @tag:{ta*}',
+      'FT.SEARCH, 10 000 of 200 000 sorted': 'FT.SEARCH docs * SORTBY tag DESC LIMIT 0 10000',
+      'FT.SEARCH, an offset of 190 000': 'FT.SEARCH docs * SORTBY tag LIMIT 190000 10',
+      'VARVE.QUERY, 10 000 of 50 000 in order': 'VARVE.QUERY WHERE tag = tag1 ORDERBY n LIMIT 10000',
+      'VARVE.COUNT of a range': 'VARVE.COUNT WHERE n >= 0',
+      'VARVE.INDEX VERIFY': 'VARVE.INDEX VERIFY n'
     })
   })
 
