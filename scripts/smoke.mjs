@@ -116,7 +116,9 @@ function useAdapters() {
 
 const serverCalls = `
 serve({ temporary: true }).then(async (server) => {
-  console.log(await (await server.client()).call(['EVAL', 'return 6 * 7', 0]))
+  const client = await server.client()
+  await client.call(['JSON.SET', 'd', '$', '[7]'])
+  console.log(await client.call(['EVAL', 'return 6 * redis.call("JSON.GET", KEYS[1], "[0]")', 1, 'd']))
   await server.close()
 })
 `

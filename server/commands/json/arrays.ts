@@ -16,7 +16,7 @@ import { integerAt, refuse } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
 import type { Steps } from '../base/keyspace.ts'
 import { valueBytesMax } from '../base/strings.ts'
-import { type Call, jsonCommand, noFormat, noPath, pathOf } from './documents.ts'
+import { type Call, jsonCommand, noFormat, noPath, pathOf, wrongArity } from './documents.ts'
 import { changeMatches, expected, noPathOr, readMatches, readSizes, replyToEach } from './matches.ts'
 
 const noArray = noPathOr('not an array')
@@ -136,7 +136,6 @@ function* removeRange(edits: Edits, array: number, start: number, end: number, m
 const arrlen = jsonCommand({
   name: 'JSON.ARRLEN',
   arity: -2,
-  argumentsMax: 2,
   flags: ['read'],
   summary: 'The lengths of the arrays at a path.',
   usage: 'key [path]',
@@ -146,11 +145,11 @@ const arrlen = jsonCommand({
 const arrindex = jsonCommand({
   name: 'JSON.ARRINDEX',
   arity: -4,
-  argumentsMax: 5,
   flags: ['read'],
   summary: 'The first index of a value in the arrays at a path, or -1.',
   usage: 'key path value [start [stop]]',
   *run(call, args) {
+    if (args.length > 5) return wrongArity('JSON.ARRINDEX')
     const path = pathOf(call, args[1])
     const [start, stop] = [args.length > 3 ? integerAt(args, 3) : 0, args.length > 4 ? integerAt(args, 4) : 0]
     const search = { value: yield* parseDocument(argument(args, 2), call.meter), start, stop }

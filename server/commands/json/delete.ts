@@ -11,7 +11,6 @@ const deletion = (name: string): Command =>
   jsonCommand({
     name,
     arity: -2,
-    argumentsMax: 2,
     flags: ['write', 'allow_oom'],
     summary: 'Removes a JSON document, or the values at a path.',
     usage: 'key [path]',
@@ -37,7 +36,6 @@ const deletion = (name: string): Command =>
 const clear = jsonCommand({
   name: 'JSON.CLEAR',
   arity: -2,
-  argumentsMax: 2,
   flags: ['write', 'allow_oom'],
   summary: 'Empties the arrays and objects at a path, and sets the numbers to 0.',
   usage: 'key [path]',

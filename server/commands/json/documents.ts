@@ -27,8 +27,6 @@ export interface Call {
 }
 
 interface JsonCommand extends Omit<Command, 'run' | 'group'> {
-  /** Its arity does not say how many optional arguments it has. */
-  readonly argumentsMax?: number
   /** A JsonError becomes the reply, so it has to write last. */
   readonly run: (call: Call, args: Arguments) => Steps<Reply>
 }
@@ -44,7 +42,6 @@ export const jsonCommand = (command: JsonCommand): Command => ({
 function* run(command: JsonCommand, db: Keyspace, args: Arguments): Steps<Reply> {
   // Otherwise the commands would come and go with the leader during an upgrade.
   if ((db.caller.server.store.cluster?.version ?? 5) < 5) return noJsonCommands
-  if (args.length > (command.argumentsMax ?? args.length)) return wrongArity(command.name)
   try {
     return yield* command.run(callOn(db, argument(args, 0)), args)
   } catch (error) {

@@ -110,7 +110,6 @@ function* itemOfMget(call: Call, path: JsonPath): Steps<Reply> {
 const type = jsonCommand({
   name: 'JSON.TYPE',
   arity: -2,
-  argumentsMax: 2,
   flags: ['read'],
   summary: 'The types of the values at a path.',
   usage: 'key [path]',

@@ -11,7 +11,6 @@ const noObject = noPathOr('not an object')
 const objkeys = jsonCommand({
   name: 'JSON.OBJKEYS',
   arity: -2,
-  argumentsMax: 2,
   flags: ['read'],
   summary: 'The names in the objects at a path.',
   usage: 'key [path]',
@@ -37,7 +36,6 @@ function* namesOf(db: Keyspace, document: JsonDocument, object: number): Steps<R
 const objlen = jsonCommand({
   name: 'JSON.OBJLEN',
   arity: -2,
-  argumentsMax: 2,
   flags: ['read'],
   summary: 'The numbers of members of the objects at a path.',
   usage: 'key [path]',

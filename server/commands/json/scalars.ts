@@ -77,13 +77,12 @@ const toggle = jsonCommand({
 const strappend = jsonCommand({
   name: 'JSON.STRAPPEND',
   arity: -3,
-  argumentsMax: 3,
   flags: ['write'],
   summary: 'Appends a JSON string to the strings at a path.',
   usage: 'key [path] value',
   *run(call, args) {
-    const path = pathOf(call, args.length === 3 ? args[1] : undefined)
-    const value = yield* parseDocument(argument(args, args.length - 1), call.meter)
+    const path = pathOf(call, args.length > 2 ? args[1] : undefined)
+    const value = yield* parseDocument(argument(args, args.length > 2 ? 2 : 1), call.meter)
     const contents = value.typeOf(rootNode) === 'string' ? value.bytes.subarray(1, -1) : undefined
     return yield* changeMatches(call, path, {
       type: 'string',
@@ -100,7 +99,6 @@ const strappend = jsonCommand({
 const strlen = jsonCommand({
   name: 'JSON.STRLEN',
   arity: -2,
-  argumentsMax: 2,
   flags: ['read'],
   summary: 'The lengths in bytes of the strings at a path.',
   usage: 'key [path]',

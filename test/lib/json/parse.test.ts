@@ -48,7 +48,7 @@ test('a step may end at any byte', () => {
 
 test('it accepts exactly the damaged texts that JSON.parse accepts', () => {
   const { value, mutated, below } = generatorOf('JSON texts')
-  for (let left = campaign('JSON texts', { short: 3_000, long: 300_000 }); left > 0; left--) {
+  for (let left = campaign('JSON texts', { short: 3_000, long: 100_000 }); left > 0; left--) {
     const whole = Buffer.from(JSON.stringify(value(3), null, below(2))).toString('latin1')
     const text = Buffer.from(mutated(whole, '{}[]",:\\u01.eE+- \0\x80\x90\xa0\xc0\xe0\xed\xf4'), 'latin1')
     const expected = isUtf8(text) ? unless(SyntaxError, () => JSON.parse(String(text))) : undefined

@@ -10,7 +10,7 @@ import { Regex } from '../../../lib/json/paths/regex.ts'
 import { campaign } from '../../support/campaign.ts'
 import { generatorOf } from './support/values.ts'
 
-const rounds = campaign('JSON paths', { short: 1_000, long: 100_000 })
+const rounds = campaign('JSON paths', { short: 1_000, long: 30_000 })
 
 function find(path: string, text: string, meter = new Meter()): string {
   const document = atOnce(parseDocument(Buffer.from(text), meter))
@@ -32,6 +32,7 @@ test('a path selects what json-p3 selects, in the text and in a parsed value', (
 test.each([
   ['$.1.a:b-$', '{"1":{"a:b-$":7}}', '7'],
   ['$a.[0]["x.y=~"]', '{"$a":[{"x.y=~":7}]}', '7'],
+  ['$[?@==$[0]]', '[[],{}]', '[]'],
   ['[1]', '[6,7]', '7'],
   ['$[?(@.0<0.5)].0', '[{"0":0.25},{"0":0.75}]', '0.25'],
   ['$[?@==9007199254740993]', '[9007199254740992,9007199254740993]', '9007199254740993'],

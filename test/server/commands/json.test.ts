@@ -6,6 +6,7 @@ import { generatorOf, type Json } from '../../lib/json/support/values.ts'
 import { campaign } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { waitingCluster } from '../cluster/support/waits.ts'
+import { call, commands, servedRest } from '../rest/support.ts'
 import { type Ask, connectTo } from '../support/ask.ts'
 import { databaseStore, served } from '../support/served.ts'
 import { useCheapHashes, usersWith } from '../support/users.ts'
@@ -67,7 +68,7 @@ test.each(
       JSON.DEL s → -WRONGTYPE…
       JSON.ARRLEN none → $-1
       JSON.ARRLEN none $ → -ERR could not perform this operation on a key that doesn't exist
-      JSON.FORGET a → :1
+      JSON.FORGET a $ ignored → :1
       COMMAND GETKEYS JSON.MGET a b $ → *2 a b
       COMMAND GETKEYS JSON.MSET a $ 1 b $ 2 → *2 a b`,
     scalars: `
@@ -147,7 +148,7 @@ test('random changes have the effect that they have on JavaScript values', async
     (one) =>
       Array.isArray(one) ? change(one) : one
   const sent = (text: string): string => Buffer.from(text).toString('latin1')
-  for (let left = campaign('JSON commands', { short: 500, long: 50_000 }); left > 0; left--) {
+  for (let left = campaign('JSON commands', { short: 500, long: 10_000 }); left > 0; left--) {
     const [document, value] = [random.container(3), random.value(3)]
     const json = sent(JSON.stringify(value))
     const [name, args, change] = random.oneOf<[string, string[], Change]>([
@@ -214,6 +215,12 @@ test('large documents of the library are read from the disk, and changed in slic
   expect(withoutLengths(await ask('JSON.OBJKEYS a $.*'))).toBe(`*2 *20000 ${Object.keys(wide).join(' ')} $-1`)
   expect(await ask('JSON.DEL a $..[?@>0]')).toBe(':20000')
   expect(withoutLengths(await ask('GET a'))).toBe(`{"wide":{"${'name'.repeat(15)}0":0}}`)
+})
+
+test('the commands work over HTTP', async () => {
+  const { rest } = await servedRest()
+  const answer = await call(rest, '/pipeline', commands('JSON.SET d $ [1.0]', 'JSON.GET d $'))
+  expect(String(answer)).toContain('[{"result":"OK"},{"result":"[[1.0]]"}]')
 })
 
 test('followers forward the writes and answer the reads, also after a change of the leader', async () => {

@@ -51,8 +51,9 @@ describe.runIf(skipUnless('redis-server', hasCommand('redis-server'), 'needs the
   () => {
     test('CAT has the categories of Redis', async () => {
       const { redis, varve, shared } = await start()
-      expect(namesIn(await varve('ACL CAT'))).toEqual([...namesIn(await redis('ACL CAT')), 'varve'])
-      for (const category of categories.filter((each) => each !== 'varve')) {
+      const added = ['json', 'search', 'varve']
+      expect(namesIn(await varve('ACL CAT'))).toEqual([...namesIn(await redis('ACL CAT')), ...added])
+      for (const category of categories.filter((each) => !added.includes(each))) {
         const [ours, theirs] = [namesIn(await varve('ACL CAT', category)), namesIn(await redis('ACL CAT', category))]
         const names = shared.map(displayNameOf).filter((name) => ours.includes(name) !== theirs.includes(name))
         expect.soft(names.sort(), category).toEqual([...(differing[category] ?? [])].sort())

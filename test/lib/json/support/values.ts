@@ -20,7 +20,8 @@ export function generatorOf(name: string) {
   const test = (): string =>
     oneOf([
       () => `${operand()} ${oneOf(['==', '!=', '<', '<=', '>', '>='])} ${oneOf(['1', '2.0', '"a"', 'null'])}`,
-      () => oneOf(['@.a', '!@[1]', '@..b', '@ == $[0]', '@ != $.a']),
+      // json-p3 takes {} and [] for equal, so empty values are not compared.
+      () => oneOf(['@.a', '!@[1]', '@..b', '@.* && @ == $[0]', '@.* && @ != $.a']),
       () => `${test()} ${oneOf(['&&', '||'])} ${oneOf(['', '!'])}(${test()})`
     ])()
   const selector = (): string =>

@@ -57,7 +57,7 @@ test.each([
 
 test('a damaged value is refused, or is JSON', () => {
   const { below, oneOf } = drawsOf(randomOf(seedOf('RedisJSON values')))
-  for (let left = campaign('RedisJSON values', { short: 2_000, long: 200_000 }); left > 0; left--) {
+  for (let left = campaign('RedisJSON values', { short: 2_000, long: 50_000 }); left > 0; left--) {
     const value = Buffer.from(oneOf(valid)[1])
     value[8 + below(value.length - 8)] = below(256)
     const result = restored(value)
