@@ -31,6 +31,8 @@ export class NeighbourScans {
   readonly #readThreads: number
   #running = 0
   #runningMax = 1
+  /** By read threads, up to the end of the last part. */
+  #blocksRead = 0
 
   constructor(readThreads: number) {
     this.#readThreads = readThreads
@@ -40,9 +42,10 @@ export class NeighbourScans {
     if (this.#running < this.#runningMax) this.#running++
     else await new Promise<void>((resolve) => this.#waiting.push(resolve))
     try {
-      const before = blocksReadBy(scan)
       const part = await readPart(scan, around)
-      this.#runningMax = blocksReadBy(scan) === before ? this.#readThreads : Math.max(1, this.#readThreads - 1)
+      const before = this.#blocksRead
+      this.#blocksRead = blocksReadBy(scan)
+      this.#runningMax = this.#blocksRead === before ? this.#readThreads : Math.max(1, this.#readThreads - 1)
       return part
     } finally {
       this.#running--

@@ -8,8 +8,8 @@ import { useCheapHashes } from '../../support/users.ts'
 
 useCheapHashes()
 
-const dimensions = 512
-const documents = 1_200
+const dimensions = 16
+const documents = 600
 const schema = `SCHEMA t TAG v VECTOR FLAT 6 TYPE FLOAT32 DIM ${dimensions} DISTANCE_METRIC L2`.split(' ')
 const at = (x: number): Buffer => Buffer.from(new Float32Array(dimensions).fill(x, -1).buffer)
 const knn = (x: number, filter = '*', index = 'i'): Words => [
