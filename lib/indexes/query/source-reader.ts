@@ -25,10 +25,12 @@ export const readerOn = (source: IndexSource, slices: Slices, limits: ResultLimi
 
 const pageBytesMax = 256 * 2 ** 10
 const walkedEntries = 256
+/** The work of finding a key in the tables. */
+const seekUnits = 10
 /** Up to so many keys are counted on the spot. `Source.count` needs a snapshot, so a short attempt begins again for it. */
 const fewKeys = 128
 /** Larger estimates use `Source.count`, which has no bound, but remembers what it has counted. */
-const estimatedKeysMax = 8_192
+const estimatedKeysMax = 2_048
 
 class SourceReader implements QueryReader {
   readonly source: IndexSource
@@ -59,7 +61,7 @@ class SourceReader implements QueryReader {
     const page = yield* fetched(this, () =>
       this.source.source.page(space, range, { entriesMax, bytesMax: pageBytesMax })
     )
-    if (this.spend(8 + (page.entries.length >>> 1))) yield
+    if (this.spend(seekUnits + 3 * page.entries.length)) yield
     return page
   }
 
@@ -85,7 +87,7 @@ class SourceReader implements QueryReader {
       keysMax > estimatedKeysMax
         ? undefined
         : yield* fetched(this, () => this.source.source.countUpTo?.(space, range, keysMax))
-    if (this.spend(4 + ((atOnce ?? 0) >>> 3))) yield
+    if (this.spend(seekUnits + (atOnce ?? 0))) yield
     if (atOnce !== undefined) return atOnce
     let count = 0
     let rest: PageRange | undefined = { ...range, values: false, collections: true }
@@ -104,7 +106,7 @@ class SourceReader implements QueryReader {
 
   document(key: string): Document | undefined {
     const document = documentAt(this.source, key)
-    this.#slices.spend(costOf(document))
+    this.#slices.spend(seekUnits + costOf(document))
     return document
   }
 
