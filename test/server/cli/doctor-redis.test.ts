@@ -84,7 +84,12 @@ test.each<[MockOptions, number, RegExp]>([
     /^warning limits: .*an element.*"b".*limits\.bulk/
   ],
   [{ keys: [{ database: 20, key: 'a', value: 'v' }] }, 1, /^bad databases: .*: 20\..*--source-db 20 --db/],
-  [{ info: { module: 'name=search,ver=1\r\nmodule:name=vectorset,ver=1' } }, 0, /^warning modules: .* has search\./],
+  [
+    { info: { module: 'name=search,ver=1\r\nmodule:name=vectorset,ver=1' } },
+    0,
+    /^warning modules: .* has search\. .* FT.CREATE again/
+  ],
+  [{ info: { module: 'name=bf,ver=1' } }, 0, /^warning modules: .* has bf\./],
   [{ info: { maxmemory: 100, maxmemory_policy: 'allkeys-lru' } }, 0, /^warning eviction: .*eviction: allkeys-lru/],
   [{ info: { evicted_keys: 12 } }, 0, /^warning eviction: .* 12 keys/],
   [{ version: 9 }, 0, /^warning server: Valkey 9\.1\.0; varve has the commands of Redis 8\.2/],

@@ -15,7 +15,7 @@ import { type Survey, surveyOf, type Tally } from './survey.ts'
 
 export async function serverFindings(source: Source, sampleKeys: number, isSingle = false): Promise<Finding[]> {
   const survey = await surveyOf(await nodesOf(source, isSingle), sampleKeys)
-  const checks = [version, commands, types, limits, databases, modules, eviction, topology, settings, gaps]
+  const checks = [version, commands, types, limits, databases, modules, search, eviction, topology, settings, gaps]
   return checks.flatMap((check) => check(survey))
 }
 
@@ -110,14 +110,22 @@ function databases({ databases: counts, nodes }: Survey): Finding[] {
   return [bad('databases', `varve has the databases 0 to 15, and these have keys: ${above.join(', ')}. ${advice}`)]
 }
 
-/** Redis 8 and Valkey 9 list the first two parts of themselves as modules. varve has the commands for JSON. */
-const builtIn = ['vectorset', 'lua', 'ReJSON', 'json']
+/** Redis 8 and Valkey 9 list the first two parts of themselves as modules. varve has the commands of the others. */
+const builtIn = ['vectorset', 'lua', 'ReJSON', 'json', 'search']
 
 function modules(survey: Survey): Finding[] {
   const loaded = [...survey.modules].filter((name) => !builtIn.includes(name))
   if (loaded.length === 0) return []
   const advice = 'That matters only if their commands, types or indexes are in use'
   return [warning('modules', `varve loads no modules, and this server has ${loaded.join(', ')}. ${advice}`)]
+}
+
+function search(survey: Survey): Finding[] {
+  if (!survey.modules.has('search')) return []
+  const advice = 'If you use it, send FT.CREATE again after an import, and run your tests against varve'
+  return [
+    warning('modules', `this server has search. varve searches without stemming, ranking or aggregation. ${advice}`)
+  ]
 }
 
 function eviction(survey: Survey): Finding[] {
