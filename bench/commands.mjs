@@ -14,7 +14,17 @@ import { sized } from './support/trial.mjs'
 /** Shorter times count as this one. */
 const floorMs = 20
 /** The commands of these groups have no data of their own, or Redis lacks them. */
-const groupsLeftOut = ['connection', 'server', 'cluster', 'pubsub', 'scripting', 'transactions', 'json', 'varve']
+const groupsLeftOut = [
+  'connection',
+  'server',
+  'cluster',
+  'pubsub',
+  'scripting',
+  'transactions',
+  'json',
+  'search',
+  'varve'
+]
 
 const commandOf = (template) => template.split(' ')[0]
 const ratioOf = (ms, otherMs) => hundredths(Math.max(ms, floorMs) / Math.max(otherMs, floorMs))

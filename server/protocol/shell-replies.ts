@@ -29,7 +29,7 @@ export function replyLines(reply: ReplyValue, isTerminal = false): string[] {
   if (typeof reply === 'number' || typeof reply === 'bigint') return [`(integer) ${reply}`]
   if (typeof reply === 'boolean') return [`(${reply})`]
   if (Buffer.isBuffer(reply)) return [quoted(reply, isTerminal)]
-  if (reply instanceof ReplyError) return [`(error) ${reply.code} ${reply.message}`]
+  if (reply instanceof ReplyError) return [`(error) ${`${reply.code} ${reply.message}`.trimStart()}`]
   if (reply instanceof Map) return isTerminal ? numberedPairs(reply) : mapLines(reply)
   const isSet = isTerminal && reply instanceof SetItems
   const items = reply instanceof Push || reply instanceof SetItems ? reply.items : (reply as readonly ReplyValue[])

@@ -19,11 +19,22 @@ export const wordSeparators: string = String.raw`\0-/:-@\[-^\x60{-\xa1«»¿\u06
 // The bound keeps the stack of the regular expression small; a longer word is split.
 const word = new RegExp(String.raw`(?:[^${wordSeparators}]|\\[^"]){1,10000}`, 'g')
 
-export const withoutEscapes = (text: string): string => (text.includes('\\') ? text.replace(/\\(.)/gs, '$1') : text)
+export function withoutEscapes(text: string): string {
+  let plain = ''
+  let start = 0
+  for (let at = text.indexOf('\\'); at >= 0; at = text.indexOf('\\', at + 2)) {
+    plain += text.slice(start, at)
+    start = at + 1
+  }
+  return plain + text.slice(start)
+}
+
+/** A long run of combining marks would take quadratic time, so a joiner breaks it, as in Unicode's stream-safe format. */
+const normalized = (text: string): string => text.replace(/\p{M}{30}/gu, '$&\u034f').normalize('NFC')
 
 /** The form in which texts are compared without case. A final sigma would make it depend on where a prefix ends. */
 export const caseFolded = (text: string): string =>
-  isAscii(text) ? text.toLowerCase() : text.toLowerCase().normalize('NFC').replaceAll('ς', 'σ')
+  isAscii(text) ? text.toLowerCase() : normalized(text.toLowerCase()).replaceAll('ς', 'σ')
 
 /** In their order, case-folded. A backslash makes the next character a part of the word. */
 export const wordsIn = (text: string): string[] => caseFolded(text).match(word)?.map(withoutEscapes) ?? []

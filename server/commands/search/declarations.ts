@@ -59,11 +59,10 @@ function* deleteDocuments(db: Keyspace, args: Arguments): Steps<void> {
   for (let after: IndexPosition | undefined; ; ) {
     const index = yield* findIndex(db, nameOf(argument(args, 0)))
     if (index === undefined) return
-    const { all, keys, reader, compiled } = index
+    const { all, reader, compiled } = index
     checkGrants(db, compiled.schema)
     const { matches, isCut } = yield* runQuery(reader, {
       all,
-      keys,
       after,
       acceptsKey: db.indexes.acceptsKey,
       ...batchMax

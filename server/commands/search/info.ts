@@ -26,8 +26,8 @@ interface State {
 }
 
 function* part(db: Keyspace, name: string): Steps<Part<Ranked, State>> {
-  const { stored, compiled, reader, all, keys } = (yield* findIndex(db, name)) ?? unknownIndex()
-  const total = yield* totalOf(reader, { all, keys, acceptsKey: db.indexes.acceptsKey })
+  const { stored, compiled, reader, all } = (yield* findIndex(db, name)) ?? unknownIndex()
+  const total = yield* totalOf(reader, { all, acceptsKey: db.indexes.acceptsKey })
   const { progress, isComplete } = stored
   const built = isComplete ? 1 : Math.min(0.99, (progress?.done ?? 0) / (progress?.total || total || 1))
   return { rows: [], summary: { schema: compiled.schema, documents: total, built } }

@@ -7,12 +7,13 @@ export const searchLimits = {
   schemaBytes: 128 * 2 ** 10,
   arguments: 16_384,
   /** With the parameters that it uses, except vectors. */
-  queryBytes: 256 * 2 ** 10,
+  queryBytes: 128 * 2 ** 10,
   /** redis-om adds a level for each `and` and `or`. */
   nesting: 256,
-  terms: 4_096,
+  terms: 2_048,
   /** The conditions that no index answers, such as phrases. */
   documentTests: 128,
+  phraseCharacters: 8_192,
   fuzzyCharacters: 64,
   /** The offset and the count of LIMIT. */
   results: 1_000_000,

@@ -190,12 +190,14 @@ class Parser {
     if (scanner.sees(/ismissing\(/iy)) scanner.unsupported('ismissing', 'varve does not index missing fields')
     const text = scanner.match(this.#word) ?? scanner.fail()
     if (text === '*' && fields === undefined) return { kind: 'all' }
-    const pattern = patternOf(scanner, text)
+    const pattern = text.includes('*') ? patternOf(scanner, text) : [text]
     if (pattern.length === 1) return this.#phrase(text, fields, at, false)
     return { kind: 'pattern', fields, at, pattern: pattern.map(caseFolded) }
   }
 
   #phrase(text: string, fields: Scope, at: number, isQuoted: boolean): QueryNode {
+    if (text.length > searchLimits.phraseCharacters)
+      this.#scanner.fail(`A word or phrase has more than ${searchLimits.phraseCharacters} characters`, at)
     const words = text === '' ? [''] : wordsIn(text)
     this.#scanner.countTerms(Math.max(0, words.length - 1))
     return { kind: 'phrase', fields, at, words, isQuoted }

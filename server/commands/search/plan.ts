@@ -56,7 +56,6 @@ export function planOf(db: Keyspace, index: SearchIndex, request: SearchRequest,
   const query: PlannedQuery = {
     where: where === index.all ? undefined : where,
     all: index.all,
-    keys: index.keys,
     acceptsKey: db.indexes.acceptsKey,
     order: nearest === undefined ? order : undefined,
     reverse: nearest === undefined && options.isDescending,

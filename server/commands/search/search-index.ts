@@ -7,7 +7,6 @@ import {
   type QueryReader,
   readerOn,
   type Schema,
-  type Span,
   type StoredIndex
 } from '../../../lib/internal/indexes.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
@@ -19,8 +18,6 @@ export interface SearchIndex {
   readonly reader: QueryReader
   /** Every document of the index meets it. */
   readonly all: Condition
-  /** It contains the keys of all documents. */
-  readonly keys: Span
 }
 
 /** Undefined for an index of the library. */
@@ -34,8 +31,7 @@ export function* findIndex(db: Keyspace, name: string): Steps<SearchIndex | unde
   if (stored === undefined || schema === undefined) return undefined
   const compiled = compiledOf(schema)
   const all = Condition.ofTerm(stored, compiled.all, compiled.termOfAll)
-  const keys = { start: compiled.keys[0]?.start ?? '', end: compiled.keys.at(-1)?.end }
-  return { stored, compiled, reader: readerOn(source, db.collections), all, keys }
+  return { stored, compiled, reader: readerOn(source, db.collections), all }
 }
 
 // Libraries expect the first text from FT.SEARCH, and the second from FT.INFO and FT.DROPINDEX.

@@ -1,6 +1,7 @@
 // FT.SEARCH index query [options] returns the number of matches and a page of them.
 import { fetched } from '../../../lib/internal/collections.ts'
 import { type Attribute, type Document, runQuery } from '../../../lib/internal/indexes.ts'
+import { headOf } from '../../protocol/chunks.ts'
 import { HeldItems, itemsReply } from '../../protocol/held-items.ts'
 import { arrayReply, integerReply, type Reply, valueReply } from '../../protocol/reply.ts'
 import type { Caller } from '../base/caller.ts'
@@ -27,11 +28,13 @@ type Found = Part<Row, number>
 function* part(db: Keyspace, request: SearchRequest, isWhole: boolean): Steps<Found> {
   const { options } = request
   const index = (yield* findIndex(db, options.index)) ?? noSuchIndex(options.index)
-  // The parser and the translator have no slices, so a long query pauses between them.
+  // The parser and the translator have no slices, so a long query pauses after each.
   db.collections.spend(options.text.length >>> 3)
   if (db.isSliceOver) yield
   const { query, distances, laterOrder } = planOf(db, index, request, isWhole)
   const content = options.wantsContent ? new Content(db, index.compiled, options, distances) : undefined
+  db.collections.spend(options.text.length >>> 3)
+  if (db.isSliceOver) yield
   const { matches, total = 0 } = yield* runQuery(index.reader, query)
   const rows: Row[] = []
   for (const { rank, key, document } of matches) {
@@ -64,12 +67,20 @@ function* sortedNeighbours(parts: readonly Found[], { options, query }: SearchRe
 const itemsPerSlice = 2_000
 const simple = (text: string): Reply => ({ kind: 'simple', text })
 
-/** The kind 'map' would hide the size of its values, and could not be sent in chunks. */
+/** Unlike the kind 'map', this is also sent in chunks if its values are encoded in part. */
 const longMap = (fields: Readonly<Record<string, Reply>>): Reply =>
   itemsReply(
     Object.entries(fields).flatMap(([name, value]) => [simple(name), value]),
     'map'
   )
+
+const wholeBytesMax = 64 * 2 ** 10
+
+/** The same for an array. The outbox would also free the long values of a plain one, which fields may share. */
+const listOf = (items: HeldItems): Reply =>
+  items.bytes < wholeBytesMax
+    ? items.end('array')
+    : { kind: 'many', replies: [headOf(items.count)].concat(items.take()) }
 
 function* reply(parts: readonly Found[], request: SearchRequest, { version }: Pick<Caller, 'version'>): Steps<Reply> {
   const { offset, limit, isDescending, wantsTotal, wantsContent } = request.options
@@ -97,11 +108,11 @@ function* reply(parts: readonly Found[], request: SearchRequest, { version }: Pi
     }
     if (++count % itemsPerSlice === 0) yield
   }
-  if (version === 2) return results.end('array')
+  if (version === 2) return listOf(results)
   return longMap({
     attributes: arrayReply([]),
     format: simple('STRING'),
-    results: results.end('array'),
+    results: listOf(results),
     total_results: total,
     warning: arrayReply([])
   })

@@ -46,7 +46,7 @@ test('the client uses a session for every command that the server takes in one',
     .filter((command) => [command, ...(command.subcommands?.values() ?? [])].some(takesRequestId))
     .map(({ name }) => name)
   // Servers of version 0.2.0 refuse RESTORE in a session, and shards refuse declarations of indexes.
-  expect(new Set([...sessionCommands, 'RESTORE', 'VARVE.INDEX'])).toEqual(new Set(taken))
+  expect(new Set([...sessionCommands, 'RESTORE', 'VARVE.INDEX', 'FT.CREATE', 'FT.DROPINDEX'])).toEqual(new Set(taken))
   expect(windowOf('RESTORE')).toBe(0)
 })
 

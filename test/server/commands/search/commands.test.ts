@@ -136,3 +136,24 @@ test('many and large hashes are returned from the disk after a restart, and DD d
   expect(await send('FT.DROPINDEX i DD')).toBe('OK')
   expect([await send('KEYS *'), await send('FT._LIST')]).toEqual([['k', 'other'], []])
 })
+
+test.each([2, 3])('a long value may be returned twice, in RESP%d', async (version) => {
+  const { send, search } = await searching()
+  const value = 'x'.repeat(2 ** 20 + 1)
+  for (const line of [`HELLO ${version}`, 'FT.CREATE i SCHEMA t TAG', `HSET a f ${value}`]) await send(line)
+  await send('EVAL', "for n = 1, 300 do redis.call('HSET', 'k' .. n, 'f', n) end", 0)
+  for (const limit of [1, 400]) {
+    const reply = (await search('*', 'RETURN 4 f f AS g LIMIT 0', limit)) as unknown[]
+    expect(reply.flat(9).filter((item) => item === value).length).toBe(2)
+  }
+})
+
+test('the total of a range under a prefix needs no documents', async () => {
+  const { send, search } = await searching()
+  await send('FT.CREATE i ON JSON PREFIX 1 k SCHEMA $[0] AS n NUMERIC')
+  await send('MSET', ...Array.from({ length: 300 }, (_, n) => [`k${n}`, `[${n}]`]).flat())
+  using parse = vi.spyOn(JSON, 'parse')
+  expect(await search('@n>=100', 'SORTBY n LIMIT 0 1 NOCONTENT')).toEqual([200, 'k100'])
+  expect(parse).toHaveBeenCalledWith('[100]')
+  expect(parse).not.toHaveBeenCalledWith('[299]')
+})

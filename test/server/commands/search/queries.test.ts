@@ -1,5 +1,6 @@
 // The query language of FT.SEARCH: examples, errors, limits, and random queries.
 import { expect, test } from 'vitest'
+import { caseFolded } from '../../../../lib/indexes/schema/words.ts'
 import { campaign, seedOf } from '../../../support/campaign.ts'
 import { type Random, randomOf } from '../../support/random.ts'
 import { searching, vectorOf } from './support/searching.ts'
@@ -82,8 +83,10 @@ const examples: readonly (readonly [string, string, string?])[] = [
   ['bike @name:$signs', ''],
   ['@m.kind:{ne*|*bike}', 'a b'],
   ['@m.kind:{ne\\*}', ''],
-  [`@m.kind:{${long}1} @m.kind:{${long}*}`, 'd'],
-  [`@m.kind:{${long}2|${long}2*}`, ''],
+  [`@m.kind:{${long}1}`, 'd'],
+  [`@m.kind:{${long}*}`, 'd'],
+  [`@m.kind:{${long}2}`, ''],
+  [`@m.kind:{${long}2*}`, ''],
   ['@code:{x|""}', 'c'],
   ['@code:{X}', 'a'],
   ['@hidden:{h}', ''],
@@ -137,21 +140,27 @@ test('a query at a limit runs, and one beyond it or with a missing feature is re
   const { keys } = await bikes()
   const nested = (depth: number): string => `${'('.repeat(depth)}red${')'.repeat(depth)}`
   const tags = (count: number): string => `@code:{${Array.from({ length: count }, (_, i) => i || 'X').join('|')}}`
-  expect([await keys(nested(256)), await keys(tags(4_096))]).toEqual(['a', 'a'])
+  expect([await keys(nested(256)), await keys(tags(2_048))]).toEqual(['a', 'a'])
   for (const [query, error] of [
     [nested(257), '256 levels at offset 256'],
     ['-'.repeat(100_000), '256 levels'],
-    [nested(200).repeat(100), '16384 operators'],
-    [tags(4_097), '4096 terms'],
-    ['x '.repeat(3_000), '4096 terms in all TEXT fields'],
+    [nested(200).repeat(100), '8192 operators'],
+    [tags(2_049), '2048 terms'],
+    ['x '.repeat(1_500), '2048 terms in all TEXT fields'],
     ['*x '.repeat(65), '128 phrases'],
     [`%${long}%`, '64 characters'],
-    [long.repeat(4), '262144 bytes'],
+    [long, '8192 characters'],
+    [long.repeat(2), '131072 bytes'],
     ['*=>[KNN 10001 @v $v]', 'from 0 to 10000'],
     ['*=>[KNN 1 @v $n]', 'has 2 bytes, but the index needs 8'],
     ...['~red', "w'r?d'", 'ismissing(@code)', '(red)=>{$weight: 2}'].map((each) => [each, 'is not supported, because'])
   ])
     expect(await keys(query as string, 'DIALECT 2', ...parameters)).toContain(error)
+})
+
+test('normalization does not sort a long run of combining marks as a whole', () => {
+  const runs = caseFolded('\u0301\u0316'.repeat(300)).split('\u034f')
+  expect(Math.max(...runs.map(({ length }) => length))).toBe(30)
 })
 
 test('a damaged query gets a result, or an error with its position', async () => {
