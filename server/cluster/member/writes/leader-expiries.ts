@@ -80,7 +80,7 @@ export class LeaderExpiries {
     for (const cursor = this.#cursor; cursor.sequence < sequence && !cursor.isAtEnd; ) {
       history.context.checkOpen()
       const slice = [...cursor.take(), ...cursor.take()].filter(
-        (one) => changesSchedule(one) && !indexIds.includes(one.space)
+        (one) => changesSchedule(one) && !indexIds.includes(one.operation.space)
       )
       if (slice.length === 0) await new Promise(setImmediate)
       else await this.#decide({ keys: [], decide: (view) => note(slice, view.in(systemDatabase)) })
