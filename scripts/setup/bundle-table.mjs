@@ -85,7 +85,10 @@ const rules = [
   ['adapters', /^lib\/adapters\//],
   ['database', /^lib\//],
 
-  ['common', /^server\/(store\/(store|decisions)|start\/(errors|mode)|config\/(redis-parameters|version))$/],
+  [
+    'common',
+    /^server\/(store\/(store|space-numbers|decisions)|start\/(errors|mode)|config\/(redis-parameters|version))$/
+  ],
   ['common', /^server\/net\/(addresses|keep-alive|loopback|pem|tls-causes)$/],
   ['common', /^server\/files\//],
   ['cli', /^server\/cli\/(habits|program|terminal\/(exit|help-flags|leading-flags|output|paths))$/],

@@ -277,7 +277,7 @@ export class Execution implements Executed {
     return runner.caller.server.store.indexes.mayExist && runner.waiting?.readyKey === undefined
   }
 
-  /** Adds the index entries that follow from the writes so far. @see StoreIndexes.update */
+  /** Adds the index entries that follow from the writes so far. @see Indexes.update */
   updateIndexes(): Steps<void> | undefined {
     if (this.open.hasPostponedHash) this.open.saveAll()
     return this.runner.caller.server.store.indexes.update(this.workspace, this)

@@ -15,7 +15,7 @@ import { noIndexes } from '../commands/base/cluster-version.ts'
 import { CommandRefusal, type Keyspace, type KeyspaceIndexes } from '../commands/base/keyspace.ts'
 import { errorReply } from '../protocol/reply.ts'
 import { Catalog, indexSourceOf } from '../store/indexes/catalog.ts'
-import type { StoreIndexes } from '../store/indexes/store-indexes.ts'
+import type { Indexes } from '../store/indexes/types.ts'
 import { slotOf } from '../topology/slots.ts'
 
 /** @see DatabaseView */
@@ -29,7 +29,7 @@ const uniqueInShard = errorReply(
 
 export class CommandIndexes implements KeyspaceIndexes {
   readonly #db: View
-  readonly #stored: StoreIndexes
+  readonly #stored: Indexes
 
   constructor(db: View) {
     this.#db = db

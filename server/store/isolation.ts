@@ -21,7 +21,7 @@ import {
 import { catalogKey } from '../../lib/internal/indexes.ts'
 import { type LoggedOperation, systemSpace } from '../../lib/internal/store.ts'
 import type { Change } from './changes.ts'
-import { indexSpaceOf } from './store.ts'
+import { indexSpaceOf } from './space-numbers.ts'
 
 /** The limit for the size of the keys that a footprint lists. */
 const listedBytesMax = 4 * 2 ** 20

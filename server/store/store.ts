@@ -18,7 +18,7 @@ import type { ShardRecord } from '../topology/shards/record.ts'
 import type { ClusterView } from '../topology/view.ts'
 import type { ChangeLog } from './change-log.ts'
 import type { Changes } from './changes.ts'
-import type { StoreIndexes } from './indexes/store-indexes.ts'
+import type { Indexes } from './indexes/types.ts'
 import type { Isolation } from './isolation.ts'
 import type { Watches } from './watches.ts'
 import type { WriteLock } from './write-lock.ts'
@@ -31,11 +31,8 @@ export type Key = Uint8Array
 /** The numbers of the databases that SELECT can choose. @internal */
 export const databaseIndexes: readonly number[] = Array.from({ length: 16 }, (_, index) => index)
 
-/** Decisions reach the system space under this number. Clients cannot select it. @internal */
-export const systemDatabase = 16
-
-/** The number under which sources and workspaces have the entries of an index. @internal */
-export const indexSpaceOf = (id: number): number => systemDatabase + id
+/** @internal */
+export { indexSpaceOf, systemDatabase } from './space-numbers.ts'
 
 /** @internal */
 export const countedKeysMax = 10_000
@@ -280,7 +277,7 @@ export interface Store extends BasicStore {
   readonly databases: StoredDatabases
   readonly changes: Changes
   readonly changeLog: ChangeLog
-  readonly indexes: StoreIndexes
+  readonly indexes: Indexes
   readonly watches: Watches
   readonly records: SystemRecords
   /** They see the writes that this store executes itself. A follower executes none. */

@@ -101,7 +101,6 @@ export class ClusterMember implements Store {
 
   constructor(options: ClusterMemberOptions) {
     const { member, config, nowMs, atEnd, tickMs = defaultTickMs } = options
-    const { memberId } = member.identity
     const log = new MemberLog(member)
     this.#options = options
     this.#member = member
@@ -119,7 +118,7 @@ export class ClusterMember implements Store {
     this.#watchedLog = new MemberWatchedLog(log, databases, () => this.#applied)
     this.watches = new Watches(this.#watchedLog)
     this.writeObservers.add(this.watches)
-    const leadership = new Leadership({ id: memberId, nowMs, addressOf: options.addressOf })
+    const leadership = new Leadership({ id: member.identity.memberId, nowMs, addressOf: options.addressOf })
     this.#leadership = leadership
     this.#leaseClock = config.reads === 'lease' ? new LeaseClock(nowMs, tickMs) : undefined
     const reads = new ReadIndex({ ask: () => this.#requestIndex(), nowMs, atEnd }, log.applied)

@@ -8,7 +8,7 @@ import {
   type StoredIndex
 } from '../../../lib/internal/indexes.ts'
 import { compareKeys, type Write } from '../../../lib/internal/workspace.ts'
-import { indexSpaceOf, systemDatabase } from '../store.ts'
+import { indexSpaceOf, systemDatabase } from '../space-numbers.ts'
 
 const none: readonly never[] = []
 

@@ -28,6 +28,7 @@ import { type Key, StoreError, systemDatabase } from '../store.ts'
 import { type Catalog, indexSourceOf } from './catalog.ts'
 import { CatalogCache } from './catalog-cache.ts'
 import { changedIn, changesDocuments, derivationOn, deriveAll } from './changed-documents.ts'
+import type { Indexes } from './types.ts'
 
 export interface IndexesContext {
   readonly databases: Databases
@@ -43,8 +44,7 @@ const indexesMax = 500
 /** A request with more writes is not examined for a single document. */
 const fewWrites = 64
 
-export class StoreIndexes {
-  /** All work of `updateNow` and `declare` so far, in units of about a microsecond. */
+export class StoreIndexes implements Indexes {
   units = 0
   readonly #context: IndexesContext
   readonly #cache = new CatalogCache((position) => this.#context.databases.storedIdAt(position))
@@ -67,17 +67,14 @@ export class StoreIndexes {
     return (this.#context.member?.cluster?.version ?? indexesClusterVersion) >= indexesClusterVersion
   }
 
-  /** If false, the next write has no index to maintain. */
   get mayExist(): boolean {
     return (this.#hasDeclared || this.#context.hasApplied()) && this.isOffered
   }
 
-  /** It may throw a CacheMiss, and ignores the version of the cluster. */
   catalogIn(source: Source): Catalog {
     return this.#cache.in(source)
   }
 
-  /** The catalog of the applied state. It may wait for the disk. */
   applied(): Catalog {
     return this.catalogIn(this.#context.databases.source(false, 'blocking'))
   }
@@ -86,12 +83,10 @@ export class StoreIndexes {
     return this.#context.hasApplied() ? this.applied().records.map(({ id }) => id) : []
   }
 
-  /** A cluster of an earlier version writes past the indexes that its first member had as a library. */
   get areUnmaintained(): boolean {
     return !this.isOffered && this.#context.hasApplied()
   }
 
-  /** Has such indexes built again once the cluster offers them. A shard cannot have a unique one. */
   markUnmaintained(workspace: Workspace, isShard: boolean): void {
     for (const record of this.catalogIn(workspace).records) {
       if (isShard && record.definition !== undefined && Definition.of(record.name, record.definition).isUnique)
@@ -100,7 +95,6 @@ export class StoreIndexes {
     }
   }
 
-  /** Whether an index may read the string at a key. */
   mayCoverValue(workspace: Workspace, database: number, key: Key): boolean {
     if (!this.mayExist) return false
     const [catalog, { space }, text] = [this.#catalogOf(workspace), workspace.beneath(database), textOf(key)]
@@ -110,7 +104,6 @@ export class StoreIndexes {
     return catalog.byFunction(space).length > 0 || catalog.of(space).some(covers)
   }
 
-  /** Notices that the last index is gone. REQUIRES: the workspace shows all earlier writes, and the write lock is free. */
   beginBatch(workspace: Workspace): void {
     if (!this.#hasDeclared) return
     try {
@@ -120,12 +113,10 @@ export class StoreIndexes {
     }
   }
 
-  /** The indexes change their databases with the spaces. */
   beforeSwap(workspace: Workspace): void {
     if (this.#hasDeclared || this.#context.hasApplied()) touchCatalog(workspace, systemDatabase)
   }
 
-  /** Returns steps if it is not done at once. If an index refuses a document, the caller has to roll the writes back. */
   update(workspace: Workspace, budget: Budget): Steps<void> | undefined {
     try {
       if (this.#updateOne(workspace, budget)) return void workspace.markIndexed()
@@ -135,7 +126,6 @@ export class StoreIndexes {
     return this.#updateAll(workspace, budget)
   }
 
-  /** `update` for a plain decision. It may throw a CacheMiss. */
   updateNow(workspace: Workspace): void {
     if (workspace.indexedEnd === workspace.writes.length) return
     const steps = this.mayExist ? this.update(workspace, this.#unlimited) : undefined
@@ -143,18 +133,15 @@ export class StoreIndexes {
     workspace.markIndexed()
   }
 
-  /** `declaring` for a plain decision. It may throw a CacheMiss. */
   declare(workspace: Workspace, database: number, definition: Definition): StoredIndex {
     this.updateNow(workspace)
     return withoutWaiting(this.declaring(workspace, database, definition, this.#unlimited))
   }
 
-  /** Whether a declaration would change nothing. */
   isDeclared({ record, progress }: StoredIndex, { fingerprint }: Definition): boolean {
     return isBuiltFor(record, fingerprint) && progress?.failure === undefined
   }
 
-  /** Replaces an index with another declaration, and makes the first step of the build. REQUIRES: an update has preceded. */
   *declaring(workspace: Workspace, database: number, definition: Definition, budget: Budget): Steps<StoredIndex> {
     const { databases } = this.#context
     const { name, format } = definition
