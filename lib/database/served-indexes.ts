@@ -6,15 +6,16 @@ import type { Spaces } from '../engine/write/spaces/spaces.ts'
 import { IndexedSpace } from '../indexes/local/indexed-space.ts'
 import { Database } from './database.ts'
 
+export const idReserverOf = (database: Database<Buffer, Buffer>): Pick<Spaces, 'reserve' | 'storeReserved'> =>
+  Database.componentsOf(database).spaces
+
 export class ServedIndexes {
-  readonly ids: Pick<Spaces, 'reserve' | 'storeReserved'>
   readonly #components: Components
   readonly #spaceNames: readonly string[]
 
   constructor(database: Database<Buffer, Buffer>, spaceNames: readonly string[]) {
     this.#components = Database.componentsOf(database)
     this.#spaceNames = spaceNames
-    this.ids = this.#components.spaces
   }
 
   get exist(): boolean {

@@ -36,7 +36,7 @@ export class DatabaseWrites implements QueuedDatabase {
     this.watches = library?.watches ?? new Watches()
     const served = new ServedIndexes(engine, spaceNames)
     this.#served = served
-    this.databases = new Databases(engine, () => this.#isSwapping, served.ids)
+    this.databases = new Databases(engine, () => this.#isSwapping)
     this.indexes = new StoreIndexes({ databases: this.databases, hasApplied: () => served.exist })
     this.#sharePositions(databaseIndexes)
   }

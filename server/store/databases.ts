@@ -10,7 +10,7 @@
 import { type Database, type Space, VarveError } from '../../lib/index.ts'
 import type { DataFormat, Spans } from '../../lib/internal/base.ts'
 import { type Evictor, type EvictorOptions, evictorOf } from '../../lib/internal/eviction.ts'
-import { Batch, type SourceOptions, type StoredSource } from '../../lib/internal/store.ts'
+import { Batch, idReserverOf, type SourceOptions, type StoredSource } from '../../lib/internal/store.ts'
 import { addWrite, type Workspace, type Write } from '../../lib/internal/workspace.ts'
 import { countExpiringHashes } from './expiring-hashes.ts'
 import { type ImportRecord, importRecordKey } from './import-record.ts'
@@ -97,7 +97,7 @@ export class Databases {
   /**
    * While `isChanging` returns true, a swap may become visible at any moment, so the positions are read at each use.
    */
-  constructor(engine: Database<Buffer, Buffer>, isChanging: () => boolean, ids: IdReserver) {
+  constructor(engine: Database<Buffer, Buffer>, isChanging: () => boolean, ids: IdReserver = idReserverOf(engine)) {
     this.ids = ids
     this.#engine = engine
     this.#isChanging = isChanging
