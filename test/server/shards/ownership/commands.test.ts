@@ -95,6 +95,7 @@ test('no command on keys escapes the checks in a script or a transaction', async
 test('the commands that read or write without naming keys are those that have a rule for shards', () => {
   const names = all.filter((one) => !namesKeys(one) && one.flags.some((flag) => /^(read|write|may_write)$/.test(flag)))
   const onData = names
+    .filter(({ acrossShards }) => acrossShards === undefined)
     .filter(({ run, rangesIn }) => run !== undefined || rangesIn !== undefined)
     .map(({ name }) => name)
   expect(onData.sort().join(' ')).toBe(
