@@ -1,6 +1,6 @@
 // The types of `withIndexes`: its argument, and the key type that follows for each index.
 
-import type { IndexKey, IndexKeys, IndexOptions } from './types.ts'
+import type { IndexFields, IndexKey, IndexKeys, IndexOptions } from './types.ts'
 
 /** The values that a field contributes: the elements of an array, and neither null nor undefined. */
 type Elements<Type> = Type extends readonly (infer One)[] ? Elements<One> : NonNullable<Type>
@@ -30,9 +30,12 @@ type KeyAt<Type, Field> = unknown extends Type
 
 type Source<Key, Value> = Path<Value> | readonly Path<Value>[] | ((value: Value, key: Key) => IndexKeys)
 
+/** The type of the values says nothing about the fields of hashes. */
+export type HashesDeclaration = IndexOptions & { readonly on: IndexFields; readonly hashes: true }
+
 /** For each name of an index: its field, fields or function, or an object that has them in `on` beside the options. */
 export type IndexDeclarations<Key, Value> = Readonly<
-  Record<string, Source<Key, Value> | (IndexOptions & { readonly on: Source<Key, Value> })>
+  Record<string, Source<Key, Value> | (IndexOptions & { readonly on: Source<Key, Value> }) | HashesDeclaration>
 >
 
 type KeyOfSource<Value, Given> = Given extends (...parameters: never[]) => infer Returned
@@ -43,5 +46,7 @@ type KeyOfSource<Value, Given> = Given extends (...parameters: never[]) => infer
 
 /** For each name of an index, the type of its keys. */
 export type DeclaredIndexes<Value, Declared> = {
-  readonly [Name in keyof Declared]: KeyOfSource<Value, Declared[Name] extends { on: infer On } ? On : Declared[Name]>
+  readonly [Name in keyof Declared]: Declared[Name] extends { hashes: true }
+    ? IndexKey
+    : KeyOfSource<Value, Declared[Name] extends { on: infer On } ? On : Declared[Name]>
 }

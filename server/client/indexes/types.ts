@@ -1,6 +1,7 @@
 // The library's types of indexes and queries, without snapshots and functions, and with the options of a call.
 import type {
   AnyIndexes,
+  HashesDeclaration,
   IndexFields,
   IndexOptions,
   IndexDeclarations as LibraryDeclarations,
@@ -29,7 +30,7 @@ type Fields<Value> = Extract<LibraryDeclarations<never, Value>[string], IndexFie
 
 /** For each name of an index: its field or fields, or an object that has them in `on` beside the options. */
 export type IndexDeclarations<Value> = Readonly<
-  Record<string, Fields<Value> | (IndexOptions & { readonly on: Fields<Value> })>
+  Record<string, Fields<Value> | (IndexOptions & { readonly on: Fields<Value> }) | HashesDeclaration>
 >
 
 /** @internal */

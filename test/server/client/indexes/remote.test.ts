@@ -33,6 +33,8 @@ test('the types know the declared indexes, and a function is refused', async () 
   const client = await connected({ port: await newServer() })
   const people = client.withIndexes({ born: 'born', place: ['address.city', 'born'] })
   expectTypeOf(await people.query({ where: { place: ['London', 1] } })).toEqualTypeOf<[string, Person][]>()
+  const hashes = client.withIndexes({ colour: { on: 'colour', hashes: true } })
+  expect(await hashes.count({ where: { colour: 'red' } })).toBe(0)
   // @ts-expect-error: the keys are numbers.
   await people.index('born').get('1815')
   // @ts-expect-error: there is no such index.
