@@ -6,11 +6,15 @@ import native from '#native'
 import { textOf } from '../../base/key-text.ts'
 import type { Range } from '../../base/source.ts'
 import { Snapshot } from '../../engine/read/snapshot.ts'
+import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import { noteSwept } from '../model/records.ts'
 import { everything, type Span } from '../model/spans.ts'
+import type { StoredIndex } from '../model/stored-index.ts'
 import { sweepDeleted, sweepEntries } from '../write/sweep.ts'
-import type { LiveIndex } from './live-index.ts'
 import { report, Steps } from './steps.ts'
+import type { IndexStore } from './store.ts'
+
+type OpenIndex = StoredIndex & { readonly store: IndexStore; readonly space: KnownSpace }
 
 /** A deleted range; without a snapshot, the whole index. */
 interface Task {
@@ -25,16 +29,16 @@ const wholeIndex: Task = { span: everything }
 export class IndexOrphanGc {
   /** Resolves when the orphan GC has ended, whether it has succeeded or not; undefined if it is not running. */
   running: Promise<void> | undefined
-  readonly #live: LiveIndex
+  readonly #index: OpenIndex
   readonly #steps: Steps
   #tasks: Task[] = []
   #closingEntries = 0
 
   /** `check` throws if the index was dropped. */
-  constructor(live: LiveIndex, check: () => void) {
-    const { context } = live.store
-    this.#live = live
-    this.#steps = new Steps(context, live.space, () => {
+  constructor(index: OpenIndex, check: () => void) {
+    const { context } = index.store
+    this.#index = index
+    this.#steps = new Steps(context, index.space, () => {
       if (this.#tasks[0] === wholeIndex || this.#closingEntries >= closingEntriesMax) context.checkOpen()
       check()
     })
@@ -47,7 +51,7 @@ export class IndexOrphanGc {
   /** REQUIRES: the delete of the range is not applied yet. */
   addRange({ gte, lt }: Range, nowMs: number): void {
     const span = { start: gte === undefined ? '' : textOf(gte), end: lt && textOf(lt) }
-    const { engine, pins } = this.#live.store.context
+    const { engine, pins } = this.#index.store.context
     const sequence = native.visibleSequence(engine)
     const last = this.#tasks.at(-1)
     // A batch that needs the disk is derived several times.
@@ -61,7 +65,7 @@ export class IndexOrphanGc {
   }
 
   #add(task: Task): void {
-    const { orphanGcPasses } = this.#live.store.context
+    const { orphanGcPasses } = this.#index.store.context
     this.#tasks.push(task)
     if (this.running !== undefined) return
     // The orphan GC must not begin inside the write that asks for it.
@@ -70,7 +74,7 @@ export class IndexOrphanGc {
   }
 
   async #run(): Promise<void> {
-    const { record, store } = this.#live
+    const { record, store } = this.#index
     try {
       for (let task = this.#tasks[0]; task !== undefined; task = this.#tasks[0]) {
         await this.#sweep(task)
@@ -90,16 +94,16 @@ export class IndexOrphanGc {
   }
 
   async #sweep({ span, snapshot }: Task): Promise<void> {
-    const { store } = this.#live
+    const { store } = this.#index
     const onDocument = (): void => {
       if (store.context.isClosed) this.#closingEntries++
     }
     for (let next: string | undefined = span.start; next !== undefined; ) {
       const start: string = next
       next = await this.#steps.write((at, sink, budget, mayBlock) => {
-        if (snapshot === undefined) return sweepEntries(this.#live, at, sink, start, budget)
+        if (snapshot === undefined) return sweepEntries(this.#index, at, sink, start, budget)
         const before = store.sourceOf(at.documents, mayBlock, snapshot)
-        return sweepDeleted(this.#live, at, sink, { span: { ...span, start }, before, onDocument }, budget)
+        return sweepDeleted(this.#index, at, sink, { span: { ...span, start }, before, onDocument }, budget)
       })
     }
   }
