@@ -17,7 +17,7 @@ import { type IndexContext, IndexStore } from './store.ts'
 
 /** The time for which one step should hold the event loop. */
 const stepMs = 2
-const stepUnitsMax = 1_500
+const stepUnitsMax = 2_500
 /** The cost of a step in point reads. */
 const stepWeight = 256
 

@@ -25,8 +25,8 @@ export function stepBudget(unitsMax = 2_000): Budget {
 
 /** The work of reading and parsing a document. */
 export const costOf = (document: { readonly bytes: Buffer } | undefined): number =>
-  3 + ((document?.bytes.length ?? 0) >>> 6)
-export const entryCost = 2
+  6 + ((document?.bytes.length ?? 0) >>> 6)
+export const entryCost = 4
 
 export const rangeOf = ({ start, end }: Span): PageRange =>
   end === undefined ? { gte: bytesOf(start) } : { gte: bytesOf(start), lt: bytesOf(end) }

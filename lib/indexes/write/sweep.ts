@@ -10,7 +10,7 @@ import type { Sink } from '../model/sink.ts'
 import type { Span } from '../model/spans.ts'
 import { isBacked, isTermOf, primaryOf, type StoredIndex, termIn } from '../model/stored-index.ts'
 import { entriesOfDocument } from './entries.ts'
-import { type Budget, costOf, passStep, rangeOf, stepBudget } from './slices.ts'
+import { type Budget, costOf, entryCost, passStep, rangeOf, stepBudget } from './slices.ts'
 
 /** Continues at the stored position, which `noteOrphans` resets. Returns whether the index is free of orphans. */
 export function sweepStep(index: StoredIndex, at: IndexSource, sink: Sink, budget: Budget = stepBudget()): boolean {
@@ -35,7 +35,7 @@ export function sweepEntries(
     const primary = primaryOf(index, key, value)
     const document = documentAt(at, primary)
     if (!isTermOf(index, document, termIn(index, key, primary))) sink.del(space, keyBytes)
-    budget.spend(2 * costOf(document))
+    budget.spend(costOf(document) + entryCost)
   }
   return passStep({ source: at.source, space, range: { gte: bytesOf(start) }, visit }, budget)
 }

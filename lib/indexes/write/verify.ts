@@ -28,7 +28,7 @@ export function* verifyIndex(
     if (document !== undefined && definition.covers(document)) entries++
     missing += expected.length - found + refused
     extra -= found
-    budget.spend(costOf(document) + entryCost * expected.length)
+    budget.spend(2 * (costOf(document) + entryCost * expected.length))
   }
   for (const span of definition.keys) {
     const range = { ...rangeOf(span), values: false, collections: definition.coversHashes }
@@ -36,6 +36,7 @@ export function* verifyIndex(
   }
   const count = (key: string, _: Buffer, value: Buffer): void => {
     if (acceptsKey?.(primaryOf(index, key, value)) !== false) extra++
+    budget.spend(2)
   }
   yield* wholePass(
     { source, space: at.entriesOf(record.id), range: { values: acceptsKey !== undefined }, visit: count },
