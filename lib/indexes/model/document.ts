@@ -1,7 +1,7 @@
 // Document: what an index reads at a key, which is a value or a hash. It is decoded once for all indexes.
 
 import { noop } from '../../base/empty.ts'
-import { bytesOf, isAscii } from '../../base/key-text.ts'
+import { bytesOf } from '../../base/key-text.ts'
 import type { Entry, Source } from '../../base/source.ts'
 import { parseJson } from '../../bytes/json.ts'
 import { StoredHash } from '../../collections/structures/hash.ts'
@@ -78,6 +78,19 @@ export class ValueDocument implements Document {
   }
 }
 
+/** Each write asks for the same few fields. A query may ask for any, so the cache is bounded. */
+const names = new Map<string, Buffer>()
+const namesMax = { count: 1024, length: 256 } as const
+
+function bytesOfName(name: string): Buffer {
+  const known = names.get(name)
+  if (known !== undefined) return known
+  if (names.size === namesMax.count) names.clear()
+  const bytes = Buffer.from(name)
+  if (name.length <= namesMax.length) names.set(name, bytes)
+  return bytes
+}
+
 export class HashDocument implements Document {
   readonly kind = 'hash'
   readonly key: string
@@ -113,7 +126,7 @@ export class HashDocument implements Document {
     let field: Field | undefined
     try {
       const hash = this.hash()
-      const bytes = isAscii(name) ? bytesOf(name) : Buffer.from(name)
+      const bytes = bytesOfName(name)
       const value = hash.get(bytes)
       field = value && { value, expiresAt: earlier(this.expiresAt, hash.expiryOf(bytes)) }
     } catch (error) {

@@ -1,5 +1,6 @@
 // StoredIndex: an index in one state of the database, and the keys of its entries (records.ts).
 
+import { allocateKey } from '../../base/slab-buffer.ts'
 import { type Attribute, noTerms } from './attribute.ts'
 import { type Definition, isRefusal } from './definition.ts'
 import { type Document, documentAt, type IndexSource } from './document.ts'
@@ -23,6 +24,14 @@ export const isKeyedByTerm = ({ definition, record }: StoredIndex): boolean =>
 /** The key of an index entry. */
 export const storedKeyOf = (index: StoredIndex, term: string, primary: string): string =>
   isKeyedByTerm(index) ? term : term + primary
+
+/** `storedKeyOf` as bytes. */
+export function storedKeyBytesOf(index: StoredIndex, term: string, primary: Uint8Array): Buffer {
+  const bytes = allocateKey(term.length + (isKeyedByTerm(index) ? 0 : primary.length))
+  for (let i = 0; i < term.length; i++) bytes[i] = term.charCodeAt(i)
+  if (bytes.length > term.length) bytes.set(primary, term.length)
+  return bytes
+}
 
 /** The term in the key of an index entry. */
 export const termIn = (index: StoredIndex, storedKey: string, primary: string): string =>

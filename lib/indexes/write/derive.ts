@@ -6,7 +6,7 @@
 // 3. A term that a document keeps needs no write, even during a build, which has added it or will add it.
 // 4. The puts are shrinking: the writes of the documents decide whether a full disk accepts the unit.
 
-import { bytesOf, textOf } from '../../base/key-text.ts'
+import { textOf } from '../../base/key-text.ts'
 import { type PageRange, putFlags, type Range, type Steps } from '../../base/source.ts'
 import { type Attribute, noTerms } from '../model/attribute.ts'
 import { type Document, documentAt, HashDocument, type IndexSource } from '../model/document.ts'
@@ -19,7 +19,7 @@ import {
   indexedTermsOf,
   isKeyedByTerm,
   type StoredIndex,
-  storedKeyOf
+  storedKeyBytesOf
 } from '../model/stored-index.ts'
 import { duplicateError } from './duplicates.ts'
 import { holderOf } from './entries.ts'
@@ -102,7 +102,7 @@ export class Derivation {
       if (old === undefined && next === undefined) continue
       for (const attribute of index.definition.attributes) this.#compare(index, attribute, old, next, change)
     }
-    for (const write of change.writes) this.#write(write, key)
+    for (const write of change.writes) this.#write(write, change)
     if (before instanceof HashDocument && before.isDamaged) {
       this.hasMetDamage = true
       this.#noteOrphans()
@@ -196,9 +196,9 @@ export class Derivation {
     return undefined
   }
 
-  #write({ index, term, value, expiresAt }: Planned, key: string): void {
+  #write({ index, term, value, expiresAt }: Planned, { key, keyBytes }: Change): void {
     const space = this.#after.entriesOf(index.record.id)
-    const storedKey = bytesOf(storedKeyOf(index, term, key))
+    const storedKey = storedKeyBytesOf(index, term, keyBytes)
     if (value === undefined) {
       this.#sink.del(space, storedKey)
       return

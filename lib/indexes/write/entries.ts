@@ -3,7 +3,7 @@
 import { bytesOf, textOf } from '../../base/key-text.ts'
 import { isRefusal } from '../model/definition.ts'
 import type { Document, IndexSource } from '../model/document.ts'
-import { type StoredIndex, storedKeyOf } from '../model/stored-index.ts'
+import { type StoredIndex, storedKeyBytesOf } from '../model/stored-index.ts'
 
 export interface IndexEntry {
   readonly term: string
@@ -27,8 +27,7 @@ export function entriesOfDocument(
       if (terms.size === 0) continue
       const value = attribute.vectorOf?.(document) ?? primary
       const expiresAt = attribute.expiryOf(document)
-      for (const term of terms)
-        entries.push({ term, key: bytesOf(storedKeyOf(index, term, document.key)), value, expiresAt })
+      for (const term of terms) entries.push({ term, key: storedKeyBytesOf(index, term, primary), value, expiresAt })
     }
   } catch (error) {
     if (!isRefusal(error)) throw error
