@@ -56,5 +56,5 @@ test('a follower finds such a head behind other operations, and takes no string 
       for (const [i, head] of heads.entries()) batch.put(1, 'h', head, i * 5_000, putFlags.typed)
     }, 1)
   const entries = [entryWith(), entryWith(headWith(3)), entryWith(headWith(4)), entryWith(headWith(0), headWith(7))]
-  expect(entries.map(formatOfEntry)).toEqual([1, 3, 4, 4])
+  expect(entries.map((entry) => formatOfEntry(entry))).toEqual([1, 3, 4, 4])
 })
