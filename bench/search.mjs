@@ -108,9 +108,11 @@ async function measure(server, { kind, ends, parts, count, isPeer }) {
   const rows = under('no index', plain)
   for (const name of ends) {
     const end = frontEnds[name]
-    await end.declare(server.redis, kind, isPeer)
-    // Kvrocks indexes only the documents that are written after the declaration.
-    await timed(`${label}, ${name}: building`, isPeer ? load : () => end.untilBuilt(server.redis))
+    await timed(`${label}, ${name}: building`, async () => {
+      await end.declare(server.redis, kind, isPeer)
+      // Kvrocks builds the index within the command.
+      if (!isPeer) await end.untilBuilt(server.redis)
+    })
     if (parts.includes('reads')) rows.push(...under(name, await measureReads(subject, get, end)))
     const indexed = parts.includes('writes') ? await measureWrites(subject, writes) : []
     rows.push(...under(name, indexed).map((row, i) => ({ ...row, rate: hundredths(plain[i].us / row.us) })))
