@@ -188,7 +188,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'lib',
     ...internal('base collections'),
     ...server('protocol net topology store auth services commands execute http'),
-    ...commands('base keys cluster')
+    ...commands('base keys cluster indexes')
   ],
   // `varve console`, which reads a directory without a server.
   'server/console/directory': ['lib', ...internal('indexes tools'), ...server('net store auth services http console')],

@@ -1,4 +1,6 @@
 // The calls `indexes` and `query`. They send the commands of a client, so they have the user's rights and reach all shards.
+import { CommandRefusal } from '../../commands/base/keyspace.ts'
+import { parseClauses } from '../../commands/indexes/clauses.ts'
 import { HttpError } from '../../http/answer.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import type { RequestArgument } from '../../protocol/resp-requests.ts'
@@ -53,19 +55,24 @@ export function runQuery(ask: Ask, { schema, text = '', from }: Fields): Promise
   return schema === undefined ? queryPage(ask, text, from) : searchPage(ask, schema, text, Number(from ?? 0))
 }
 
+/** The clauses are checked before more are appended, which an incomplete one would take for its arguments. */
+function limitIn(words: readonly Buffer[]): number {
+  try {
+    return parseClauses(words).query.limit ?? pageEntries
+  } catch (error) {
+    throw error instanceof CommandRefusal && error.reply.kind === 'error'
+      ? new HttpError(400, error.reply.message)
+      : error
+  }
+}
+
 async function queryPage(ask: Ask, text: string, from: string | undefined): Promise<object> {
   const clauses = wordsOf(text)
   if (!clauses.ok) throw new HttpError(400, `In the query, ${clauses.fault}.`)
-  const hasLimit = clauses.words.some((word) => String(word).toUpperCase() === 'LIMIT')
-  const request = [
-    ...clauses.words,
-    ...(hasLimit ? [] : ['LIMIT', pageEntries]),
-    ...(from === undefined ? [] : ['CURSOR', from])
-  ]
+  const limit = Math.min(limitIn(clauses.words), entriesMax)
+  const request = [...clauses.words, 'LIMIT', limit, ...(from === undefined ? [] : ['CURSOR', from])]
   const plan = objectOf(await replyTo(ask, 'VARVE.EXPLAIN', ...request))
   const [next, keys] = (await replyTo(ask, 'VARVE.QUERY', ...request, 'KEYS')) as [Buffer | null, Items[]]
-  if (keys.length > entriesMax)
-    throw new HttpError(400, `The console shows at most ${entriesMax} entries at once. Lower the LIMIT.`)
   const [, rows = []] = (await replyTo(ask, 'VARVE.QUERY', ...request)) as [unknown, Items[]?]
   return {
     plan: `${plan['reason']}\nDocuments read: ${plan['entries_read']}. Index keys visited: ${plan['keys_visited']}.`,

@@ -45,6 +45,13 @@ test.each([0, 70_000])('pages have a plan and all keys, with values of %i bytes 
   }
 })
 
+test('a page has the LIMIT of the query, which no other word is taken for', async () => {
+  const { call } = await start()
+  expect((await call('query', { text: 'ORDERBY born LIMIT 3' })).entries).toHaveLength(3)
+  expect((await call('query', { text: 'FROM limit' })).entries).toHaveLength(20)
+  expect((await call('query', { text: 'WHERE born =' })).error).toContain('must be followed by an index key')
+})
+
 test('names the fault of a query', async () => {
   const { call } = await start()
   expect((await call('query', { text: 'WHERE born ~ 1' })).error).toContain('argument 3')
