@@ -9,6 +9,8 @@ import type { Pause } from './pause.ts'
 
 interface Task {
   readonly database: number
+  /** The index, until the count begins. That follows the first step, so a full disk causes no count at every tick. */
+  uncounted: StoredIndex | undefined
   /** The number of keys that the build visits, once they are counted. */
   total?: number
 }
@@ -51,14 +53,14 @@ export class IndexBuilds {
     for (const database of databaseIndexes) {
       for (const index of catalog.of(database).filter(hasWork)) {
         if (this.#tasks.has(index.record.id)) continue
-        const task = { database }
-        this.#tasks.set(index.record.id, task)
-        if (needsBuild(index) && index.progress?.total === undefined) this.#count(index, task).catch(noop)
+        const needsTotal = needsBuild(index) && index.progress?.total === undefined
+        this.#tasks.set(index.record.id, { database, uncounted: needsTotal ? index : undefined })
       }
     }
   }
 
   async #count({ definition }: StoredIndex, task: Task): Promise<void> {
+    task.uncounted = undefined
     const snapshot = await this.#store.reads.pin()
     try {
       let total = 0
@@ -78,6 +80,7 @@ export class IndexBuilds {
         const decision = { keys: [], units: stepUnits, decide: (view: DecisionView) => this.#step(view, id, task) }
         const goesOn = this.#mayWrite && (await this.#store.decide(decision).catch(() => false))
         if (!goesOn) this.#tasks.delete(id)
+        else if (task.uncounted !== undefined) this.#count(task.uncounted, task).catch(noop)
       }
     }
     this.#isRunning = false
