@@ -84,6 +84,10 @@ export class Channel<Request extends { readonly bytes: Buffer }> {
     return this.#outgoing.length > 0
   }
 
+  everyUnanswered(holds: (request: Request) => boolean): boolean {
+    return this.#sent.every(holds)
+  }
+
   /** With `mayWait` the server may be silent for any time. REQUIRES: isOpen. */
   send(request: Request, mayWait = false): void {
     this.unansweredBytes += request.bytes.length

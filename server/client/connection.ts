@@ -110,6 +110,12 @@ export class Connection {
     return this.#channel.unanswered
   }
 
+  /** Whether there are requests without a reply, and all are reads that were given up. */
+  get isAbandoned(): boolean {
+    if (this.unanswered === 0 || this.unansweredWrites > 0) return false
+    return this.#channel.everyUnanswered(({ state }) => state === 'settled')
+  }
+
   /** Whether requests are buffered for the write at the end of this turn. */
   get isWriting(): boolean {
     return this.#channel.isWriting

@@ -31,6 +31,12 @@ export class Fifo<T> {
     return item
   }
 
+  /** Begins with the last item. */
+  every(holds: (item: T) => boolean): boolean {
+    for (let at = this.#items.length - 1; at >= this.#first; at--) if (!holds(this.#items[at] as T)) return false
+    return true
+  }
+
   /** Inserts items before all others and keeps their order. */
   putBack(items: readonly T[]): void {
     this.#items = [...items, ...this.#items.slice(this.#first)]

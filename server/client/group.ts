@@ -23,6 +23,8 @@ export interface RoutedRequest {
   readonly startMs: number
 }
 
+const queryCommands: ReadonlySet<RequestArgument | undefined> = new Set(['VARVE.QUERY', 'VARVE.COUNT', 'VARVE.EXPLAIN'])
+
 const followerCommands: ReadonlySet<RequestArgument | undefined> = new Set([
   'GET',
   'MGET',
@@ -31,9 +33,7 @@ const followerCommands: ReadonlySet<RequestArgument | undefined> = new Set([
   'ENTRIES',
   'PAGE',
   // Not VARVE.INDEX: a follower with stale reads would report a new index as dropped.
-  'VARVE.QUERY',
-  'VARVE.COUNT',
-  'VARVE.EXPLAIN',
+  ...queryCommands,
   ...collectionReads
 ])
 
@@ -54,7 +54,8 @@ export class ServerGroup {
     return this.leader.openConnections + (this.#follower?.openConnections ?? 0)
   }
 
-  send({ args, bytes, isRead, needsLeader }: RoutedRequest, options: CallOptions): Promise<ReplyValue> {
+  send({ args, bytes, isRead, needsLeader }: RoutedRequest, given: CallOptions): Promise<ReplyValue> {
+    const options = isRead && queryCommands.has(args[0]) ? { ...given, isStoppable: true } : given
     const follower = needsLeader ? undefined : this.#follower
     // Only the connection of an unanswered write shows that write to a read.
     const mayFollow = follower !== undefined && isRead && !this.leader.hasWrites && followerCommands.has(args[0])

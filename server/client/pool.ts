@@ -26,6 +26,13 @@ interface PoolEntry {
   tries: number
 }
 
+interface SubmitOptions extends CallOptions {
+  /** @see Call */
+  readonly isIdempotent?: boolean
+  /** A read that may take long, and that the server stops when its connection closes. */
+  readonly isStoppable?: boolean
+}
+
 export class Pool {
   readonly #settings: Settings
   readonly #entries: readonly PoolEntry[]
@@ -147,7 +154,7 @@ export class Pool {
   submit(
     bytes: Buffer,
     isRead: boolean,
-    options: CallOptions & { readonly isIdempotent?: boolean } = {},
+    options: SubmitOptions = {},
     window = 0,
     remake?: () => Buffer
   ): Promise<ReplyValue> {
@@ -190,18 +197,37 @@ export class Pool {
   }
 
   /** Installs the timeout and the abort listener of a call. */
-  #limit(call: Call, { timeoutMs = this.#settings.timeoutMs, signal }: CallOptions): void {
+  #limit(call: Call, { timeoutMs = this.#settings.timeoutMs, signal, isStoppable }: SubmitOptions): void {
     const { environment } = this.#settings
     this.#unsettled++
     if (!call.isRead) this.#unsettledWrites++
-    const stop = environment.after(timeoutMs, () => call.reject(this.#late(call, timeoutMs)))
+    const stop = environment.after(timeoutMs, () => this.#giveUp(call, isStoppable, this.#late(call, timeoutMs)))
     const abort = () =>
-      call.reject(call.state === 'sent' && !call.isRead ? outcomeUnknown('its signal was aborted') : aborted(signal))
+      this.#giveUp(
+        call,
+        isStoppable,
+        call.state === 'sent' && !call.isRead ? outcomeUnknown('its signal was aborted') : aborted(signal)
+      )
     const stopListening = signal && onAbort(signal, abort)
     call.release = () => {
       stop()
       stopListening?.()
       this.#onSettled(call)
+    }
+  }
+
+  /** Replaces the connections on which no call waits for the outstanding replies, so that they hold up no later call. */
+  #giveUp(call: Call, isStoppable: boolean | undefined, error: ClientError): void {
+    call.reject(error)
+    if (isStoppable !== true) return
+    for (const entry of this.#entries) {
+      const { connection } = entry
+      // Without a connection, `close` would reject the writes that follow.
+      if (connection?.isAbandoned !== true || this.openConnections === 1) continue
+      entry.connection = undefined
+      entry.tries = 0
+      connection.destroy(error)
+      void this.#keepConnecting(entry)
     }
   }
 

@@ -8,6 +8,7 @@ import type { CallOptions } from './call.ts'
 import type { Target } from './endpoints.ts'
 import { aborted, ClientError, closedBefore, isRedirect } from './errors.ts'
 import { type RoutedRequest, ServerGroup } from './group.ts'
+import type { HeldWrites } from './indexes/held-writes.ts'
 import type { Settings } from './options.ts'
 import { Pool } from './pool.ts'
 import { Shards } from './shards/shards.ts'
@@ -20,6 +21,8 @@ export class Router {
   lastWrite = 0
   isClosed = false
   shards: Shards | undefined
+  /** Is set by the first declaration of a unique index. */
+  held: HeldWrites | undefined
   readonly #first: ServerGroup
   #lastOrder = 0
 
@@ -51,6 +54,12 @@ export class Router {
 
   send(args: readonly RequestArgument[], isRead: boolean, options: CallOptions, key?: Uint8Array): Promise<ReplyValue> {
     return this.#send(this.#requestOf(args, isRead, options, false, key))
+  }
+
+  /** Sends a read that does not wait behind the held writes. */
+  readAhead(args: readonly RequestArgument[]): Promise<ReplyValue> {
+    const request = this.#requestOf(args, true, {}, false)
+    return this.held?.isEmpty === false ? this.#route(request) : this.#send(request)
   }
 
   /** Sends a command of the user. No reply would tell that it has covered only one shard, so the server is asked first. */
@@ -97,6 +106,7 @@ export class Router {
   async close(): Promise<void> {
     this.isClosed = true
     for (const end of this.feeds) end()
+    if (this.held?.isEmpty === false) await Promise.all([this.#first.waits.close(), this.held.emptied()])
     await Promise.all([this.#first.close(), this.shards?.close()])
     // The last replies may have been the first redirects.
     await this.shards?.close()
@@ -116,7 +126,12 @@ export class Router {
   }
 
   #send(request: RoutedRequest): Promise<ReplyValue> {
-    if (this.isClosed) return this.#first.send(request, request.options)
+    if (this.isClosed) return Promise.reject(new ClientError('CLOSED', 'The client is closed.'))
+    if (this.held?.mustWait(request) === true) return this.held.hold(request, (later) => this.#route(later))
+    return this.#route(request)
+  }
+
+  #route(request: RoutedRequest): Promise<ReplyValue> {
     if (this.shards !== undefined) return this.shards.send(request)
     return this.#first.send(request, request.options).then(
       (reply) => (this.shards === undefined ? reply : this.shards.adopt(request, { reply })),

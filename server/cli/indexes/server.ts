@@ -1,6 +1,12 @@
 // The indexes of a server. Any member answers for its cluster, and for all shards.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { explanationOf, foundPageOf, statusesOf, verificationOf } from '../../client/indexes/replies.ts'
+import {
+  explanationOf,
+  foundPageOf,
+  serverLacksIndexes,
+  statusesOf,
+  verificationOf
+} from '../../client/indexes/replies.ts'
 import { clausesOf, createRequestOf } from '../../client/indexes/requests.ts'
 import type { ReplyValue } from '../../protocol/resp-replies.ts'
 import type { RequestArgument } from '../../protocol/resp-requests.ts'
@@ -21,8 +27,7 @@ function explain(error: unknown): never {
   const word = isReplyError(error) ? error.word : codeOf(error)
   if (word === 'BADQUERY' || word === 'INVALID_ARGUMENT') throw exit(exitCodes.usage, messageOf(error))
   if (word === 'NOINDEX') throw exit(exitCodes.failed, messageOf(error))
-  if (word === 'ERR' && messageOf(error).startsWith('unknown command'))
-    throw exit(exitCodes.failed, 'The server has no indexes. They need a varve later than 0.3.0: upgrade the server.')
+  if (word === 'ERR' && messageOf(error).startsWith('unknown command')) throw exit(exitCodes.failed, serverLacksIndexes)
   throw error
 }
 

@@ -15,7 +15,8 @@ import type { RequestArgument } from '../../protocol/resp-requests.ts'
 import type { CallOptions } from '../call.ts'
 import { aborted, ClientError, invalid, isTransient } from '../errors.ts'
 import type { Router } from '../router.ts'
-import { statusesOf } from './replies.ts'
+import { HeldWrites } from './held-writes.ts'
+import { serverLacksIndexes, statusesOf } from './replies.ts'
 import { checked, checkedName, createRequestOf } from './requests.ts'
 
 export interface Declared {
@@ -82,16 +83,34 @@ export class Catalog {
     return statusesOf(await this.read(['VARVE.INDEX', 'LIST', ...names], names, options))
   }
 
-  /** Asks until the build has ended. It outlasts a time without a leader of up to `timeoutMs`. */
-  async built(
-    name: string,
-    options: CallOptions,
-    onStatus: (status: IndexStatus) => void = noop
+  /** Resolves when the build has ended, and the earlier writes are executed. */
+  built(name: string, options: CallOptions): Promise<IndexStatus> {
+    return this.#poll(() => this.statuses([name], options), noop, options.signal)
+  }
+
+  /** Reports the status until the build has ended, also while writes wait for that. */
+  watch(name: string, onStatus: (status: IndexStatus) => void): Promise<IndexStatus> {
+    const ask = async (): Promise<IndexStatus[]> => {
+      await this.#whenStored(name)
+      return this.#statusAhead(name)
+    }
+    return this.#poll(ask, onStatus)
+  }
+
+  #statusAhead(name: string): Promise<IndexStatus[]> {
+    return this.router.readAhead(['VARVE.INDEX', 'LIST', name]).then(statusesOf, explainOldServer)
+  }
+
+  /** It outlasts a time without a leader of up to `timeoutMs`. */
+  async #poll(
+    ask: () => Promise<IndexStatus[]>,
+    onStatus: (status: IndexStatus) => void,
+    signal?: AbortSignal
   ): Promise<IndexStatus> {
     const { environment, timeoutMs } = this.router.settings
     let answeredMs = environment.monotonicMs()
     for (let pauseMs = pollMsMin; ; pauseMs = Math.min(2 * pauseMs, pollMsMax)) {
-      const [status] = await this.statuses([name], options).catch((error: ClientError) => {
+      const [status] = await ask().catch((error: ClientError) => {
         const mayPass = error.code !== 'NOT_LEADER' && (isTransient(error) || error.code === 'UNREACHABLE')
         if (mayPass && environment.monotonicMs() - answeredMs < timeoutMs) return []
         throw error
@@ -101,7 +120,7 @@ export class Catalog {
         onStatus(status)
         if (status.state !== 'building') return status
       }
-      if (await sleep(environment, pauseMs, options.signal)) throw aborted(options.signal)
+      if (await sleep(environment, pauseMs, signal)) throw aborted(signal)
     }
   }
 
@@ -109,6 +128,7 @@ export class Catalog {
     const declared = this.#declared.get(name)
     if (declared !== undefined) declared.isGone = true
     this.#declared.delete(name)
+    this.router.held?.removeBuild(name)
   }
 
   #whenStored(name: string): Promise<void> | undefined {
@@ -120,12 +140,23 @@ export class Catalog {
 
   #store(name: string, declared: Declared): Promise<void> {
     const stored = this.#create(name, declared.declaration)
+    if (declared.declaration.unique && declared.stored === undefined) this.#holdWrites(name, stored)
     declared.stored = stored
     stored.catch((error: unknown) => {
       if (declared.stored === stored) declared.stored = undefined
       if (!declared.isObserved) process.emitWarning(`varve: The index '${name}' was not declared. ${messageOf(error)}`)
     })
     return stored
+  }
+
+  #holdWrites(name: string, stored: Promise<void>): void {
+    const { router } = this
+    // Shards refuse the declaration.
+    if (router.shards !== undefined) return
+    router.held ??= new HeldWrites(router.settings)
+    router.held.addBuild(name, router.lastWrite, () =>
+      stored.then(() => this.#poll(() => this.#statusAhead(name), noop))
+    )
   }
 
   // A client that may not write can still declare what is stored, as a read-only database can. The list is asked for at
@@ -143,13 +174,11 @@ export class Catalog {
   }
 
   async #send(args: readonly RequestArgument[], isRead: boolean, options: CallOptions): Promise<ReplyValue> {
-    try {
-      return await this.router.send(args, isRead, options)
-    } catch (cause) {
-      if (!(cause instanceof ClientError && cause.reply === 'ERR' && cause.message.startsWith('unknown command')))
-        throw cause
-      const text = `The server does not know ${args[0]}. Indexes and queries need a varve later than 0.3.0: upgrade the server.`
-      throw new ClientError('REFUSED', text, { cause, reply: cause.reply })
-    }
+    return this.router.send(args, isRead, options).catch(explainOldServer)
   }
+}
+
+function explainOldServer(cause: ClientError): never {
+  if (cause.reply !== 'ERR' || !cause.message.startsWith('unknown command')) throw cause
+  throw new ClientError('REFUSED', serverLacksIndexes, { cause, reply: cause.reply })
 }

@@ -87,7 +87,7 @@ export class Index<Key = string, Value = string, Wanted = IndexKey> {
   async #awaitBuild(): Promise<void> {
     this.#checkPresent()
     let lastTotal: number | undefined
-    const built = this.#catalog.built(this.name, {}, ({ state, done, total, declaration }) => {
+    const built = this.#catalog.watch(this.name, ({ state, done, total, declaration }) => {
       if (this.#declared !== undefined && declaration !== JSON.stringify(this.#declared.declaration))
         throw droppedError(this.name)
       if (state !== 'building') return

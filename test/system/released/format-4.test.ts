@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { open, restore, verify } from '../../../lib/index.ts'
+import { Client } from '../../../server/client/index.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { scratch } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
@@ -203,6 +204,14 @@ describe.runIf(skipUnless('rolling upgrade', checkout !== undefined, 'needs RELE
     const schema = 'FT.CREATE users ON JSON SCHEMA $.mail AS mail TAG'
     const requests = [schema, 'VARVE.INDEX CREATE born', 'VARVE.COUNT WHERE mail = old', 'JSON.SET !bob $ {}']
     expect(await say(first, 'SET !ann {"mail":"new"}')).toBe('OK')
+    {
+      await using client = await Client.connect({ port: first.port, valueEncoding: 'json' })
+      const { ready } = client.index('mail', 'mail', { unique: true })
+      await client.put('!ann', { mail: 'new' })
+      await expect(ready).rejects.toThrow('upgrade the server')
+      await expect(client.query({ orderBy: 'mail' })).rejects.toThrow('upgrade the server')
+      expect((await varve(['index', 'list', '--port', String(first.port)])).stderr).toContain('upgrade the server')
+    }
     for (const node of cluster.nodes) {
       expect(await cluster.end(node, 'SIGTERM')).toBe(0)
       await cluster.restart(node, program)

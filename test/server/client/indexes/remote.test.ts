@@ -17,14 +17,14 @@ useCheapHashes()
 const newServer = async (options = {}): Promise<number> =>
   (await served({ store: await databaseStore(), ...options })).address.port
 
-async function faked(answer: Answering) {
+async function faked(answer: Answering, options = {}) {
   const server = await FakeServer.listen((asked) => (asked.words[0] === 'HELLO' ? undefined : answer(asked)))
   atEnd(() => server.close())
-  return { server, client: await connected({ port: server.port }) }
+  return { server, client: await connected({ port: server.port, ...options }) }
 }
 
-function statusReply(state: string, done: number): string {
-  const declaration = '{"fields":"born","unique":false}'
+function statusReply(state: string, done: number, unique = false): string {
+  const declaration = JSON.stringify({ fields: 'born', unique })
   const fields = `+state\r\n+${state}\r\n+done\r\n:${done}\r\n+total\r\n:10\r\n+error\r\n_\r\n`
   return `*1\r\n%5\r\n${fields}+declaration\r\n$${declaration.length}\r\n${declaration}\r\n`
 }
@@ -62,6 +62,58 @@ test('a declaration follows the leader, and stays ahead of later writes', async 
   client.index('born', 'born', { unique: true })
   expect(await codeOf(() => client.put('twin', { born: 1815 }))).toBe('DUPLICATE_KEY')
 })
+
+test('a write waits for the build of a unique index, and later calls and close wait behind it', async () => {
+  const client = await connected({ port: await newServer() })
+  await client.batch(Array.from({ length: 3_000 }, (_, born) => ({ type: 'put', key: `k${born}`, value: { born } })))
+  client.index('born', 'born', { unique: true })
+  const twin = codeOf(() => client.put('twin', { born: 999 }))
+  void client.put('ada', { born: -1, email: 'a' })
+  client.index('email', 'email', { unique: true })
+  const calls = [twin, codeOf(() => client.put('bob', { born: -2, email: 'a' })), client.has('ada'), client.close()]
+  expect(await codeOf(() => client.ping())).toBe('CLOSED')
+  expect(await Promise.all(calls)).toEqual(['DUPLICATE_KEY', 'DUPLICATE_KEY', true, undefined])
+})
+
+test('a write that waits for a build has its limits, holds up no progress, and goes on after a drop', async () => {
+  const answer: Answering = ({ words }) => (words[1] === 'LIST' ? statusReply('building', 1, true) : '+OK\r\n')
+  const { server, client } = await faked(answer, { queueBytesMax: 1_000 })
+  const onProgress = vi.fn()
+  client.index('born', 'born', { unique: true, onProgress })
+  await client.ping()
+  const late = client.put('late', { born: 1 }, { timeoutMs: 1 })
+  await Promise.all([expect(late).rejects.toThrow("unique index 'born'"), client.ping()])
+  const stop = new AbortController()
+  const given = codeOf(() => client.put('aborted', { born: 1 }, { signal: stop.signal }))
+  const kept = client.put('kept', { born: 1 })
+  stop.abort()
+  expect([await given, await codeOf(() => client.put('x'.repeat(1_000), { born: 1 }))]).toEqual(['ABORTED', 'BUSY'])
+  onProgress.mockClear()
+  await server.until(() => onProgress.mock.calls.length > 1)
+  const writes = () => server.lines.filter((line) => /SET|DROP/.test(line))
+  expect(writes()).toEqual([])
+  await Promise.all([client.dropIndex('born'), kept])
+  expect(writes()).toEqual(['SET kept {"born":1}', 'VARVE.INDEX DROP born'])
+})
+
+test.each([false, true])(
+  'an aborted query closes its connection unless another call waits there: %s',
+  async (isShared) => {
+    const { server, client } = await faked(() => undefined)
+    await expect.poll(() => client.openConnections, { interval: 1, timeout: 60_000 }).toBe(2)
+    const stop = new AbortController()
+    const code = codeOf(() => client.count({ orderBy: 'born', signal: stop.signal }))
+    const other = isShared && client.get('ada')
+    await server.until(() => server.lines.length === (isShared ? 2 : 1))
+    const socket = server.asked.at(-1)?.socket
+    stop.abort()
+    expect(client.openConnections).toBe(isShared ? 2 : 1)
+    expect(await code).toBe('ABORTED')
+    if (isShared) socket?.write(':0\r\n$2\r\n{}\r\n')
+    else await server.until(() => socket?.destroyed === true && server.sockets.length === 3)
+    expect(await other).toEqual(isShared && {})
+  }
+)
 
 test('a reader may repeat a stored declaration, and a refused one is sent again', async () => {
   const port = await newServer({ users: await usersWith('ann', '+@read ~*') })
