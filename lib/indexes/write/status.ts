@@ -13,7 +13,7 @@ export interface IndexStatus {
   /** As JSON; null for a function. */
   readonly declaration: string | null
   readonly state: 'ready' | 'building' | 'duplicates' | 'failed' | 'outdated'
-  /** The progress of a build, in keys. */
+  /** The progress of a build, in keys. `total` is 0 until they are counted. */
   readonly done: number
   readonly total: number
   /** Explains a state other than 'ready' and 'building'. */
@@ -23,14 +23,14 @@ export interface IndexStatus {
 /** If the build has found duplicates, this passes over the index to see whether some are left. */
 export function* statusOf(index: StoredIndex, at: IndexSource, budget: Budget): Steps<IndexStatus> {
   const { record, definition, isComplete, progress } = index
-  const { done = 0, total = 0, failure } = progress ?? {}
+  const { done = 0, total, failure } = progress ?? {}
   const status: IndexStatus = {
     name: record.name,
     kind: definition.fields === undefined ? 'schema' : 'field',
     declaration: JSON.stringify(definition.declaration),
     state: isComplete ? 'ready' : failure === undefined ? 'building' : 'failed',
     done,
-    total: Math.max(done, total),
+    total: total === undefined ? 0 : Math.max(done, total),
     error: failure ?? null
   }
   if (!isComplete || record.duplicates !== 'found') return status

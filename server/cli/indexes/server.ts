@@ -1,5 +1,6 @@
 // The indexes of a server. Any member answers for its cluster, and for all shards.
 import { setTimeout as sleep } from 'node:timers/promises'
+import { progressReporter } from '../../client/indexes/progress.ts'
 import {
   explanationOf,
   foundPageOf,
@@ -39,11 +40,12 @@ function hostAt(wire: Wire): IndexHost {
     list: async () => statusesOf(await read('VARVE.INDEX', 'LIST')),
     async create(name, declaration, onProgress) {
       await wire.request(createRequestOf(name, declaration))
+      const report = progressReporter(onProgress)
       for (; onProgress !== undefined; await sleep(pollMs)) {
         const [status] = statusesOf(await read('VARVE.INDEX', 'LIST', name))
         if (status?.state === 'ready') return
         if (status?.state !== 'building') throw exit(exitCodes.failed, String(status?.error))
-        onProgress(status.done, status.total)
+        report(status)
       }
     },
     drop: async (name) => (await wire.call('VARVE.INDEX', 'DROP', name)) === 1,

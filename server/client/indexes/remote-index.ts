@@ -7,6 +7,7 @@ import { decodeKey, type KeyEncoding, type ValueEncoding } from '../encoding.ts'
 import { ClientError } from '../errors.ts'
 import { type Catalog, type Declared, droppedError } from './catalog.ts'
 import { IndexIterator } from './iterator.ts'
+import { progressReporter } from './progress.ts'
 import { RemoteQuery } from './query.ts'
 import { verificationOf } from './replies.ts'
 import { callNames, checkedName, checkNames, conditionNames, readNames } from './requests.ts'
@@ -86,19 +87,16 @@ export class Index<Key = string, Value = string, Wanted = IndexKey> {
 
   async #awaitBuild(): Promise<void> {
     this.#checkPresent()
-    let lastTotal: number | undefined
-    const built = this.#catalog.watch(this.name, ({ state, done, total, declaration }) => {
-      if (this.#declared !== undefined && declaration !== JSON.stringify(this.#declared.declaration))
+    const report = progressReporter(this.#onProgress)
+    const built = this.#catalog.watch(this.name, (status) => {
+      if (this.#declared !== undefined && status.declaration !== JSON.stringify(this.#declared.declaration))
         throw droppedError(this.name)
-      if (state !== 'building') return
-      lastTotal = total
-      this.#onProgress?.(done, total)
+      report(status)
     })
     const { state, error } = await built.catch((cause: ClientError) => {
       throw cause.reply === 'NOINDEX' && this.#declared !== undefined ? droppedError(this.name) : cause
     })
     if (state !== 'ready') throw new ClientError(state === 'duplicates' ? 'DUPLICATE_KEY' : 'REFUSED', error ?? state)
-    if (lastTotal !== undefined) this.#onProgress?.(lastTotal, lastTotal)
   }
 
   #checkPresent(): void {

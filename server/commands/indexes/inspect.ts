@@ -45,7 +45,12 @@ function combined(rows: readonly IndexStatus[], shardCount: number): IndexStatus
   const isAgreed = rows.length === shardCount && rows.every(({ declaration }) => declaration === first.declaration)
   const worst = rows.find(({ error }) => error !== null) ?? rows.find(({ state }) => state !== 'ready')
   const sum = (name: 'done' | 'total'): number => rows.reduce((all, row) => all + row[name], 0)
-  return { ...(worst ?? { ...first, state: isAgreed ? 'ready' : 'building' }), done: sum('done'), total: sum('total') }
+  const isCounted = rows.every(({ state, total }) => state !== 'building' || total > 0)
+  return {
+    ...(worst ?? { ...first, state: isAgreed ? 'ready' : 'building' }),
+    done: sum('done'),
+    total: isCounted ? sum('total') : 0
+  }
 }
 
 const statusReply = ({ name, kind, declaration, state, done, total, error }: IndexStatus): Reply =>

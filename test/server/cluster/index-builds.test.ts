@@ -49,6 +49,12 @@ test('the next leader continues a build at its position, beside writes on both s
   expect(await ask(3, 'VARVE.COUNT WHERE n < 0')).toBe('2')
 })
 
+test('a build has no total until its keys are counted', async () => {
+  const { ask } = await start()
+  const script = "redis.call('VARVE.INDEX','CREATE','n');return(redis.call('VARVE.INDEX','LIST'))"
+  expect(await ask(1, `EVAL ${script} 0`)).toMatch(/state,building,done,[1-9]\d*,total,0,/)
+})
+
 test('finalize has the indexes built again that an earlier version has not maintained', async () => {
   const { cluster, ask, indexOn, until } = await start()
   await ask(1, 'VARVE.INDEX CREATE n')

@@ -23,9 +23,9 @@ async function faked(answer: Answering, options = {}) {
   return { server, client: await connected({ port: server.port, ...options }) }
 }
 
-function statusReply(state: string, done: number, unique = false): string {
+function statusReply(state: string, done: number, unique = false, total = 10): string {
   const declaration = JSON.stringify({ fields: 'born', unique })
-  const fields = `+state\r\n+${state}\r\n+done\r\n:${done}\r\n+total\r\n:10\r\n+error\r\n_\r\n`
+  const fields = `+state\r\n+${state}\r\n+done\r\n:${done}\r\n+total\r\n:${total}\r\n+error\r\n_\r\n`
   return `*1\r\n%5\r\n${fields}+declaration\r\n$${declaration.length}\r\n${declaration}\r\n`
 }
 
@@ -138,7 +138,8 @@ test('an earlier server is named, also if nothing awaits the declaration', async
 })
 
 test('ready reports the progress, and outlasts an election', async () => {
-  const building = [0, 2, 7].map((done) => statusReply('building', done))
+  // At first the total is unknown. At last a shard with 4 keys has finished.
+  const building = [0, 0, 10, 6].map((total, done) => statusReply('building', done, false, total))
   const replies = ['+OK\r\n', ...building, '-CLUSTERDOWN no leader\r\n', statusReply('ready', 0)]
   const { client } = await faked(() => replies.shift())
   const steps: string[] = []
