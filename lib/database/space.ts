@@ -39,8 +39,8 @@ import { defaultSpaceId } from '../engine/write/spaces/space-records.ts'
 import { checkNotDropped, foreignSpaceError, isPlain, type KnownSpace } from '../engine/write/spaces/spaces.ts'
 import type { Access } from '../engine/write/transactions/access.ts'
 import { IndexedSpace } from '../indexes/local/indexed-space.ts'
-import type { DeclaredIndexes, IndexDeclarations } from '../indexes/model/declarations.ts'
 import { Definition, type KeysOf } from '../indexes/model/definition.ts'
+import type { DeclaredIndexes, IndexDeclarations } from '../indexes/model/inferred-types.ts'
 import type {
   AnyIndexes,
   Explanation,

@@ -64,7 +64,7 @@ export {
 } from '../collections/api/streams/stream.ts'
 export type { TypedHash } from '../collections/api/typed-hash.ts'
 export { declarationOf, type FieldDeclaration } from '../indexes/model/declaration.ts'
-export type { DeclaredIndexes, HashesDeclaration, IndexDeclarations } from '../indexes/model/declarations.ts'
+export type { DeclaredIndexes, HashesDeclaration, IndexDeclarations } from '../indexes/model/inferred-types.ts'
 export type {
   AnyIndexes,
   Conditions,
