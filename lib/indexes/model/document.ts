@@ -98,6 +98,8 @@ export class HashDocument implements Document {
   readonly expiresAt: number | undefined
   /** A read of a field has found parts of the hash missing, as during its move between shards. The field counts as missing. */
   isDamaged = false
+  /** The size of the fields that were read. */
+  fieldBytes = 0
   readonly #at: Pick<IndexSource, 'source' | 'system'>
   readonly #entry: Entry
   readonly #fields = new Map<string, Field | undefined>()
@@ -134,6 +136,7 @@ export class HashDocument implements Document {
       this.isDamaged = true
     }
     this.#fields.set(name, field)
+    this.fieldBytes += field?.value.length ?? 0
     return field
   }
 }

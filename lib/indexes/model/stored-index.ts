@@ -57,14 +57,19 @@ export function indexedTermsOf(attribute: Attribute, document: Document | undefi
   }
 }
 
-export function isTermOf({ definition }: StoredIndex, document: Document | undefined, term: string): boolean {
+/** The terms of a document in the attribute to which `term` belongs. */
+export function termsBeside(
+  { definition }: StoredIndex,
+  document: Document | undefined,
+  term: string
+): ReadonlySet<string> {
   const attribute = definition.attributeAt(term)
-  return attribute !== undefined && indexedTermsOf(attribute, coveredBy(definition, document)).has(term)
+  return attribute === undefined ? noTerms : indexedTermsOf(attribute, coveredBy(definition, document))
 }
 
 /** Whether the document with this key has the term. */
 export const hasTerm = (index: StoredIndex, at: IndexSource, primary: string, term: string): boolean =>
-  isTermOf(index, documentAt(at, primary), term)
+  termsBeside(index, documentAt(at, primary), term).has(term)
 
 /** Whether an index entry is no orphan. */
 export function isBacked(index: StoredIndex, at: IndexSource, storedKey: string, value: Buffer): boolean {

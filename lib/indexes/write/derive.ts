@@ -23,7 +23,7 @@ import {
 } from '../model/stored-index.ts'
 import { duplicateError } from './duplicates.ts'
 import { holderOf } from './entries.ts'
-import { type Budget, costOf, entryCost, rangeOf, retried } from './slices.ts'
+import { type Budget, costOf, entryCost, rangeOf, retried, termCost } from './slices.ts'
 
 /** A put, or without a value a delete. */
 interface Planned {
@@ -38,6 +38,8 @@ interface Change {
   readonly key: string
   readonly keyBytes: Uint8Array
   readonly writes: Planned[]
+  /** The number of terms that were computed. */
+  terms: number
 }
 
 /** A deleted range with more keys than this is not read during the write. */
@@ -95,7 +97,7 @@ export class Derivation {
     if (!this.#mayCover(key)) return 1
     const before = this.#isCleared ? undefined : documentAt(this.#before, key, keyBytes)
     const after = documentAt(this.#after, key, keyBytes)
-    const change: Change = { key, keyBytes, writes: [] }
+    const change: Change = { key, keyBytes, writes: [], terms: 0 }
     for (const index of this.#indexes) {
       const old = coveredBy(index.definition, before)
       const next = coveredBy(index.definition, after)
@@ -107,7 +109,7 @@ export class Derivation {
       this.hasMetDamage = true
       this.#noteOrphans()
     }
-    return costOf(before) + costOf(after) + entryCost * change.writes.length
+    return costOf(before) + costOf(after) + termCost * change.terms + entryCost * change.writes.length
   }
 
   /** The whole unit in slices. A key may be listed several times. */
@@ -148,6 +150,7 @@ export class Derivation {
     const { key, writes } = change
     const old = indexedTermsOf(attribute, before)
     const terms = after === undefined ? noTerms : attribute.termsOf(after)
+    change.terms += old.size + terms.size
     for (const term of old)
       if (!terms.has(term) && this.#holds(index, term, key))
         writes.push({ index, term, value: undefined, expiresAt: undefined })

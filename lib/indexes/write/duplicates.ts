@@ -8,12 +8,14 @@ import { decodeOrdered } from '../../bytes/ordered.ts'
 import type { Definition } from '../model/definition.ts'
 import type { IndexSource } from '../model/document.ts'
 import { hasTerm, type StoredIndex, termIn } from '../model/stored-index.ts'
-import { type Budget, entryCost, wholePass } from './slices.ts'
+import { type Budget, entryCost, retried, wholePass } from './slices.ts'
 
 /** For each term, the primary keys of its entries. */
 export type Duplicates = Map<string, string[]>
 
 const keysMax = 1000
+/** The work of reading two documents. */
+const comparisonCost = 30
 /** A message names this many terms, and this many entries of each. */
 const namedMax = 10
 
@@ -21,18 +23,19 @@ const namedMax = 10
 export function* findDuplicates(index: StoredIndex, at: IndexSource, budget: Budget): Steps<Duplicates> {
   const found: Duplicates = new Map()
   let [lastTerm, holder, keys] = ['', '', 0]
-  const visit = (key: string, _: Buffer, value: Buffer): boolean => {
+  const examine = (key: string, value: Buffer): boolean => {
     const primary = textOf(value)
     const term = termIn(index, key, primary)
+    budget.spend(term === lastTerm ? comparisonCost : entryCost)
     // An index entry may be left over from a deleted range.
     if (term !== lastTerm || !hasTerm(index, at, holder, term)) [lastTerm, holder] = [term, primary]
     else if (hasTerm(index, at, primary, term)) {
       keys += found.has(term) ? 1 : 2
       found.set(term, [...(found.get(term) ?? [holder]), primary])
     }
-    budget.spend(entryCost)
     return keys < keysMax
   }
+  const visit = (key: string, _: Buffer, value: Buffer): Steps<boolean> => retried(() => examine(key, value))
   yield* wholePass({ source: at.source, space: at.entriesOf(index.record.id), range: {}, visit }, budget)
   return found
 }

@@ -2,6 +2,7 @@
 
 import { bytesOf, textOf } from '../../base/key-text.ts'
 import { CacheMiss, type PageRange, type Source, type Steps } from '../../base/source.ts'
+import { type Document, HashDocument } from '../model/document.ts'
 import type { Span } from '../model/spans.ts'
 
 /** Counts work in units of about a microsecond. */
@@ -24,19 +25,22 @@ export function stepBudget(unitsMax = 2_000): Budget {
 }
 
 /** The work of reading and parsing a document. */
-export const costOf = (document: { readonly bytes: Buffer } | undefined): number =>
-  6 + ((document?.bytes.length ?? 0) >>> 6)
+export const costOf = (document: Document | undefined): number =>
+  6 + (((document?.bytes.length ?? 0) + (document instanceof HashDocument ? document.fieldBytes : 0)) >>> 6)
+/** The work of computing a term. */
+export const termCost = 1
+/** The work of reading or writing an index entry. */
 export const entryCost = 4
 
 export const rangeOf = ({ start, end }: Span): PageRange =>
   end === undefined ? { gte: bytesOf(start) } : { gte: bytesOf(start), lt: bytesOf(end) }
 
-export interface Pass {
+export interface Pass<Result = unknown> {
   readonly source: Source
   readonly space: number
   readonly range: PageRange
-  /** It has to read before it has any effect. After false, the step ends. */
-  visit(key: string, keyBytes: Buffer, value: Buffer): unknown
+  /** After false, the pass ends. */
+  visit(key: string, keyBytes: Buffer, value: Buffer): Result
 }
 
 const limits = { entriesMax: 64, bytesMax: 2 ** 18 }
@@ -44,7 +48,8 @@ const pageCost = 40
 
 /**
  * Visits entries until the slice is over, and returns the key at which the next step begins; undefined at the end. A
- * CacheMiss ends the step, and is thrown only if the step has done nothing.
+ * CacheMiss ends the step, and is thrown only if the step has done nothing. So a visit has to read before it has any
+ * effect.
  */
 export function passStep({ source, space, range, visit }: Pass, budget: Budget): string | undefined {
   let next: string | undefined
@@ -81,13 +86,17 @@ export function* retried<Result>(read: () => Result): Steps<Result> {
   }
 }
 
-/** Visits all entries, until a visit returns false. REQUIRES: a snapshot. */
-export function* wholePass({ source, space, range, visit }: Pass, budget: Budget): Steps<void> {
+/** Visits all entries. A visit that reads returns its steps. REQUIRES: a snapshot. */
+export function* wholePass(
+  { source, space, range, visit }: Pass<Steps<unknown> | undefined>,
+  budget: Budget
+): Steps<void> {
   for (let rest: PageRange | undefined = range; rest !== undefined; ) {
     const asked: PageRange = rest
     const page = yield* retried(() => source.page(space, asked, limits))
     for (const [key, value] of page.entries) {
-      if ((yield* retried(() => visit(textOf(key), key, value))) === false) return
+      const steps = visit(textOf(key), key, value)
+      if (steps !== undefined && (yield* steps) === false) return
       source.forget()
       if (budget.isSliceOver) yield
     }

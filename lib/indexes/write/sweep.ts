@@ -8,9 +8,9 @@ import { documentAt, type IndexSource } from '../model/document.ts'
 import { markKey, noteSwept } from '../model/records.ts'
 import type { Sink } from '../model/sink.ts'
 import type { Span } from '../model/spans.ts'
-import { isBacked, isTermOf, primaryOf, type StoredIndex, termIn } from '../model/stored-index.ts'
-import { entriesOfDocument } from './entries.ts'
-import { type Budget, costOf, entryCost, passStep, rangeOf, stepBudget } from './slices.ts'
+import { isKeyedByTerm, primaryOf, type StoredIndex, termIn, termsBeside } from '../model/stored-index.ts'
+import { entriesOfDocument, holderOf, type IndexEntry } from './entries.ts'
+import { type Budget, costOf, entryCost, passStep, rangeOf, stepBudget, termCost } from './slices.ts'
 
 /** Continues at the stored position, which `noteOrphans` resets. Returns whether the index is free of orphans. */
 export function sweepStep(index: StoredIndex, at: IndexSource, sink: Sink, budget: Budget = stepBudget()): boolean {
@@ -34,8 +34,10 @@ export function sweepEntries(
   const visit = (key: string, keyBytes: Buffer, value: Buffer): void => {
     const primary = primaryOf(index, key, value)
     const document = documentAt(at, primary)
-    if (!isTermOf(index, document, termIn(index, key, primary))) sink.del(space, keyBytes)
-    budget.spend(costOf(document) + entryCost)
+    const term = termIn(index, key, primary)
+    const terms = termsBeside(index, document, term)
+    if (!terms.has(term)) sink.del(space, keyBytes)
+    budget.spend(costOf(document) + termCost * terms.size + entryCost)
   }
   return passStep({ source: at.source, space, range: { gte: bytesOf(start) }, visit }, budget)
 }
@@ -56,16 +58,16 @@ export function sweepDeleted(
   budget: Budget
 ): string | undefined {
   const space = at.entriesOf(index.record.id)
-  const isOrphan = (key: Buffer): boolean => {
-    const stored = at.source.get(space, key, true)
-    return stored !== undefined && !isBacked(index, at, textOf(key), stored.value)
-  }
   const visit = (primary: string, keyBytes: Buffer): void => {
     const document = documentAt(before, primary, keyBytes)
-    const keys = entriesOfDocument(index, document).map(({ key }) => key)
-    for (const key of keys.filter(isOrphan)) sink.del(space, key)
+    const old = entriesOfDocument(index, document)
+    const kept = new Set(entriesOfDocument(index, documentAt(at, primary, keyBytes)).map(({ term }) => term))
+    // Another document may have taken the term of a unique index.
+    const isOrphan = ({ term }: IndexEntry): boolean =>
+      !kept.has(term) && (!isKeyedByTerm(index) || holderOf(index, at, term) === primary)
+    for (const { key } of old.filter(isOrphan)) sink.del(space, key)
     onDocument()
-    budget.spend(costOf(document) * (1 + keys.length))
+    budget.spend(2 * costOf(document) + entryCost * old.length + termCost * kept.size)
   }
   const range = { ...rangeOf(span), values: false, collections: index.definition.coversHashes }
   return passStep({ source: before.source, space: before.documents, range, visit }, budget)

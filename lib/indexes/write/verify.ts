@@ -4,11 +4,11 @@ import { bytesOf } from '../../base/key-text.ts'
 import type { Steps } from '../../base/source.ts'
 import { decodeOrdered } from '../../bytes/ordered.ts'
 import { documentAt, type IndexSource } from '../model/document.ts'
-import { primaryOf, type StoredIndex } from '../model/stored-index.ts'
+import { coveredBy, primaryOf, type StoredIndex } from '../model/stored-index.ts'
 import type { IndexVerification } from '../model/types.ts'
 import { findDuplicates } from './duplicates.ts'
-import { entriesOfDocument, isStored } from './entries.ts'
-import { type Budget, costOf, entryCost, rangeOf, wholePass } from './slices.ts'
+import { entriesOfDocument, type IndexEntry, isStored } from './entries.ts'
+import { type Budget, costOf, entryCost, rangeOf, retried, termCost, wholePass } from './slices.ts'
 
 /** Keys are latin1 text, also in the result. An entry with a wrong expiry or vector is both missing and extra. REQUIRES: a snapshot. */
 export function* verifyIndex(
@@ -20,21 +20,26 @@ export function* verifyIndex(
   const { definition, record, isOrphanFree } = index
   const { source } = at
   let [entries, missing, extra] = [0, 0, 0]
-  const visit = (key: string, keyBytes: Buffer): void => {
+  const read = (key: string, keyBytes: Buffer): IndexEntry[] => {
     const document = acceptsKey?.(key) === false ? undefined : documentAt(at, key, keyBytes)
-    let refused = 0
-    const expected = entriesOfDocument(index, document, () => refused++)
-    const found = expected.filter((entry) => isStored(index, at, entry)).length
-    if (document !== undefined && definition.covers(document)) entries++
-    missing += expected.length - found + refused
-    extra -= found
-    budget.spend(2 * (costOf(document) + entryCost * expected.length))
+    const expected = entriesOfDocument(index, document, () => missing++)
+    if (coveredBy(definition, document) !== undefined) entries++
+    budget.spend(2 * (costOf(document) + termCost * expected.length))
+    return expected
+  }
+  function* visit(key: string, keyBytes: Buffer): Steps<void> {
+    for (const entry of yield* retried(() => read(key, keyBytes))) {
+      if (budget.isSliceOver) yield
+      if (yield* retried(() => isStored(index, at, entry))) extra--
+      else missing++
+      budget.spend(2 * entryCost)
+    }
   }
   for (const span of definition.keys) {
     const range = { ...rangeOf(span), values: false, collections: definition.coversHashes }
     yield* wholePass({ source, space: at.documents, range, visit }, budget)
   }
-  const count = (key: string, _: Buffer, value: Buffer): void => {
+  const count = (key: string, _: Buffer, value: Buffer): undefined => {
     if (acceptsKey?.(primaryOf(index, key, value)) !== false) extra++
     budget.spend(2)
   }

@@ -1,0 +1,56 @@
+// The work for a document with many terms.
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { CacheMiss } from '../../../lib/base/source.ts'
+import { open } from '../../../lib/index.ts'
+import type { Attribute } from '../../../lib/indexes/model/attribute.ts'
+import { everything } from '../../../lib/indexes/model/spans.ts'
+import { Derivation } from '../../../lib/indexes/write/derive.ts'
+import { stepBudget } from '../../../lib/indexes/write/slices.ts'
+import { sweepDeleted, sweepEntries } from '../../../lib/indexes/write/sweep.ts'
+import { verifyIndex } from '../../../lib/indexes/write/verify.ts'
+import { scratch } from '../../support/directory.ts'
+
+const count = 300
+
+async function start() {
+  const db = await open<string, unknown>(scratch(), { valueEncoding: 'json' })
+  onTestFinished(() => db.close())
+  await db.put('a', { tags: Array.from({ length: count }, (_, i) => i) })
+  const { live, ready } = db.index('tags', 'tags')
+  await ready
+  const termsOf = vi.spyOn(live.definition.attributes[0] as Attribute, 'termsOf')
+  const sink = { put: vi.fn(), del: vi.fn(), deleteRange: vi.fn() }
+  return { live, termsOf, sink, at: live.store.sourceOf(live.space.id, true) }
+}
+
+test('verify computes the terms once, also if each index entry needs the disk', async () => {
+  const { live, termsOf, at } = await start()
+  const get = at.source.get.bind(at.source)
+  const fetched = new Set<string>()
+  at.source.get = (space, key, wantsValue) => {
+    if (fetched.size < fetched.add(key.join()).size) throw new CacheMiss(async () => {})
+    return get(space, key, wantsValue)
+  }
+  const steps = verifyIndex(live, at, stepBudget())
+  let step = steps.next()
+  while (step.done !== true) step = steps.next()
+  expect([step.value, termsOf.mock.calls.length]).toEqual([{ ok: true, entries: 1, missing: 0, extra: 0 }, 1])
+})
+
+test('a step of a sweep counts the terms that it computes', async () => {
+  const { live, termsOf, at, sink } = await start()
+  sweepEntries(live, at, sink, '', stepBudget(2 * count))
+  expect([termsOf.mock.calls.length, sink.del.mock.calls]).toEqual([2, []])
+})
+
+test('the sweep of a deleted document that was written again computes the terms of each version once', async () => {
+  const { live, termsOf, at, sink } = await start()
+  sweepDeleted(live, at, sink, { span: everything, before: at, onDocument: vi.fn() }, stepBudget())
+  expect([termsOf.mock.calls.length, sink.del.mock.calls]).toEqual([2, []])
+})
+
+test('a write counts the terms that it keeps', async () => {
+  const { live, at, sink } = await start()
+  expect(new Derivation([live], at, at, sink).key(Buffer.from('a'))).toBeGreaterThan(2 * count)
+  expect(sink.put.mock.calls).toEqual([])
+})
