@@ -64,7 +64,11 @@ export function declarationOf(
   checkFields(name, fields)
   const { unique = false, version, hashes = false, vector } = options
   const isJson = valueEncoding.kind === 'json'
-  if (!isJson && (!hashes || valueEncoding.name === 'msgpack')) {
+  if (hashes && valueEncoding.name === 'msgpack')
+    throw invalid(
+      `The index '${name}' cannot read hashes with the valueEncoding 'msgpack'. Store them with 'json' or 'utf8'.`
+    )
+  if (!isJson && !hashes) {
     throw invalid(
       `The index '${name}' names a field, which needs the valueEncoding 'json', not '${valueEncoding.name}'. Open the space with it, or pass a function. For hashes with text values, pass hashes: true.`
     )

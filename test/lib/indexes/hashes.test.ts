@@ -61,6 +61,11 @@ test.each<[unknown, IndexOptions, string]>([
   expect([db.indexes(), db.dataFormat]).toEqual([[], 1])
 })
 
+test('the refusal of msgpack does not ask for the option that was given', async () => {
+  await using db = await open(scratch(), { valueEncoding: 'msgpack' })
+  expect(() => db.index('some', 'a', hashes)).toThrow("cannot read hashes with the valueEncoding 'msgpack'")
+})
+
 test.each([0, 200])('with %i other fields, an index key ends with its field or its hash', async (count) => {
   let nowMs = 1000
   await using db = await open(scratch(), { clock: () => nowMs })
