@@ -238,6 +238,8 @@ export class IndexedSpace implements Derived {
   // No sample can show that a function is the same as in the first part of a build, so its index starts over.
   #resumeBuild(id: number, definition: Definition): LiveIndex | undefined {
     if (!this.store.isWriter || definition.declaration === undefined) return undefined
+    // An earlier release may have opened the directory, and its writes leave the state of the build as it is.
+    if (this.store.context.dataFormat < 4 && !this.#live.has(definition.name)) return undefined
     const state = buildStateIn(this.#latest().source, systemSpace, id)
     // A step whose write has failed may have changed the record in memory.
     const record = recordsNow(this.store).find((one) => one.id === id)
