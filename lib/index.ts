@@ -134,6 +134,6 @@ export type {
 export type { DamagedCollection, VerifiedCollections } from './repair/collections/check.ts'
 export type { RepairedCollection } from './repair/collections/repair.ts'
 export type { DamagedFile, KeyBound, Lost, LostKeys, LostWrites } from './repair/files/lost.ts'
-export type { IndexName, VerifiedIndex } from './repair/indexes.ts'
+export type { IndexName, UncheckedIndex, VerifiedIndex } from './repair/indexes.ts'
 export { type Repair, type RepairOptions, repair } from './repair/repair.ts'
 export { type Verification, type VerifiedFile, type VerifyOptions, verify } from './repair/verify.ts'

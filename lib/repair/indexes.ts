@@ -2,15 +2,18 @@
 // or declaration builds it again.
 
 import { type DataFormat, laterFormat } from '../base/data-format.ts'
+import type { Steps } from '../base/source.ts'
 import { Database } from '../database/database.ts'
 import { systemSpace } from '../engine/write/spaces/space-records.ts'
-import { hasMark, recordsNow } from '../indexes/local/catalog.ts'
+import { recordsNow } from '../indexes/local/catalog.ts'
 import { readInSlices } from '../indexes/local/steps.ts'
 import { IndexStore } from '../indexes/local/store.ts'
+import { readCatalog } from '../indexes/model/catalog.ts'
 import { formatOfDeclaration } from '../indexes/model/declaration.ts'
-import { Definition } from '../indexes/model/definition.ts'
+import type { IndexSource } from '../indexes/model/document.ts'
 import { type IndexRecord, noteOutdated } from '../indexes/model/records.ts'
 import { sinkOf } from '../indexes/model/sink.ts'
+import { type Budget, retried } from '../indexes/write/slices.ts'
 import { verifyIndex } from '../indexes/write/verify.ts'
 
 /** The name of an index, and that of its space, which is empty for the default space. */
@@ -27,31 +30,55 @@ export interface VerifiedIndex extends IndexName {
   readonly extra: number
 }
 
+/** An index of which `verify` has checked only the checksums. */
+export interface UncheckedIndex extends IndexName {
+  /** It is an index by function, it is not built, or the directory belongs to a member of a cluster. */
+  readonly reason: 'function' | 'unbuilt' | 'member'
+}
+
 type AnyDatabase = Database<unknown, unknown>
 
-// The directory of a member may show a move between shards that is half done, or indexes that wait for an upgrade.
 function recordsOf(database: AnyDatabase): IndexRecord[] {
   const components = Database.componentsOf(database)
-  const { spaces, recovered } = components
-  if (!spaces.hasAllocated || recovered.version.member !== undefined) return []
+  const { spaces } = components
+  if (!spaces.hasAllocated) return []
   return recordsNow(new IndexStore(components)).filter(({ space, spaceId }) => spaces.hasId(space, spaceId))
 }
 
-/** Leaves out the indexes by function, and those that are not built. @internal */
-export async function checkIndexes(database: AnyDatabase, checkGoesOn?: () => void): Promise<VerifiedIndex[]> {
-  const store = new IndexStore(Database.componentsOf(database))
-  const results: VerifiedIndex[] = []
+/** @internal */
+export async function checkIndexes(
+  database: AnyDatabase,
+  checkGoesOn?: () => void
+): Promise<{ checked: VerifiedIndex[]; unchecked: UncheckedIndex[] }> {
+  const checked: VerifiedIndex[] = []
+  const unchecked: UncheckedIndex[] = []
   for (const record of recordsOf(database)) {
-    const { id, space, spaceId, name } = record
-    if (record.definition === undefined || !hasMark(store, id, 'complete')) continue
-    const isOrphanFree = hasMark(store, id, 'swept')
-    const index = { record, definition: Definition.of(name, record.definition), isComplete: true, isOrphanFree }
-    const snapshot = database.snapshot()
-    const reading = readInSlices(store, spaceId, snapshot, (at, budget) => verifyIndex(index, at, budget), checkGoesOn)
-    const { missing, extra } = await reading.finally(() => snapshot.close())
-    results.push({ space, name, ok: missing === 0 && (extra === 0 || !isOrphanFree), missing, extra })
+    const result = await checkIndex(database, record, checkGoesOn)
+    if ('reason' in result) unchecked.push(result)
+    else checked.push(result)
   }
-  return results
+  return { checked, unchecked }
+}
+
+async function checkIndex(
+  database: AnyDatabase,
+  { id, space, spaceId, name, definition }: IndexRecord,
+  checkGoesOn: (() => void) | undefined
+): Promise<VerifiedIndex | UncheckedIndex> {
+  const components = Database.componentsOf(database)
+  if (definition === undefined) return { space, name, reason: 'function' }
+  // The directory of a member may show a move between shards that is half done, or indexes that wait for an upgrade.
+  if (components.recovered.version.member !== undefined) return { space, name, reason: 'member' }
+  function* check(at: IndexSource, budget: Budget): Steps<VerifiedIndex | UncheckedIndex> {
+    // In a shared database the index may have changed since its record was read.
+    const catalog = yield* retried(() => readCatalog(at.source, at.system))
+    const index = catalog.find(({ record }) => record.id === id)
+    if (index?.isComplete !== true) return { space, name, reason: 'unbuilt' }
+    const { missing, extra } = yield* verifyIndex(index, at, budget)
+    return { space, name, ok: missing === 0 && (extra === 0 || !index.isOrphanFree), missing, extra }
+  }
+  const snapshot = database.snapshot()
+  return readInSlices(new IndexStore(components), spaceId, snapshot, check, checkGoesOn).finally(() => snapshot.close())
 }
 
 interface IndexRepair {
@@ -86,7 +113,7 @@ async function examine(
   { isLossy, checkGoesOn }: IndexRepair
 ): Promise<{ outdated: IndexRecord[]; format: DataFormat | undefined }> {
   const records = recordsOf(database)
-  const checked = isLossy ? [] : await checkIndexes(database, checkGoesOn)
+  const checked = isLossy ? [] : (await checkIndexes(database, checkGoesOn)).checked
   const isDamaged = (record: IndexRecord): boolean =>
     checked.some(({ ok, space, name }) => !ok && space === record.space && name === record.name)
   const format = records.map(({ definition }) => formatOfDeclaration(definition)).reduce<DataFormat>(laterFormat, 1)

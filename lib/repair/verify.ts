@@ -15,7 +15,7 @@ import { replay } from '../engine/log/replay.ts'
 import { bytesOf, type Version } from '../engine/tree/version.ts'
 import { type Environment, realEnvironment } from '../options/options.ts'
 import { checkCollections, type VerifiedCollections } from './collections/check.ts'
-import { checkIndexes, type VerifiedIndex } from './indexes.ts'
+import { checkIndexes, type UncheckedIndex, type VerifiedIndex } from './indexes.ts'
 import { loadVersion } from './inspect.ts'
 
 /** A file that `verify` has checked. All segments of the log are reported as one file with the name 'wal'. */
@@ -30,13 +30,15 @@ export interface VerifiedFile {
 
 /** The result of `verify`. */
 export interface Verification {
-  /** Whether all files, collections and indexes are intact. */
+  /** Whether all files and collections, and the indexes in `indexes`, are intact. */
   readonly ok: boolean
   readonly files: readonly VerifiedFile[]
   /** Left out if the database has never had a collection. */
   readonly collections?: VerifiedCollections
-  /** The built indexes, except those by function. Left out if there are none, or if anything else is damaged. */
+  /** The indexes that were compared with their entries. Left out if there are none, or if anything else is damaged. */
   readonly indexes?: readonly VerifiedIndex[]
+  /** The other indexes, of which `ok` says nothing. Left out like `indexes`. */
+  readonly uncheckedIndexes?: readonly UncheckedIndex[]
 }
 
 /** Options of `verify`. */
@@ -48,7 +50,7 @@ export interface VerifyOptions {
 }
 
 /**
- * Verifies every byte of a closed or shared database, and every collection and index in it. If there is damage, the call
+ * Verifies every byte of a closed or shared database, and its collections and indexes by field. If there is damage, the call
  * does not reject; the result reports the damage.
  *
  * @throws VarveError: VARVE_NOT_FOUND, VARVE_LOCKED; VARVE_CORRUPTION if no manifest describes the files
@@ -208,20 +210,26 @@ export async function openAlone(
 
 async function withContents(
   files: Verification,
-  { dataFormat = 1, member }: Version,
+  { dataFormat = 1 }: Version,
   { onCollectionProgress: onProgress }: VerifyOptions,
   open: () => Promise<Database<unknown, unknown>>
 ): Promise<Verification> {
-  if (dataFormat < 3 && (!files.ok || member !== undefined)) return files
+  if (dataFormat < 3 && !files.ok) return files
   let database: Database<unknown, unknown> | undefined
   try {
     database = await open()
     const collections = dataFormat < 3 ? undefined : await checkCollections(database, { onProgress })
     // Unreadable names of spaces are an error of the check, but no damage of a file or a collection.
     const isIntact = files.ok && (collections?.damaged.length ?? 0) === 0
-    const indexes = isIntact ? await checkIndexes(database) : []
-    const ok = isIntact && indexes.every((index) => index.ok)
-    return { ...files, ok, ...(collections && { collections }), ...(indexes.length > 0 && { indexes }) }
+    const { checked, unchecked } = isIntact ? await checkIndexes(database) : { checked: [], unchecked: [] }
+    const ok = isIntact && checked.every((index) => index.ok)
+    return {
+      ...files,
+      ok,
+      ...(collections && { collections }),
+      ...(checked.length > 0 && { indexes: checked }),
+      ...(unchecked.length > 0 && { uncheckedIndexes: unchecked })
+    }
   } catch (error) {
     if (files.ok) throw error
     return { ...files, collections: { count: 0, damaged: [], orphans: 0, error: toVarveError(error).message } }

@@ -21,7 +21,7 @@ type Verification = Awaited<ReturnType<typeof import('../../lib/index.ts').verif
 export const verifyCommand = (): Command =>
   addBucketFlags(new Command('verify'))
     .description(
-      'check every file, collection and index of a data directory, of backups or of an archive; exit code 1 if one is damaged'
+      'check the files, collections and indexes of a data directory, of backups or of an archive; exit code 1 if one is damaged'
     )
     .argument('<dir|bucket>', 'backup directory, s3://bucket/prefix, or data directory that is closed or shared')
     .option('--restore', 'restore the newest state to a temporary directory, check and open it, and print its age')
@@ -70,6 +70,12 @@ const memberAdvice =
 const memberCollectionAdvice =
   'This directory belongs to a member of a cluster. Run "varve cluster verify". Replace this member if it differs from the others; otherwise delete the damaged keys.'
 
+const whyUnchecked = {
+  function: 'it has a function. Call verify() of the index in the program that declares it',
+  unbuilt: 'it is not built',
+  member: 'it belongs to a cluster. Run "varve index verify" while this member is running'
+} as const
+
 const jsonOf = ({ collections, ...rest }: Verification): object => ({
   ...rest,
   ...(collections && { collections: { ...collections, damaged: collections.damaged.map(collectionJson) } })
@@ -90,7 +96,10 @@ function collectionLinesOf({ count, damaged, orphans, error }: NonNullable<Verif
 }
 
 /** An archive has an object for each second, so only the damaged objects of a bucket are listed. */
-function linesOf({ files, collections, indexes = [] }: Verification, isBucket: boolean): string[] {
+function linesOf(
+  { files, collections, indexes = [], uncheckedIndexes = [] }: Verification,
+  isBucket: boolean
+): string[] {
   const lines = files
     .filter(({ ok }) => !ok || !isBucket)
     .map(({ name, bytes, ok, error }) =>
@@ -106,6 +115,7 @@ function linesOf({ files, collections, indexes = [] }: Verification, isBucket: b
         ? `ok       ${indexText(one)}`
         : `DAMAGED  ${indexText(one)}: ${one.missing} missing and ${one.extra} extra entries`
     )
+  for (const one of uncheckedIndexes) lines.push(`skipped  ${indexText(one)}: ${whyUnchecked[one.reason]}`)
   return lines
 }
 

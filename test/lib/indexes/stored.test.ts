@@ -2,12 +2,15 @@
 import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { type Database, open, repair, restore, verify } from '../../../lib/index.ts'
+import { Database } from '../../../lib/database/database.ts'
+import { open, repair, restore, verify } from '../../../lib/index.ts'
 import type { Declaration } from '../../../lib/indexes/model/declaration.ts'
 import { Definition } from '../../../lib/indexes/model/definition.ts'
 import { newRecord, putNewIndex } from '../../../lib/indexes/model/records.ts'
 import { sinkOf } from '../../../lib/indexes/model/sink.ts'
 import { batchesOf, formatOfEntry } from '../../../lib/member/member.ts'
+import { realEnvironment } from '../../../lib/options/options.ts'
+import { openAlone } from '../../../lib/repair/verify.ts'
 import { scratch } from '../../support/directory.ts'
 import { keyOf, openUsers, type User, users } from '../support/users.ts'
 
@@ -80,8 +83,22 @@ test('every open maintains a schema, which refuses no document', async () => {
   expect((await verify(db.path)).indexes).toEqual([{ space: '', name: 'schema', ok: true, missing: 0, extra: 0 }])
 })
 
-test('a build continues at its stored position', async () => {
+test('an interrupted build starts over if an earlier release can have written meanwhile', async () => {
   const first = await users(3000)
+  await new Promise((resolve) => first.index('born', 'born', { onProgress: () => resolve(first.close()) }))
+  // varve 0.2.0 neither maintains an index by field nor knows the state of its build.
+  const earlier = await openAlone(first.path, false, realEnvironment)
+  const { writer, spaces } = Database.componentsOf(earlier)
+  await writer.batch((batch) => batch.put(spaces.default.id, keyOf(0), '{"born":-7}'), false)
+  await earlier.close()
+  await using db = await openUsers(first.path)
+  expect(await db.index('born').verify()).toEqual({ ok: true, entries: 3000, missing: 0, extra: 0 })
+  expect(await db.index('born').get(-7)).toEqual({ born: -7 })
+})
+
+test('in format 4, a build continues at its stored position', async () => {
+  const first = await users(3000)
+  await first.prepareFormat(4)
   await new Promise((resolve) =>
     first.index('born', 'born', { onProgress: (done) => done > 1500 && resolve(first.close()) })
   )
@@ -113,7 +130,11 @@ test('verify finds a damaged index, and a repair has it built again without a lo
       indexes: [{ name: 'email' }]
     })
   }
-  expect((await verify(first.path)).ok).toBe(true)
+  expect(await verify(first.path)).toMatchObject({
+    ok: true,
+    indexes: [{ name: 'born' }],
+    uncheckedIndexes: [{ name: 'email', reason: 'unbuilt' }]
+  })
   await using db = await openUsers(first.path)
   expect(await db.count({ where: { email: 'u7' } })).toBe(1)
 })
@@ -125,6 +146,7 @@ test('a repair that loses entries outdates all indexes', async () => {
   const table = readdirSync(first.path).find((name) => name.endsWith('.sst')) as string
   await first.index('born', born).ready
   await first.close()
+  expect((await verify(first.path)).uncheckedIndexes).toEqual([{ space: '', name: 'born', reason: 'function' }])
   rmSync(join(first.path, table))
   expect(await repair(first.path)).toMatchObject({ isLossy: true, indexes: [{ space: '', name: 'born' }] })
   await using reader = await openUsers(first.path, { readOnly: true })

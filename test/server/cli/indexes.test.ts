@@ -28,6 +28,15 @@ const places: Record<string, () => Promise<string[]>> = {
   'a space of a shared directory': async () => ['--dir', await filled('people', true), '--space', 'people']
 }
 
+test('varve verify says which indexes it has not checked', async () => {
+  const db = await open(await filled(), { valueEncoding: 'json' })
+  await Promise.all([db.index('born', 'born').ready, db.index('one', () => 1).ready])
+  await db.close()
+  expect((await run(['verify', db.path])).stdout).toMatch(
+    /ok +the index "born"\nskipped +the index "one": it has a function/
+  )
+})
+
 describe.each(Object.entries(places))('on %s', (_, flagsOf) => {
   /** The function returns the output, and before it an exit code other than 0. */
   async function start(): Promise<(line: string, ...more: string[]) => Promise<string>> {
