@@ -68,6 +68,17 @@ describe('a duplicate', () => {
     expect(other.pushes).toEqual([['pmessage', '*', '__keyspace@0__:a', 'set']])
   })
 
+  test.each([0, 600])('is not caused by RENAME of a value, or of a hash with %i other fields', async (count) => {
+    const { call } = await start([byMail, ['SET', 'a', user('x')], ['HSET', 'h', 'mail', 'y', ...users(count)]])
+    const holders = () => call('VARVE.QUERY', 'ORDERBY', 'mail', 'KEYS')
+    for (const [from, to] of ['ab', 'hi', 'ii']) expect(await call('RENAME', `${from}`, `${to}`)).toBe('OK')
+    expect([await holders(), await call('CHECK')]).toEqual([[null, [['b'], ['i']]], 'mail:2'])
+    await call('RENAME', 'i', 'b')
+    expect(await call('SET', 'c', user('x'))).toBe('OK')
+    expect(await call('SET', 'd', user('y'))).toMatch(/^-DUPLICATE/)
+    expect([await holders(), await call('CHECK')]).toEqual([[null, [['c'], ['b']]], 'mail:2'])
+  })
+
   test('may exist in the middle of a transaction', async () => {
     const { call } = await start([byMail, ['MSET', ...users(2)]])
     expect(await transaction(call, [['SET', 'u0', user(1)], ['SET', 'u1', user(0)], ['CHECK']])).toEqual([
