@@ -102,7 +102,7 @@ test.each([false, true])(
     const { server, client } = await faked(() => undefined)
     await expect.poll(() => client.openConnections, { interval: 1, timeout: 60_000 }).toBe(2)
     const stop = new AbortController()
-    const code = codeOf(() => client.count({ orderBy: 'born', signal: stop.signal }))
+    const code = codeOf(() => client.count({ where: { born: 1 }, signal: stop.signal }))
     const other = isShared && client.get('ada')
     await server.until(() => server.lines.length === (isShared ? 2 : 1))
     const socket = server.asked.at(-1)?.socket
