@@ -25,7 +25,7 @@ export class FileGc {
   }
 
   async #collectOnce(): Promise<void> {
-    for (const [number, { opened }] of [...this.#tree.obsolete]) {
+    for (const [number, { opened }] of this.#tree.obsolete) {
       if (this.#tree.isPinned(number) || native.tableUses(opened.handle) > 0) continue
       this.#tree.obsolete.delete(number)
       native.release(opened.handle)

@@ -312,6 +312,8 @@ export class LsmTree {
 
   close(): void {
     for (const { opened } of this.obsolete.values()) native.release(opened.handle)
+    // A read that ends later still calls the file GC. The next open removes these files.
+    this.obsolete.clear()
     for (const { handle } of this.#tables.values()) native.release(handle)
     for (const { memtable } of this.#frozen) native.release(memtable)
     native.release(this.#memtable)

@@ -168,6 +168,21 @@ test('scans take all read threads only while no block has to be read', async () 
   }
 })
 
+test('a scan that ends after a compaction and the close leaves the replaced tables alone', async () => {
+  const db = await filled(line(3))
+  const { engine, tree, fileGc } = Database.componentsOf(db)
+  await db.flush()
+  // It holds the tables, as a scan on a slow read thread does.
+  const slow = native.openScan(engine, 1, 0, null, null, -1, 0)
+  await db.put(keyOf(1), { v: [9, 9] })
+  await db.compact()
+  expect(tree.obsolete.size).toBeGreaterThan(0)
+  await db.close()
+  native.release(slow)
+  // Each scan calls this at its end, and a rejection would end the process.
+  await expect(fileGc.collect()).resolves.toBeUndefined()
+})
+
 test('a snapshot keeps its vectors, and an expired entry has none', async () => {
   const db = await filled(line(2))
   await db.put('brief', { v: [0, 2] }, { ttl: 3_600_000 })
