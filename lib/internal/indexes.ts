@@ -29,6 +29,7 @@ export type { StoredIndex } from '../indexes/model/stored-index.ts'
 export { dimensionsMax, queryVectorOf } from '../indexes/model/vector.ts'
 export { Condition } from '../indexes/query/condition.ts'
 export { cursorAfter } from '../indexes/query/cursor.ts'
+export { distance } from '../indexes/query/nearest/distance.ts'
 export { type AnyQuery, plannedOf } from '../indexes/query/options.ts'
 export type { IndexPosition, Match, Order, PlannedQuery, QueryResult } from '../indexes/query/planned.ts'
 export type { Predicate } from '../indexes/query/predicate.ts'
@@ -47,7 +48,6 @@ export {
   wordSeparators,
   wordsIn
 } from '../indexes/schema/words.ts'
-export { distance } from '../indexes/vectors/distance.ts'
 export { buildStep, needsBuild } from '../indexes/write/build.ts'
 export { Derivation } from '../indexes/write/derive.ts'
 export { findDuplicates, oldDuplicatesError } from '../indexes/write/duplicates.ts'

@@ -5,11 +5,11 @@ import type { Steps } from '../../../base/source.ts'
 import type { Document } from '../../model/document.ts'
 import { coveredBy } from '../../model/stored-index.ts'
 import type { VectorOptions } from '../../model/vector.ts'
-import { distance } from '../../vectors/distance.ts'
 import type { Match, PlannedNearest, PlannedQuery } from '../planned.ts'
 import type { QueryReader } from '../reader.ts'
 import { Results } from '../results.ts'
 import { type Candidate, Selection } from '../selection.ts'
+import { distance } from './distance.ts'
 
 /** Candidates, sorted by distance and then by key. */
 export interface Run {
