@@ -1,4 +1,4 @@
-// Lookups, pages and writes with indexes on a server, through both front ends. KVROCKS may name the program of Kvrocks,
+// Lookups, pages and writes with indexes on a server, through both front ends. KVROCKS_PROGRAM may name the program of Kvrocks,
 // which then runs the rows of the search commands too.
 
 import { ok } from 'node:assert'
@@ -138,9 +138,9 @@ export async function run({ directory, count = sized(1_000_000, 200), only = [],
   for (const kind of chosenKinds) {
     rows.push(...(await withServer(path, (server) => measure(server, { kind, ends, parts, count }))))
     rmSync(path, { recursive: true })
-    if (!process.env.KVROCKS) continue
+    if (!process.env.KVROCKS_PROGRAM) continue
     const options = { kind, ends: ['ft'], parts, count, isPeer: true }
-    peerRows.push(...(await withKvrocks(process.env.KVROCKS, path, (server) => measure(server, options))))
+    peerRows.push(...(await withKvrocks(process.env.KVROCKS_PROGRAM, path, (server) => measure(server, options))))
     rmSync(path, { recursive: true })
   }
   const results = rows.map(({ getsMax, usMax, ...row }) => {
