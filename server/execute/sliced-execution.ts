@@ -15,6 +15,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { CacheMiss, type Source } from '../../lib/internal/base.ts'
 import { Workspace } from '../../lib/internal/workspace.ts'
+import { drainingMsMax } from '../commands/base/caller.ts'
 import { isHeavy } from '../commands/base/command.ts'
 import { CommandRefusal, type Steps } from '../commands/base/keyspace.ts'
 import { fenced } from '../commands/base/slots.ts'
@@ -54,11 +55,6 @@ let calculating: Promise<unknown> = Promise.resolve()
 /** After this many conflicts with a program that shares the database, the client gets the error. */
 const attemptsMax = 5
 
-/**
- * A client that has closed its socket looks like one that has only ended its input and still reads, as `nc` does. So its
- * query gets this many further slices.
- */
-const slicesAfterEndMax = 50
 const abandoned = errorReply('The query was stopped, because its connection is closing. Keep it open until the reply.')
 
 /** `ahead` are the keys of the next requests, which are prefetched meanwhile. */
@@ -96,7 +92,7 @@ class SlicedExecution {
   readonly #supervision: Supervision | undefined
   /** A batch with visible writes of the request is stored, so the request cannot start again. */
   #isPartlyStored = false
-  #slicesAfterEnd = 0
+  #drainingSinceMs: number | undefined
 
   constructor(job: SlicedJob, supervision: Supervision | undefined) {
     this.#job = job
@@ -238,8 +234,9 @@ class SlicedExecution {
     this.#supervision?.signal.throwIfAborted()
     if (first.kind === 'read' && caller.link.isGone) throw new Error('The connection is closed.')
     const isQuery = execution.mode === 'snapshot' && first.kind === 'read' && first.command.acrossShards !== undefined
-    const isSlice = !(awaited instanceof CacheMiss) || awaited.isLong
-    if (isQuery && isSlice && caller.link.isDraining && ++this.#slicesAfterEnd > slicesAfterEndMax)
-      throw new CommandRefusal(abandoned)
+    if (!isQuery || !caller.link.isDraining) return
+    const nowMs = performance.now()
+    this.#drainingSinceMs ??= nowMs
+    if (nowMs - this.#drainingSinceMs >= drainingMsMax) throw new CommandRefusal(abandoned)
   }
 }

@@ -321,3 +321,9 @@ interface ServedLimits {
   pushedBytesMax: number
   readonly prefixesMax: number
 }
+
+/**
+ * A client that has closed its socket looks like one that has only ended its input and still reads, as `nc` does. So its
+ * query goes on for this long.
+ */
+export const drainingMsMax = 1_000

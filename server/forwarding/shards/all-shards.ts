@@ -7,7 +7,7 @@
 //    show that all shards can be reached and allow it.
 import { randomUUID } from 'node:crypto'
 import { type Backoff, backoffMs, messageOf, noop, sleep } from '../../../lib/internal/base.ts'
-import type { Caller } from '../../commands/base/caller.ts'
+import { type Caller, drainingMsMax } from '../../commands/base/caller.ts'
 import type { AcrossShards, AdmittedRequest, Part } from '../../commands/base/command.ts'
 import { CommandRefusal, isSteps } from '../../commands/base/keyspace.ts'
 import { fenceWaitMs, tryAgain } from '../../commands/base/slots.ts'
@@ -41,8 +41,6 @@ interface ShardAnswer extends PartAnswer {
 const backoff: Backoff = { firstMs: 2, mostMs: 200 }
 /** All requests together may hold this many times as much as one. */
 const totalFactor = 2
-/** A client that has closed its side has probably gone, but may still read the reply to a short query. */
-const drainingMsMax = 1_000
 
 const removed = 'This shard was removed from its cluster. Connect to another one.'
 const notCovered = errorReply(
