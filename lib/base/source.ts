@@ -94,6 +94,8 @@ export interface Source {
   count?(space: number, range: Range): Promise<number>
   /** `count` at once, which stops above `keysMax`. Undefined if only pages can tell, as when it needs the disk. */
   countUpTo?(space: number, range: Range, keysMax: number): number | undefined
+  /** `count` at once, from what earlier counts have found. Undefined if the range is new to them, or has changed. */
+  recallCount?(space: number, range: Range): number | undefined
   /**
    * Compares the first few megabytes of a range on a thread. Undefined if the source cannot do that, as without a
    * snapshot, or if the range is empty. The caller then reads a page, and may ask again for the rest. @internal

@@ -6,6 +6,7 @@
 // 3. Snapshots may come in any order: each range has the sequence of its last write.
 
 import { textOf } from '../base/key-text.ts'
+import type { Range } from '../base/source.ts'
 import { type LoggedOperation, operationsOf } from '../bytes/batch-reader.ts'
 import {
   Changes,
@@ -14,8 +15,11 @@ import {
   type KeyCount,
   type KeyCounter,
   keysIn,
+  type Moment,
   nothingCounted,
   type RangeGroup,
+  type Recalled,
+  recall,
   recount
 } from '../engine/read/counted-ranges.ts'
 import type { Lineage } from '../engine/tree/lineage.ts'
@@ -39,6 +43,8 @@ const writeCost = { keys: 32, bytes: 1_024 } as const
 /** Each index has a space, and may be dropped. So only the spaces that were counted last are kept. */
 const spacesMax = 128
 const readBytes = 64 << 10
+/** `recall` reads up to so many writes from the log. */
+const recentWritesMax = 256
 
 export class KeyCounts implements KeyCounter {
   readonly #history: History
@@ -59,6 +65,14 @@ export class KeyCounts implements KeyCounter {
   /** Undefined if about `readMax` keys are not enough to read. The next call goes on from there. */
   countBriefly(request: CountRequest, readMax: number): Promise<KeyCount | undefined> {
     return this.#count(this.#countsOf(request), request, readMax)
+  }
+
+  /** Undefined if the range needs `count`, because it was not counted before, or may have changed since. */
+  recall(space: number, range: Range, moment: Moment): Recalled | undefined {
+    const counts = this.#spaces.get(space)
+    if (counts?.known === undefined || counts.known.lineage !== this.#history.lineage) return undefined
+    if (counts.known.end.sequence < moment.sequence) counts.known = this.#withRecentWrites(counts.known, space)
+    return counts.known.end.sequence < moment.sequence ? undefined : recall(counts.known.groups, range, moment)
   }
 
   /** The tables were replaced. */
@@ -87,8 +101,7 @@ export class KeyCounts implements KeyCounter {
       return snapshot.engine ?? context.engine
     }
     const options = { space, sequence: snapshot.sequence, nowMs, turn: context.turn, engine, readMax }
-    const bounds = { gte: range.gte === undefined ? '' : textOf(range.gte), lt: range.lt && textOf(range.lt) }
-    const { groups, count } = await recount(known.groups, bounds, options)
+    const { groups, count } = await recount(known.groups, range, options)
     const isProgress = count !== undefined || (counts.known === before && !isSpare)
     if (isProgress && known.end.sequence >= snapshot.sequence)
       counts.known = { ...known, groups: groups.length > groupsMax ? nothingCounted(known.end.sequence) : groups }
@@ -138,6 +151,27 @@ export class KeyCounts implements KeyCounter {
     }
     if (sequence !== end.sequence) return undefined
     return { ...known, end, groups: changes.groups }
+  }
+
+  /** `#marked` without a pause. Returns its argument if that would take too long. */
+  #withRecentWrites(known: Known, space: number): Known {
+    const { writer, log } = this.#history.context
+    if (!writer.isFree || log.longIndex > known.end.index) return known
+    const { end } = this.#history
+    let { sequence } = known.end
+    if (end.sequence <= sequence || end.sequence > sequence + recentWritesMax) return known
+    const records = this.#recordsAfter(known.end.index)
+    if (records?.at(-1)?.index !== end.index) return known
+    const changes = new Changes(known.groups)
+    for (const { kind, payload } of records) {
+      for (const operation of kind === 'batches' ? operationsOf(payload) : []) {
+        sequence++
+        if (operation.space !== space) continue
+        if (operation.type === 'deleteRange') return known
+        mark(changes, operation, sequence)
+      }
+    }
+    return sequence === end.sequence ? { ...known, end, groups: changes.groups } : known
   }
 
   #recordsAfter(index: number): LogRecord[] | undefined {

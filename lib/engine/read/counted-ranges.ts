@@ -7,6 +7,7 @@
 // 4. Consecutive ranges form groups, which have their sums. A count looks into only those that have changed or a bound.
 
 import native from '#native'
+import { bytesOf, textOf } from '../../base/key-text.ts'
 import type { Range } from '../../base/source.ts'
 import { storedKey } from '../../bytes/codec.ts'
 import { type CountContext, countNext, withCountScan } from './counting.ts'
@@ -34,6 +35,17 @@ export interface CountRequest {
 export interface KeyCounter {
   count(request: CountRequest): Promise<KeyCount>
   countBriefly(request: CountRequest, readMax: number): Promise<KeyCount | undefined>
+  recall(space: number, range: Range, moment: Moment): Recalled | undefined
+}
+
+export type Moment = Pick<CountContext, 'sequence' | 'nowMs'>
+
+/** What earlier counts tell about a range. */
+export interface Recalled {
+  /** Without those of the edges. */
+  keys: number
+  /** The parts at both ends that are left to count. Each lies within one counted range. */
+  readonly edges: Range[]
 }
 
 export interface CountedRange extends KeyCount {
@@ -106,7 +118,7 @@ const uncounted = (start: string, sequence: number, keys = 0): CountedRange =>
 export const keysIn = (ranges: readonly CountedRange[]): number => ranges.reduce((sum, { keys }) => sum + keys, 0)
 
 /** Whether the numbers of the range are those of this moment. */
-const holds = (range: CountedRange, { sequence, nowMs }: Pick<Recount, 'sequence' | 'nowMs'>): boolean =>
+const holds = (range: CountedRange, { sequence, nowMs }: Moment): boolean =>
   range.sequence <= sequence && range.fromMs <= nowMs && nowMs < range.untilMs
 
 /** The position of the range that has the key. */
@@ -177,12 +189,43 @@ interface Bounds {
   readonly lt: string | undefined
 }
 
+const boundsOf = ({ gte, lt }: Range): Bounds => ({ gte: gte === undefined ? '' : textOf(gte), lt: lt && textOf(lt) })
+
+/** Reads no key. Returns undefined unless all counted ranges that the range touches hold. */
+export function recall(groups: readonly RangeGroup[], range: Range, moment: Moment): Recalled | undefined {
+  const { gte, lt } = boundsOf(range)
+  const recalled: Recalled = { keys: 0, edges: [] }
+  const add = (ranges: readonly CountedRange[], endKey: string | undefined): boolean => {
+    const first = positionOf(ranges, gte)
+    const last = lt === undefined ? ranges.length - 1 : positionOf(ranges, lt)
+    for (let at = first; at <= last; at++) {
+      const one = ranges[at] as CountedRange
+      if (at === last && one.start === lt) break
+      const end = at + 1 < ranges.length ? ranges[at + 1]?.start : endKey
+      const isCutBelow = at === first && one.start < gte
+      const isCutAbove = at === last && lt !== undefined && (end === undefined || lt < end)
+      const isCut = isCutBelow || isCutAbove
+      if (isCut && ranges === groups) {
+        if (!add((one as RangeGroup).parts, end)) return false
+      } else if (!holds(one, moment)) return false
+      else if (isCut) recalled.edges.push(rangeOf(isCutBelow ? gte : one.start, isCutAbove ? lt : end))
+      else recalled.keys += one.keys
+    }
+    return true
+  }
+  return add(groups, undefined) ? recalled : undefined
+}
+
+const rangeOf = (gte: string, lt: string | undefined): Range =>
+  lt === undefined ? { gte: bytesOf(gte) } : { gte: bytesOf(gte), lt: bytesOf(lt) }
+
 /** Returns the groups for the next count, and the sum within the bounds, unless `readMax` is too small for that. */
 export async function recount(
   known: readonly RangeGroup[],
-  { gte, lt }: Bounds,
+  range: Range,
   options: Recount
 ): Promise<{ groups: RangeGroup[]; count: CountedRange | undefined }> {
+  const { gte, lt } = boundsOf(range)
   const pass = new Pass(options, keysIn(known))
   const first = positionOf(known, gte)
   const last = lt === undefined ? known.length - 1 : positionOf(known, lt)

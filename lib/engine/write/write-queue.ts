@@ -54,6 +54,10 @@ export class WriteQueue {
     return this.#onThread !== undefined
   }
 
+  get isFree(): boolean {
+    return !this.isWriting && !this.#isOccupied
+  }
+
   /** Resolves when the group has been written or has failed. */
   add(group: QueuedGroup): Promise<void> {
     this.#left++
@@ -111,7 +115,7 @@ export class WriteQueue {
 
   /** Runs `work` while no thread is writing: at once, or after the current group. */
   whenFree<Result>(work: () => Result): Promise<Result> {
-    return runFrom(this.isWriting || this.#isOccupied ? this.#between : undefined, work)
+    return runFrom(this.isFree ? undefined : this.#between, work)
   }
 
   /**

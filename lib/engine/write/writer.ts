@@ -330,6 +330,11 @@ export class Writer {
     return this.#queue.whenFree(work)
   }
 
+  /** Whether `whenFree` would run its work at once. */
+  get isFree(): boolean {
+    return this.#queue.isFree
+  }
+
   /** Makes `whenFree` wait for work that fills the memtable over several turns of the event loop. */
   occupy(work: () => Promise<void>): Promise<void> {
     return this.#queue.occupy(work)

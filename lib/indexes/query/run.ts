@@ -13,7 +13,7 @@ import { discarding, totalByDocuments, totalByEntries, totalOf } from './total.t
 
 export function* runQuery(reader: QueryReader, query: PlannedQuery): Steps<QueryResult> {
   if (query.nearest !== undefined) return yield* runNearest(reader, query, query.nearest)
-  // A sorted page usually has a large total, for which a server begins again on a snapshot. So that is counted first.
+  // A sorted page usually has a large total, for which a server may begin again on a snapshot. So that is counted first.
   const countsFirst = query.wantsTotal === true && query.order !== undefined
   let total = countsFirst ? yield* totalByEntries(reader, query) : undefined
   const selection = new Selection(reader, query)

@@ -27,6 +27,7 @@ const pageBytesMax = 256 * 2 ** 10
 const walkedEntries = 256
 /** The work of finding a key in the tables. */
 const seekUnits = 10
+const recallUnits = 100
 /** Up to so many keys are counted on the spot. `Source.count` needs a snapshot, so a short attempt begins again for it. */
 const fewKeys = 128
 /** Larger estimates use `Source.count`, which has no bound, but remembers what it has counted. */
@@ -70,15 +71,23 @@ class SourceReader implements QueryReader {
   }
 
   estimate({ index, span }: Extent, keysMax: number): Steps<number> {
-    return keysMax > estimatedKeysMax ? this.count(index, span) : this.#countUpTo(this.#spaceOf(index), span, keysMax)
+    const space = this.#spaceOf(index)
+    return keysMax > estimatedKeysMax ? this.#count(space, span, keysMax) : this.#countUpTo(space, span, keysMax)
   }
 
-  *count(index: StoredIndex | undefined, span: Span): Steps<number> {
-    const space = this.#spaceOf(index)
+  count(index: StoredIndex, span: Span): Steps<number> {
+    return this.#count(this.#spaceOf(index), span, Number.POSITIVE_INFINITY)
+  }
+
+  *#count(space: number, span: Span, keysMax: number): Steps<number> {
+    const range = rangeOf(span)
+    const recalled = yield* fetched(this, () => this.source.source.recallCount?.(space, range))
+    if (this.spend(recalled === undefined ? 1 : recallUnits)) yield
+    if (recalled !== undefined) return recalled
     const few = yield* this.#countUpTo(space, span, fewKeys)
     if (few <= fewKeys) return few
-    const counted = yield* countRanges(this.source.source, space, [rangeOf(span)], this.#slices)
-    return counted ?? (yield* this.#countUpTo(space, span, Number.POSITIVE_INFINITY))
+    const counted = yield* countRanges(this.source.source, space, [range], this.#slices)
+    return counted ?? (yield* this.#countUpTo(space, span, keysMax))
   }
 
   *#countUpTo(space: number, span: Span, keysMax: number): Steps<number> {

@@ -82,7 +82,9 @@ function* countRange(selection: Selection, condition: Condition): Steps<number |
   if (term !== undefined) return count
   // A document with several terms in the range was counted for each of them.
   const span = prefixed(severalTermOf(attribute), everything)
-  if ((yield* reader.estimate({ index, span }, count)) > count) return undefined
+  const several = yield* reader.count(index, span)
+  if (several === 0) return count
+  if (several > count) return undefined
   const marked = new Scan(reader, { condition, spans: [span] }, false)
   while (yield* marked.fill(1)) {
     for (let one = marked.take(); one !== undefined; one = marked.take()) {

@@ -42,6 +42,29 @@ test('a count reads only the keys near those that were written or have expired s
   expect(db.stats().snapshots.count).toBe(0)
 })
 
+test('any part of what was counted is recalled without a snapshot, until it changes', async () => {
+  const { below } = drawsOf(randomOf(seedOf('recalled counts')))
+  const { db, time, count } = await filled(10_000)
+  const rangeOf = (first: number, end: number) => ({ gte: Buffer.from(keyOf(first)), lt: Buffer.from(keyOf(end)) })
+  const recalled = (range: Range = {}) => db.source({ idOf: () => db.storedId }).recallCount(0, range)
+  expect(recalled()).toBeUndefined()
+  await count(rangeOf(100, 19_000))
+  expect([rangeOf(100, 19_000), rangeOf(99, 19_000), {}].map(recalled)).toEqual([9_450, undefined, undefined])
+  await count()
+  for (let round = 0; round < 300; round++) {
+    const [first, keys] = [below(10_000), below(round % 2 === 0 ? 100 : 5_000)]
+    expect(recalled(rangeOf(first, first + 2 * keys))).toBe(keys)
+  }
+  await db.space('other').put(keyOf(1), 'v')
+  expect(recalled()).toBe(10_000)
+  await db.put(keyOf(1), 'v', { ttl: 1_000 })
+  expect([recalled(), recalled(rangeOf(1_000, 30_000))]).toEqual([undefined, 9_500])
+  await count()
+  expect(recalled()).toBe(10_001)
+  time.nowMs += 1_000
+  expect(recalled()).toBeUndefined()
+})
+
 test('a write that is too long to read from the log, or has left it, is counted too', async () => {
   const { db, count } = await filled(1_000)
   await count()
@@ -85,6 +108,10 @@ test('counts of old and new snapshots, in any order and at the same time, equal 
   const check = async ({ source, live }: (typeof pinned)[number]): Promise<void> => {
     const [gte, lt] = [anyKey(), anyKey()]
     const kind = below(4)
+    expect([live.length, undefined]).toContain(source.recallCount(0, {}))
+    expect([live.filter(([key]) => key >= gte && key < lt).length, undefined]).toContain(
+      source.recallCount(0, { gte: Buffer.from(gte), lt: Buffer.from(lt) })
+    )
     if (kind === 0) {
       const count = await source.count(0, { gte: Buffer.from(gte), lt: Buffer.from(lt) })
       expect(count).toBe(live.filter(([key]) => key >= gte && key < lt).length)

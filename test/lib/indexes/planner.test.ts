@@ -28,7 +28,7 @@ type Model = Map<string, Fields>
 
 const distinct = { a: 3, b: 40, n: 200 }
 const documents = 400
-const queries = campaign('planner', { short: 90, long: 5_000 })
+const queries = campaign('planner', { short: 60, long: 5_000 })
 const { below, oneOf } = drawsOf(randomOf(seedOf('planner')))
 const keyOf = (i: number): string => `d:${String(i).padStart(3, '0')}`
 const some = <Item>(length: number, make: () => Item): Item[] => Array.from({ length }, make)

@@ -52,12 +52,29 @@ test.each([
   expect([isGone(), reads]).toEqual([true, 100])
 })
 
-test('after the end of its input, a client gets the reply to a short query, and a long one is stopped', async () => {
+test.each([
+  [0, documents],
+  [400, { message: expect.stringContaining('The query was stopped') }]
+])('after the end of the input, only a query is stopped, after a second; a slice takes %d ms', async (ms, reply) => {
   const { port } = await filled(' '.repeat(4_000))
+  let nowMs = performance.now()
+  using _clock = vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += ms))
   const client = new DecodingClient({ port })
-  const replies = client.ask(['VARVE.COUNT WHERE n < 200', 'VARVE.COUNT WHERE n >= 0'].map((line) => line.split(' ')))
+  const replies = client.ask(['VARVE.COUNT WHERE n >= 0', 'DBSIZE', 'KEYS *:1999'].map((line) => line.split(' ')))
   client.socket.end()
-  expect(await replies).toMatchObject([200, { message: expect.stringContaining('The query was stopped') }])
+  expect(await replies).toMatchObject([reply, documents, { length: 1 }])
+})
+
+test('a large total needs no snapshot while its documents stay the same', async () => {
+  const { store, call, ask } = await filled()
+  const totalFrom = (n: number) => call('FT.SEARCH', 'docs', `@n:[${n} +inf]`, 'SORTBY', 'n', 'LIMIT', 0, 0)
+  expect(await totalFrom(0)).toEqual([2000])
+  await ask('SET other 1')
+  using snapshot = vi.spyOn(store.reads, 'snapshot')
+  expect(await totalFrom(777)).toEqual([1223])
+  expect(snapshot).not.toHaveBeenCalled()
+  await ask('DEL d:1500')
+  expect(await totalFrom(777)).toEqual([1222])
 })
 
 test('a large total includes the earlier writes of its transaction or script', async () => {

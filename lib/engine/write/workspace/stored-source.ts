@@ -98,6 +98,8 @@ const keysOnly = { key: encodings.key, value: undefined }
 /** A page of up to this many entries needs only a few blocks, so its CacheMiss does not count as long. */
 const shortPageEntriesMax = 64
 const boundedBytesMax = 4 << 20
+/** To count these takes about half a millisecond. */
+const edgeKeysMax = 4_096
 const lastPage: Page = { entries: [], rest: undefined }
 const neighbourScans = new WeakMap<LsmTree, NeighbourScans>()
 
@@ -216,6 +218,23 @@ export class StoredSource implements Source {
     const asked = { space: id, start, end, nowMs: this.nowMs, entriesMax: keysMax, withHeads: true }
     const counted = countIn(this.#options.snapshot?.engine ?? this.#context.engine, asked, this.#tier, this.#sequence)
     return counted === diskNeeded ? undefined : counted.entries
+  }
+
+  recallCount(space: number, range: Range): number | undefined {
+    const id = this.#idOf(space)
+    if (id === undefined || isEmpty(range)) return 0
+    if (this.#options.snapshot?.engine !== undefined) return undefined
+    const { engine, keyCounts } = this.#context
+    const sequence = this.#sequence < 0 ? native.visibleSequence(engine) : this.#sequence
+    const recalled = keyCounts.recall(id, range, { sequence, nowMs: this.nowMs })
+    if (recalled === undefined) return undefined
+    let { keys } = recalled
+    for (const edge of recalled.edges) {
+      const counted = this.countUpTo(space, edge, edgeKeysMax)
+      if (counted === undefined || counted > edgeKeysMax) return undefined
+      keys += counted
+    }
+    return keys
   }
 
   /** @see KeyCounts.countBriefly */

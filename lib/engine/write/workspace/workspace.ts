@@ -233,6 +233,10 @@ export class Workspace implements Source {
     return this.writes.length === 0 ? this.#source.countUpTo?.(this.#inSource(space), range, keysMax) : undefined
   }
 
+  recallCount(space: number, range: Range): number | undefined {
+    return this.writes.length === 0 ? this.#source.recallCount?.(this.#inSource(space), range) : undefined
+  }
+
   /** The source, which lacks the writes, and the number that a space has there. */
   beneath(space: number): { readonly source: Source; readonly space: number } {
     return { source: this.#source, space: this.#inSource(space) }

@@ -95,6 +95,11 @@ export class TimedSource implements Snapshot {
     return this.#source.countUpTo?.(space, range, keysMax)
   }
 
+  recallCount(space: number, range: Range): number | undefined {
+    if (this.#due.mayBeDue()) this.#due.onDue()
+    return this.#source.recallCount?.(space, range)
+  }
+
   nearest(space: number, range: Range, around: Neighbourhood): Promise<Neighbours> | undefined {
     if (this.#due.mayBeDue()) this.#due.onDue()
     return this.#source.nearest?.(space, range, around)
