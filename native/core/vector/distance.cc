@@ -13,7 +13,7 @@
 #define VARVE_VECTOR_TARGET __attribute__((target("avx,fma")))
 #include <cpuid.h>
 #include <immintrin.h>
-#elif defined(_M_X64) && !defined(_M_ARM64EC) && !defined(__clang__)
+#elif defined(_MSC_VER) && defined(_M_X64) && !defined(_M_ARM64EC) && !defined(__clang__)
 #define VARVE_VECTOR_AVX
 #include <immintrin.h>
 #include <intrin.h>
