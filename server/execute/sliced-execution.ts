@@ -55,7 +55,9 @@ let calculating: Promise<unknown> = Promise.resolve()
 /** After this many conflicts with a program that shares the database, the client gets the error. */
 const attemptsMax = 5
 
-const abandoned = errorReply('The query was stopped, because its connection is closing. Keep it open until the reply.')
+export const abandoned: Reply = errorReply(
+  'The query was stopped, because its connection is closing. Keep it open until the reply.'
+)
 
 /** `ahead` are the keys of the next requests, which are prefetched meanwhile. */
 export async function executeInSlices(job: SlicedJob, ahead: readonly Key[]): Promise<Reply[]> {

@@ -12,7 +12,7 @@ import type { AcrossShards, AdmittedRequest, Part } from '../../commands/base/co
 import { CommandRefusal, isSteps } from '../../commands/base/keyspace.ts'
 import { fenceWaitMs, tryAgain } from '../../commands/base/slots.ts'
 import { errorReplyTo, isRefused } from '../../execute/errors.ts'
-import { checkConnected } from '../../execute/sliced-execution.ts'
+import { abandoned, checkConnected } from '../../execute/sliced-execution.ts'
 import { errorReply, type Reply, unknownOutcome } from '../../protocol/reply.ts'
 import { requestSetting } from '../../protocol/request.ts'
 import { copyCallName, declaringSlot, needsIndexVersion } from '../../store/shard-indexes.ts'
@@ -210,7 +210,7 @@ export class AllShardsRequest {
         const answer = reader.add(message)
         if (answer !== undefined) return answer
       }
-      throw new CommandRefusal(errorReply('The connection is closed.'))
+      throw new CommandRefusal(abandoned)
     } catch (error) {
       call(callNames.end).catch(noop)
       throw error
