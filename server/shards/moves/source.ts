@@ -103,10 +103,10 @@ export class MoveSource {
     const { shard, database, time } = context.store
     // Expiry times can be converted only once this member has compared its clock with those of the others.
     if (!time.isSet) return time.reach(0)
-    if (shard.record?.move?.step === 'fenced' && this.#fence === undefined) {
+    if (shard.record?.move?.step === 'fenced') {
       const { sequence, timeMs } = database.history.end
       const indexes = move.slots[0]?.[0] === declaringSlot ? await this.#declarations() : undefined
-      this.#fence = { sequence, timeMs, indexes }
+      this.#fence ??= { sequence, timeMs, indexes }
     }
     if (this.#target !== undefined && this.#target.waitMs === undefined) return this.#copy(this.#target)
     await this.#task.sleep(this.#target?.waitMs ?? 0)

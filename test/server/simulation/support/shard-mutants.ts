@@ -11,7 +11,7 @@ export interface ShardMutant extends SimulatedMutant {
 
 const source = 'server/shards/moves/source.ts'
 const target = 'server/shards/moves/target.ts'
-const whileFenced = 'this.#fence ??= { sequence, timeMs }'
+const whileFenced = 'this.#fence ??= { sequence, timeMs, indexes }'
 const lostWrite: readonly Guarantee[] = [
   'linearizability',
   'each increment counts once',
