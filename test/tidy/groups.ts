@@ -113,7 +113,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/auth': [...internal('base'), ...server('protocol net store')],
   'server/services': [
     'lib',
-    ...internal('base workspace collections eviction'),
+    ...internal('base workspace collections eviction indexes'),
     ...server('protocol peers topology store auth')
   ],
   'server/config': [...internal('base tools'), ...server('net')],
