@@ -38,10 +38,10 @@ export { explain, runQuery } from '../indexes/query/run.ts'
 export { readerOn } from '../indexes/query/source-reader.ts'
 export { totalOf } from '../indexes/query/total.ts'
 export { type CompiledField, type CompiledSchema, compiledOf } from '../indexes/schema/attributes.ts'
+export { caseFolded } from '../indexes/schema/case-folding.ts'
 export type { FieldFlag, Schema, SchemaField, TagField, VectorField } from '../indexes/schema/schema.ts'
-export { comparedTag, decimalOf, pointsIn, tagsIn } from '../indexes/schema/values.ts'
+export { comparedTag, decimalOf, pointsIn, tagsIn, trimmedTag } from '../indexes/schema/values.ts'
 export {
-  caseFolded,
   indexKeyOfText,
   keyCharactersMax,
   withoutEscapes,

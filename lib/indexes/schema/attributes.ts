@@ -9,9 +9,10 @@ import type { Attribute, Coverage } from '../model/attribute.ts'
 import type { Document } from '../model/document.ts'
 import { behind, type Span, termOf } from '../model/spans.ts'
 import { vectorOfBytes, vectorOfJson } from '../model/vector.ts'
+import { caseFolded } from './case-folding.ts'
 import type { Schema, SchemaField, VectorField } from './schema.ts'
 import { decimalOf, pointsIn, stringsIn, tagsIn } from './values.ts'
-import { caseFolded, defaultStopWords, indexKeyOfText, wordsIn } from './words.ts'
+import { defaultStopWords, indexKeyOfText, wordsIn } from './words.ts'
 
 export interface CompiledSchema extends Coverage {
   readonly schema: Schema

@@ -1,7 +1,7 @@
 // Reads the values of a schema's fields as numbers, tags and points. A value of another form is left out.
 
+import { caseFolded } from './case-folding.ts'
 import type { TagField } from './schema.ts'
-import { caseFolded } from './words.ts'
 
 const decimal = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i
 const infinite = /^[+-]?inf(?:inity)?$/i
@@ -16,6 +16,9 @@ export function decimalOf(text: string): number | undefined {
 export const comparedTag = ({ flags }: TagField, tag: string): string =>
   flags.includes('CASESENSITIVE') ? tag : caseFolded(tag)
 
+/** As in Redis, a field without a separator keeps the outer spaces of its tags. */
+export const trimmedTag = ({ separator }: TagField, tag: string): string => (separator === '' ? tag : tag.trim())
+
 export function tagsIn(field: TagField, values: readonly unknown[]): string[] {
   const tags: string[] = []
   for (const value of values) {
@@ -24,7 +27,7 @@ export function tagsIn(field: TagField, values: readonly unknown[]): string[] {
     for (const part of field.separator !== '' && text.includes(field.separator)
       ? text.split(field.separator)
       : [text]) {
-      const tag = comparedTag(field, part.trim())
+      const tag = comparedTag(field, trimmedTag(field, part))
       if (tag !== '' || field.flags.includes('INDEXEMPTY')) tags.push(tag)
     }
   }

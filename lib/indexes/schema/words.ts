@@ -2,6 +2,7 @@
 
 import { createHash } from 'node:crypto'
 import { isAscii } from '../../base/key-text.ts'
+import { caseFolded } from './case-folding.ts'
 
 /** Those of Redis. */
 export const defaultStopWords: readonly string[] =
@@ -28,13 +29,6 @@ export function withoutEscapes(text: string): string {
   }
   return plain + text.slice(start)
 }
-
-/** A long run of combining marks would take quadratic time, so a joiner breaks it, as in Unicode's stream-safe format. */
-const normalized = (text: string): string => text.replace(/\p{M}{30}/gu, '$&\u034f').normalize('NFC')
-
-/** The form in which texts are compared without case. A final sigma would make it depend on where a prefix ends. */
-export const caseFolded = (text: string): string =>
-  isAscii(text) ? text.toLowerCase() : normalized(text.toLowerCase()).replaceAll('ς', 'σ')
 
 /** In their order, case-folded. A backslash makes the next character a part of the word. */
 export const wordsIn = (text: string): string[] => caseFolded(text).match(word)?.map(withoutEscapes) ?? []

@@ -4,14 +4,14 @@ import type { Arguments } from '../../protocol/description.ts'
 import { errorReply } from '../../protocol/reply.ts'
 import type { Caller } from './caller.ts'
 import type { Command, Part, Ranked } from './command.ts'
-import { isSteps, type Keyspace, type ReplyOrSteps, type Steps } from './keyspace.ts'
+import type { Keyspace, ReplyOrSteps, Steps } from './keyspace.ts'
 import { checkAllSlots, lacksSlots } from './slots.ts'
 
 export type { Part, Ranked }
 
 /** Each function may throw a CommandRefusal. That of any shard is the reply. */
 export interface Query<Request, Row extends Ranked, Summary> {
-  parse(args: Arguments): Request
+  parse(args: Arguments): Request | Steps<Request>
   /** Unless `isWhole`, there are other parts, so it has to return the first `offset + limit` rows and skip none. */
   part(db: Keyspace, request: Request, isWhole: boolean): Steps<Part<Row, Summary>>
   /** There is at least one part, and no key is in two of them. */
@@ -32,19 +32,28 @@ const notAlone = errorReply(
   'CROSSSLOT'
 )
 
+function* finished<Value>(outcome: Value | Steps<Value>): Steps<Value> {
+  const hasSteps = typeof outcome === 'object' && outcome !== null && 'next' in outcome
+  return hasSteps ? yield* outcome as Steps<Value> : (outcome as Value)
+}
+
 /** The members of a command with the flag `read`. */
 export function queryCommand<Request, Row extends Ranked, Summary>(query: Query<Request, Row, Summary>): Definition {
   return {
     *run(db, args) {
       checkAllSlots(db.ownership)
       if (lacksSlots(db.ownership)) return notAlone
-      const request = query.parse(args)
-      const outcome = query.reply([yield* query.part(db, request, true)], request, db)
-      return isSteps(outcome) ? yield* outcome : outcome
+      const request = yield* finished(query.parse(args))
+      return yield* finished(query.reply([yield* query.part(db, request, true)], request, db))
     },
     acrossShards: {
-      part: (db, args) => query.part(db, query.parse(args), false),
-      merge: (parts, args, caller) => query.reply(parts as Part<Row, Summary>[], query.parse(args), caller)
+      *part(db, args) {
+        return yield* query.part(db, yield* finished(query.parse(args)), false)
+      },
+      *merge(parts, args, caller) {
+        const request = yield* finished(query.parse(args))
+        return yield* finished(query.reply(parts as Part<Row, Summary>[], request, caller))
+      }
     }
   }
 }
@@ -60,8 +69,7 @@ export function declaringCommand({ inEachShard, run }: IndexChange): Definition 
       checkAllSlots(db.ownership)
       if (lacksSlots(db.ownership)) return notAlone
       yield* part(db, args)
-      const outcome = run(db, args)
-      return isSteps(outcome) ? yield* outcome : outcome
+      return yield* finished(run(db, args))
     },
     acrossShards: { part, declare: run }
   }

@@ -1,5 +1,6 @@
 // Parses the parts of a query that cannot nest: tags, ranges, circles and the clauses on vectors.
 import { withoutEscapes } from '../../../lib/internal/indexes.ts'
+import type { Steps } from '../base/keyspace.ts'
 import { metersOfUnits } from '../geo/values.ts'
 import { searchLimits } from './limits.ts'
 import type { Scanner } from './scanner.ts'
@@ -7,7 +8,10 @@ import type { Bound, FieldName, ParsedQuery, Pattern, QueryNode } from './syntax
 
 export const quoted: RegExp = /"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'/sy
 export const wildcardStart: RegExp = /w'/y
-const plainTag = /(?:[^|{}\\]|\\.)+/sy
+/** It ends before the white space that is not escaped. */
+const plainTag = /(?:[ \t-\r]*(?:[^ \t-\r|{}\\]|\\.))+/sy
+/** A parameter or a quoted text, or the star before one. */
+const literalStart = /\*?(?:\$\w|["'])/y
 const circleStart = /(?:[^\s\],(]+[\s,]+){3}[^\s\]]/y
 
 export const refuseWildcard = (scanner: Scanner): never =>
@@ -26,23 +30,28 @@ export function patternOf(scanner: Scanner, text: string): Pattern {
   return [...parts, text.slice(start)].map(withoutEscapes)
 }
 
+/** A parameter or a quoted text. A star counts only directly before or behind it. */
+export function literalPattern(scanner: Scanner): Pattern {
+  const before = scanner.take('*') ? [''] : []
+  const text = scanner.textParameter() ?? withoutEscapes((scanner.match(quoted) ?? scanner.fail()).slice(1, -1))
+  const isPrefix = scanner.text[scanner.at] === '*' && scanner.take('*')
+  return isPrefix ? [...before, text, ''] : [...before, text]
+}
+
 function tag(scanner: Scanner): Pattern {
-  const first = scanner.peek()
-  const parameter = scanner.textParameter()
-  if (parameter !== undefined) return scanner.take('*') ? [parameter, ''] : [parameter]
-  if (first === '"' || first === "'") return [withoutEscapes((scanner.match(quoted) ?? scanner.fail()).slice(1, -1))]
-  if (first === 'w' && scanner.sees(wildcardStart)) refuseWildcard(scanner)
-  const pattern = patternOf(scanner, scanner.match(plainTag) ?? scanner.fail())
-  return pattern.map((part, i) => (i === pattern.length - 1 ? part.trimEnd() : part))
+  if (scanner.sees(literalStart)) return literalPattern(scanner)
+  if (scanner.sees(wildcardStart)) refuseWildcard(scanner)
+  return patternOf(scanner, scanner.match(plainTag) ?? scanner.fail())
 }
 
 /** { tag | tag … } */
-export function tagList(scanner: Scanner, field: FieldName): QueryNode {
+export function* tagList(scanner: Scanner, field: FieldName): Steps<QueryNode> {
   scanner.expect('{')
   const tags = [tag(scanner)]
   while (scanner.take('|')) {
     scanner.countTerms()
     tags.push(tag(scanner))
+    if (scanner.endsSlice()) yield
   }
   scanner.expect('}')
   return { kind: 'tags', field, tags }

@@ -50,7 +50,7 @@ const treeOf = ({ filter, knn }: ParsedQuery): string =>
 
 function* part(db: Keyspace, request: SearchRequest, isWhole: boolean): Steps<Part<Ranked, string>> {
   const index = (yield* findIndex(db, request.options.index)) ?? noSuchIndex(request.options.index)
-  const { query } = planOf(db, index, request, isWhole)
+  const { query } = yield* planOf(db, index, request, isWhole)
   const { reason, entriesRead } = yield* explain(index.reader, query)
   return { rows: [], summary: `Plan: ${reason} Documents read: ${entriesRead}.\n` }
 }

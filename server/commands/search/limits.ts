@@ -11,6 +11,8 @@ export const searchLimits = {
   /** redis-om adds a level for each `and` and `or`. */
   nesting: 256,
   terms: 2_048,
+  /** Each term may have its own field, sign and two pairs of parentheses, as in the queries of redis-om. */
+  operators: 8_192,
   /** The conditions that no index answers, such as phrases. */
   documentTests: 128,
   phraseCharacters: 8_192,

@@ -6,11 +6,13 @@
 //               | '*' | tags | bracketed | phrase | '%' word '%' | word        in dialect 1: word+
 
 import { caseFolded, withoutEscapes, wordSeparators, wordsIn } from '../../../lib/internal/indexes.ts'
+import type { Steps } from '../base/keyspace.ts'
 import {
   attributesStart,
   bracketed,
   comparison,
   knnClause,
+  literalPattern,
   patternOf,
   quoted,
   refuseWildcard,
@@ -20,10 +22,13 @@ import {
 import { noRanking } from './errors.ts'
 import { searchLimits } from './limits.ts'
 import { Scanner } from './scanner.ts'
-import type { FieldName, ParsedQuery, QueryNode, QueryText } from './syntax.ts'
+import type { FieldName, ParsedQuery, PhraseForm, QueryNode, QueryText } from './syntax.ts'
 
 /** The fields that the enclosing `@name:` has chosen. */
 type Scope = readonly FieldName[] | undefined
+
+/** A parameter or a text in double quotes, with a star before or behind it. */
+const starredLiteral = /\*["$]|(?:\$\w+|"(?:[^"\\]|\\.)*")\*/sy
 
 function createTokens() {
   const letter = `[^${wordSeparators}]`
@@ -36,7 +41,7 @@ function createTokens() {
 // They are created at the first query, so that a server without indexes does not load their code.
 let tokens: ReturnType<typeof createTokens> | undefined
 
-export const parseQuery = (query: QueryText): ParsedQuery => new Parser(query).query()
+export const parseQuery = (query: QueryText): Steps<ParsedQuery> => new Parser(query).query()
 
 function joined(kind: 'and' | 'or', nodes: readonly QueryNode[]): QueryNode {
   if (nodes.length === 1) return nodes[0] as QueryNode
@@ -50,7 +55,6 @@ class Parser {
   readonly #word: RegExp
   readonly #gap: RegExp
   #depth = 0
-  #operators = 0
 
   constructor(query: QueryText) {
     tokens ??= createTokens()
@@ -60,9 +64,9 @@ class Parser {
     this.#gap = this.#isDialect1 ? tokens.gapInDialect1 : tokens.gap
   }
 
-  query(): ParsedQuery {
+  *query(): Steps<ParsedQuery> {
     const scanner = this.#scanner
-    const filter = this.#peek() === '' ? joined('or', []) : this.#expression(undefined)
+    const filter = this.#peek() === '' ? joined('or', []) : yield* this.#expression(undefined)
     const knn = scanner.take('=>') ? knnClause(scanner) : undefined
     if (scanner.peek() !== '') scanner.fail()
     return { filter, knn }
@@ -83,45 +87,44 @@ class Parser {
     return next !== '' && next !== ')' && next !== '|' && next !== '='
   }
 
-  #expression(scope: Scope): QueryNode {
+  #expression(scope: Scope): Steps<QueryNode> {
     return this.#isDialect1 ? this.#intersection(scope) : this.#union(scope)
   }
 
-  #intersection(scope: Scope): QueryNode {
+  *#intersection(scope: Scope): Steps<QueryNode> {
     const nodes: QueryNode[] = []
-    do nodes.push(this.#isDialect1 ? this.#union(scope) : this.#operand(scope))
+    do nodes.push(this.#isDialect1 ? yield* this.#union(scope) : yield* this.#operand(scope))
     while (this.#hasOperand())
     return joined('and', nodes)
   }
 
-  #union(scope: Scope): QueryNode {
+  *#union(scope: Scope): Steps<QueryNode> {
     const nodes: QueryNode[] = []
-    do nodes.push(this.#isDialect1 ? this.#operand(scope) : this.#intersection(scope))
+    do nodes.push(this.#isDialect1 ? yield* this.#operand(scope) : yield* this.#intersection(scope))
     while (this.#peek() === '|' && this.#scanner.take('|'))
     return joined('or', nodes)
   }
 
-  #operand(scope: Scope): QueryNode {
+  *#operand(scope: Scope): Steps<QueryNode> {
     const scanner = this.#scanner
+    if (scanner.endsSlice()) yield
     const first = this.#peek()
-    if (first !== '-' && first !== '(' && first !== '@') return this.#leaf(first, scope)
+    if (first !== '-' && first !== '(' && first !== '@') return yield* this.#leaf(first, scope)
     if (++this.#depth > searchLimits.nesting) scanner.fail(`The query has more than ${searchLimits.nesting} levels`)
-    // Each term may have its own field, sign and two pairs of parentheses, as in the queries of redis-om.
-    if (++this.#operators > 4 * searchLimits.terms)
-      scanner.fail(`The query has more than ${4 * searchLimits.terms} operators`)
+    scanner.countOperator()
     scanner.at++
     let node: QueryNode
-    if (first === '@') node = this.#inFields()
-    else if (first === '-') node = { kind: 'not', operand: this.#operand(scope) }
+    if (first === '@') node = yield* this.#inFields()
+    else if (first === '-') node = { kind: 'not', operand: yield* this.#operand(scope) }
     else {
-      node = this.#expression(scope)
+      node = yield* this.#expression(scope)
       scanner.expect(')')
     }
     this.#depth--
     return node
   }
 
-  #inFields(): QueryNode {
+  *#inFields(): Steps<QueryNode> {
     const scanner = this.#scanner
     const fields = [scanner.field()]
     while (scanner.take('|')) {
@@ -133,13 +136,15 @@ class Parser {
       return comparison(scanner, this.#only(fields))
     }
     const next = this.#peek()
-    return this.#isDialect1 && !'{[('.includes(next) ? this.#alternativesIn(fields) : this.#operand(fields)
+    return this.#isDialect1 && !'{[('.includes(next)
+      ? yield* this.#alternativesIn(fields)
+      : yield* this.#operand(fields)
   }
 
   /** In dialect 1, the field of `@name:a|b` applies to both words. */
-  #alternativesIn(scope: Scope): QueryNode {
-    const nodes = [this.#operand(scope)]
-    while (this.#scanner.match(/\|(?![\s(-]*@)/y) !== undefined) nodes.push(this.#operand(scope))
+  *#alternativesIn(scope: Scope): Steps<QueryNode> {
+    const nodes = [yield* this.#operand(scope)]
+    while (this.#scanner.match(/\|(?![\s(-]*@)/y) !== undefined) nodes.push(yield* this.#operand(scope))
     return joined('or', nodes)
   }
 
@@ -147,38 +152,42 @@ class Parser {
     return scope?.length === 1 ? (scope[0] as FieldName) : this.#scanner.fail()
   }
 
-  #leaf(first: string, fields: Scope): QueryNode {
+  *#leaf(first: string, fields: Scope): Steps<QueryNode> {
     const scanner = this.#scanner
     const { at } = scanner
     scanner.countTerms()
+    if (scanner.sees(starredLiteral))
+      return { kind: 'pattern', fields, at, pattern: literalPattern(scanner).map(caseFolded) }
     switch (first) {
       case '{':
-        return tagList(scanner, this.#only(fields))
+        return yield* tagList(scanner, this.#only(fields))
       case '[':
         return bracketed(scanner, this.#only(fields))
       case '"':
       case "'":
-        return this.#phrase((scanner.match(quoted) ?? scanner.fail()).slice(1, -1), fields, at + 1, true)
+        return this.#phrase((scanner.match(quoted) ?? scanner.fail()).slice(1, -1), fields, at + 1, 'quoted')
       case '%':
         return this.#fuzzy(fields)
       case '~':
         return scanner.unsupported('The optional term', noRanking)
-      case '$': {
-        const text = scanner.textParameter() ?? scanner.fail()
-        if (scanner.text[scanner.at] !== '*') return this.#phrase(text, fields, at, false)
-        scanner.at++
-        return { kind: 'pattern', fields, at, pattern: [caseFolded(text), ''] }
-      }
+      case '$':
+        return this.#phrase(scanner.textParameter() ?? scanner.fail(), fields, at, 'parameter')
       default:
-        return this.#words(fields)
+        return yield* this.#words(fields)
     }
   }
 
-  #words(fields: Scope): QueryNode {
+  *#words(fields: Scope): Steps<QueryNode> {
     const nodes = [this.#oneWord(fields)]
-    while (this.#isDialect1 && this.#peek() !== '' && this.#scanner.sees(this.#word)) {
+    while (
+      this.#isDialect1 &&
+      this.#peek() !== '' &&
+      this.#scanner.sees(this.#word) &&
+      !this.#scanner.sees(starredLiteral)
+    ) {
       this.#scanner.countTerms()
       nodes.push(this.#oneWord(fields))
+      if (this.#scanner.endsSlice()) yield
     }
     return joined('and', nodes)
   }
@@ -191,16 +200,16 @@ class Parser {
     const text = scanner.match(this.#word) ?? scanner.fail()
     if (text === '*' && fields === undefined) return { kind: 'all' }
     const pattern = text.includes('*') ? patternOf(scanner, text) : [text]
-    if (pattern.length === 1) return this.#phrase(text, fields, at, false)
+    if (pattern.length === 1) return this.#phrase(text, fields, at, 'word')
     return { kind: 'pattern', fields, at, pattern: pattern.map(caseFolded) }
   }
 
-  #phrase(text: string, fields: Scope, at: number, isQuoted: boolean): QueryNode {
+  #phrase(text: string, fields: Scope, at: number, form: PhraseForm): QueryNode {
     if (text.length > searchLimits.phraseCharacters)
       this.#scanner.fail(`A word or phrase has more than ${searchLimits.phraseCharacters} characters`, at)
     const words = text === '' ? [''] : wordsIn(text)
     this.#scanner.countTerms(Math.max(0, words.length - 1))
-    return { kind: 'phrase', fields, at, words, isQuoted }
+    return { kind: 'phrase', fields, at, words, form }
   }
 
   #fuzzy(fields: Scope): QueryNode {

@@ -1,6 +1,6 @@
 // Turns the request of FT.SEARCH into a query for the planner.
 import { type Attribute, type Order, type PlannedQuery, termOf } from '../../../lib/internal/indexes.ts'
-import type { Keyspace } from '../base/keyspace.ts'
+import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { fail } from './errors.ts'
 import type { SearchIndex } from './search-index.ts'
 import type { SearchRequest } from './search-options.ts'
@@ -32,7 +32,7 @@ const scannedRangeOf = (request: SearchRequest): NodeOf<'vector-range'> | undefi
   )
 
 /** @see Query.part for `isWhole` */
-export function planOf(db: Keyspace, index: SearchIndex, request: SearchRequest, isWhole: boolean): Plan {
+export function* planOf(db: Keyspace, index: SearchIndex, request: SearchRequest, isWhole: boolean): Steps<Plan> {
   const { options } = request
   const { knn } = request.query
   let { filter } = request.query
@@ -48,7 +48,7 @@ export function planOf(db: Keyspace, index: SearchIndex, request: SearchRequest,
     }
     filter = { kind: 'and', operands: conjunctsOf(filter).map((node) => (node === range ? { kind: 'all' } : node)) }
   }
-  const where = translator.predicateOf(filter) ?? nothing
+  const where = (yield* translator.predicateOf(filter)) ?? nothing
   const { distances } = translator
   const order = options.sortBy === undefined ? undefined : orderOf(index, options.sortBy, distances)
   const sortsLater = sortsNeighbours(request)

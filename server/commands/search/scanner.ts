@@ -7,13 +7,19 @@ import type { FieldName, QueryText } from './syntax.ts'
 // Redis wants punctuation in a name escaped, but LangChain sends `@metadata.year`.
 const fieldName = /(?:[^\s:|=<>!(){}[\]@\\]|\\.)+/sy
 const plainValue = /[^\s,;|(){}[\]]+/y
+const signOfParameter = /[+-](?=\$)/y
 const parameterName = /\$\w+/y
+
+/** The work between two pauses, in characters of the query. */
+const work = { ofSlice: 12_000, ofTerm: 32, ofOperator: 8 } as const
 
 export class Scanner {
   readonly query: QueryText
   readonly text: string
   at = 0
   #terms = 0
+  #operators = 0
+  #sliceEnd: number = work.ofSlice
   #bytes: number
 
   constructor(query: QueryText) {
@@ -33,6 +39,19 @@ export class Scanner {
   countTerms(count = 1): void {
     this.#terms += count
     if (this.#terms > searchLimits.terms) this.fail(`The query has more than ${searchLimits.terms} terms`)
+  }
+
+  countOperator(): void {
+    if (++this.#operators > searchLimits.operators)
+      this.fail(`The query has more than ${searchLimits.operators} operators`)
+  }
+
+  /** If it returns true, the caller has to pause. */
+  endsSlice(): boolean {
+    const done = this.at + work.ofTerm * this.#terms + work.ofOperator * this.#operators
+    if (done < this.#sliceEnd) return false
+    this.#sliceEnd = done + work.ofSlice
+    return true
   }
 
   /** Skips white space, and returns the next character. It is empty at the end. */
@@ -96,7 +115,8 @@ export class Scanner {
   number(min = Number.NEGATIVE_INFINITY, max = Number.POSITIVE_INFINITY): number {
     this.peek()
     const { at } = this
-    const number = decimalOf(this.value()) ?? this.fail('Syntax error: expected a number', at)
+    const sign = this.match(signOfParameter) === '-' ? -1 : 1
+    const number = sign * (decimalOf(this.value()) ?? this.fail('Syntax error: expected a number', at))
     return number >= min && number <= max ? number : this.fail(`Expected a number from ${min} to ${max}`, at)
   }
 }

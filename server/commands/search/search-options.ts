@@ -1,5 +1,6 @@
 // The arguments of FT.SEARCH and FT.EXPLAIN.
 import { type Arguments, argument } from '../../protocol/description.ts'
+import type { Steps } from '../base/keyspace.ts'
 import { ArgumentReader, nameOf } from './argument-reader.ts'
 import { fail } from './errors.ts'
 import { searchLimits } from './limits.ts'
@@ -31,7 +32,7 @@ export interface SearchRequest {
   readonly query: ParsedQuery
 }
 
-export function searchRequestOf(args: Arguments): SearchRequest {
+export function* searchRequestOf(args: Arguments): Steps<SearchRequest> {
   const text = argument(args, 1)
   if (text.length > searchLimits.queryBytes) fail(`The query has more than ${searchLimits.queryBytes} bytes`)
   const options: SearchOptions = {
@@ -48,7 +49,7 @@ export function searchRequestOf(args: Arguments): SearchRequest {
     isDescending: false
   }
   for (const reader = new ArgumentReader('FT.SEARCH', args, 2); !reader.isAtEnd; ) readOption(reader, options)
-  return { options, query: parseQuery(options) }
+  return { options, query: yield* parseQuery(options) }
 }
 
 function readOption(reader: ArgumentReader, options: SearchOptions): void {

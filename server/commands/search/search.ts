@@ -28,13 +28,8 @@ type Found = Part<Row, number>
 function* part(db: Keyspace, request: SearchRequest, isWhole: boolean): Steps<Found> {
   const { options } = request
   const index = (yield* findIndex(db, options.index)) ?? noSuchIndex(options.index)
-  // The parser and the translator have no slices, so a long query pauses after each.
-  db.collections.spend(options.text.length >>> 3)
-  if (db.isSliceOver) yield
-  const { query, distances, laterOrder } = planOf(db, index, request, isWhole)
+  const { query, distances, laterOrder } = yield* planOf(db, index, request, isWhole)
   const content = options.wantsContent ? new Content(db, index.compiled, options, distances) : undefined
-  db.collections.spend(options.text.length >>> 3)
-  if (db.isSliceOver) yield
   const { matches, total = 0 } = yield* runQuery(index.reader, query)
   const rows: Row[] = []
   for (const { rank, key, document } of matches) {

@@ -21,9 +21,12 @@ export interface VectorClause {
   readonly alias: string | undefined
 }
 
+/** How the query has written a phrase. */
+export type PhraseForm = 'word' | 'quoted' | 'parameter'
+
 /** Without `fields`, it concerns all TEXT fields. */
 export type TextNode = { readonly fields: readonly FieldName[] | undefined; readonly at: number } & (
-  | { readonly kind: 'phrase'; readonly words: readonly string[]; readonly isQuoted: boolean }
+  | { readonly kind: 'phrase'; readonly words: readonly string[]; readonly form: PhraseForm }
   | { readonly kind: 'pattern'; readonly pattern: Pattern }
   | { readonly kind: 'fuzzy'; readonly word: string; readonly edits: number }
 )

@@ -16,8 +16,10 @@ import {
   type SchemaField,
   type TagField,
   tagsIn,
+  trimmedTag,
   type VectorField
 } from '../../../lib/internal/indexes.ts'
+import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { degreesOf, distanceOf, earthRadius } from '../geo/sphere.ts'
 import { fail, positionIn } from './errors.ts'
 import { searchLimits } from './limits.ts'
@@ -33,6 +35,8 @@ export interface Target {
   distanceTo(document: Document): number | undefined
 }
 
+type Budget = Pick<Keyspace['collections'], 'spend' | 'isSliceOver'>
+
 export const nothing: Predicate = { or: [] }
 const anyOf = (or: Predicate[]): Predicate => (or.length === 1 ? (or[0] as Predicate) : { or })
 const allOf = (and: Predicate[]): Predicate => (and.length === 1 ? (and[0] as Predicate) : { and })
@@ -42,34 +46,45 @@ export class Translator {
   readonly distances: (readonly [name: string, target: Target])[] = []
   readonly #index: SearchIndex
   readonly #query: QueryText
-  readonly #work: { spend(units: number): void }
+  readonly #work: Budget
   #terms = 0
   #tests = 0
   /** All tests of a document share its words. */
   #tested: { readonly document: Document; readonly words: Map<CompiledField, string[][]> } | undefined
 
-  constructor(index: SearchIndex, query: QueryText, work: { spend(units: number): void }) {
+  constructor(index: SearchIndex, query: QueryText, work: Budget) {
     this.#index = index
     this.#query = query
     this.#work = work
   }
 
   /** Undefined if the node has only stop words. As in Redis, the rest of the query then applies without it. */
-  predicateOf(node: QueryNode): Predicate | undefined {
+  *predicateOf(node: QueryNode): Steps<Predicate | undefined> {
+    if (this.#work.isSliceOver) yield
     switch (node.kind) {
       case 'all':
         return this.#index.all
       case 'and':
       case 'or': {
-        const operands = node.operands.map((each) => this.predicateOf(each)).filter((each) => each !== undefined)
+        const operands: Predicate[] = []
+        for (const each of node.operands) {
+          const operand = yield* this.predicateOf(each)
+          if (operand !== undefined) operands.push(operand)
+        }
         return operands.length === 0 ? undefined : (node.kind === 'and' ? allOf : anyOf)(operands)
       }
       case 'not': {
-        const not = this.predicateOf(node.operand)
+        const not = yield* this.predicateOf(node.operand)
         return not && { not }
       }
-      case 'tags':
-        return this.#in(node.field, 'TAG', (field) => anyOf(node.tags.map((tag) => this.#tag(field, tag))))
+      case 'tags': {
+        const tags: Predicate[] = []
+        for (const tag of node.tags) {
+          tags.push(this.#in(node.field, 'TAG', (field) => this.#tag(field, tag)))
+          if (this.#work.isSliceOver) yield
+        }
+        return anyOf(tags)
+      }
       case 'range':
         return this.#in(node.field, 'NUMERIC', (field) => this.#condition(field, rangeOf(node)))
       case 'circle':
@@ -140,6 +155,7 @@ export class Translator {
   }
 
   #condition({ attribute }: CompiledField, range: IndexRange): Predicate {
+    this.#work.spend(4)
     return new Condition(this.#index.stored, range, attribute)
   }
 
@@ -168,10 +184,9 @@ export class Translator {
   }
 
   #tag(field: CompiledField, tag: Pattern): Predicate {
-    return this.#pattern(
-      field,
-      tag.map((part) => comparedTag(field.declared as TagField, part))
-    )
+    const declared = field.declared as TagField
+    const parts = tag.map((part) => comparedTag(declared, tag.length === 1 ? trimmedTag(declared, part) : part))
+    return this.#pattern(field, parts)
   }
 
   #pattern(field: CompiledField, pattern: Pattern): Predicate {
@@ -187,11 +202,11 @@ export class Translator {
   #phrase(node: NodeOf<'phrase'>): Predicate | undefined {
     const { stopWords } = this.#index.compiled
     // Redis refuses this, and redis-om explains the error to its users.
-    if (node.isQuoted && this.#query.dialect === 1 && stopWords.has(node.words[0] ?? ''))
+    if (node.form === 'quoted' && this.#query.dialect === 1 && stopWords.has(node.words[0] ?? ''))
       this.#fail('Syntax error', node.at)
     const words = node.words.filter((word) => !stopWords.has(word))
-    // A parameter or an escaped quote without any word must not lift its condition.
-    if (words.length === 0) return node.words.length === 0 ? nothing : undefined
+    // Only a bare stop word is left out. Otherwise `@owner:$name` would find everything for the name Will.
+    if (words.length === 0) return node.form === 'word' && node.words.length > 0 ? undefined : nothing
     const phrase = phraseText(words)
     return this.#inTexts(node, (field) => {
       const conditions = words.map((word) => this.#pattern(field, [word]))

@@ -54,6 +54,28 @@ describe.each(versions)('%s', (_, createClient, RESP) => {
     expect(await client.dbSize()).toBe(0)
   })
 
+  test('changes JSON documents, and finds their neighbours', async () => {
+    const { json, ft } = (await connect()).client
+    await ft.create(
+      'i',
+      { '$.v': { type: 'VECTOR', AS: 'v', ALGORITHM: 'HNSW', TYPE: 'FLOAT32', DIM: 2, DISTANCE_METRIC: 'L2' } },
+      { ON: 'JSON' }
+    )
+    await json.mSet(['a', 'b'].map((key) => ({ key, path: '$', value: { v: [1] } })))
+    expect(await json.arrAppend('a', '$.v', 0)).toEqual([2])
+    expect(await json.numIncrBy('a', '$.v[0]', 2)).toEqual([3])
+    await json.merge('b', '$', { v: [0, 1] })
+    expect(await json.mGet(['a', 'missing'], '$.v')).toEqual([[[3, 0]], null])
+    expect(await json.get('b')).toEqual({ v: [0, 1] })
+    const found = await ft.search('i', '*=>[KNN 2 @v $v AS d]', { PARAMS: { v: Buffer.alloc(8) }, RETURN: 'd' })
+    expect(found).toMatchObject({
+      documents: [
+        { id: 'b', value: { d: '1' } },
+        { id: 'a', value: { d: '9' } }
+      ]
+    })
+  })
+
   test('connects, stores, reads, deletes', async () => {
     stopClock()
     const { client } = await connect()

@@ -31,6 +31,22 @@ test.each([
   expect(await script.exec(['a'], ['b'])).toEqual(['OK', ['b']])
 })
 
+test('the JSON methods of @upstash/redis', async () => {
+  const redis = new Redis((await servedRest()).rest)
+  const { json } = redis
+  expect(await json.set('a', '$', { n: 1, list: [1], on: true, name: 'é' })).toBe('OK')
+  expect(await json.set('a', '$.n', 5, { nx: true })).toBeNull()
+  expect(await json.numincrby('a', '$.n', 2)).toEqual([3])
+  expect(await json.arrappend('a', '$.list', 2, { x: 1 })).toEqual([3])
+  expect(await json.arrpop('a', '$.list')).toEqual([{ x: 1 }])
+  expect(await json.toggle('a', '$.on')).toEqual([0])
+  expect(await json.merge('a', '$', { on: null })).toBe('OK')
+  expect(await json.type('a', '$.list')).toEqual(['array'])
+  expect(await json.objkeys('a', '$')).toEqual([['n', 'list', 'name']])
+  expect(await json.mget(['a', 'missing'], '$.n')).toEqual([[3], null])
+  expect(await redis.multi().json.del('a', '$.n').json.get('a').exec()).toEqual([1, { list: [1, 2], name: 'é' }])
+})
+
 test('subscriptions of @upstash/redis', async () => {
   const server = await servedRest()
   const redis = new Redis(server.rest)

@@ -1,10 +1,12 @@
 // The replies of the search commands, and how they work with users, transactions, expiry and restarts.
 import { readFileSync } from 'node:fs'
 import { expect, test, vi } from 'vitest'
+import { restore } from '../../../../lib/index.ts'
+import { DatabaseStore } from '../../../../server/store/stand-alone.ts'
 import { scratch } from '../../../support/directory.ts'
-import { databaseStore } from '../../support/served.ts'
+import { atEnd, databaseStore } from '../../support/served.ts'
 import { useCheapHashes, usersWith } from '../../support/users.ts'
-import { searching } from './support/searching.ts'
+import { searching, vectorOf } from './support/searching.ts'
 
 useCheapHashes()
 
@@ -43,6 +45,42 @@ test('JSON documents are found once by each of their values, and keep their digi
     ['$.id', '12345678901234567890', 'n', '1', '$.t[0]', 'x y']
   ])
   expect(await search('z', 'RETURN 1 n DIALECT 3')).toEqual([1, 'a', ['n', '[1,2]']])
+})
+
+test('a tag without a separator keeps its outer spaces, as the keys of LangGraph need', async () => {
+  const { send, keys } = await searching()
+  await send('FT.CREATE i ON JSON SCHEMA $[0] AS t TAG')
+  await send('MSET', 'a', '[" k"]', 'b', '["k "]', 'c', '["k"]')
+  expect([await keys('@t:{\\ k}'), await keys('@t:{k\\  }'), await keys('@t:{ k }')]).toEqual(['a', 'b', 'c'])
+})
+
+test('a restored backup has its index, which on a full disk answers, shrinks and is dropped', async () => {
+  const [store, backups, path] = [await databaseStore(), scratch(), scratch()]
+  const first = await searching({ store })
+  await first.send('FT.CREATE i SCHEMA t TEXT v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2')
+  for (const n of [1, 2, 3]) await first.send(`HSET k${n} t red v`, vectorOf(n))
+  await store.database.backup(backups)
+  await restore(backups, path)
+  const full = await DatabaseStore.open(path, { diskReserveBytes: 2 ** 52 })
+  atEnd(() => full.close())
+  await expect.poll(() => full.database.health, { timeout: 30_000, interval: 5 }).toBe('stopped')
+  const { send, keys } = await searching({ store: full })
+  for (const line of ['HSET k4 t red', 'FT.CREATE j SCHEMA t TAG']) expect(await send(line)).toMatch(/^-MISCONF/)
+  expect(await send('HDEL k2 t')).toBe(1)
+  expect(await keys('red=>[KNN 5 @v $v]', 'PARAMS 2 v', vectorOf(9))).toBe('k3 k1')
+  expect(await send('VARVE.INDEX VERIFY i')).toEqual([
+    'ok',
+    1,
+    'entries',
+    3,
+    'missing',
+    0,
+    'extra',
+    0,
+    'duplicates',
+    []
+  ])
+  expect([await send('FT.DROPINDEX i DD'), await send('DBSIZE'), await send('FT._LIST')]).toEqual(['OK', 0, []])
 })
 
 test('FT.INFO has its fields where node-redis 4 reads them', async () => {

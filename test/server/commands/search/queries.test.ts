@@ -1,13 +1,31 @@
 // The query language of FT.SEARCH: examples, errors, limits, and random queries.
+
+import { createHash } from 'node:crypto'
 import { expect, test } from 'vitest'
-import { caseFolded } from '../../../../lib/indexes/schema/words.ts'
+import { caseFolded } from '../../../../lib/indexes/schema/case-folding.ts'
+import { parseQuery } from '../../../../server/commands/search/parser.ts'
 import { campaign, seedOf } from '../../../support/campaign.ts'
 import { type Random, randomOf } from '../../support/random.ts'
 import { searching, vectorOf } from './support/searching.ts'
 
 const seed = seedOf('search queries')
 const long = 'x'.repeat(70_000)
-const parameters = ['PARAMS', 8, 'v', vectorOf(0, 0), 'tag', 'a@b.c', 'n', 20, 'signs', '*|}']
+const parameters = [
+  'PARAMS',
+  12,
+  'part',
+  'IK',
+  'stop',
+  'Will',
+  'v',
+  vectorOf(0, 0),
+  'tag',
+  'a@b.c',
+  'n',
+  20,
+  'signs',
+  '*|}'
+]
 
 async function bikes() {
   const client = await searching()
@@ -81,6 +99,17 @@ const examples: readonly (readonly [string, string, string?])[] = [
   ['@m.kind:{$tag}', 'b'],
   ['@m.kind:{$signs}', ''],
   ['bike @name:$signs', ''],
+  ['bike @name:$stop', ''],
+  ['bike -@name:$stop', 'a b'],
+  ['bike @name:("IT")', '', '-Syntax error at offset 13 near IT'],
+  ['city *$part*', 'a b'],
+  ['*$part | $part*', ''],
+  ['"moun"* | *"lair"', 'c d'],
+  ['@m.kind:{*$part*}', 'a'],
+  ['@m.kind:{"a@b"*}', 'b'],
+  ['@m.kind:{*"-bike"}', 'a'],
+  ['@m.kind:{\\ city\\ }', 'a'],
+  ['@price:[-$n (+$n]', 'a c'],
   ['@m.kind:{ne*|*bike}', 'a b'],
   ['@m.kind:{ne\\*}', ''],
   [`@m.kind:{${long}1}`, 'd'],
@@ -161,6 +190,26 @@ test('a query at a limit runs, and one beyond it or with a missing feature is re
 test('normalization does not sort a long run of combining marks as a whole', () => {
   const runs = caseFolded('\u0301\u0316'.repeat(300)).split('\u034f')
   expect(Math.max(...runs.map(({ length }) => length))).toBe(30)
+})
+
+test('case folding is that of Unicode 14 in every version of Node.js', () => {
+  const codes = Array.from({ length: 0x10000 }, (_, code) => code).filter((code) => code < 0xd800 || code > 0xdfff)
+  const folded = caseFolded(codes.map((code) => String.fromCharCode(code)).join(' '))
+  // Computed with the tables of Python 3.11.
+  expect(createHash('sha256').update(folded).digest('hex')).toBe(
+    '0455260dc6e352485321ae61686181eef8c74fe1b258e7ce754155ce7e055614'
+  )
+  // Unicode 16 has added these capital letters, this composition and this mark.
+  const later = '\u1c89 \u{10d50} \u{105d2}\u0307 x\u0897\u0316'
+  expect(caseFolded(later)).toBe(later)
+  expect(caseFolded('한が й ệ'.normalize('NFD'))).toBe('한が й ệ')
+})
+
+test.each([1, 2])('only a long query is parsed with pauses, in dialect %d', (dialect) => {
+  const pausesOf = (text: string): number => [...parseQuery({ text, dialect, parameters: undefined })].length
+  expect(pausesOf('red @t:{x|y} @n:[1 2]')).toBe(0)
+  for (const text of ['x '.repeat(2_000), `@t:{${'x|'.repeat(2_000)}y}`, `${'-'.repeat(200)}x `.repeat(40)])
+    expect(pausesOf(text)).toBeGreaterThan(3)
 })
 
 test('a damaged query gets a result, or an error with its position', async () => {
