@@ -138,6 +138,7 @@ function explained(error: unknown, member: Target): Error {
   if (error.word === importErrors.outdated) return new Restart(error.message, { needsCopy: false })
   const reason = withoutControls(error.message).replace(/\.$/, '')
   if (error.word === importErrors.notApplied || reason.startsWith('Protocol error')) return notApplied(reason)
+  if (error.word === 'DUPLICATE') return notApplied(`a write: ${reason}`)
   if (!reason.startsWith("unknown command 'VARVE.IMPORT'")) return connectionExit(error, member)
   return exit(exitCodes.failed, `The target ${endpointText(member)} is no varve, or too old for --follow. Upgrade it.`)
 }
