@@ -524,9 +524,9 @@ export class Server {
   }
 }
 
-/** Keeps writes off the fast path while there are indexes, for which they have to read. */
+/** Keeps writes off the fast path while its database has indexes, for which they have to read. */
 const indexesOf = ({ indexes }: Store): Observer => ({
-  ignores: (_, { flags }) => !flags.includes('write') || !indexes.mayExist
+  ignores: (_, { flags }) => !flags.includes('write') || !indexes.mayExistIn(0)
 })
 
 /** Clients can choose local reads with READONLY if the configuration bounds their staleness. */

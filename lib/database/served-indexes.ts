@@ -18,8 +18,9 @@ export class ServedIndexes {
     this.#spaceNames = spaceNames
   }
 
-  get exist(): boolean {
-    return this.#components.spaces.hasDerived(this.#spaceNames)
+  /** Without a name, in any space of the server. */
+  existIn(spaceName?: string): boolean {
+    return this.#components.spaces.hasDerived(spaceName === undefined ? this.#spaceNames : [spaceName])
   }
 
   /** Has to follow a batch that changes the catalog, before a program can write past a new index. */

@@ -37,7 +37,7 @@ export class DatabaseWrites implements QueuedDatabase {
     const served = new ServedIndexes(engine, spaceNames)
     this.#served = served
     this.databases = new Databases(engine, () => this.#isSwapping)
-    this.indexes = new StoreIndexes({ databases: this.databases, hasApplied: () => served.exist })
+    this.indexes = new StoreIndexes({ databases: this.databases, hasApplied: (name) => served.existIn(name) })
     this.#sharePositions(databaseIndexes)
   }
 

@@ -25,7 +25,7 @@ import { Workspace, type Write } from '../../lib/internal/workspace.ts'
 import type { Ownership } from '../topology/shards/ownership.ts'
 import { writesAt } from './databases.ts'
 import { bytesOf, type DecisionOutcome, runDecision, View, writeDecision } from './decisions.ts'
-import type { StoreIndexes } from './indexes/store-indexes.ts'
+import type { Indexes } from './indexes/types.ts'
 import { checkServed, ownershipIn } from './shard-state.ts'
 import { eachSlice, isLong, writtenInSlices } from './sliced-commit.ts'
 import {
@@ -40,7 +40,7 @@ import type { WriteLock } from './write-lock.ts'
 
 /** The operations that the queue needs of a database. */
 export interface QueuedDatabase {
-  readonly indexes?: StoreIndexes
+  readonly indexes?: Indexes
   /** Puts of keys and values that lie in chunks of bytes, each of them a write of its own. */
   putZeroCopy(bursts: readonly Spans[]): Promise<unknown>
   /**
@@ -161,7 +161,7 @@ export class DecisionQueue {
   putZeroCopy(puts: Spans): Promise<void> {
     if (this.#lock?.isReleased === false)
       return this.#after(this.#lock, bytesOf(puts), true, () => this.putZeroCopy(puts))
-    if (this.#waiting.length > 0 || this.#database.indexes?.mayExist === true)
+    if (this.#waiting.length > 0 || this.#database.indexes?.mayExistIn(0) === true)
       return this.decide(placedDecision(puts), false)
     if (!this.#isAlwaysSynced && !this.#isBlocked && this.#zeroCopy.length === 0) {
       for (const observer of this.#observers) observer.written(puts)
@@ -247,8 +247,8 @@ export class DecisionQueue {
     this.#zeroCopy = []
     this.#waiting = []
     this.#count = this.#bytes = 0
-    // An index may have been declared while the bursts have waited.
-    if (zeroCopy.length > 0 && this.#database.indexes?.mayExist === true)
+    // An index may have been declared, or have come with a swap, while the bursts have waited.
+    if (zeroCopy.length > 0 && this.#database.indexes?.mayExistIn(0) === true)
       waiting.unshift(...zeroCopy.splice(0).map(({ puts, ...call }) => ({ ...call, decision: placedDecision(puts) })))
     this.#heldBytes += bytesIn(waiting)
     if (zeroCopy.length > 0) void this.#track(this.#writeZeroCopy(zeroCopy))

@@ -6,6 +6,7 @@ import { type Batch, type EntryBody, type Member, operationsOf, SpaceIds } from 
 import { isMovedAfter } from '../../../lib/internal/store.ts'
 import { type Change, Changes } from '../../store/changes.ts'
 import { Databases, type IdOf, positionsKey, spaceNameOf, systemSpace, type Writes } from '../../store/databases.ts'
+import { declaredSpaceOf } from '../../store/indexes/catalog.ts'
 import { databaseIndexes } from '../../store/store.ts'
 import { Ownership } from '../../topology/shards/ownership.ts'
 import { shardRecordKey } from '../../topology/shards/record.ts'
@@ -30,7 +31,7 @@ export class MemberDatabases extends Databases {
   /** The record `shard` as it was last read. */
   #shard: { readonly bytes: Buffer; readonly ownership: Ownership } | undefined
   #isShardStale = true
-  #hasIndexes: boolean | undefined
+  #indexedSpaces: ReadonlySet<string> | undefined
   /** No later entry is visible. */
   lastApplying: LogIndex = 0
 
@@ -62,24 +63,28 @@ export class MemberDatabases extends Databases {
     return this.#shard?.ownership
   }
 
-  /** Whether the applied state may have the record of an index. */
-  get hasIndexes(): boolean {
-    if (this.#hasIndexes !== undefined) return this.#hasIndexes
+  /** Whether the applied state may have the record of an index, for the named space or else for any. */
+  hasIndexes(spaceName?: string): boolean {
     try {
-      const { systemBytes: system } = this.#member.database
-      this.#hasIndexes =
-        system.getSync(catalogKey) !== undefined &&
-        [...system.keys({ prefix: Buffer.from(recordPrefix), limit: 1 })].length > 0
-      return this.#hasIndexes
+      this.#indexedSpaces ??= this.#readIndexedSpaces()
+      return spaceName === undefined ? this.#indexedSpaces.size > 0 : this.#indexedSpaces.has(spaceName)
     } catch {
       // The records lie in a damaged table. A write reports that when it reads them.
       return true
     }
   }
 
+  #readIndexedSpaces(): Set<string> {
+    const { systemBytes: system } = this.#member.database
+    if (system.getSync(catalogKey) === undefined) return new Set()
+    return new Set(
+      [...system.iterator({ prefix: Buffer.from(recordPrefix) })].map(([, record]) => declaredSpaceOf(record))
+    )
+  }
+
   override invalidate(): void {
     super.invalidate()
-    this.#hasIndexes = undefined
+    this.#indexedSpaces = undefined
     this.#isShardStale = true
   }
 

@@ -113,7 +113,7 @@ export class ClusterMember implements Store {
       () => this.time.leadMs
     )
     this.databases = databases
-    this.indexes = new StoreIndexes({ databases, hasApplied: () => databases.hasIndexes, member: this })
+    this.indexes = new StoreIndexes({ databases, hasApplied: (name) => databases.hasIndexes(name), member: this })
     this.shard = new MemberShard(this, () => databases.ownership)
     this.#watchedLog = new MemberWatchedLog(log, databases, () => this.#applied)
     this.watches = new Watches(this.#watchedLog)

@@ -32,10 +32,13 @@ import type { Indexes } from './types.ts'
 
 export interface IndexesContext {
   readonly databases: Databases
-  /** Whether the applied state may have an index. It has to be cheap. */
-  readonly hasApplied: () => boolean
+  /** Whether the applied state may have an index, in the named space or else in any. It has to be cheap. */
+  readonly hasApplied: (spaceName?: string) => boolean
   /** Only in a cluster. */
-  readonly member?: { readonly cluster: { readonly version?: number } | undefined }
+  readonly member?: {
+    readonly cluster: { readonly version?: number } | undefined
+    readonly leadership: { readonly isReady: boolean }
+  }
 }
 
 export const indexesClusterVersion = 5
@@ -56,8 +59,8 @@ export class StoreIndexes implements Indexes {
       this.units += units
     }
   }
-  /** A declaration may be in a workspace or in a proposed entry. */
-  #hasDeclared = false
+  /** The names of the spaces for which a declaration may be in a workspace or in a proposed entry. */
+  readonly #declaredIn = new Set<string>()
 
   constructor(context: IndexesContext) {
     this.#context = context
@@ -68,7 +71,18 @@ export class StoreIndexes implements Indexes {
   }
 
   get mayExist(): boolean {
-    return (this.#hasDeclared || this.#context.hasApplied()) && this.isOffered
+    return (this.#declaredIn.size > 0 || this.#context.hasApplied()) && this.isOffered
+  }
+
+  mayExistIn(database: number): boolean {
+    if (!this.mayExist) return false
+    try {
+      const name = this.#context.databases.nameOf(database)
+      return this.#declaredIn.has(name) || this.#context.hasApplied(name)
+    } catch {
+      // The positions of the databases lie in a damaged table. The write reports that.
+      return true
+    }
   }
 
   catalogIn(source: Source): Catalog {
@@ -105,16 +119,18 @@ export class StoreIndexes implements Indexes {
   }
 
   beginBatch(workspace: Workspace): void {
-    if (!this.#hasDeclared) return
+    if (this.#declaredIn.size === 0) return
     try {
-      this.#hasDeclared = this.#catalogOf(workspace).records.length > 0
+      const { records } = this.#catalogOf(workspace)
+      for (const name of this.#declaredIn)
+        if (!records.some(({ space }) => space === name)) this.#declaredIn.delete(name)
     } catch {
       // The first decision that needs the catalog handles the miss or the error.
     }
   }
 
   beforeSwap(workspace: Workspace): void {
-    if (this.#hasDeclared || this.#context.hasApplied()) touchCatalog(workspace, systemDatabase)
+    if (this.#declaredIn.size > 0 || this.#context.hasApplied()) touchCatalog(workspace, systemDatabase)
   }
 
   update(workspace: Workspace, budget: Budget): Steps<void> | undefined {
@@ -143,7 +159,7 @@ export class StoreIndexes implements Indexes {
   }
 
   *declaring(workspace: Workspace, database: number, definition: Definition, budget: Budget): Steps<StoredIndex> {
-    const { databases } = this.#context
+    const { databases, member } = this.#context
     const { name, format } = definition
     const { space } = workspace.beneath(database)
     const current = () => this.catalogIn(workspace).named(space, name) as StoredIndex
@@ -153,10 +169,13 @@ export class StoreIndexes implements Indexes {
     if (replaced === undefined && catalog.records.length >= indexesMax)
       throw new StoreError('TOO_LARGE', `A server has at most ${indexesMax} indexes. Drop one that is not used.`)
     if (databases.dataFormat < format) yield new CacheMiss(() => databases.prepareFormat(format))
+    // A sliced execution may outlast its term. An id that it reserved before the next is ready could be taken already.
+    if (member?.leadership.isReady === false)
+      throw new StoreError('NO_LEADER', 'The leader changed while the request ran. Send it again.')
     if (replaced !== undefined) this.drop(workspace, { record: replaced })
     const spaceName = databases.nameOf(space)
     const record = newRecord(definition, { ...databases.ids.reserve(spaceName), space: spaceName })
-    this.#hasDeclared = true
+    this.#declaredIn.add(spaceName)
     putNewIndex(workspace, systemDatabase, record)
     const [at, step] = [indexSourceOf(workspace, database), partOf(budget)]
     for (;;) {

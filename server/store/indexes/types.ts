@@ -10,6 +10,8 @@ export interface Indexes {
   readonly isOffered: boolean
   /** If false, the next write has no index to maintain. */
   readonly mayExist: boolean
+  /** `mayExist` for one database. A swap counts once it is stored. */
+  mayExistIn(database: number): boolean
   /** It may throw a CacheMiss, and ignores the version of the cluster. */
   catalogIn(source: Source): Catalog
   /** The catalog of the applied state. It may wait for the disk. */
@@ -21,7 +23,7 @@ export interface Indexes {
   markUnmaintained(workspace: Workspace, isShard: boolean): void
   /** Whether an index may read the string at a key. */
   mayCoverValue(workspace: Workspace, database: number, key: Uint8Array): boolean
-  /** Notices that the last index is gone. REQUIRES: the workspace shows all earlier writes, and the write lock is free. */
+  /** Notices that the last index of a space is gone. REQUIRES: the workspace shows all earlier writes, and the write lock is free. */
   beginBatch(workspace: Workspace): void
   /** The indexes change their databases with the spaces. */
   beforeSwap(workspace: Workspace): void

@@ -100,7 +100,7 @@ export class Spaces {
   #nextId = firstNamedId
   #nextProvisionalId = firstProvisionalId
   #failure: unknown
-  #hasDerived = false
+  #derivedCount = 0
 
   constructor(context: SpacesContext) {
     this.#context = context
@@ -187,18 +187,18 @@ export class Spaces {
   }
 
   setDerived(space: KnownSpace, derived: Derived | undefined): void {
+    this.#derivedCount += Number(derived !== undefined) - Number(space.derived !== undefined)
     space.derived = derived
-    this.#hasDerived = true
   }
 
   /** Whether one of the named spaces has indexes; '' is the default space. */
   hasDerived(names: readonly string[]): boolean {
-    return this.#hasDerived && names.some((name) => this.#peek(name)?.derived !== undefined)
+    return this.#derivedCount > 0 && names.some((name) => this.#peek(name)?.derived !== undefined)
   }
 
   /** `hasDerived` for indexes by function. */
   hasFunctions(names: readonly string[]): boolean {
-    return this.#hasDerived && names.some((name) => this.#peek(name)?.derived?.hasFunctions === true)
+    return this.#derivedCount > 0 && names.some((name) => this.#peek(name)?.derived?.hasFunctions === true)
   }
 
   /** Whether the id is that of the named space, or of a former one that is being dropped. */
@@ -326,7 +326,8 @@ export class Spaces {
       })
       return derived
     }
-    const written = this.#hasDerived ? writer.derivedBatch(fill, sync, prepared) : writer.batch(fill, sync, prepared)
+    const written =
+      this.#derivedCount > 0 ? writer.derivedBatch(fill, sync, prepared) : writer.batch(fill, sync, prepared)
     if (begun === undefined) return written
     for (const space of begun) {
       if (space.name !== '') this.#known.add(space)
