@@ -22,18 +22,21 @@ interface Removal extends RemovalContext {
 
 /** The work of a delete and the limit for a decision, in units of about a microsecond. */
 const units = { key: 4, collection: 100, decision: 500 } as const
+/** A decision also deletes the index entries of its victims, and that work grows with their size. */
+const indexedBytesMax = 8 * 2 ** 10
 
 /** Victims of one space. */
 interface Group {
   readonly space: string
   readonly victims: Victim[]
   units: number
+  bytesLeft: number
 }
 
 /** Resolves to the number of deleted keys. */
 export async function removeVictims(context: Removal, victims: readonly Victim[]): Promise<number> {
   const { store, statistics, mayEvict } = context
-  const decisions = groupsOf(victims).map(async (group) => {
+  const decisions = groupsOf(victims, store).map(async (group) => {
     const count = await store.decide({
       database: databaseOf(store, group.space),
       keys: group.victims.map(({ key }) => key),
@@ -47,15 +50,22 @@ export async function removeVictims(context: Removal, victims: readonly Victim[]
   return (await Promise.all(decisions)).reduce((sum, count) => sum + count, 0)
 }
 
-function groupsOf(victims: readonly Victim[]): Group[] {
+function groupsOf(victims: readonly Victim[], store: Store): Group[] {
   const groups: Group[] = []
   for (const victim of victims) {
     let group = groups.findLast(({ space }) => space === victim.space)
-    if (group === undefined || group.units >= units.decision) {
-      group = { space: victim.space, victims: [], units: 0 }
+    if (group === undefined || group.units >= units.decision || group.bytesLeft <= 0) {
+      const isIndexed = store.indexes.mayExistIn(databaseOf(store, victim.space))
+      group = {
+        space: victim.space,
+        victims: [],
+        units: 0,
+        bytesLeft: isIndexed ? indexedBytesMax : Number.POSITIVE_INFINITY
+      }
       groups.push(group)
     }
     group.victims.push(victim)
+    group.bytesLeft -= victim.bytes
     group.units += victim.hasSubEntries ? units.collection : units.key
   }
   return groups
