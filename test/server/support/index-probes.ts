@@ -1,7 +1,7 @@
 // Commands that call `db.indexes` directly, also in transactions and scripts:
 //
 //   DECLARE name json    DROP name
-//   CHECK                for each index `name:entries`, with what `verify` has found and the marks that it lacks
+//   CHECK                for each index `name:documents`, with what `verify` has found and the marks that it lacks
 import type { Steps } from '../../../lib/base/source.ts'
 import { verifyIndex } from '../../../lib/indexes/write/verify.ts'
 import type { Command } from '../../../server/commands/base/command.ts'
