@@ -84,7 +84,8 @@ export const mixedMutants: readonly MixedMutant[] = [
   ),
   mutant(
     'gives up a unique index that has old duplicates',
-    [unique],
+    // The failed build also refuses the puts that have waited for it.
+    [unique, 'no call fails'],
     'lib/indexes/write/build.ts',
     'if (hasDuplicate) return false',
     "if (hasDuplicate) throw new Error('duplicate')"
