@@ -50,27 +50,40 @@ export class Content {
   readonly #wantsArrays: boolean
   #bytes = 0
 
-  constructor(
+  static *create(
     db: Keyspace,
     { fields, schema }: CompiledSchema,
-    options: SearchRequest['options'],
+    { returned, dialect }: SearchRequest['options'],
     distances: Translator['distances']
+  ): Steps<Content> {
+    if (returned === undefined) return new Content(db, dialect, distances, undefined)
+    const returnedDistances: Translator['distances'] = []
+    const columns: Column[] = []
+    for (const { identifier, name } of returned) {
+      const distance = distances.find(([other]) => other === identifier)
+      if (distance !== undefined) {
+        returnedDistances.push([name, distance[1]])
+        continue
+      }
+      const field = fields.get(identifier)
+      const path = field?.path ?? (schema.on === 'json' && identifier[0] === '$' ? pathOf(identifier) : undefined)
+      columns.push({ name: Buffer.from(name), identifier: field?.declared.identifier ?? identifier, path })
+      db.collections.spend(path === field?.path ? 1 : 10 + identifier.length)
+      if (db.isSliceOver) yield
+    }
+    return new Content(db, dialect, returnedDistances, columns)
+  }
+
+  private constructor(
+    db: Keyspace,
+    dialect: number,
+    distances: Translator['distances'],
+    columns: readonly Column[] | undefined
   ) {
-    const { returned, dialect } = options
-    const distancesNamed = (name: string) => distances.filter(([other]) => other === name)
     this.#db = db
     this.#wantsArrays = dialect >= 3
-    this.#distances =
-      returned?.flatMap(({ identifier, name }) =>
-        distancesNamed(identifier).map(([, target]) => [name, target] as const)
-      ) ?? distances
-    this.#columns = returned
-      ?.filter(({ identifier }) => distancesNamed(identifier).length === 0)
-      .map(({ identifier, name }) => {
-        const field = fields.get(identifier)
-        const path = field?.path ?? (schema.on === 'json' && identifier[0] === '$' ? pathOf(identifier) : undefined)
-        return { name: Buffer.from(name), identifier: field?.declared.identifier ?? identifier, path }
-      })
+    this.#distances = distances
+    this.#columns = columns
   }
 
   /** Names and values in turn. */

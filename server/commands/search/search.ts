@@ -29,7 +29,7 @@ function* part(db: Keyspace, request: SearchRequest, isWhole: boolean): Steps<Fo
   const { options } = request
   const index = (yield* findIndex(db, options.index)) ?? noSuchIndex(options.index)
   const { query, distances, laterOrder } = yield* planOf(db, index, request, isWhole)
-  const content = options.wantsContent ? new Content(db, index.compiled, options, distances) : undefined
+  const content = options.wantsContent ? yield* Content.create(db, index.compiled, options, distances) : undefined
   const { matches, total = 0 } = yield* runQuery(index.reader, query)
   const rows: Row[] = []
   for (const { rank, key, document } of matches) {
