@@ -12,7 +12,7 @@ export { type EvictionPolicy, evictionPolicies } from '../base/eviction-policies
 export { type Fields, fieldsOf, isCount, isObject } from '../base/fields.ts'
 export { cacheBucketOf, cacheBuckets, fnv1a, keyHash } from '../base/hash.ts'
 export { intersection, isEmpty, keyAfter, prefixEnd, rangeAfter, rangeOfPrefix } from '../base/key-ranges.ts'
-export { textOf } from '../base/key-text.ts'
+export { bytesOf, textOf } from '../base/key-text.ts'
 export { keyBytesMax } from '../base/keys.ts'
 export {
   checkOptions,

@@ -4,7 +4,7 @@
 import { SlabBuffer } from '../../base/slab-buffer.ts'
 import { decodeBytes, decodeText, type Encoding, fromText } from '../../bytes/codec.ts'
 import { withKey } from '../../bytes/explained.ts'
-import { newSlab } from './slabs.ts'
+import { newSlab, Slabs } from './slabs.ts'
 
 export type Entry = [unknown, unknown]
 
@@ -80,14 +80,25 @@ export function decodePage(page: Page, encodings: PageEncodings, shape: Shape): 
   return { items, failure: undefined }
 }
 
+/** To allocate a buffer takes as long as to read a short page, so such pages share one for their keys. */
+const keySlabs = new Slabs(2048)
+const sharedKeyBytesMax = 512
+
 // ASCII keys are decoded to one string, from which each key is cut. Byte keys are copied to one buffer per page, which
 // stays in memory as long as one of its keys does.
 function keysOf({ keys, keysAreAscii, sizes, count }: Page, { kind }: Encoding): string | Buffer {
   if (kind === 'utf8') return keysAreAscii ? keys.latin1Slice(0, pageBytes(sizes, count)) : keys
   const bytes = pageBytes(sizes, count)
-  const own = newSlab(bytes)
-  own.set(keys.subarray(0, bytes))
-  return own
+  const copy = roomForKeys(bytes)
+  copy.set(keys.subarray(0, bytes))
+  return copy
+}
+
+function roomForKeys(bytes: number): Buffer {
+  if (bytes > sharedKeyBytesMax) return newSlab(bytes)
+  keySlabs.reserve(bytes)
+  keySlabs.offset += bytes
+  return new SlabBuffer(keySlabs.buffer, keySlabs.offset - bytes, bytes)
 }
 
 function decodeKey(encoding: Encoding, keys: Buffer, start: number, end: number): unknown {

@@ -77,11 +77,14 @@ export const termBytesOf = (key: unknown): Buffer => encodeOrdered(withoutDates(
 export function termSpanOf(range: IndexRange): Span {
   const { eq, gt, gte, lt, lte, prefix } = range
   if ('eq' in range && eq === undefined) throw invalid('An index key to look for must not be undefined.')
-  const terms = (...keys: unknown[]): string[] => keys.filter((key) => key !== undefined).map(termOf)
-  const common = prefix === undefined ? [] : [textOf(encodeOrderedPrefix(withoutDates(prefix)))]
-  const starts = [...terms(eq, gte), ...common, ...terms(gt).map(behind)]
-  const ends = [...terms(lt), ...[...terms(eq, lte), ...common].map(behind)]
-  return { start: starts.sort().at(-1) ?? '', end: ends.sort()[0] }
+  let span = eq === undefined ? everything : prefixed(termOf(eq), everything)
+  if (prefix !== undefined)
+    span = intersection(span, prefixed(textOf(encodeOrderedPrefix(withoutDates(prefix))), everything))
+  if (gte !== undefined) span = intersection(span, { start: termOf(gte), end: undefined })
+  if (gt !== undefined) span = intersection(span, { start: behind(termOf(gt)), end: undefined })
+  if (lt !== undefined) span = intersection(span, { start: '', end: termOf(lt) })
+  if (lte !== undefined) span = intersection(span, { start: '', end: behind(termOf(lte)) })
+  return span
 }
 
 /** The span of a range of primary keys. */

@@ -73,6 +73,9 @@ export interface QueryReader {
   spend(units: number): boolean
 }
 
+/** To yield this ends the short attempt of a server, which then begins again on a snapshot. */
+export const longWork: CacheMiss = new CacheMiss(async () => {}, true)
+
 /** Repeats a read after each CacheMiss. */
 export function* fetched<Result>(reader: Pick<QueryReader, 'forget'>, read: () => Result): Steps<Result> {
   for (;;) {

@@ -1,6 +1,6 @@
 // SourceReader: the QueryReader of a server. Its source may be a workspace, whose writes must have their index entries.
 
-import { textOf } from '../../base/key-text.ts'
+import { bytesOf, textOf } from '../../base/key-text.ts'
 import type { Page, PageRange, Steps } from '../../base/source.ts'
 import { countRanges, type Slices } from '../../engine/write/workspace/counting.ts'
 import { type Document, documentAt, type IndexSource } from '../model/document.ts'
@@ -13,6 +13,7 @@ import {
   fetched,
   type IndexEntry,
   type IndexPage,
+  longWork,
   type PageRequest,
   type QueryReader,
   type ResultLimits
@@ -24,6 +25,10 @@ export const readerOn = (source: IndexSource, slices: Slices, limits: ResultLimi
   new SourceReader(source, slices, limits)
 
 const pageBytesMax = 256 * 2 ** 10
+/** Most lookups have few matches, and a page of this size needs no memory of its own. */
+const firstPageEntries = 32
+/** A short attempt cannot read so many documents. */
+const manyDocuments = 200
 const walkedEntries = 256
 /** The work of finding a key in the tables. */
 const seekUnits = 10
@@ -38,6 +43,7 @@ class SourceReader implements QueryReader {
   readonly limits: ResultLimits
   readonly hasOwnWrites = false
   readonly #slices: Slices
+  #entriesMax = firstPageEntries
 
   constructor(source: IndexSource, slices: Slices, limits: ResultLimits) {
     this.source = source
@@ -45,13 +51,17 @@ class SourceReader implements QueryReader {
     this.#slices = slices
   }
 
-  *page({ index, span, reverse, limit }: PageRequest): Steps<IndexPage> {
-    const range = Object.assign(rangeOf(span), {
-      reverse,
-      values: index !== undefined,
-      collections: index === undefined
-    })
-    const { entries, rest } = yield* this.#page(this.#spaceOf(index), range, Math.max(4, limit))
+  *page({ index, span, reverse, limit, readsDocuments }: PageRequest): Steps<IndexPage> {
+    const gte = bytesOf(span.start)
+    const values = index !== undefined
+    const range: PageRange =
+      span.end === undefined
+        ? { gte, reverse, values, collections: !values }
+        : { gte, lt: bytesOf(span.end), reverse, values, collections: !values }
+    const entriesMax = Math.max(4, Math.min(limit, this.#entriesMax))
+    this.#entriesMax = Number.POSITIVE_INFINITY
+    const { entries, rest } = yield* this.#page(this.#spaceOf(index), range, entriesMax)
+    if (readsDocuments && entries.length >= manyDocuments) yield longWork
     return {
       entries: entries.map((entry): IndexEntry => [textOf(entry[0]), index === undefined ? '' : textOf(entry[1])]),
       rest: rest && { start: rest.gte === undefined ? '' : textOf(rest.gte), end: rest.lt && textOf(rest.lt) }

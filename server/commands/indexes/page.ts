@@ -1,5 +1,6 @@
 // VARVE.QUERY: one page of a query. It ends at its limit or its size, and its cursor is that of the library.
 
+import { bytesOf } from '../../../lib/internal/base.ts'
 import { fetched } from '../../../lib/internal/collections.ts'
 import {
   cursorAfter,
@@ -138,7 +139,7 @@ function* pageReply(parts: readonly PagePart[], clauses: Clauses): Steps<Reply> 
 }
 
 function entryReply({ key, value, distance, cursor = '' }: Row, hasCursor: boolean): Reply {
-  const items = [valueReply(Buffer.from(key, 'latin1'))]
+  const items = [valueReply(bytesOf(key))]
   if (Array.isArray(value))
     items.push({ kind: 'map', pairs: value.map(([name, bytes]) => [valueReply(name), valueReply(bytes)]) })
   else if (value !== undefined) items.push(valueReply(value))

@@ -1,4 +1,5 @@
 // FT.SEARCH index query [options] returns the number of matches and a page of them.
+import { bytesOf } from '../../../lib/internal/base.ts'
 import { fetched } from '../../../lib/internal/collections.ts'
 import { type Attribute, type Document, runQuery } from '../../../lib/internal/indexes.ts'
 import { headOf } from '../../protocol/chunks.ts'
@@ -89,7 +90,7 @@ function* reply(parts: readonly Found[], request: SearchRequest, { version }: Pi
   if (version === 2) results.add(total)
   let count = 0
   for (const { key, fields } of rows) {
-    const id = valueReply(Buffer.from(key, 'latin1'))
+    const id = valueReply(bytesOf(key))
     const items = new HeldItems(version)
     for (const field of fields) {
       items.add(valueReply(field))

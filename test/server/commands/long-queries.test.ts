@@ -8,7 +8,7 @@ import { databaseStore, served } from '../support/served.ts'
 
 const documents = 2_000
 
-async function filled(padding = '') {
+async function filled() {
   const store = await databaseStore()
   const server = await served({ store })
   const { port } = server.address
@@ -17,10 +17,7 @@ async function filled(padding = '') {
   await ask('FT.CREATE docs ON JSON PREFIX 1 d: SCHEMA $.tag AS tag TAG $.n AS n NUMERIC')
   await ask('VARVE.INDEX CREATE n ON n')
   while (String(await ask('VARVE.INDEX LIST')).includes('building'));
-  await call(
-    'MSET',
-    ...Array.from({ length: documents }, (_, n) => [`d:${n}`, `{"tag":"tag${n}","n":${n}}${padding}`]).flat()
-  )
+  await call('MSET', ...Array.from({ length: documents }, (_, n) => [`d:${n}`, `{"tag":"tag${n}","n":${n}}`]).flat())
   return { store, port, call, ask }
 }
 
@@ -56,7 +53,7 @@ test.each([
   [0, documents],
   [400, { message: expect.stringContaining('The query was stopped') }]
 ])('after the end of the input, only a query is stopped, after a second; a slice takes %d ms', async (ms, reply) => {
-  const { port } = await filled(' '.repeat(4_000))
+  const { port } = await filled()
   let nowMs = performance.now()
   using _clock = vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += ms))
   const client = new DecodingClient({ port })
@@ -89,4 +86,22 @@ test('a large total includes the earlier writes of its transaction or script', a
   ])
   const script = "redis.call('DEL', KEYS[1]) return redis.call('FT.SEARCH', 'docs', '*', 'LIMIT', 0, 0)"
   expect(await call('EVAL', script, 1, 'd:2')).toEqual([1998])
+})
+
+test('a remembered total follows expiries, swaps and the keys of a user', async () => {
+  const call = await callOf((await served({ store: await databaseStore() })).address.port)
+  const ask = (line: string) => call(...line.split(' '))
+  const totalOf = (query: string) => call('FT.SEARCH', 'h', query, 'LIMIT', 0, 0)
+  const totals = async () => [await totalOf('*'), await totalOf('@n:[0 +inf]')].flat()
+  await ask('FT.CREATE h SCHEMA n NUMERIC')
+  while (String(await ask('VARVE.INDEX LIST')).includes('building'));
+  await call('EVAL', "for n = 1, 300 do redis.call('HSET', 'h' .. n, 'n', n, 'other', 1) end", 0)
+  expect(await totals()).toEqual([300, 300])
+  for (const line of ['PEXPIRE h7 50', 'HPEXPIRE h8 50 FIELDS 2 n other', 'HPEXPIRE h9 50 FIELDS 1 n']) await ask(line)
+  while ((await ask('HEXISTS h9 n')) === 1) await totals()
+  expect(await totals()).toEqual([298, 297])
+  for (const line of ['SWAPDB 0 1', 'SELECT 1', 'MOVE h6 0']) await ask(line)
+  expect(await totals()).toEqual([297, 296])
+  for (const line of ['ACL SETUSER ann on >secret +@all ~h1*', 'AUTH ann secret']) await ask(line)
+  expect(await totals()).toEqual([111, 111])
 })

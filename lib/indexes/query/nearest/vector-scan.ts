@@ -2,10 +2,10 @@
 // few ranges, which read threads can do at the same time.
 
 import { bytesOf, textOf } from '../../../base/key-text.ts'
-import { CacheMiss, type Neighbours, type Range, type Source, type Steps } from '../../../base/source.ts'
+import type { Neighbours, Range, Source, Steps } from '../../../base/source.ts'
 import { prefixed, type Span } from '../../model/spans.ts'
 import { bytesOfVector } from '../../model/vector.ts'
-import { awaited, fetched, type QueryReader } from '../reader.ts'
+import { awaited, fetched, longWork, type QueryReader } from '../reader.ts'
 import { type Best, type Run, runOf } from './best.ts'
 
 interface Part {
@@ -23,8 +23,6 @@ interface Round {
 const rangesMax = 4
 const pageLimits = { entriesMax: 32, bytesMax: 256 * 2 ** 10 }
 const oneKey = { entriesMax: 1, bytesMax: 1 }
-/** Ends the short attempt of a server, which then begins again on a snapshot, where threads can scan. */
-const isLong = new CacheMiss(async () => {}, true)
 
 export class VectorScan {
   /** Of the index entries. */
@@ -90,7 +88,8 @@ export class VectorScan {
   *#readPage(range: Range, distanceMax: number): Steps<Part> {
     const { length } = this.#best.nearest.attribute.prefix
     const { entries, rest } = yield* fetched(this.#reader, () => this.#source.page(this.#space, range, pageLimits))
-    if (rest !== undefined && this.compared === 0) yield isLong
+    // Threads can scan only a snapshot.
+    if (rest !== undefined && this.compared === 0) yield longWork
     const near = entries
       .map(([key, value]) => ({ key: textOf(key).slice(length), distance: this.#best.distanceTo(value) }))
       .filter(({ distance }) => distance <= distanceMax)
