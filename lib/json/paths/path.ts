@@ -75,7 +75,7 @@ export class JsonPath {
   }
 
   #selectInText(bytes: Buffer): unknown[] {
-    const meter = new Meter(undefined, 5 + bytes.length / 2_000)
+    const meter = new Meter(undefined, Math.min(jsonLimits.workMs, 20 + bytes.length / 500))
     try {
       const document = atOnce(parseDocument(bytes, meter))
       return atOnce(this.find(document, meter)).map((node): unknown => {

@@ -67,12 +67,21 @@ export function pathOf({ meter }: Call, bytes: Buffer | undefined): JsonPath {
 }
 
 /** A string that is no JSON has the wrong type. */
-export function* documentIn(value: Buffer, meter: Meter): Steps<JsonDocument> {
+function* documentIn(value: Buffer, meter: Meter): Steps<JsonDocument> {
   try {
     return yield* parseDocument(value, meter)
   } catch (error) {
     if (error instanceof JsonError && error.isSyntax) refuse(wrongType)
     throw error
+  }
+}
+
+/** Keeps a new document from overwriting a string of another kind. One that only exceeds a limit may be replaced. */
+export function* checkReplaceable({ db }: Call, value: Buffer): Steps<void> {
+  try {
+    yield* documentIn(value, new Meter(db.collections))
+  } catch (error) {
+    if (!(error instanceof JsonError)) throw error
   }
 }
 
@@ -82,12 +91,9 @@ export function* readDocument({ db, key, meter }: Call): Steps<JsonDocument | un
 }
 
 /** The entry of a key that the command is going to write. */
-export function entryToChange({ db, key }: Call, wantsValue = true): Steps<Entry | undefined> {
+export function entryToChange({ db, key }: Call): Steps<Entry | undefined> {
   db.collections.expectWrites?.()
-  return fetched(db.collections, () => {
-    const entry = db.get(key, wantsValue)
-    return entry?.isTyped === true ? refuse(wrongType) : entry
-  })
+  return fetched(db.collections, () => db.get(key))
 }
 
 export function* editsOf({ db, meter }: Call, value: Buffer): Steps<Edits> {

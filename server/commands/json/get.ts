@@ -22,7 +22,8 @@ import { stringAt, valueBytesMax } from '../base/strings.ts'
 import { type Call, callOn, jsonCommand, noFormat, noPath, pathOf, readDocument, wrongArity } from './documents.ts'
 import { arrayOf } from './matches.ts'
 
-const pathsMax = 10_000
+/** A compiled path takes over a hundred times the memory of its text. */
+const pathsMax = { count: 10_000, bytes: 256 * 2 ** 10 } as const
 const layoutOptions = ['INDENT', 'NEWLINE', 'SPACE']
 
 const get = jsonCommand({
@@ -33,6 +34,7 @@ const get = jsonCommand({
   usage: 'key [INDENT indent] [NEWLINE newline] [SPACE space] [path [path ...]]',
   *run(call, args) {
     const paths: JsonPath[] = []
+    let pathBytes = 0
     let layout: Layout | undefined
     for (let at = 1; at < args.length; at++) {
       const word = wordOf(argument(args, at))
@@ -40,8 +42,12 @@ const get = jsonCommand({
       if (layoutOptions.includes(word)) {
         const text = args[++at] ?? refuse(wrongArity('JSON.GET'))
         layout = { indent: noBytes, newline: noBytes, space: noBytes, ...layout, [word.toLowerCase()]: text }
-      } else if (word !== 'NOESCAPE') paths.push(pathOf(call, args[at]))
-      if (paths.length > pathsMax) refuse(`JSON.GET takes at most ${pathsMax} paths`)
+      } else if (word !== 'NOESCAPE') {
+        paths.push(pathOf(call, args[at]))
+        pathBytes += argument(args, at).length
+      }
+      if (paths.length > pathsMax.count || pathBytes > pathsMax.bytes)
+        refuse(`JSON.GET takes at most ${pathsMax.count} paths, with at most ${pathsMax.bytes} bytes together`)
       if (call.meter.add(1_000)) yield
     }
     const document = yield* readDocument(call)

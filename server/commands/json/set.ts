@@ -19,6 +19,7 @@ import { valueBytesMax } from '../base/strings.ts'
 import {
   type Call,
   callOn,
+  checkReplaceable,
   editedText,
   editsOf,
   entryToChange,
@@ -61,14 +62,14 @@ function modeOf(args: Arguments, plain: Mode): Mode {
 
 function* store(call: Call, args: Arguments, mode: Mode): Steps<Reply> {
   const path = pathOf(call, args[1])
-  const entry = yield* entryToChange(call, !path.isRoot || mode === 'merge')
+  const entry = yield* entryToChange(call)
   const text = yield* textAfter(call, entry?.value, path, argument(args, 2), mode)
   if (text === undefined) return missing
   call.db.put(call.key, text, entry?.expiresAt, mode === 'merge' ? 'json.merge' : 'json.set')
   return ok
 }
 
-/** The new text of a document; undefined if it stays. To replace the root, only the existence of `stored` counts. */
+/** The new text of a document; undefined if it stays. */
 function* textAfter(
   call: Call,
   stored: Buffer | undefined,
@@ -82,7 +83,10 @@ function* textAfter(
     if (mode === 'XX') return undefined
     return path.isRoot ? value.bytes : refuse('new objects must be created at the root')
   }
-  if (path.isRoot && mode !== 'merge') return mode === 'NX' ? undefined : value.bytes
+  if (path.isRoot && mode !== 'merge') {
+    yield* checkReplaceable(call, stored)
+    return mode === 'NX' ? undefined : value.bytes
+  }
   const edits = yield* editsOf(call, stored)
   const nodes = yield* path.find(edits.document, meter)
   const mayAdd = mode === 'NX' || (nodes.length === 0 && mode !== 'XX')
@@ -134,14 +138,18 @@ const mset = jsonCommand({
     if (args.length % 3 !== 0) return wrongArity('JSON.MSET')
     // Nothing is written before all values have been accepted.
     const staged = new Map<string, Staged>()
+    // The parts for one key share its limit of work.
+    const calls = new Map<string, Call>()
     const keys: Buffer[] = []
     let room = valueBytesMax(db.caller)
     for (let at = 0; at < args.length; at += 3) {
-      const call = callOn(db, argument(args, at))
-      const [name, path, json] = [call.key.toString('latin1'), pathOf(call, args[at + 1]), argument(args, at + 2)]
+      const name = argument(args, at).toString('latin1')
+      const call = calls.get(name) ?? callOn(db, argument(args, at))
+      calls.set(name, call)
+      const [path, json] = [pathOf(call, args[at + 1]), argument(args, at + 2)]
       if (call.meter.add(2_000)) yield
       const earlier = staged.get(name)
-      const entry = earlier ?? (yield* entryToChange(call, !path.isRoot))
+      const entry = earlier ?? (yield* entryToChange(call))
       const value = yield* textAfter(call, entry?.value, path, json, 'set')
       if (value === undefined) continue
       room += json.length + (earlier?.value.length ?? 0) - value.length

@@ -98,6 +98,11 @@ test('a path from the root in a filter is evaluated once', () => {
   expect(find('$[?@ == $[-1]]', `[${[...new Array(5_000).keys()]}]`, new Meter(undefined, 20))).toBe('4999')
 })
 
+test('an index finds the matches of a filter among many short values', () => {
+  const numbers = [...new Array<number>(20_000).fill(0), 7]
+  expect(compilePath('$[?@ < 0 || @ > 5]').select(numbers, Buffer.from(JSON.stringify(numbers)))).toEqual([7])
+})
+
 test('no path and no regular expression runs without a bound', () => {
   const nested = `${'['.repeat(100)}${']'.repeat(100)}`
   const endless = `$${'..[?@'.repeat(10)}.x${']'.repeat(10)}`

@@ -66,6 +66,12 @@ test.each(
       JSON.MGET a b x → *2 1 $-1
       JSON.GET s → -WRONGTYPE…
       JSON.DEL s → -WRONGTYPE…
+      JSON.SET s $ 1 → -WRONGTYPE…
+      JSON.SET s . 1 NX → -WRONGTYPE…
+      JSON.MSET a $ 1 s $ 1 → -WRONGTYPE…
+      MGET a s → *2 {"x":1} text
+      SET deep ${'['.repeat(129)}${']'.repeat(129)} → +OK
+      JSON.SET deep $ 1 → +OK
       JSON.ARRLEN none → $-1
       JSON.ARRLEN none $ → -ERR could not perform this operation on a key that doesn't exist
       JSON.FORGET a $ ignored → :1
@@ -215,6 +221,15 @@ test('large documents of the library are read from the disk, and changed in slic
   expect(withoutLengths(await ask('JSON.OBJKEYS a $.*'))).toBe(`*2 *20000 ${Object.keys(wide).join(' ')} $-1`)
   expect(await ask('JSON.DEL a $..[?@>0]')).toBe(':20000')
   expect(withoutLengths(await ask('GET a'))).toBe(`{"wide":{"${'name'.repeat(15)}0":0}}`)
+})
+
+test('the limits hold for all paths of a command together', async () => {
+  const [ask, path] = [await start(), 'a'.repeat(4_000)]
+  await ask('JSON.SET d $ {}')
+  expect(await ask('JSON.GET d', ...new Array<string>(70).fill(path))).toMatch(/^-ERR .* at most 262144 bytes/)
+  const parts = Array.from({ length: 1_300 }, () => ['d', path, '1'])
+  expect(await ask('JSON.MSET', ...parts.flat())).toMatch(/^-ERR the work on this document exceeds the limit/)
+  expect(await ask('GET d')).toBe('$2 {}')
 })
 
 test('the commands work over HTTP', async () => {
