@@ -6,11 +6,12 @@ import type { Caller } from '../commands/base/caller.ts'
 import { missing, ok, type Reply } from '../protocol/reply.ts'
 import { type Burst, burstItemsMax, requestsOf } from '../protocol/resp-bursts.ts'
 import { encodeResp } from '../protocol/resp-encoder.ts'
+import { needsIndexing } from '../store/decisions.ts'
 import { notServed } from '../store/shard-state.ts'
 import type { Reads } from '../store/store.ts'
 import { admit } from './admit.ts'
 import { dispatchAll, forwardRefused } from './dispatch.ts'
-import { errorReplyTo, isRefusedByIndex } from './errors.ts'
+import { errorReplyTo } from './errors.ts'
 
 const samples = {
   GET: { name: 'GET', spelt: undefined, args: [noBytes] },
@@ -62,7 +63,7 @@ export function answerGets(
 
 /** Returns a reply for each SET of a burst that the store has refused. */
 export function refusedSets(burst: Burst, error: unknown, caller: Caller): Reply[] | Promise<Reply[]> {
-  if (error === notServed || isRefusedByIndex(error))
+  if (error === notServed || error === needsIndexing)
     return dispatchAll(
       requestsOf(burst).map((request) => admit(request, caller, 'resp')),
       caller

@@ -15,6 +15,9 @@ import {
 
 export type DecisionOutcome = { readonly result: unknown } | { readonly error: unknown }
 
+/** `putZeroCopy` has written nothing, because the database has an index. The puts have to run as requests. */
+export const needsIndexing = new Error('The database has an index.')
+
 const none: DecisionView['following'] = () => undefined
 
 /**

@@ -24,7 +24,7 @@ import { fetchesMax } from '../../lib/internal/store.ts'
 import { Workspace, type Write } from '../../lib/internal/workspace.ts'
 import type { Ownership } from '../topology/shards/ownership.ts'
 import { writesAt } from './databases.ts'
-import { bytesOf, type DecisionOutcome, runDecision, View, writeDecision } from './decisions.ts'
+import { bytesOf, type DecisionOutcome, needsIndexing, runDecision, View, writeDecision } from './decisions.ts'
 import type { Indexes } from './indexes/types.ts'
 import { checkServed, ownershipIn } from './shard-state.ts'
 import { eachSlice, isLong, writtenInSlices } from './sliced-commit.ts'
@@ -162,7 +162,7 @@ export class DecisionQueue {
     if (this.#lock?.isReleased === false)
       return this.#after(this.#lock, bytesOf(puts), true, () => this.putZeroCopy(puts))
     if (this.#waiting.length > 0 || this.#database.indexes?.mayExistIn(0) === true)
-      return this.decide(placedDecision(puts), false)
+      return this.decide(placedDecision(puts, this.#database), false)
     if (!this.#isAlwaysSynced && !this.#isBlocked && this.#zeroCopy.length === 0) {
       for (const observer of this.#observers) observer.written(puts)
       return this.#database.putZeroCopy([puts]) as Promise<void>
@@ -247,9 +247,6 @@ export class DecisionQueue {
     this.#zeroCopy = []
     this.#waiting = []
     this.#count = this.#bytes = 0
-    // An index may have been declared, or have come with a swap, while the bursts have waited.
-    if (zeroCopy.length > 0 && this.#database.indexes?.mayExistIn(0) === true)
-      waiting.unshift(...zeroCopy.splice(0).map(({ puts, ...call }) => ({ ...call, decision: placedDecision(puts) })))
     this.#heldBytes += bytesIn(waiting)
     if (zeroCopy.length > 0) void this.#track(this.#writeZeroCopy(zeroCopy))
     if (waiting.length > 0) void this.#track(this.#decideAll(waiting, sync))
@@ -260,6 +257,7 @@ export class DecisionQueue {
     let bytes = 0
     const zeroCopy = all.filter(({ puts, reject }) => {
       try {
+        checkUnindexed(this.#database)
         checkServed(puts, this.#database.ownership?.())
         checkRoom(bytes + bytesOf(puts))
       } catch (error) {
@@ -457,11 +455,17 @@ interface Ran {
   readonly fetched: Promise<{ readonly error: unknown } | undefined> | undefined
 }
 
-function placedDecision(puts: Spans): Decision<void> {
+/** An index may have been declared, or have come with a swap, while a burst has waited. */
+function checkUnindexed({ indexes }: QueuedDatabase): void {
+  if (indexes?.mayExistIn(0) === true) throw needsIndexing
+}
+
+function placedDecision(puts: Spans, database: QueuedDatabase): Decision<void> {
   const decision = writeDecision(writesAt(puts) as readonly StoreOperation[])
   return {
     ...decision,
     decide: (view) => {
+      checkUnindexed(database)
       checkServed(puts, ownershipIn(view.workspace))
       decision.decide(view)
     }

@@ -2,6 +2,7 @@
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { ownVersion } from '../../../server/cluster/member/membership/member-list.ts'
+import { needsIndexing } from '../../../server/store/decisions.ts'
 import { heldTime } from '../../../server/store/import-record.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import type { Store } from '../../../server/store/store.ts'
@@ -142,18 +143,21 @@ test.each([
   expect(bursts).toHaveBeenCalled()
   const source = Buffer.from(`a${user('x')}`)
   const decide = store.decide.bind(store)
-  let written: Promise<void> | undefined
+  let written: Promise<unknown> | undefined
   vi.spyOn(store, 'decide').mockImplementationOnce((swap) =>
     decide({
       keys: [],
       decide: (view) => {
-        written ??= store.putZeroCopy({ source, spans: Uint32Array.of(0, 1, 1, source.length - 1), from: 0, count: 1 })
+        written ??= store
+          .putZeroCopy({ source, spans: Uint32Array.of(0, 1, 1, source.length - 1), from: 0, count: 1 })
+          .catch((error) => error)
         return swap.decide(view)
       }
     })
   )
   await call('SWAPDB', 0, 1)
-  await written
+  expect(await written).toBe(needsIndexing)
+  await call('SET', 'a', user('x'))
   expect(await pipeline(call, [['SET', 'b', user('x')], ['CHECK']])).toEqual([duplicate, 'mail:1'])
 })
 

@@ -2,6 +2,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { Database } from '../../../lib/database/database.ts'
 import { open, VarveError } from '../../../lib/index.ts'
+import { needsIndexing } from '../../../server/store/decisions.ts'
 import { DatabaseStore } from '../../../server/store/stand-alone.ts'
 import { scratch } from '../../support/directory.ts'
 import { ServedMembers } from '../cluster/support/served-members.ts'
@@ -111,24 +112,32 @@ describe('a duplicate', () => {
   })
 })
 
-test('a burst of SET that waits behind a declaration is indexed', async () => {
+test('a burst of SET that waits behind a declaration is not written', async () => {
   const { call, store } = await start([])
   const source = Buffer.from(`a${user('x')}`)
   const burst = { source, spans: Uint32Array.of(0, 1, 1, source.length - 1), from: 0, count: 1 }
   const decide = store.decide.bind(store)
-  let written: Promise<void> | undefined
+  let written: Promise<unknown> | undefined
   vi.spyOn(store, 'decide').mockImplementationOnce((decision) =>
     decide({
       keys: [],
       decide: (view) => {
-        written ??= store.putZeroCopy(burst)
+        written ??= store.putZeroCopy(burst).catch((error) => error)
         return decision.decide(view)
       }
     })
   )
   await call(...byTag)
-  await written
-  expect(await call('CHECK')).toBe('tag:1')
+  expect([await written, await call('DBSIZE')]).toEqual([needsIndexing, 0])
+})
+
+test('the requests of a burst that a declaration overtakes run in their order', async () => {
+  const { call, store, connect } = await start([])
+  const other = await connect()
+  vi.spyOn(store, 'putZeroCopy').mockImplementationOnce((puts) => other(...byMail).then(() => store.putZeroCopy(puts)))
+  const set = (key: string): Words => ['SET', key, user('x')]
+  const replies = await pipeline(call, [set('a'), set('b'), ['DEL', 'a'], set('c')])
+  expect([outcomes(replies), await call('CHECK')]).toEqual(['done -DUPLICATE done done', 'mail:1'])
 })
 
 test('a repeated declaration writes nothing, and the fast path returns after an undone one and after a drop', async () => {
