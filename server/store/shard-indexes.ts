@@ -5,7 +5,7 @@ import { type Declaration, Definition, type StoredIndex } from '../../lib/intern
 import type { Workspace } from '../../lib/internal/workspace.ts'
 import type { UniqueIndex } from '../topology/shards/cross-slots.ts'
 import { fetched, onSnapshot } from './reading.ts'
-import { databaseIndexes, type Store } from './store.ts'
+import { databaseIndexes, type Store, systemDatabase } from './store.ts'
 
 export const declaringSlot = 0
 /** The call that lets the leader of a shard copy the declarations at once. */
@@ -13,6 +13,16 @@ export const copyCallName = 'indexes.copy'
 
 export const needsIndexVersion =
   'Indexes need cluster version 5 in all shards. Upgrade all members, and run "varve cluster upgrade finalize" in each shard.'
+
+/**
+ * The system record of a shard that has begun from a copy, and has not compared its declarations with another shard yet.
+ * They may be old, so it must not pass them on.
+ */
+export const restoredKey = 'shard-indexes:restored'
+const restoredKeyBytes = Buffer.from(restoredKey)
+
+export const hasRestoredDeclarations = (source: Source): boolean =>
+  source.get(systemDatabase, restoredKeyBytes, false) !== undefined
 
 export interface SharedDeclaration {
   readonly database: number
@@ -48,7 +58,7 @@ export function parseDeclarations(value: unknown): readonly SharedDeclaration[] 
   throw new Error('The declarations of indexes have an unknown form. Upgrade varve on all members.')
 }
 
-/** The drops and declarations after which the workspace has the wanted indexes. Each has its effect when it is called. */
+/** The changes after which the workspace has the wanted indexes. Each has its effect when it is called. */
 export function changesTo(
   wanted: readonly SharedDeclaration[],
   store: Indexed,
@@ -62,20 +72,14 @@ export function changesTo(
     if (!missing.delete(idOf(database, index.definition))) changes.push(() => store.indexes.drop(workspace, index))
   for (const { database, name, declaration } of missing.values())
     changes.push(() => store.indexes.declare(workspace, database, Definition.of(name, declaration)))
+  if (hasRestoredDeclarations(workspace)) changes.push(() => workspace.del(systemDatabase, restoredKeyBytes))
   return changes
 }
 
-const digests = new WeakMap<readonly StoredIndex[], string>()
-
-/** It is the same in all shards that have the same declarations for a database. */
+/** It is the same in all shards that have the same declarations for these indexes. */
 export function digestOfDeclarations(indexes: readonly StoredIndex[]): string {
-  let digest = digests.get(indexes)
-  if (digest === undefined) {
-    const all = indexes.filter(isShared).map(({ definition: { fingerprint, name } }) => fingerprint + name)
-    digest = createHash('sha256').update(JSON.stringify(all.sort())).digest('base64url')
-    digests.set(indexes, digest)
-  }
-  return digest
+  const all = indexes.filter(isShared).map(({ definition: { fingerprint, name } }) => fingerprint + name)
+  return createHash('sha256').update(JSON.stringify(all.sort())).digest('base64url')
 }
 
 export const uniqueIndexesIn = (store: Indexed, source: Source): UniqueIndex[] =>

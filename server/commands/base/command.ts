@@ -45,6 +45,10 @@ export interface Command extends CommandDescription {
 
 /** Each shard computes a part. A query then merges the parts, and a change of indexes declares them in one shard. */
 export interface AcrossShards {
+  /** The names of the indexes that the parts read, on whose declarations the shards have to agree. Undefined for all. */
+  readonly usedIndexes: (args: Arguments) => readonly string[] | undefined
+  /** The name of the index whose build starts again where it has failed. */
+  readonly rebuiltIndex?: ((args: Arguments) => string) | undefined
   readonly part: (db: Keyspace, args: Arguments) => Steps<Part>
   readonly merge?: (parts: readonly Part[], args: Arguments, caller: Caller) => ReplyOrSteps
   readonly declare?: (db: Keyspace, args: Arguments) => ReplyOrSteps

@@ -31,7 +31,15 @@ const afterBothWords = ({ run, serve, inScript, acrossShards, ...command }: Comm
   ...(acrossShards && { acrossShards: acrossShardsAfterBothWords(acrossShards) })
 })
 
-const acrossShardsAfterBothWords = ({ part, merge, declare }: AcrossShards): AcrossShards => ({
+const acrossShardsAfterBothWords = ({
+  usedIndexes,
+  rebuiltIndex,
+  part,
+  merge,
+  declare
+}: AcrossShards): AcrossShards => ({
+  usedIndexes: (args) => usedIndexes(args.slice(1)),
+  ...(rebuiltIndex && { rebuiltIndex: (args) => rebuiltIndex(args.slice(1)) }),
   part: (db, args) => part(db, args.slice(1)),
   ...(merge && { merge: (parts, args, caller) => merge(parts, args.slice(1), caller) }),
   ...(declare && { declare: (db, args) => declare(db, args.slice(1)) })

@@ -3,14 +3,14 @@
 import type { Arguments } from '../../protocol/description.ts'
 import { errorReply } from '../../protocol/reply.ts'
 import type { Caller } from './caller.ts'
-import type { Command, Part, Ranked } from './command.ts'
+import type { AcrossShards, Command, Part, Ranked } from './command.ts'
 import type { Keyspace, ReplyOrSteps, Steps } from './keyspace.ts'
 import { checkAllSlots, lacksSlots } from './slots.ts'
 
 export type { Part, Ranked }
 
 /** Each function may throw a CommandRefusal. That of any shard is the reply. */
-export interface Query<Request, Row extends Ranked, Summary> {
+export interface Query<Request, Row extends Ranked, Summary> extends Partial<Pick<AcrossShards, 'usedIndexes'>> {
   parse(args: Arguments): Request | Steps<Request>
   /** Unless `isWhole`, there are other parts, so it has to return the first `offset + limit` rows and skip none. */
   part(db: Keyspace, request: Request, isWhole: boolean): Steps<Part<Row, Summary>>
@@ -18,8 +18,8 @@ export interface Query<Request, Row extends Ranked, Summary> {
   reply(parts: readonly Part<Row, Summary>[], request: Request, client: Pick<Caller, 'version'>): ReplyOrSteps
 }
 
-export interface IndexChange {
-  /** Runs first, on the keys of each shard. It may be repeated. It must not declare or drop an index. */
+export interface IndexChange extends Partial<Pick<AcrossShards, 'usedIndexes' | 'rebuiltIndex'>> {
+  /** Runs first in each shard, if the command uses an index. It may be repeated, and must not declare or drop one. */
   readonly inEachShard?: (db: Keyspace, args: Arguments) => Steps<void>
   /** Declares or drops indexes. It runs in one shard, whose declarations the others then copy. */
   readonly run: NonNullable<Command['run']>
@@ -47,6 +47,7 @@ export function queryCommand<Request, Row extends Ranked, Summary>(query: Query<
       return yield* finished(query.reply([yield* query.part(db, request, true)], request, db))
     },
     acrossShards: {
+      usedIndexes: (args) => query.usedIndexes?.(args),
       *part(db, args) {
         return yield* query.part(db, yield* finished(query.parse(args)), false)
       },
@@ -59,7 +60,7 @@ export function queryCommand<Request, Row extends Ranked, Summary>(query: Query<
 }
 
 /** The members of a command with the flag `write`. */
-export function declaringCommand({ inEachShard, run }: IndexChange): Definition {
+export function declaringCommand({ usedIndexes = () => [], rebuiltIndex, inEachShard, run }: IndexChange): Definition {
   function* part(db: Keyspace, args: Arguments): Steps<Part> {
     if (inEachShard !== undefined) yield* inEachShard(db, args)
     return { rows: [], summary: undefined }
@@ -71,7 +72,7 @@ export function declaringCommand({ inEachShard, run }: IndexChange): Definition 
       yield* part(db, args)
       return yield* finished(run(db, args))
     },
-    acrossShards: { part, declare: run }
+    acrossShards: { usedIndexes, rebuiltIndex, part, declare: run }
   }
 }
 

@@ -99,3 +99,8 @@ export function parseClauses(args: Arguments): Clauses {
   while (!words.isAtEnd) words.oneOf(parsers, 'a clause')(words, clauses)
   return clauses
 }
+
+export function usedIndexes(args: Arguments): string[] {
+  const { where, orderBy, nearest } = parseClauses(args).query
+  return [...Object.keys(where), orderBy, nearest?.index].filter((name) => name !== undefined)
+}

@@ -52,6 +52,7 @@ export const create: Command = {
   usage:
     'name [ON field | COLUMNS n field ...] [UNIQUE] [HASHES [JSON]] [NUMERIC field ...] [VECTOR dimensions metric] [VERSION version]',
   ...declaringCommand({
+    rebuiltIndex: (args) => new Words(args).text('a name'),
     *run(db, args) {
       yield* db.indexes.declare(...parseDeclaration(args))
       return ok

@@ -73,6 +73,7 @@ export const list: Command = {
   usage: '[name]',
   ...queryCommand({
     parse: (args) => (args.length > 1 ? refuse(syntaxError) : args[0] && new Words(args).text('a name')),
+    usedIndexes: (args) => args[0] && [new Words(args).text('a name')],
     part: statusesIn,
     reply(parts, wanted) {
       const byName = new Map<string, IndexStatus[]>()
@@ -112,6 +113,7 @@ export const verify: Command = {
   usage: 'name',
   ...queryCommand({
     parse: (args) => new Words(args).text('a name'),
+    usedIndexes: (args) => [new Words(args).text('a name')],
     part: verifyPart,
     reply(parts) {
       const sum = (name: 'entries' | 'missing' | 'extra'): Reply =>

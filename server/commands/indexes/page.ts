@@ -25,7 +25,7 @@ import { refuse } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { mergedRows, type Part, queryCommand, type Ranked } from '../base/queries.ts'
-import { type Clauses, clausesUsage, parseClauses } from './clauses.ts'
+import { type Clauses, clausesUsage, parseClauses, usedIndexes } from './clauses.ts'
 import { withPlanned } from './planning.ts'
 
 type Fields = (readonly [name: Buffer, value: Buffer])[]
@@ -155,5 +155,5 @@ export const query: Command = {
   group: 'varve',
   summary: 'A cursor, and a page of the entries that meet conditions on indexes.',
   usage: clausesUsage,
-  ...queryCommand({ parse: parseClauses, part: pagePart, reply: pageReply })
+  ...queryCommand({ parse: parseClauses, usedIndexes, part: pagePart, reply: pageReply })
 }

@@ -5,7 +5,7 @@ import { arrayReply, integerReply, mapReply, type Reply, textValue } from '../..
 import type { Command } from '../base/command.ts'
 import { queryCommand } from '../base/queries.ts'
 import { readsAllKeys } from './access.ts'
-import { type Clauses, clausesUsage, parseClauses } from './clauses.ts'
+import { type Clauses, clausesUsage, parseClauses, usedIndexes } from './clauses.ts'
 import { withPlanned } from './planning.ts'
 
 const description = { arity: -1, flags: ['read'], group: 'varve', usage: clausesUsage } as const
@@ -16,6 +16,7 @@ export const count: Command = {
   ...description,
   ...queryCommand({
     parse: parseClauses,
+    usedIndexes,
     *part(db, clauses) {
       const total = yield* withPlanned(db, clauses, (reader, planned) =>
         totalOf(reader, { ...planned, after: undefined, limit: undefined })
@@ -39,6 +40,7 @@ export const explain: Command = {
   ...description,
   ...queryCommand({
     parse: parseClauses,
+    usedIndexes,
     *part(db, clauses) {
       const plan = yield* withPlanned(db, clauses, explainPlanned)
       return { rows: [], summary: readsAllKeys(db) ? plan : { ...plan, ...withheld } }

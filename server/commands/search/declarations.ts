@@ -12,7 +12,7 @@ import { deleteKey } from '../keys/delete.ts'
 import { ArgumentReader, nameOf } from './argument-reader.ts'
 import { schemaIn } from './create-options.ts'
 import { fail } from './errors.ts'
-import { findIndex, schemaOf, unknownIndex } from './search-index.ts'
+import { findIndex, schemaOf, unknownIndex, usedIndexes } from './search-index.ts'
 
 /** Otherwise a user could drop the index of another, and DD could end halfway. */
 function checkGrants({ caller }: Keyspace, schema: Schema): void {
@@ -87,6 +87,7 @@ export const ftDropIndex: Command = {
   summary: 'Removes a search index, and with DD its documents.',
   usage: 'index [DD]',
   ...declaringCommand({
+    usedIndexes: (args) => (deletesDocuments(args) ? usedIndexes(args) : []),
     inEachShard: deleteDocuments,
     *run(db, args) {
       const name = nameOf(argument(args, 0))

@@ -7,7 +7,7 @@ import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { type Part, queryCommand, type Ranked } from '../base/queries.ts'
 import { shortened } from './errors.ts'
 import { planOf } from './plan.ts'
-import { findIndex, noSuchIndex } from './search-index.ts'
+import { findIndex, noSuchIndex, usedIndexes } from './search-index.ts'
 import { type SearchRequest, searchRequestOf } from './search-options.ts'
 import type { Bound, FieldName, ParsedQuery, QueryNode, TextNode } from './syntax.ts'
 
@@ -64,6 +64,7 @@ export const ftExplain: Command = {
   usage: 'index query [DIALECT dialect]',
   ...queryCommand({
     parse: searchRequestOf,
+    usedIndexes,
     part,
     reply: (parts, { query }) => textValue(`${treeOf(query)}\n${parts.map(({ summary }) => summary).join('')}`)
   })

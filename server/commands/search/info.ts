@@ -16,7 +16,7 @@ import type { Command } from '../base/command.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { type Part, queryCommand, type Ranked } from '../base/queries.ts'
 import { nameOf } from './argument-reader.ts'
-import { findIndex, schemaOf, unknownIndex } from './search-index.ts'
+import { findIndex, schemaOf, unknownIndex, usedIndexes } from './search-index.ts'
 
 interface State {
   readonly schema: Schema
@@ -105,7 +105,7 @@ export const ftInfo: Command = {
   group: 'search',
   summary: 'The schema of a search index, its number of documents and the progress of its build.',
   usage: 'index',
-  ...queryCommand({ parse: (args) => nameOf(argument(args, 0)), part, reply })
+  ...queryCommand({ parse: (args) => nameOf(argument(args, 0)), usedIndexes, part, reply })
 }
 
 export const ftList: Command = {

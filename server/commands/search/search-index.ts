@@ -9,7 +9,9 @@ import {
   type Schema,
   type StoredIndex
 } from '../../../lib/internal/indexes.ts'
+import { type Arguments, argument } from '../../protocol/description.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
+import { nameOf } from './argument-reader.ts'
 import { fail } from './errors.ts'
 
 export interface SearchIndex {
@@ -37,3 +39,6 @@ export function* findIndex(db: Keyspace, name: string): Steps<SearchIndex | unde
 // Libraries expect the first text from FT.SEARCH, and the second from FT.INFO and FT.DROPINDEX.
 export const noSuchIndex = (name: string): never => fail(`${name}: no such index`)
 export const unknownIndex = (): never => fail('Unknown index name')
+
+/** For a command whose first argument is the index. */
+export const usedIndexes = (args: Arguments): string[] => [nameOf(argument(args, 0))]

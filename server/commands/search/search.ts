@@ -11,7 +11,7 @@ import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { mergedRows, type Part, queryCommand, type Ranked } from '../base/queries.ts'
 import { Content } from './content.ts'
 import { planOf, sortsNeighbours } from './plan.ts'
-import { findIndex, noSuchIndex } from './search-index.ts'
+import { findIndex, noSuchIndex, usedIndexes } from './search-index.ts'
 import { type SearchRequest, searchRequestOf } from './search-options.ts'
 
 interface Row extends Ranked {
@@ -122,5 +122,5 @@ export const ftSearch: Command = {
   summary: 'The number of documents that match a query, and a page of them.',
   usage:
     'index query [NOCONTENT] [RETURN count field [field ...]] [SORTBY field [ASC | DESC]] [LIMIT offset count] [WITHOUTCOUNT] [PARAMS count name value [name value ...]] [DIALECT dialect]',
-  ...queryCommand({ parse: searchRequestOf, part, reply })
+  ...queryCommand({ parse: searchRequestOf, usedIndexes, part, reply })
 }

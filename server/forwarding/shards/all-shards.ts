@@ -2,11 +2,11 @@
 //
 // 1. Each shard computes its part on one snapshot without a fence, and names the slots that this snapshot owns. The
 //    parts count only if each slot is in exactly one of them. So no key is missed or repeated during a move.
-// 2. The parts of a query also need the same declarations. If they differ, the shards first copy them.
-// 3. A declaration or drop is then made in one shard, from which the others copy it (shards/indexes/). The parts before it
-//    show that all shards can be reached and allow it.
+// 2. The parts also need the same declarations of the indexes that they use. If these differ, the shards first copy them.
+// 3. A declaration or drop is made in one shard, from which the others copy it (shards/indexes/). A check before it shows
+//    that all shards can be reached, allow it, and agree on the index by which they are going to delete documents.
 import { randomUUID } from 'node:crypto'
-import { type Backoff, backoffMs, messageOf, noop, sleep } from '../../../lib/internal/base.ts'
+import { type Backoff, backoffMs, type Fields, messageOf, noop, sleep } from '../../../lib/internal/base.ts'
 import { type Caller, drainingMsMax } from '../../commands/base/caller.ts'
 import type { AcrossShards, AdmittedRequest, Part } from '../../commands/base/command.ts'
 import { CommandRefusal, isSteps } from '../../commands/base/keyspace.ts'
@@ -90,7 +90,7 @@ export class AllShardsRequest {
     const { merge } = this.#request.command.acrossShards as AcrossShards
     try {
       if (merge === undefined) return await this.#declare()
-      const parts = (await this.#gather()).map(({ part }) => part as Part)
+      const parts = (await this.#gather('part')).map(({ part }) => part as Part)
       const outcome = merge(parts, this.#request.args, this.#caller)
       return isSteps(outcome) ? await inTurns(outcome) : outcome
     } catch (error) {
@@ -110,26 +110,32 @@ export class AllShardsRequest {
   }
 
   async #declare(): Promise<Reply> {
+    const { command, args } = this.#request
+    const { usedIndexes, rebuiltIndex } = command.acrossShards as AcrossShards
     for (;;) {
-      const answers = await this.#gather()
+      const answers = await this.#gather('check')
+      if (usedIndexes(args)?.length !== 0) await this.#gather('part')
       const { shard } = answers.find(({ state }) => state?.slots[0]?.[0] === declaringSlot) as ShardAnswer
       const answer = await this.#ask(shard, 'declare')
       if (answer.isLost) return unknownOutcome
       if (!isTemporary(answer)) {
         // The change is made. A shard that fails now copies it later, and before it takes part in a query.
-        await this.#letCopy(answers)
+        const name = answer.reply.kind === 'error' ? undefined : rebuiltIndex?.(args)
+        await this.#letCopy(answers, { database: this.#caller.database, rebuiltIndex: name })
         return answer.reply
       }
+      // A restored shard declares nothing before it has copied.
+      await this.#letCopy([answer])
       await this.#pauseAfter(answer.reply)
     }
   }
 
   /** Resolves to answers that all have a part. */
-  async #gather(): Promise<readonly ShardAnswer[]> {
+  async #gather(step: PartOrder['step']): Promise<readonly ShardAnswer[]> {
     for (;;) {
       this.#release()
-      const answers = await Promise.all(this.#shards().map((shard) => this.#partOf(shard)))
-      if (this.#request.kind === 'read' && new Set(answers.map(({ state }) => state?.digest)).size > 1) {
+      const answers = await Promise.all(this.#shards().map((shard) => this.#partOf(shard, step)))
+      if (new Set(answers.map(({ state }) => state?.digest)).size > 1) {
         await this.#pauseAfter((await this.#letCopy(answers)) ?? differing)
         continue
       }
@@ -152,9 +158,9 @@ export class AllShardsRequest {
   }
 
   /** Asks again while the shard elects a leader. */
-  async #partOf(shard: Shard): Promise<ShardAnswer> {
+  async #partOf(shard: Shard, step: PartOrder['step']): Promise<ShardAnswer> {
     for (;;) {
-      const answer = await this.#ask(shard, 'part')
+      const answer = await this.#ask(shard, step)
       if (isTemporary(answer)) await this.#pauseAfter(answer.reply)
       else if (answer.state === undefined) throw new CommandRefusal(answer.reply)
       else return answer
@@ -171,8 +177,7 @@ export class AllShardsRequest {
   }
 
   /** Resolves to the error reply for a shard that has not copied the declarations. */
-  async #letCopy(answers: readonly ShardAnswer[]): Promise<Reply | undefined> {
-    const fields = { isAfterChange: this.#request.kind === 'write' }
+  async #letCopy(answers: readonly ShardAnswer[], fields: Fields = {}): Promise<Reply | undefined> {
     const copies = answers.map(({ shard }) =>
       this.#links.calls.call(shard.id, copyCallName, { fields }).then(
         () => undefined,

@@ -7,20 +7,21 @@ import { checkAllSlots, tryAgain } from '../../commands/base/slots.ts'
 import { run } from '../../execute/dispatch.ts'
 import type { Arguments } from '../../protocol/description.ts'
 import { ok, type Reply } from '../../protocol/reply.ts'
-import { declaringSlot, digestOfDeclarations } from '../../store/shard-indexes.ts'
+import { declaringSlot, digestOfDeclarations, hasRestoredDeclarations } from '../../store/shard-indexes.ts'
 import { slotsIn } from '../../topology/shards/map.ts'
 import type { Slots } from '../../topology/shards/slot-set.ts'
 
 /** What a shard has to run, with the settings of the client. */
 export interface PartOrder extends Pick<Caller, 'version' | 'database' | 'readsLocally' | 'readsLatest'> {
-  readonly step: 'part' | 'declare'
+  /** `check` has no effect, and returns an empty part. */
+  readonly step: 'check' | 'part' | 'declare'
 }
 
 export interface PartAnswer {
   /** Without a part, it is the refusal, or the reply of the step `declare`. */
   readonly reply: Reply
   readonly part?: Part | undefined
-  /** The slots and the digest of the declarations in the state that was read. Missing if the command has not begun. */
+  /** The slots and the digest of the used declarations in the state that was read. Missing if the command has not begun. */
   readonly state?: { readonly slots: Slots; readonly digest: string } | undefined
 }
 
@@ -44,11 +45,13 @@ export async function runPart(request: AdmittedRequest, { step }: PartOrder, cal
     checkAllSlots(ownership)
     if (ownership === undefined) return tryAgain
     if (step === 'declare' && across.declare !== undefined) {
-      const outcome = ownership.serves(declaringSlot) ? across.declare(db, args) : tryAgain
+      const decides = ownership.serves(declaringSlot) && !hasRestoredDeclarations(db.workspace)
+      const outcome = decides ? across.declare(db, args) : tryAgain
       return isSteps(outcome) ? yield* outcome : outcome
     }
-    state = { slots: slotsIn(ownership.record.owned), digest: digestOfDeclarations(db.indexes.all()) }
-    part = yield* across.part(db, args)
+    const used = across.usedIndexes(args)?.flatMap((name) => db.indexes.named(name) ?? []) ?? db.indexes.all()
+    state = { slots: slotsIn(ownership.record.owned), digest: digestOfDeclarations(used) }
+    part = step === 'check' ? { rows: [], summary: undefined } : yield* across.part(db, args)
     return ok
   }
   const [reply] = await run([{ ...request, command: { ...request.command, run: attempt } }], caller)

@@ -10,6 +10,7 @@ import { invalid, VarveError } from '../../../lib/internal/base.ts'
 import { markKey, recordPrefix } from '../../../lib/internal/indexes.ts'
 import { Database } from '../../../lib/internal/tools.ts'
 import { Databases } from '../../store/databases.ts'
+import { restoredKey } from '../../store/shard-indexes.ts'
 import { databaseIndexes } from '../../store/store.ts'
 import { slotsIn } from '../../topology/shards/map.ts'
 import { parseRecord, type ShardRecord, shardRecordKey } from '../../topology/shards/record.ts'
@@ -90,6 +91,7 @@ export async function applyAssignment(
     (before?.move ?? before?.outdated) !== undefined || without(slotsIn(before?.owned ?? []), kept).length > 0
   const deleted = hasOthers ? await deleteOthers(db, maskOf(kept), options) : 0
   if (before?.move !== undefined && before.move.targetId === before.shardId) await askForSweeps(db)
+  await (record === undefined ? db.system.del(restoredKey) : db.system.put(restoredKey, true))
   await (record === undefined ? db.system.del(shardRecordKey) : db.system.put(shardRecordKey, record))
   await db.flush()
   if (record !== undefined) await writeFile(join(directory, markName), '', { flush: true })

@@ -3,19 +3,24 @@
 //
 // A copy reads the latest declarations, and is stored in the term in which it began. A member makes one at a time. So
 // older declarations never replace newer ones, and they need no versions.
-import { type Clock, type Fields, noop } from '../../../lib/internal/base.ts'
+//
+// A restored owner of slot 0 first copies from another shard. Otherwise it would take all shards back to its backup.
+import { type Clock, type Fields, messageOf, noop } from '../../../lib/internal/base.ts'
 import type { ClusterMember } from '../../cluster/member/member.ts'
+import { fetched, onSnapshot } from '../../store/reading.ts'
 import {
   changesTo,
   copyCallName,
   declarationsIn,
   declaringSlot,
-  indexesIn,
+  hasRestoredDeclarations,
   needsIndexVersion,
-  parseDeclarations
+  parseDeclarations,
+  type SharedDeclaration
 } from '../../store/shard-indexes.ts'
 import { ownershipIn } from '../../store/shard-state.ts'
 import type { DecisionView } from '../../store/store.ts'
+import { unknownCall } from '../../topology/shards/calls.ts'
 import { rangeOf } from '../../topology/shards/map.ts'
 import type { ShardLinks } from '../../topology/shards/view.ts'
 
@@ -40,9 +45,9 @@ export class DeclarationCopier {
     const { store, links } = context
     this.#context = context
     links.calls.handle(readCallName, async () => ({ fields: await this.#read() }))
-    links.calls.handle(copyCallName, async ({ fields: { isAfterChange } }) => {
+    links.calls.handle(copyCallName, async ({ fields: { database, rebuiltIndex } }) => {
       await this.#copySoon()
-      if (isAfterChange === true) await this.#repeatFailedBuilds()
+      if (typeof rebuiltIndex === 'string') await this.#repeatFailedBuild(Number(database), rebuiltIndex)
       return { fields: {} }
     })
     this.#stopListening = store.shard.onChange(() => this.#tick())
@@ -66,19 +71,20 @@ export class DeclarationCopier {
   #read(): Promise<Fields> {
     const { store } = this.#context
     const decide = ({ workspace }: DecisionView): Fields => {
-      if (ownershipIn(workspace)?.serves(declaringSlot) !== true) throw new Error(`Slot ${declaringSlot} is moving.`)
-      return { indexes: declarationsIn(store, workspace) }
+      const hasList = store.indexes.isOffered && !hasRestoredDeclarations(workspace)
+      const isOwner = ownershipIn(workspace)?.serves(declaringSlot) === true
+      return hasList ? { isOwner, indexes: declarationsIn(store, workspace) } : {}
     }
     return store.decide({ keys: [], decide })
   }
 
   /** A client restarts a failed build by repeating its declaration, which leaves nothing to copy. */
-  #repeatFailedBuilds(): Promise<void> {
+  #repeatFailedBuild(database: number, name: string): Promise<void> {
     const { store } = this.#context
     const decide = ({ workspace }: DecisionView): void => {
       if (ownershipIn(workspace)?.owns(declaringSlot) !== false) return
-      for (const [database, { progress, definition }] of indexesIn(store, workspace))
-        if (progress?.failure !== undefined) store.indexes.declare(workspace, database, definition)
+      const index = store.indexes.catalogIn(workspace).named(database, name)
+      if (index?.progress?.failure !== undefined) store.indexes.declare(workspace, database, index.definition)
     }
     return store.decide({ keys: [], decide })
   }
@@ -93,19 +99,45 @@ export class DeclarationCopier {
     return this.#next
   }
 
-  async #copy(): Promise<void> {
-    const { store, links } = this.#context
-    if (!store.indexes.isOffered) throw new Error(needsIndexVersion)
-    if (store.shard.ownership?.owns(declaringSlot) !== false) return
-    const { term } = store.status()
+  async #listOfOwner(): Promise<readonly SharedDeclaration[]> {
+    const { links } = this.#context
     const owner = rangeOf(links.map?.ranges ?? [], declaringSlot)
     if (owner === undefined) throw new Error(`Slot ${declaringSlot} has no owner.`)
     const { fields } = await links.calls.call(owner.shardId, readCallName, { fields: {} })
-    const wanted = parseDeclarations(fields['indexes'])
+    if (fields['isOwner'] === true) return parseDeclarations(fields['indexes'])
+    throw new Error(`Slot ${declaringSlot} is moving, or its shard is being restored or lacks cluster version 5.`)
+  }
+
+  /** Undefined if all shards with slots have been restored, or cannot have indexes. */
+  async #listOfAnyShard(): Promise<readonly SharedDeclaration[] | undefined> {
+    const { links } = this.#context
+    if (links.map === undefined) throw new Error('It does not know the other shards yet.')
+    let failure: unknown
+    for (const id of new Set(links.map.ranges.map(({ shardId }) => shardId))) {
+      try {
+        const { fields } = await links.calls.call(id, readCallName, { fields: {} })
+        if (fields['indexes'] !== undefined) return parseDeclarations(fields['indexes'])
+      } catch (error) {
+        if (messageOf(error) !== unknownCall(readCallName)) failure = error
+      }
+    }
+    if (failure !== undefined) throw failure
+    return undefined
+  }
+
+  async #copy(): Promise<void> {
+    const { store } = this.#context
+    if (!store.indexes.isOffered) throw new Error(needsIndexVersion)
+    const { term } = store.status()
+    const isOwner = store.shard.ownership?.owns(declaringSlot) !== false
+    const isRestored = () => onSnapshot(store.reads, (source) => fetched(source, () => hasRestoredDeclarations(source)))
+    if (isOwner && !(await isRestored())) return
+    const wanted = await (isOwner ? this.#listOfAnyShard() : this.#listOfOwner())
     const decide = ({ workspace }: DecisionView): number => {
       if (store.status().term !== term) throw new Error('Its leader has changed.')
-      if (ownershipIn(workspace)?.owns(declaringSlot) !== false) return 0
-      const changes = changesTo(wanted, store, workspace)
+      if (ownershipIn(workspace)?.owns(declaringSlot) !== isOwner) return 0
+      if (isOwner && !hasRestoredDeclarations(workspace)) return 0
+      const changes = changesTo(wanted ?? declarationsIn(store, workspace), store, workspace)
       changes.shift()?.()
       return changes.length
     }

@@ -11,7 +11,13 @@
 import { type Fields, noop } from '../../../lib/internal/base.ts'
 import { allSubEntries } from '../../../lib/internal/collections.ts'
 import { fetched } from '../../store/reading.ts'
-import { declarationsIn, declaringSlot, needsIndexVersion, type SharedDeclaration } from '../../store/shard-indexes.ts'
+import {
+  declarationsIn,
+  declaringSlot,
+  hasRestoredDeclarations,
+  needsIndexVersion,
+  type SharedDeclaration
+} from '../../store/shard-indexes.ts'
 import { putMarker } from '../../store/shard-state.ts'
 import { slotsIn } from '../../topology/shards/map.ts'
 import { abortedIn, completedIn } from '../../topology/shards/move-steps.ts'
@@ -152,6 +158,9 @@ export class MoveSource {
     return this.#task.change((record, move, view) => {
       if (move.step !== 'copying') return record
       if (this.#lagOf(position) > this.#task.batchLimits.entriesMax && ++this.#delays <= delaysMax) return record
+      const givesDeclarations = move.slots[0]?.[0] === declaringSlot && this.#task.context.store.indexes.isOffered
+      if (givesDeclarations && hasRestoredDeclarations(view.workspace))
+        throw new Error('The restored shard first has to ask the others for their indexes.')
       // The marker tells the readers of change feeds that the changes of these slots end here.
       putMarker(view.workspace, { type: 'slotsOut', moveId: move.id, slots: move.slots, shardId: move.targetId })
       return { ...record, move: { ...move, step: 'fenced' } }

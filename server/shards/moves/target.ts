@@ -6,6 +6,7 @@
 
 import { VarveError } from '../../../lib/index.ts'
 import { dataFormatOf, type Fields, fieldsOf, noBytes } from '../../../lib/internal/base.ts'
+import { isRefusal } from '../../../lib/internal/indexes.ts'
 import { countOf } from '../../peers/calls.ts'
 import { changesTo, parseDeclarations } from '../../store/shard-indexes.ts'
 import { putMarker } from '../../store/shard-state.ts'
@@ -129,6 +130,7 @@ export class MoveTarget {
       })
     } catch (error) {
       if (error instanceof VarveError && error.code === 'VARVE_DISK_FULL') return this.abort(name, diskFull)
+      if (isRefusal(error)) return this.abort(name, `${error.message} Change or delete that key, or drop the index.`)
       throw error
     }
   }

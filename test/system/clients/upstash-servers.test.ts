@@ -5,7 +5,7 @@ import { Redis } from '@upstash/redis'
 import { expect, test, vi } from 'vitest'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { run } from '../../server/cli/support/in-process.ts'
-import { call, type Rest, servedRest } from '../../server/rest/support.ts'
+import { call, commands, type Rest, servedRest } from '../../server/rest/support.ts'
 import { type ServedMember, ServedShards, until } from '../../server/shards/support/served-shards.ts'
 import { scratch } from '../../support/directory.ts'
 import { runNode, startServerProcess, varve } from '../../support/varve.ts'
@@ -86,6 +86,15 @@ test('any member serves all shards, while slots move and leaders change', async 
   await site.move('b', 'a', [[0, 10]])
   await expect(redis.scan(outdated)).rejects.toThrow('unknown cursor')
   expect(await redis.pipeline().set('b', 1).flushall().get('b').dbsize().exec()).toEqual(['OK', 'OK', null, 0])
+})
+
+test('a query sees the earlier writes of its pipeline in all shards, and FLUSHDB drops its index', async () => {
+  const site = await ServedShards.start({ a: 1, b: 1 }, () => config)
+  await site.move('a', 'b', [[0, 8191]])
+  const writes = ['FT.CREATE ft SCHEMA n NUMERIC', 'HSET a n 2', 'HSET b n 1']
+  const pipeline = commands(...writes, 'FT.SEARCH ft * NOCONTENT SORTBY n', 'FLUSHDB', 'FT._LIST')
+  const results = ['OK', 1, 1, [2, 'b', 'a'], 'OK', []].map((result) => ({ result }))
+  expect(await call(restOf(site.leader('a')), '/pipeline', pipeline)).toBe(`200 ${JSON.stringify(results)}`)
 })
 
 test('another shard applies its own users, and a follower that rejects writes uses its leader', async () => {

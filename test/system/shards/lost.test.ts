@@ -1,6 +1,7 @@
 // A shard whose members all start with empty directories.
 import { cpSync, rmSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
+import { namesIn, patient } from '../../server/shards/support/queries.ts'
 import { type ServedMember, ServedShards, until } from '../../server/shards/support/served-shards.ts'
 import { connectTo } from '../../server/support/ask.ts'
 import { isLong } from '../../support/campaign.ts'
@@ -53,6 +54,18 @@ describe.runIf(skipUnless(...needsEtcd))('an empty group at the address of a sha
     expect([await ask(b, 'SET x 1'), await ask(b, 'GET b')]).toEqual(['+OK', expect.stringMatching(/^-MOVED 3300 /)])
     await changeAt(a, 'remove', 'b')
     expect(await ask(a, 'GET x')).toBe('$1 1')
+  })
+
+  test('takes the indexes of the others after rejoin, although it owns slot 0', async () => {
+    const { a, b } = await started('ab')
+    const client = await patient(b)
+    for (const line of ['VARVE.INDEX CREATE n', 'SET x {"n":1}']) expect(await client(line)).toBe('OK')
+    await wipe(a)
+    expect(await shardsAt(b, 'rejoin', directoryOf(a), '--empty', 'a', '--accept-loss')).toMatchObject({ code: 0 })
+    await a.start()
+    await until(async () => (await client('VARVE.INDEX CREATE m')) === 'OK')
+    expect(await client('VARVE.COUNT WHERE n = 1')).toBe(1)
+    expect(namesIn(a).sort()).toEqual(['m', 'n'])
   })
 
   if (isLong) {
