@@ -11,6 +11,7 @@ import {
   catalogKey,
   Definition,
   eraseIndex,
+  type IndexRecord,
   isBuiltFor,
   isOutdatedIn,
   needsBuild,
@@ -44,6 +45,8 @@ export interface IndexesContext {
 export const indexesClusterVersion = 5
 /** In all databases together. Each change of the catalog reads all of them. */
 const indexesMax = 500
+/** As JSON. Shards send each other all declarations in one call. */
+const declarationsMiBMax = 4
 /** A request with more writes is not examined for a single document. */
 const fewWrites = 64
 
@@ -166,8 +169,10 @@ export class StoreIndexes implements Indexes {
     const catalog = yield* retried(() => this.catalogIn(workspace))
     const [known, replaced] = [catalog.named(space, name), catalog.recordNamed(space, name)]
     if (known !== undefined && this.isDeclared(known, definition)) return known
-    if (replaced === undefined && catalog.records.length >= indexesMax)
-      throw new StoreError('TOO_LARGE', `A server has at most ${indexesMax} indexes. Drop one that is not used.`)
+    checkRoomFor(
+      definition,
+      catalog.records.filter((record) => record.id !== replaced?.id)
+    )
     if (databases.dataFormat < format) yield new CacheMiss(() => databases.prepareFormat(format))
     // A sliced execution may outlast its term. An id that it reserved before the next is ready could be taken already.
     if (member?.leadership.isReady === false)
@@ -268,4 +273,11 @@ function withoutWaiting<Result>(steps: Steps<Result>): Result {
     if (step.done === true) return step.value
     if (step.value !== undefined && step.value !== unsorted) throw step.value
   }
+}
+
+function checkRoomFor({ declaration }: Definition, others: readonly IndexRecord[]): void {
+  const bytes = Buffer.byteLength(JSON.stringify([declaration, ...others.map(({ definition }) => definition)]))
+  if (others.length < indexesMax && bytes <= declarationsMiBMax * 2 ** 20) return
+  const limits = `${indexesMax} indexes, whose declarations have at most ${declarationsMiBMax} MiB together`
+  throw new StoreError('TOO_LARGE', `A server has at most ${limits}. Drop one that is not used.`)
 }

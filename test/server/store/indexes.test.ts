@@ -26,6 +26,12 @@ async function start(first: readonly Words[], given?: DatabaseStore) {
   return { store, server, call, connect: () => callOf(server.address.port) }
 }
 
+test('the declarations of a server have a limited size together', async () => {
+  const long = (name: string, version: string) => declaring(name, { fields: 'f', version: version.repeat(3 * 2 ** 20) })
+  const { call } = await start([long('a', '1'), long('a', '2'), byTag])
+  expect(JSON.stringify(await call(...long('b', '1')))).toContain('at most 4 MiB together')
+})
+
 describe('a duplicate', () => {
   test('refuses only its own request in a pipeline, also among postponed saves', async () => {
     const { call } = await start([byMail, ['RPUSH', 'l', 0], ['HSET', 'h', 'mail', 'h']])
