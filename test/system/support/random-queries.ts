@@ -66,4 +66,3 @@ export function queryOf({ below, oneOf }: Draws, rows: readonly Row[]): Asked {
     limit: oneOf([0, 1, 3, 10, 50, Number.POSITIVE_INFINITY])
   }
 }
-
