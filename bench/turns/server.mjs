@@ -68,7 +68,7 @@ export const queries = (path, measure) =>
       'FT.SEARCH, the total of a prefix': 'FT.SEARCH docs @tag:{ta*}',
       'FT.SEARCH, 10 000 of 200 000 sorted': 'FT.SEARCH docs * SORTBY tag DESC LIMIT 0 10000',
       'FT.SEARCH, an offset of 190 000': 'FT.SEARCH docs * SORTBY tag LIMIT 190000 10',
-      'VARVE.QUERY, 10 000 of 50 000 in order': 'VARVE.QUERY WHERE tag = tag1 ORDERBY n LIMIT 10000',
+      'VARVE.QUERY, the largest page of 50 000 in order': 'VARVE.QUERY WHERE tag = tag1 ORDERBY n LIMIT 10000',
       'VARVE.COUNT of a range': 'VARVE.COUNT WHERE n >= 0',
       'VARVE.INDEX VERIFY': 'VARVE.INDEX VERIFY n'
     })

@@ -17,7 +17,8 @@ export const queryLimits = {
   depthMax: 65,
   /** Of a hash that is returned. */
   hashFieldsMax: 16_384,
-  pageEntriesMax: 10_000,
+  /** The connection measures a whole reply in one turn of the event loop. */
+  pageEntriesMax: 2_500,
   /** A page ends with the entry that reaches this size. */
   pageBytes: 4 * 2 ** 20
 } as const

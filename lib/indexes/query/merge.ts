@@ -73,7 +73,7 @@ export class Merge implements Candidates {
     const terms = this.#terms
     for (let isOver = false; !isOver && !this.#isAtEnd; ) {
       for (const term of terms) if (!this.#skip(term)) return undefined
-      isOver = this.#selection.reader.spend(1 + (terms.length >>> 2))
+      isOver = this.#selection.reader.spend(3 + (terms.length >>> 1))
       const key = this.#firstOf(this.#root) as string | undefined
       this.#isAtEnd = key === undefined
       if (key === undefined) break
