@@ -21,6 +21,7 @@ import {
 } from './declaration.ts'
 import type { Document } from './document.ts'
 import { type KeySource, keysOfFields, vectorAttribute } from './fields.ts'
+import { checkTermCount, DocumentTooLarge } from './heap-bound.ts'
 import { everything, type Span, termOf } from './spans.ts'
 import type { IndexFields, IndexKeys, IndexOptions } from './types.ts'
 
@@ -34,7 +35,8 @@ export const fieldEncodings: Encodings = {
 
 /** The errors with which an index has refused a document, as opposed to those of reading it. */
 const refusals = new WeakSet<object>()
-export const isRefusal = (error: unknown): error is Error => refusals.has(error as object)
+export const isRefusal = (error: unknown): error is Error =>
+  error instanceof DocumentTooLarge || refusals.has(error as object)
 
 export class Definition implements Coverage {
   readonly name: string
@@ -167,7 +169,7 @@ export class Definition implements Coverage {
         const text = `An index key and the key of its entry are limited to ${keyBytesMax} bytes together.`
         throw new VarveError('VARVE_TOO_LARGE', text)
       }
-      terms.add(term)
+      checkTermCount(primary, terms.add(term).size)
     }
     if (typeof only === 'string') this.#last = { key: only, primaryBytes: primary.length, terms }
     return terms
@@ -194,7 +196,7 @@ export class Definition implements Coverage {
   }
 }
 
-/** A schema refuses no write, so it leaves out a key that has no room beside a term. */
+/** A schema leaves out a key that has no room beside a term. */
 const schemaKeyBytesMax = keyBytesMax - 1024
 
 const isOfRead = (error: unknown): boolean =>

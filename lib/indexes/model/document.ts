@@ -7,6 +7,7 @@ import { parseJson } from '../../bytes/json.ts'
 import { StoredHash } from '../../collections/structures/hash.ts'
 import { isDamagedCollection, knownTypeOf } from '../../collections/structures/head.ts'
 import { type CollectionStore, defaultThresholds } from '../../collections/structures/store.ts'
+import { checkJsonSize } from './heap-bound.ts'
 
 /** A source, and the numbers that it has for the spaces that indexes use. */
 export interface IndexSource {
@@ -32,7 +33,7 @@ export interface Document {
   readonly expiresAt: number | undefined
   /** The value, or the head of the hash. */
   readonly bytes: Buffer
-  /** Undefined for a hash, and for a value that is not JSON. All callers share the result. */
+  /** Undefined for a hash, and for a value that is not JSON. All callers share the result. It may throw a DocumentTooLarge. */
   json(): unknown
   /** Undefined if the field is missing or has expired, and for a value. */
   field(name: string): Field | undefined
@@ -47,6 +48,12 @@ export function jsonOf(bytes: Buffer): unknown {
   } catch {
     return undefined
   }
+}
+
+/** `jsonOf` for the value or a field at a key. It throws a DocumentTooLarge. */
+export function boundedJsonOf(key: string, bytes: Buffer): unknown {
+  checkJsonSize(key, bytes)
+  return jsonOf(bytes)
 }
 
 // A failed parse costs several microseconds, and the plain strings of a server share their space with its documents.
@@ -69,7 +76,7 @@ export class ValueDocument implements Document {
   }
 
   json(): unknown {
-    if (this.#json === unparsed) this.#json = jsonOf(this.bytes)
+    if (this.#json === unparsed) this.#json = boundedJsonOf(this.key, this.bytes)
     return this.#json
   }
 

@@ -5,7 +5,7 @@ import { VarveError } from '../../base/errors.ts'
 import { keyBytesMax } from '../../base/keys.ts'
 import { type Attribute, noTerms } from './attribute.ts'
 import type { FieldDeclaration } from './declaration.ts'
-import { type Document, earlier, jsonOf } from './document.ts'
+import { boundedJsonOf, type Document, earlier } from './document.ts'
 import type { IndexKey } from './types.ts'
 import { type VectorOptions, vectorOfBytes, vectorOfJson } from './vector.ts'
 
@@ -32,14 +32,14 @@ class Column {
     if (document.kind === 'value') return collect(document.json(), this.#path, 0, [])
     const bytes = document.field(this.#field)?.value
     if (bytes === undefined) return []
-    const keys = this.#keysIn(bytes)
+    const keys = this.#keysIn(document.key, bytes)
     if (!this.#isNumeric) return keys
     return keys.filter((key) => typeof key === 'number' || (typeof key === 'string' && decimal.test(key))).map(Number)
   }
 
   // A client of a server may write plain text among JSON values.
-  #keysIn(bytes: Buffer): IndexKey[] {
-    const json = this.#isJson ? jsonOf(bytes) : undefined
+  #keysIn(key: string, bytes: Buffer): IndexKey[] {
+    const json = this.#isJson ? boundedJsonOf(key, bytes) : undefined
     if (json !== undefined) return collect(json, this.#path, 1, [])
     if (this.#isJson && this.#path.length > 1) return []
     if (bytes.length > keyBytesMax) return [bytes]
@@ -51,7 +51,7 @@ class Column {
     if (document.kind === 'value') return vectorOfJson(valueAt(document.json(), this.#path), options)
     const bytes = document.field(this.#field)?.value
     if (bytes === undefined) return undefined
-    const json = jsonOf(bytes)
+    const json = boundedJsonOf(document.key, bytes)
     return (
       vectorOfJson(this.#isJson ? valueAt(json, this.#path.slice(1)) : json, options) ?? vectorOfBytes(bytes, options)
     )

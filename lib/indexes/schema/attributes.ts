@@ -7,6 +7,7 @@
 import { compilePath, type JsonPath } from '../../json/paths/path.ts'
 import type { Attribute, Coverage } from '../model/attribute.ts'
 import type { Document } from '../model/document.ts'
+import { checkTermCount, checkTextLength, DocumentTooLarge } from '../model/heap-bound.ts'
 import { behind, type Span, termOf } from '../model/spans.ts'
 import { vectorOfBytes, vectorOfJson } from '../model/vector.ts'
 import { caseFolded } from './case-folding.ts'
@@ -67,7 +68,15 @@ function compile(schema: Schema): CompiledSchema {
 const isHash = (document: Document): boolean => document.kind === 'hash'
 
 /** A counter is valid JSON too, so only objects and arrays count. */
-const isJson = (document: Document): boolean => typeof document.json() === 'object' && document.json() !== null
+function isJson(document: Document): boolean {
+  try {
+    return typeof document.json() === 'object' && document.json() !== null
+  } catch (error) {
+    // The attributes of the fields refuse it.
+    if (error instanceof DocumentTooLarge) return true
+    throw error
+  }
+}
 
 function spansOf(prefixes: readonly string[]): Span[] {
   const spans: Span[] = []
@@ -114,9 +123,14 @@ export class CompiledField {
   valuesOf(document: Document): readonly unknown[] {
     if (this.path !== undefined) {
       const matches = this.path.select(document.json(), document.bytes)
-      return matches.some(Array.isArray) ? matches.flat() : matches
+      const values = matches.some(Array.isArray) ? matches.flat() : matches
+      let length = 0
+      for (const value of values) if (typeof value === 'string') length += value.length
+      checkTextLength(document.key, length)
+      return values
     }
     const field = document.field(this.declared.identifier)
+    checkTextLength(document.key, field?.value.length ?? 0)
     return field === undefined ? [] : [field.value.toString()]
   }
 
@@ -156,8 +170,10 @@ export class CompiledField {
     const marksSeveral = this.declared.type === 'NUMERIC'
     const termsOf = (document: Document): Set<string> => {
       const terms = new Set<string>()
-      for (const key of keysOf(document))
+      for (const key of keysOf(document)) {
         terms.add(prefix + termOf(typeof key === 'string' ? indexKeyOfText(key) : key))
+        checkTermCount(document.key, terms.size)
+      }
       return marksSeveral && terms.size > 1 ? terms.add(`${prefix}\xff`) : terms
     }
     return {

@@ -23,6 +23,7 @@ interface State {
   readonly documents: number
   /** From 0 to 1, which only a complete index has. */
   readonly built: number
+  readonly hasFailed: boolean
 }
 
 function* part(db: Keyspace, name: string): Steps<Part<Ranked, State>> {
@@ -30,7 +31,10 @@ function* part(db: Keyspace, name: string): Steps<Part<Ranked, State>> {
   const total = yield* totalOf(reader, { all, acceptsKey: db.indexes.acceptsKey })
   const { progress, isComplete } = stored
   const built = isComplete ? 1 : Math.min(0.99, (progress?.done ?? 0) / (progress?.total || total || 1))
-  return { rows: [], summary: { schema: compiled.schema, documents: total, built } }
+  return {
+    rows: [],
+    summary: { schema: compiled.schema, documents: total, built, hasFailed: progress?.failure !== undefined }
+  }
 }
 
 function settingsOf(field: SchemaField): Record<string, Reply> {
@@ -86,8 +90,8 @@ function reply(parts: readonly Part<Ranked, State>[], name: string, { version }:
     total_inverted_index_blocks: integerReply(0),
     ...zeros(`offset_vectors_sz_mb doc_table_size_mb sortable_values_size_mb key_table_size_mb records_per_doc_avg
       bytes_per_record_avg offsets_per_term_avg offset_bits_per_record_avg`),
-    hash_indexing_failures: integerReply(0),
-    indexing: integerReply(built < 1 ? 1 : 0),
+    hash_indexing_failures: integerReply(states.filter(({ hasFailed }) => hasFailed).length),
+    indexing: integerReply(states.some((state) => state.built < 1 && !state.hasFailed) ? 1 : 0),
     percent_indexed: doubleReply(built),
     gc_stats: mapReply(
       zeros(`bytes_collected total_ms_run total_cycles average_cycle_time_ms last_run_time_ms gc_numeric_trees_missed

@@ -1,0 +1,67 @@
+// Bounds the heap that one document takes while it is indexed. A small value or term needs many times its size as
+// text, and a full heap ends the process. The costs below are estimates in bytes.
+
+import { VarveError } from '../../base/errors.ts'
+import { bytesOf } from '../../base/key-text.ts'
+import { shownKey } from '../../bytes/explained.ts'
+
+/** An index refuses the document. */
+export class DocumentTooLarge extends VarveError {}
+
+const costs = { term: 512, splitCharacter: 16, element: 16, member: 48, container: 64 } as const
+/** Any heap has room for this, so usual documents do not ask for its size. */
+const harmlessBytes = 4 * 2 ** 20
+const [quote, backslash, comma, colon, openArray, openObject, closeArray, closeObject] = bytesOf('"\\,:[{]}')
+
+let bytesMax: number | undefined
+
+/** A write holds the old and the new document, so each gets a quarter of the heap. */
+function fits(bytes: number): boolean {
+  if (bytes <= harmlessBytes) return true
+  bytesMax ??= process.getBuiltinModule('node:v8').getHeapStatistics().heap_size_limit / 4
+  return bytes <= bytesMax
+}
+
+function refuse(key: string, excess: string): never {
+  throw new DocumentTooLarge(
+    'VARVE_TOO_LARGE',
+    `The entry ${shownKey(bytesOf(key))} has ${excess} to be indexed in the heap of this process. Divide it, or raise --max-old-space-size.`
+  )
+}
+
+export function checkTermCount(key: string, count: number): void {
+  if (!fits(count * costs.term)) refuse(key, 'too many index keys')
+}
+
+/** For texts that are split into words or tags. */
+export function checkTextLength(key: string, length: number): void {
+  if (!fits(length * costs.splitCharacter)) refuse(key, 'too much text')
+}
+
+export function checkJsonSize(key: string, json: Buffer): void {
+  if (!fits(json.length * costs.container) && !parsedFits(json)) refuse(key, 'too many JSON values')
+}
+
+// A parser does not get beyond the first whole value.
+function parsedFits(json: Buffer): boolean {
+  let [bytes, depth] = [0, 0]
+  for (let at = 0; at < json.length; at++) {
+    const byte = json[at] as number
+    if (byte === openArray || byte === openObject) {
+      bytes += costs.container
+      depth++
+    } else if (depth === 0 && byte > 32) return true
+    else if (byte === quote) at = closingQuoteAfter(json, at)
+    else if (byte === comma) bytes += costs.element
+    else if (byte === colon) bytes += costs.member
+    else if ((byte === closeArray || byte === closeObject) && --depth === 0) return true
+    if (!fits(bytes)) return false
+  }
+  return true
+}
+
+function closingQuoteAfter(json: Buffer, start: number): number {
+  let at = start + 1
+  while (at < json.length && json[at] !== quote) at += json[at] === backslash ? 2 : 1
+  return at
+}
