@@ -1,4 +1,5 @@
 // Distances of vectors: of one pair, and of the values of a scan in a job.
+#include <cmath>
 #include <optional>
 
 #include "binding/arguments.h"
@@ -12,6 +13,9 @@ namespace varve::binding {
 namespace {
 
 constexpr size_t kVectorBytesMax = 1 << 20;
+// Without a bound for the distance, all entries of a part are sorted and returned. Such a part is
+// short, so that the caller soon has a bound.
+constexpr uint64_t kUnboundedEntriesMax = 1024;
 
 // Reads a metric and a vector from argument `first` on. Empty: an exception is pending.
 template <size_t kCount>
@@ -42,7 +46,9 @@ struct NearestWork {
   Neighbours found;
 
   Status Run(JobProgress* progress) {
-    Status status = FindNeighbours(&scan->scan, query, distance_max, {}, *progress, &found);
+    NearestLimits limits;
+    if (std::isinf(distance_max)) limits.entries = kUnboundedEntriesMax;
+    Status status = FindNeighbours(&scan->scan, query, distance_max, limits, *progress, &found);
     CountVisits(*scan->engine, found.visits);
     return status;
   }

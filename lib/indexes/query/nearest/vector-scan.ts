@@ -1,5 +1,6 @@
-// VectorScan: compares all vectors of an attribute with that of a query, in rounds. Each round reads the next part of a
-// few ranges, which read threads can do at the same time.
+// VectorScan: compares all vectors of an attribute with that of a query. It divides them into a few ranges, whose next
+// parts read threads scan at the same time. It takes the parts in the order of their starts, so the speed of the threads
+// does not change the course of a query.
 
 import { bytesOf, textOf } from '../../../base/key-text.ts'
 import type { Neighbours, Range, Source, Steps } from '../../../base/source.ts'
@@ -14,13 +15,9 @@ interface Part {
   readonly rest: Range | undefined
 }
 
-interface Round {
-  readonly parts: Part[]
-  /** These never reject, because the query may end without waiting for them. */
-  readonly started: Promise<[PromiseSettledResult<Neighbours>]>[]
-}
-
 const rangesMax = 4
+/** The more parts the caller gets together, the fewer documents it tests that nearer ones replace later. */
+const runsMax = 16
 const pageLimits = { entriesMax: 32, bytesMax: 256 * 2 ** 10 }
 const oneKey = { entriesMax: 1, bytesMax: 1 }
 
@@ -32,9 +29,10 @@ export class VectorScan {
   readonly #reader: QueryReader
   readonly #source: Source
   readonly #space: number
-  #ranges: Range[]
-  /** Threads read it while the caller tests the candidates of the round before. */
-  #ahead: Round | undefined
+  /** Those whose next part has not started. */
+  readonly #ranges: Range[]
+  /** These never reject, because the query may end without waiting for them. */
+  readonly #started: Promise<[PromiseSettledResult<Neighbours>]>[] = []
 
   constructor(best: Best) {
     const { reader, keys } = best.selection
@@ -49,35 +47,42 @@ export class VectorScan {
   }
 
   get isAtEnd(): boolean {
-    return this.#ranges.length === 0
+    return this.#ranges.length + this.#started.length === 0
   }
 
-  /** Returns the candidates of the next round. The first has one range, because it lacks a bound for the distance. */
+  /**
+   * Returns the candidates of the next parts. Threads go on while the caller tests them. Only the first part comes alone,
+   * because its matches bound the distance for the others.
+   */
   *next(): Steps<Run[]> {
-    const { parts, started } = this.#ahead ?? (yield* this.#begin())
-    for (const [outcome] of started.length > 0 ? yield* awaited(Promise.all(started)) : []) {
-      if (outcome.status === 'rejected') throw outcome.reason
-      parts.push(this.#partOf(outcome.value))
-    }
     const isFirst = this.compared === 0
-    for (const { compared } of parts) this.compared += compared
-    this.#ranges = parts.flatMap(({ rest }) => rest ?? [])
-    const usesThreads = started.length > 0 && !this.isAtEnd
-    if (usesThreads) yield* this.#divide()
-    this.#ahead = usesThreads && !isFirst ? yield* this.#begin() : undefined
-    return parts.map(({ run }) => run)
+    const runs: Run[] = []
+    yield* this.#start(runs)
+    while (this.#started.length > 0 && runs.length < runsMax) {
+      const [outcome] = yield* awaited(this.#started.shift() as Promise<[PromiseSettledResult<Neighbours>]>)
+      if (outcome.status === 'rejected') throw outcome.reason
+      this.#take(this.#partOf(outcome.value), runs)
+      yield* this.#divide()
+      if (!isFirst) yield* this.#start(runs)
+    }
+    return runs
   }
 
-  *#begin(): Steps<Round> {
+  /** Starts the next part of each range. One that no thread can scan is read at once, and added to `runs`. */
+  *#start(runs: Run[]): Steps<void> {
     const { metric, nearest, distanceMax } = this.#best
     const around = { metric, vector: bytesOfVector(nearest.vector), distanceMax }
-    const round: Round = { parts: [], started: [] }
-    for (const range of this.#ranges) {
+    for (const range of this.#ranges.splice(0)) {
       const onThread = yield* fetched(this.#reader, () => this.#source.nearest?.(this.#space, range, around))
-      if (onThread === undefined) round.parts.push(yield* this.#readPage(range, distanceMax))
-      else round.started.push(Promise.allSettled([onThread]))
+      if (onThread === undefined) this.#take(yield* this.#readPage(range, distanceMax), runs)
+      else this.#started.push(Promise.allSettled([onThread]))
     }
-    return round
+  }
+
+  #take({ run, compared, rest }: Part, runs: Run[]): void {
+    runs.push(run)
+    this.compared += compared
+    if (rest !== undefined) this.#ranges.push(rest)
   }
 
   #partOf({ count, distanceAt, keyAt, compared, rest }: Neighbours): Part {
@@ -97,9 +102,10 @@ export class VectorScan {
     return { run: runOf(near, (item) => item), compared: entries.length, rest }
   }
 
-  // The halves may be far from equal. Then one ends soon, and a later round divides again.
+  // The halves may be far from equal. Then one ends soon, and another range is divided.
   *#divide(): Steps<void> {
-    for (let tries = rangesMax - this.#ranges.length; tries > 0; tries--) {
+    if (this.#ranges.length === 0) return
+    for (let tries = rangesMax - this.#ranges.length - this.#started.length; tries > 0; tries--) {
       const range = this.#ranges.shift() as Range
       const [first, last] = [yield* this.#outerKey(range, false), yield* this.#outerKey(range, true)]
       const middle = first && last && keyBetween(first, last)
