@@ -74,6 +74,19 @@ export const queries = (path, measure) =>
     })
   })
 
+export const texts = (path, measure) =>
+  withServer(path, async (server) => {
+    const random = makeRandom()
+    const newText = () => repeated(3_000, () => `word${random(1 + random(100))}`).join(' ')
+    await server.redis.call(...'FT.CREATE texts SCHEMA text TEXT'.split(' '))
+    await server.load(elements / 200, (i) => ['HSET', keyOf(i), 'text', newText()], 10)
+    await measureEach(server, measure, {
+      'FT.SEARCH, a prefix in texts of 20 KB': 'FT.SEARCH texts word9*',
+      'FT.SEARCH, a phrase in them': 'FT.SEARCH texts "word98,word99"',
+      'FT.SEARCH, sorted by them': 'FT.SEARCH texts * SORTBY text'
+    })
+  })
+
 export const bits = (path, measure) =>
   withServer(path, async (server) => {
     const value = longValue()

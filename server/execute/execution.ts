@@ -18,7 +18,7 @@ import { type Collection, type CollectionStore, type CollectionType, isPaged } f
 import type { Savepoint, Workspace } from '../../lib/internal/workspace.ts'
 import { canAccessKey, canAccessRange, grantedPart, NotGranted, needs } from '../auth/access.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import type { AdmittedRequest } from '../commands/base/command.ts'
+import { type AdmittedRequest, isQuery } from '../commands/base/command.ts'
 import {
   type ArrayReply,
   CommandRefusal,
@@ -72,6 +72,8 @@ export const needsStreaming = new Error('The reply has to be sent in chunks.')
 
 const sliceUnits = 1_000
 const shortSlicesMax = 4
+/** A query runs many functions, so its slices take long until V8 has optimized them. */
+const shortQuerySlicesMax = 2
 export const shortUnitsMax: number = shortSlicesMax * sliceUnits
 /** A longer array is sent in chunks where that is possible. */
 const streamedBytesMin = 2 ** 20
@@ -200,7 +202,8 @@ export class Execution implements Executed {
     this.mode = mode
     this.chunks = mode === 'streaming' ? new HeldItems(runner.caller.link.version) : undefined
     this.ownership = runner.caller.server.store.shard && ownershipIn(workspace)
-    this.#slicesMax = mode === 'short' ? shortSlicesMax : Number.POSITIVE_INFINITY
+    const slicesMax = isQuery(runner.first) ? shortQuerySlicesMax : shortSlicesMax
+    this.#slicesMax = mode === 'short' ? slicesMax : Number.POSITIVE_INFINITY
   }
 
   get isSliceOver(): boolean {

@@ -16,7 +16,7 @@ import { setImmediate } from 'node:timers/promises'
 import { CacheMiss, type Source } from '../../lib/internal/base.ts'
 import { Workspace } from '../../lib/internal/workspace.ts'
 import { drainingMsMax } from '../commands/base/caller.ts'
-import { isHeavy } from '../commands/base/command.ts'
+import { isHeavy, isQuery } from '../commands/base/command.ts'
 import { CommandRefusal, type Steps } from '../commands/base/keyspace.ts'
 import { fenced } from '../commands/base/slots.ts'
 import type { Supervision } from '../lua/scripts.ts'
@@ -103,6 +103,8 @@ class SlicedExecution {
 
   async run(ahead: readonly Key[]): Promise<Reply[]> {
     const { caller, first, database } = this.#job
+    // The short attempt has run in this turn.
+    if (isQuery(first)) await setImmediate()
     checkConnected(caller)
     // A request of a client session always writes the session's record, which must not change after it was checked.
     if (first.requestId !== undefined) return this.#runLocked()
@@ -235,8 +237,7 @@ class SlicedExecution {
     }
     this.#supervision?.signal.throwIfAborted()
     if (first.kind === 'read' && caller.link.isGone) throw new Error('The connection is closed.')
-    const isQuery = execution.mode === 'snapshot' && first.kind === 'read' && first.command.acrossShards !== undefined
-    if (!isQuery || !caller.link.isDraining) return
+    if (execution.mode !== 'snapshot' || !isQuery(first) || !caller.link.isDraining) return
     const nowMs = performance.now()
     this.#drainingSinceMs ??= nowMs
     if (nowMs - this.#drainingSinceMs >= drainingMsMax) throw new CommandRefusal(abandoned)

@@ -18,7 +18,7 @@ export const queryLimits = {
   /** Of a hash that is returned. */
   hashFieldsMax: 16_384,
   /** The connection measures a whole reply in one turn of the event loop. */
-  pageEntriesMax: 2_500,
+  pageEntriesMax: 1_000,
   /** A page ends with the entry that reaches this size. */
   pageBytes: 4 * 2 ** 20
 } as const

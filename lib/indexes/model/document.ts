@@ -33,6 +33,8 @@ export interface Document {
   readonly expiresAt: number | undefined
   /** The value, or the head of the hash. */
   readonly bytes: Buffer
+  /** The length of `bytes`, and of the fields that were read. */
+  readonly size: number
   /** Undefined for a hash, and for a value that is not JSON. All callers share the result. It may throw a DocumentTooLarge. */
   json(): unknown
   /** Undefined if the field is missing or has expired, and for a value. */
@@ -67,11 +69,13 @@ export class ValueDocument implements Document {
   readonly key: string
   readonly bytes: Buffer
   readonly expiresAt: number | undefined
+  readonly size: number
   #json: unknown = unparsed
 
   constructor(key: string, bytes: Buffer, expiresAt?: number) {
     this.key = key
     this.bytes = bytes
+    this.size = bytes.length
     this.expiresAt = expiresAt
   }
 
@@ -105,8 +109,7 @@ export class HashDocument implements Document {
   readonly expiresAt: number | undefined
   /** A read of a field has found parts of the hash missing, as during its move between shards. The field counts as missing. */
   isDamaged = false
-  /** The size of the fields that were read. */
-  fieldBytes = 0
+  size: number
   readonly #at: Pick<IndexSource, 'source' | 'system'>
   readonly #entry: Entry
   readonly #fields = new Map<string, Field | undefined>()
@@ -115,6 +118,7 @@ export class HashDocument implements Document {
   constructor(at: Pick<IndexSource, 'source' | 'system'>, key: string, entry: Entry) {
     this.key = key
     this.bytes = entry.value
+    this.size = entry.value.length
     this.expiresAt = entry.expiresAt
     this.#at = at
     this.#entry = entry
@@ -143,7 +147,7 @@ export class HashDocument implements Document {
       this.isDamaged = true
     }
     this.#fields.set(name, field)
-    this.fieldBytes += field?.value.length ?? 0
+    this.size += field?.value.length ?? 0
     return field
   }
 }

@@ -32,6 +32,10 @@ export class ReadEntry implements Document {
     return typeof this.#stored === 'string' ? bytesOf(this.#stored) : this.#stored
   }
 
+  get size(): number {
+    return this.#stored.length
+  }
+
   json(): unknown {
     const decoded = this.#encodings.valueEncoding.kind === 'json' ? this.#decodedIfFitting() : undefined
     return decoded === undefined ? jsonOf(this.bytes) : decoded[1]

@@ -29,6 +29,9 @@ export type Choice =
   | { readonly kind: 'sorted'; readonly cover: Cover; readonly tried: number }
 
 const firstBound = 32
+const longDocumentBytes = 512
+/** For the keys of long matches. */
+const rememberedMax = { keys: 32_768, keyBytes: 256 } as const
 const unlimited = Number.POSITIVE_INFINITY
 
 export class Search<Target extends Sink> {
@@ -44,6 +47,8 @@ export class Search<Target extends Sink> {
   readonly #wanted: number
   #inOrder: Candidates | undefined
   #taken = 0
+  /** The keys of long matches. A range has a document once for each of its terms, and these are not read again. */
+  #remembered: Set<string> | undefined
 
   /** A plan that takes over begins with a new sink. */
   constructor(selection: Selection, sinkFor: (sorts: boolean) => Target) {
@@ -77,6 +82,7 @@ export class Search<Target extends Sink> {
       const tried = this.selection.entriesRead
       this.sink = this.#sinkFor(true)
       this.found = 0
+      this.#remembered = undefined
       yield* this.#read(this.plans.candidatesOf(cover), unlimited, unlimited)
       return { kind: 'sorted', cover, tried }
     }
@@ -108,12 +114,21 @@ export class Search<Target extends Sink> {
         continue
       }
       this.#taken++
+      if (this.#remembered?.has(candidate.key) === true) continue
       const match = selection.reader.isOwn(candidate.key) ? undefined : yield* selection.examine(candidate)
       if (match === undefined) continue
+      this.#remember(candidate, match)
       if (this.#repeats(candidate)) yield* this.#addRepeated(match)
       else this.#add(match)
     }
     return true
+  }
+
+  #remember({ through, earlier }: Candidate, { key, document }: Match): void {
+    const mayRecur = through !== undefined && (through.term === undefined || earlier !== undefined)
+    if (!mayRecur || this.selection.query.eachTerm === true || document.size < longDocumentBytes) return
+    this.#remembered ??= new Set()
+    if (this.#remembered.size < rememberedMax.keys && key.length <= rememberedMax.keyBytes) this.#remembered.add(key)
   }
 
   // Only the index of the order yields a document once for each term.

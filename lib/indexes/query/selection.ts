@@ -134,7 +134,7 @@ export class Selection {
     if ('and' in predicate) return predicate.and.every((one) => this.#holds(one, document))
     if ('or' in predicate) return predicate.or.some((one) => this.#holds(one, document))
     if ('not' in predicate) return !this.#holds(predicate.not, document)
-    this.#units += 1 + (document.bytes.length >>> 6)
+    this.#units += 1 + (document.size >>> 6)
     return predicate.test(document)
   }
 
@@ -154,7 +154,8 @@ export class Selection {
     if (terms !== undefined) return terms
     terms = this.reader.termsOf(document, condition)
     this.#terms?.set(condition.attribute, terms)
-    this.#units += terms.size
+    // A long text may have few distinct words.
+    this.#units += terms.size + (document.size >>> 5)
     return terms
   }
 }

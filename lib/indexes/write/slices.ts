@@ -2,7 +2,7 @@
 
 import { bytesOf, textOf } from '../../base/key-text.ts'
 import { CacheMiss, type PageRange, type Source, type Steps } from '../../base/source.ts'
-import { type Document, HashDocument } from '../model/document.ts'
+import type { Document } from '../model/document.ts'
 import type { Span } from '../model/spans.ts'
 
 /** Counts work in units of about a microsecond. */
@@ -25,8 +25,7 @@ export function stepBudget(unitsMax = 2_000): Budget {
 }
 
 /** The work of reading and parsing a document. */
-export const costOf = (document: Document | undefined): number =>
-  6 + (((document?.bytes.length ?? 0) + (document instanceof HashDocument ? document.fieldBytes : 0)) >>> 6)
+export const costOf = (document: Document | undefined): number => 6 + ((document?.size ?? 0) >>> 6)
 /** The work of computing a term. */
 export const termCost = 1
 /** The work of reading or writing an index entry. */

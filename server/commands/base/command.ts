@@ -137,3 +137,6 @@ export function outsideTransactions({ transaction }: Caller): Reply | undefined 
   transaction.isBroken = true
   return notInTransaction
 }
+
+export const isQuery = ({ kind, command }: AdmittedRequest): boolean =>
+  kind === 'read' && command.acrossShards !== undefined

@@ -49,6 +49,7 @@ export function* planOf(db: Keyspace, index: SearchIndex, request: SearchRequest
     filter = { kind: 'and', operands: conjunctsOf(filter).map((node) => (node === range ? { kind: 'all' } : node)) }
   }
   const where = (yield* translator.predicateOf(filter)) ?? nothing
+  yield* translator.expandPrefixes()
   const { distances } = translator
   const order = options.sortBy === undefined ? undefined : orderOf(index, options.sortBy, distances)
   const sortsLater = sortsNeighbours(request)

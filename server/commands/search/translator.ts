@@ -8,6 +8,7 @@ import {
   comparedTag,
   type Document,
   distance,
+  expand,
   indexKeyOfText,
   keyCharactersMax,
   type Predicate,
@@ -37,6 +38,19 @@ export interface Target {
 
 type Budget = Pick<Keyspace['collections'], 'spend' | 'isSliceOver'>
 
+/**
+ * The number of terms to which prefixes are expanded: in a whole query, and for one prefix of tags. A merge compares each
+ * key with every term, and a document's tags are much cheaper to test than its words.
+ */
+const expandedMax = { terms: 100, tags: 16 } as const
+
+/** `union` is its place in the tree of predicates, and has only the condition until that is expanded. */
+interface Prefix {
+  readonly field: CompiledField
+  readonly condition: Condition
+  readonly union: { or: Predicate[] }
+}
+
 export const nothing: Predicate = { or: [] }
 const anyOf = (or: Predicate[]): Predicate => (or.length === 1 ? (or[0] as Predicate) : { or })
 const allOf = (and: Predicate[]): Predicate => (and.length === 1 ? (and[0] as Predicate) : { and })
@@ -47,6 +61,7 @@ export class Translator {
   readonly #index: SearchIndex
   readonly #query: QueryText
   readonly #work: Budget
+  readonly #prefixes: Prefix[] = []
   #terms = 0
   #tests = 0
   /** All tests of a document share its words. */
@@ -104,6 +119,18 @@ export class Translator {
     }
   }
 
+  /** Replaces the prefixes in the returned predicates by their words or tags, as far as these are few. */
+  *expandPrefixes(): Steps<void> {
+    let left: number = expandedMax.terms
+    for (const { field, condition, union } of this.#prefixes) {
+      const termsMax = field.declared.type === 'TAG' ? Math.min(left, expandedMax.tags) : left
+      const equalities = yield* expand(this.#index.reader, condition, termsMax)
+      if (equalities === undefined) return
+      union.or = equalities
+      left -= equalities.length
+    }
+  }
+
   targetOf(clause: VectorClause, name: string | undefined = clause.alias): Target {
     const field = this.#field(clause.field, 'VECTOR')
     const declared = field.declared as VectorField
@@ -154,7 +181,7 @@ export class Translator {
       fail(`The query has more than ${searchLimits.terms} terms in all TEXT fields. Name the fields, as in @title:word`)
   }
 
-  #condition({ attribute }: CompiledField, range: IndexRange): Predicate {
+  #condition({ attribute }: CompiledField, range: IndexRange): Condition {
     this.#work.spend(4)
     return new Condition(this.#index.stored, range, attribute)
   }
@@ -194,7 +221,11 @@ export class Translator {
     if (pattern.length === 1) return this.#condition(field, { eq: indexKeyOfText(first) })
     const prefix = indexKeyOfText(first.slice(0, keyCharactersMax))
     const candidates = this.#condition(field, { prefix })
-    if (prefix === first && pattern.length === 2 && pattern[1] === '') return candidates
+    if (prefix === first && pattern.length === 2 && pattern[1] === '') {
+      const union = { or: [candidates] }
+      this.#prefixes.push({ field, condition: candidates, union })
+      return union
+    }
     const test = this.#anyWord(field, (word) => matchesPattern(word, pattern))
     return first === '' ? test : { and: [candidates, test] }
   }
