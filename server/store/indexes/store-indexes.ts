@@ -18,6 +18,7 @@ import {
   newRecord,
   noteOutdated,
   putNewIndex,
+  rangeOf,
   retried,
   type StoredIndex,
   stepBudget,
@@ -174,6 +175,7 @@ export class StoreIndexes implements Indexes {
       catalog.records.filter((record) => record.id !== replaced?.id)
     )
     if (databases.dataFormat < format) yield new CacheMiss(() => databases.prepareFormat(format))
+    const isLarge = yield* retried(() => exceedsStep(workspace, database, definition))
     // A sliced execution may outlast its term. An id that it reserved before the next is ready could be taken already.
     if (member?.leadership.isReady === false)
       throw new StoreError('NO_LEADER', 'The leader changed while the request ran. Send it again.')
@@ -185,7 +187,7 @@ export class StoreIndexes implements Indexes {
     const [at, step] = [indexSourceOf(workspace, database), partOf(budget)]
     for (;;) {
       const index = yield* retried(current)
-      if (!needsBuild(index) || step.isSliceOver) return index
+      if (isLarge || !needsBuild(index) || step.isSliceOver) return index
       yield* retried(() => buildStep(index, at, workspace, { budget: step }))
       // The next update has to find these index entries in the state before its writes.
       workspace.markIndexed()
@@ -249,6 +251,13 @@ export class StoreIndexes implements Indexes {
     return catalog
   }
 }
+
+/** No step of a build visits more keys. */
+const stepKeysMax = 350
+
+/** A declaration builds a small index at once. Beginning a large one would only hold the event loop. */
+const exceedsStep = (workspace: Workspace, database: number, { keys: [span] }: Definition): boolean =>
+  span !== undefined && (workspace.countUpTo(database, rangeOf(span), stepKeysMax) ?? 0) > stepKeysMax
 
 /** The work of reading one index of the catalog. */
 const catalogUnits = 10
