@@ -6,6 +6,7 @@ import { once } from 'node:events'
 import { rmSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { frontEnds, groups, keyOf, kinds, numbersMax } from './search/documents.mjs'
 import { withKvrocks } from './search/kvrocks.mjs'
 import { makeRandom } from './support/data.mjs'
@@ -47,9 +48,10 @@ async function warmUp(server, wordsOf) {
 }
 
 /** The cases take turns, so the load of the machine is the same for them. */
-async function mediansOf(cases, count = rounds) {
+async function mediansOf(cases) {
   const samples = cases.map(() => [])
-  for (let round = 0; round < count; round++) for (const [i, { take }] of cases.entries()) samples[i].push(await take())
+  for (let round = 0; round < rounds; round++)
+    for (const [i, { take }] of cases.entries()) samples[i].push(await take())
   const medianOf = (i, figure) => hundredths(median(samples[i].map((sample) => sample[figure])))
   return cases.map(({ take, ...row }, i) => ({ ...row, us: medianOf(i, 'us'), cpuUs: medianOf(i, 'cpuUs') }))
 }
@@ -86,13 +88,25 @@ function measureWrites(subject, writes) {
       ]
     })
   )
-  return mediansOf(cases, sized(3, 1))
+  return mediansOf(cases)
 }
 
-async function timed(what, work) {
+/** Waits for the compactions that follow a load or a build, which would take a processor from the next rows. */
+async function untilIdle(server) {
+  for (let tries = sized(600, 0); tries > 0; tries--) {
+    const before = await server.ask('usage')
+    await sleep(1000)
+    if ((await server.ask('usage')).cpuUs - before.cpuUs < 50_000) return
+  }
+}
+
+async function timed(server, what, work) {
   const startMs = performance.now()
   await work()
-  console.log(`${what}: ${hundredths((performance.now() - startMs) / 1000)} s`)
+  const seconds = () => hundredths((performance.now() - startMs) / 1000)
+  const done = seconds()
+  await untilIdle(server)
+  console.log(`${what}: ${done} s, idle after ${seconds()} s`)
 }
 
 async function measure(server, { kind, ends, parts, count, isPeer }) {
@@ -102,13 +116,13 @@ async function measure(server, { kind, ends, parts, count, isPeer }) {
   const [write] = Object.values(writes)
   const load = () => server.load(count, (i) => write(i, `t${i}`, random(numbersMax)))
   const label = isPeer ? `Kvrocks, ${kind}` : kind
-  await timed(`${label}: loading ${count} documents`, load)
+  await timed(server, `${label}: loading ${count} documents`, load)
   const plain = parts.includes('writes') ? await measureWrites(subject, writes) : []
   const under = (index, rows) => rows.map((row) => ({ ...row, name: `${kind}, ${index}: ${row.name}` }))
   const rows = under('no index', plain)
   for (const name of ends) {
     const end = frontEnds[name]
-    await timed(`${label}, ${name}: building`, async () => {
+    await timed(server, `${label}, ${name}: building`, async () => {
       await end.declare(server.redis, kind, isPeer)
       // Kvrocks builds the index within the command.
       if (!isPeer) await end.untilBuilt(server.redis)

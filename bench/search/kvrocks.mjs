@@ -8,8 +8,11 @@ export async function withKvrocks(program, directory, work) {
   const [port] = await steadyPorts(1)
   const args = ['--bind', '127.0.0.1', '--port', String(port), '--dir', directory, '--log-dir', 'stdout']
   const child = await startRedisProcess(args, { program })
-  // Its processor time is not reported.
-  const server = new WatchedServer(async () => ({ cpuUs: Number.NaN }), port, directory)
+  const usage = async () => {
+    const times = (await server.redis.info('cpu')).matchAll(/^used_cpu_(?:sys|user):([\d.]+)/gm)
+    return { cpuUs: [...times].reduce((sum, [, seconds]) => sum + 1e6 * seconds, 0) }
+  }
+  const server = new WatchedServer(usage, port, directory)
   try {
     return await work(server)
   } finally {

@@ -105,7 +105,7 @@ export class Plans {
     return { condition: undefined, spans: spans.filter((span) => !isEmpty(span)) }
   }
 
-  /** A document is taken from the first part that has it, so no keys have to be remembered. */
+  /** A document is taken from the first part that has it, so the result does not depend on remembered keys. */
   candidatesOf({ parts }: Cover, readsDocuments = true): Candidates {
     const { reader, reverse } = this.#selection
     const earlier: Condition[] = []
