@@ -52,7 +52,10 @@ test('the next leader continues a build at its position, beside writes on both s
 test('a build has no total until its keys are counted', async () => {
   const { ask } = await start()
   const script = "redis.call('VARVE.INDEX','CREATE','n');return(redis.call('VARVE.INDEX','LIST'))"
-  expect(await ask(1, `EVAL ${script} 0`)).toMatch(/state,building,done,[1-9]\d*,total,0,/)
+  expect(await ask(1, `EVAL ${script} 0`)).toMatch(/state,building,done,0,total,0,/)
+  await ask(1, 'VARVE.INDEX DROP n')
+  // After a write, the declaration cannot count the keys, and so takes the first step.
+  expect(await ask(1, `EVAL redis.call('SET','a','b');${script} 0`)).toMatch(/state,building,done,[1-9]\d*,total,0,/)
 })
 
 test('finalize has the indexes built again that an earlier version has not maintained', async () => {

@@ -48,5 +48,5 @@ test('long fields of hashes end a slice, although they have few distinct words',
   onTestFinished(() => clearImmediate(turn))
   expect(await search('again', 'NOCONTENT LIMIT 0 100')).toHaveLength(1 + documents)
   counts.push(readSoFar())
-  expect(Math.max(...counts.slice(1).map((count, i) => count - counts[i]))).toBeLessThanOrEqual(2)
+  expect(Math.max(...counts.slice(1).map((count, i) => count - (counts[i] ?? 0)))).toBeLessThanOrEqual(2)
 })
