@@ -30,7 +30,7 @@ export type Choice =
 
 const firstBound = 32
 const longDocumentBytes = 512
-/** For the keys of long matches. */
+/** For the keys of long documents. */
 const rememberedMax = { keys: 32_768, keyBytes: 256 } as const
 const unlimited = Number.POSITIVE_INFINITY
 
@@ -47,7 +47,7 @@ export class Search<Target extends Sink> {
   readonly #wanted: number
   #inOrder: Candidates | undefined
   #taken = 0
-  /** The keys of long matches. A range has a document once for each of its terms, and these are not read again. */
+  /** The keys of long documents. A range has a document once for each of its terms, and these are not read again. */
   #remembered: Set<string> | undefined
 
   /** A plan that takes over begins with a new sink. */
@@ -114,19 +114,19 @@ export class Search<Target extends Sink> {
         continue
       }
       this.#taken++
-      if (this.#remembered?.has(candidate.key) === true) continue
-      const match = selection.reader.isOwn(candidate.key) ? undefined : yield* selection.examine(candidate)
+      if (this.#remembered?.has(candidate.key) === true || selection.reader.isOwn(candidate.key)) continue
+      const match = yield* selection.examine(candidate)
+      if (selection.settledBytes >= longDocumentBytes) this.#remember(candidate)
       if (match === undefined) continue
-      this.#remember(candidate, match)
       if (this.#repeats(candidate)) yield* this.#addRepeated(match)
       else this.#add(match)
     }
     return true
   }
 
-  #remember({ through, earlier }: Candidate, { key, document }: Match): void {
+  #remember({ key, through, earlier }: Candidate): void {
     const mayRecur = through !== undefined && (through.term === undefined || earlier !== undefined)
-    if (!mayRecur || this.selection.query.eachTerm === true || document.size < longDocumentBytes) return
+    if (!mayRecur) return
     this.#remembered ??= new Set()
     if (this.#remembered.size < rememberedMax.keys && key.length <= rememberedMax.keyBytes) this.#remembered.add(key)
   }

@@ -36,6 +36,8 @@ export class Selection {
   readonly reverse: boolean
   /** The number of documents that were read. */
   entriesRead = 0
+  /** The size of the last examined document, if no later candidate of the plan can make it a match. Otherwise 0. */
+  settledBytes = 0
   /** The terms of the document that is being tested, because a tree may have many conditions on one attribute. */
   readonly #terms: Map<Attribute, ReadonlySet<string>> | undefined
   #units = 0
@@ -74,6 +76,7 @@ export class Selection {
     const isAccepted = query.acceptsKey?.(key) !== false
     if (isAccepted) this.entriesRead++
     this.#units = 3
+    this.settledBytes = 0
     while (isAccepted && contains(this.keys, key)) {
       try {
         document ??= reader.document(key, candidate.ahead)
@@ -106,6 +109,7 @@ export class Selection {
     )
       return undefined
     if (through !== undefined && !this.#isTakenAt(through, term as string, document)) return undefined
+    if (query.eachTerm !== true) this.settledBytes = document.size
     for (const one of conjuncts) if (one !== through && one !== order && !this.#holds(one, document)) return undefined
     if (earlier?.some((one) => this.#holds(one, document))) return undefined
     let rank = key

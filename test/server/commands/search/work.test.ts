@@ -32,9 +32,12 @@ test('a prefix finds the words that its transaction has written', async () => {
   expect(await send('EXEC')).toEqual([1, 1, 1, [12]])
 })
 
-test('a long document is not read again for each of the many words of a prefix', async () => {
+test.each([
+  ['many*', documents],
+  ['many* -many1', 0]
+])('%s does not read a long document again for each of its words', async (query, matches) => {
   const { total, readSoFar } = await withTexts(wordsOf('many', 200))
-  expect(await total('many*')).toEqual([documents])
+  expect(await total(query)).toEqual([matches])
   expect(readSoFar()).toBeLessThan(2 * documents)
 })
 
