@@ -82,5 +82,5 @@ export function deriveChanges(
   }
   const distinct = keys.length < 2 ? keys : new Map(keys.map((key) => [textOf(key), key])).values()
   for (const key of distinct) fetching(fetches, () => derivation.key(key))
-  if (derivation.hasMetDamage) for (const live of indexes) live.orphanGc.addWholeIndex()
+  if (derivation.hasLeftOrphans) for (const live of indexes) live.orphanGc.addWholeIndex()
 }

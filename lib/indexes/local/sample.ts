@@ -6,6 +6,7 @@ import type { StoredEntry } from '../../engine/read/entry.ts'
 import type { Attribute } from '../model/attribute.ts'
 import type { Definition } from '../model/definition.ts'
 import { type Document, documentAt, ValueDocument } from '../model/document.ts'
+import { DocumentTooLarge } from '../model/heap-bound.ts'
 import { beyond, everything, type Span } from '../model/spans.ts'
 import { indexedTermsOf, isBacked } from '../model/stored-index.ts'
 import { entriesOfDocument, isStored } from '../write/entries.ts'
@@ -30,6 +31,8 @@ export function agreesWithIndex(live: LiveIndex, isOrphanFree: boolean): boolean
     // The build that follows reports a refusal.
     const refusals: Error[] = []
     const entries = entriesOfDocument(live, documentAt(at, primary), (error) => refusals.push(error))
+    // A process with a larger heap has indexed it.
+    if (refusals[0] instanceof DocumentTooLarge) continue
     if (refusals.length > 0 || !entries.every((entry) => isStored(live, at, entry))) return false
   }
   return (

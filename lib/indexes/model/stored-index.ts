@@ -4,6 +4,7 @@ import { allocateKey } from '../../base/slab-buffer.ts'
 import { type Attribute, noTerms } from './attribute.ts'
 import { type Definition, isRefusal } from './definition.ts'
 import { type Document, documentAt, type IndexSource } from './document.ts'
+import { DocumentTooLarge } from './heap-bound.ts'
 import type { IndexRecord, Progress } from './records.ts'
 
 export interface StoredIndex {
@@ -47,11 +48,18 @@ export function primaryOf({ definition }: StoredIndex, storedKey: string, value:
 export const coveredBy = (definition: Definition, document: Document | undefined): Document | undefined =>
   document !== undefined && definition.covers(document) ? document : undefined
 
-/** The terms of a covered document that is already written. If the index refuses it, it has no index entries. */
+/** Empty, and stands for the terms of a document that is too large. A process with a larger heap may have indexed it. */
+export const unknownTerms: ReadonlySet<string> = new Set()
+
+export const mayInclude = (terms: ReadonlySet<string>, term: string): boolean =>
+  terms === unknownTerms || terms.has(term)
+
+/** The terms of a covered document that is already written: `unknownTerms`, or none after any other refusal. */
 export function indexedTermsOf(attribute: Attribute, document: Document | undefined): ReadonlySet<string> {
   try {
     return document === undefined ? noTerms : attribute.termsOf(document)
   } catch (error) {
+    if (error instanceof DocumentTooLarge) return unknownTerms
     if (isRefusal(error)) return noTerms
     throw error
   }
@@ -67,9 +75,9 @@ export function termsBeside(
   return attribute === undefined ? noTerms : indexedTermsOf(attribute, coveredBy(definition, document))
 }
 
-/** Whether the document with this key has the term. */
+/** Whether the document with this key still has the term of its index entry. One that is too large keeps its terms. */
 export const hasTerm = (index: StoredIndex, at: IndexSource, primary: string, term: string): boolean =>
-  termsBeside(index, documentAt(at, primary), term).has(term)
+  mayInclude(termsBeside(index, documentAt(at, primary), term), term)
 
 /** Whether an index entry is no orphan. */
 export function isBacked(index: StoredIndex, at: IndexSource, storedKey: string, value: Buffer): boolean {

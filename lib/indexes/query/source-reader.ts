@@ -5,7 +5,7 @@ import type { Page, PageRange, Steps } from '../../base/source.ts'
 import { countRanges, type Slices } from '../../engine/write/workspace/counting.ts'
 import { type Document, documentAt, type IndexSource } from '../model/document.ts'
 import type { Span } from '../model/spans.ts'
-import { coveredBy, indexedTermsOf, type StoredIndex } from '../model/stored-index.ts'
+import { coveredBy, indexedTermsOf, type StoredIndex, unknownTerms } from '../model/stored-index.ts'
 import { costOf, rangeOf } from '../write/slices.ts'
 import type { Condition } from './condition.ts'
 import {
@@ -130,7 +130,9 @@ class SourceReader implements QueryReader {
   }
 
   termsOf(document: Document, { index, attribute }: Condition): ReadonlySet<string> {
-    return indexedTermsOf(attribute, coveredBy(index.definition, document))
+    const terms = indexedTermsOf(attribute, coveredBy(index.definition, document))
+    // A complete index has accepted the document, so the query fails instead of leaving it out.
+    return terms === unknownTerms && index.isComplete ? attribute.termsOf(document) : terms
   }
 
   track(): undefined {

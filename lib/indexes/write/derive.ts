@@ -19,7 +19,8 @@ import {
   indexedTermsOf,
   isKeyedByTerm,
   type StoredIndex,
-  storedKeyBytesOf
+  storedKeyBytesOf,
+  unknownTerms
 } from '../model/stored-index.ts'
 import { duplicateError } from './duplicates.ts'
 import { holderOf } from './entries.ts'
@@ -40,6 +41,7 @@ interface Change {
   readonly writes: Planned[]
   /** The number of terms that were computed. */
   terms: number
+  hasUnknownTerms: boolean
 }
 
 /** A deleted range with more keys than this is not read during the write. */
@@ -48,8 +50,8 @@ const listedPagesMax = 16
 const pageLimits = { entriesMax: 64, bytesMax: 2 ** 18 }
 
 export class Derivation {
-  /** Whether a damaged hash may have left index entries behind. */
-  hasMetDamage = false
+  /** Whether a damaged hash, or a document that is too large, may have left index entries behind. */
+  hasLeftOrphans = false
   readonly #indexes: readonly StoredIndex[]
   readonly #before: IndexSource
   readonly #after: IndexSource
@@ -97,7 +99,7 @@ export class Derivation {
     if (!this.#mayCover(key)) return 1
     const before = this.#isCleared ? undefined : documentAt(this.#before, key, keyBytes)
     const after = documentAt(this.#after, key, keyBytes)
-    const change: Change = { key, keyBytes, writes: [], terms: 0 }
+    const change: Change = { key, keyBytes, writes: [], terms: 0, hasUnknownTerms: false }
     for (const index of this.#indexes) {
       const old = coveredBy(index.definition, before)
       const next = coveredBy(index.definition, after)
@@ -105,8 +107,8 @@ export class Derivation {
       for (const attribute of index.definition.attributes) this.#compare(index, attribute, old, next, change)
     }
     for (const write of change.writes) this.#write(write, change)
-    if (before instanceof HashDocument && before.isDamaged) {
-      this.hasMetDamage = true
+    if (change.hasUnknownTerms || (before instanceof HashDocument && before.isDamaged)) {
+      this.hasLeftOrphans = true
       this.#noteOrphans()
     }
     return costOf(before) + costOf(after) + termCost * change.terms + entryCost * change.writes.length
@@ -150,6 +152,7 @@ export class Derivation {
     const { key, writes } = change
     const old = indexedTermsOf(attribute, before)
     const terms = after === undefined ? noTerms : attribute.termsOf(after)
+    if (old === unknownTerms) change.hasUnknownTerms = true
     change.terms += old.size + terms.size
     for (const term of old)
       if (!terms.has(term) && this.#holds(index, term, key))

@@ -8,7 +8,7 @@ import { documentAt, type IndexSource } from '../model/document.ts'
 import { markKey, noteSwept } from '../model/records.ts'
 import type { Sink } from '../model/sink.ts'
 import type { Span } from '../model/spans.ts'
-import { isKeyedByTerm, primaryOf, type StoredIndex, termIn, termsBeside } from '../model/stored-index.ts'
+import { isKeyedByTerm, mayInclude, primaryOf, type StoredIndex, termIn, termsBeside } from '../model/stored-index.ts'
 import { entriesOfDocument, holderOf, type IndexEntry } from './entries.ts'
 import { type Budget, costOf, entryCost, passStep, rangeOf, stepBudget, termCost } from './slices.ts'
 
@@ -36,7 +36,7 @@ export function sweepEntries(
     const document = documentAt(at, primary)
     const term = termIn(index, key, primary)
     const terms = termsBeside(index, document, term)
-    if (!terms.has(term)) sink.del(space, keyBytes)
+    if (!mayInclude(terms, term)) sink.del(space, keyBytes)
     budget.spend(costOf(document) + termCost * terms.size + entryCost)
   }
   return passStep({ source: at.source, space, range: { gte: bytesOf(start) }, visit }, budget)

@@ -1,4 +1,5 @@
 // An index refuses the documents that would exhaust the heap of its server.
+import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import { Wire } from '../../../server/cli/connection/wire.ts'
 import { scratch } from '../../support/directory.ts'
@@ -34,4 +35,39 @@ test('the server goes on, and such a document can be deleted', async () => {
   expect(await ask('SET text', JSON.stringify({ f: 1, text: objects }))).toBe('OK')
   expect(await ask('SET lines', '{}\n'.repeat(4e6))).toBe('OK')
   expect(await ask('VARVE.COUNT WHERE f = 1')).toBe('1')
+})
+
+test('an index stays right if only a larger heap can read some of its documents', async () => {
+  const directory = scratch()
+  async function withHeap(mib: number, work: (ask: (line: string) => Promise<string>) => Promise<void>) {
+    const { port, child } = await startServerProcess(['--port', '0', '--data-dir', directory], {
+      NODE_OPTIONS: `--max-old-space-size=${mib}`
+    })
+    {
+      await using wire = await Wire.connect({ host: '127.0.0.1', port })
+      await work((line) => wire.call(...line.split(' ')).then(String, String))
+    }
+    child.kill()
+    await once(child, 'exit')
+  }
+  const large = (id: string) => `{"id":"${id}","f":1,"rest":[${'{},'.repeat(1.5e6)}1]}`
+  await withHeap(1024, async (ask) => {
+    for (const line of [
+      'VARVE.INDEX CREATE f',
+      'VARVE.INDEX CREATE id UNIQUE',
+      `SET a ${large('a')}`,
+      `SET b ${large('b')}`
+    ])
+      expect(await ask(line)).toBe('OK')
+  })
+  await withHeap(128, async (ask) => {
+    expect(await ask(`SET c ${large('c')}`)).toContain('--max-old-space-size')
+    expect(await ask('SET c {"id":"b"}')).toMatch(/unique/i)
+    expect(await ask('DEL a')).toBe('1')
+    expect(await ask('VARVE.QUERY WHERE f = 1 KEYS')).toMatch(/'b'.*--max-old-space-size/)
+    await expect.poll(() => ask('VARVE.COUNT WHERE f = 1'), { timeout: 60_000 }).toBe('1')
+  })
+  await withHeap(1024, async (ask) => {
+    expect(await ask('VARVE.QUERY WHERE f = 1 KEYS')).toBe(',b')
+  })
 })
