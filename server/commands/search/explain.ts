@@ -1,6 +1,7 @@
 // FT.EXPLAIN index query [options] shows the parsed query in the style of Redis, and then the plan of each shard. The
 // planner decides while it reads, so the query runs.
 import { explain } from '../../../lib/internal/indexes.ts'
+import { canAccessRange } from '../../auth/access.ts'
 import { textValue } from '../../protocol/reply.ts'
 import type { Command } from '../base/command.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
@@ -52,7 +53,9 @@ function* part(db: Keyspace, request: SearchRequest, isWhole: boolean): Steps<Pa
   const index = (yield* findIndex(db, request.options.index)) ?? noSuchIndex(request.options.index)
   const { query } = yield* planOf(db, index, request, isWhole)
   const { reason, entriesRead } = yield* explain(index.reader, query)
-  return { rows: [], summary: `Plan: ${reason} Documents read: ${entriesRead}.\n` }
+  // A plan also counts the documents that the user may not read.
+  const plan = canAccessRange(db.caller.access, {}) ? `Plan: ${reason} ` : ''
+  return { rows: [], summary: `${plan}Documents read: ${entriesRead}.\n` }
 }
 
 export const ftExplain: Command = {
