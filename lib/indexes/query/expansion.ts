@@ -10,7 +10,7 @@ import type { IndexPage, QueryReader } from './reader.ts'
 const pageEntries = 4
 
 /**
- * Equalities whose union has the same documents as the condition, in the state of this reader. Undefined if the index
+ * Returns one equality for each stored term that the condition accepts. Undefined if the index
  * may lack terms, or if there are more than `termsMax`.
  */
 export function* expand(reader: QueryReader, condition: Condition, termsMax: number): Steps<Condition[] | undefined> {

@@ -1,5 +1,5 @@
-// VectorScan: compares all vectors of an attribute with that of a query. It divides them into a few ranges, whose next
-// parts read threads scan at the same time. It takes the parts in the order of their starts, so the speed of the threads
+// VectorScan: compares all vectors of an attribute with that of a query. It divides them into a few ranges, and read
+// threads scan one part of each at a time. It takes the parts in the order of their starts, so the speed of the threads
 // does not change the course of a query.
 
 import { bytesOf, textOf } from '../../../base/key-text.ts'
@@ -29,7 +29,7 @@ export class VectorScan {
   readonly #reader: QueryReader
   readonly #source: Source
   readonly #space: number
-  /** Those whose next part has not started. */
+  /** The unread ranges for which no scan is running. */
   readonly #ranges: Range[]
   /** These never reject, because the query may end without waiting for them. */
   readonly #started: Promise<[PromiseSettledResult<Neighbours>]>[] = []
