@@ -3,7 +3,7 @@
 
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
-import { commands } from '../dist/server/commands/table.js'
+import { commands } from '../dist/server/core/commands/table.js'
 import { steadyPorts } from '../scripts/support/ports.mjs'
 import { serving, spawnVarve, startRedisProcess } from '../scripts/support/servers.mjs'
 import { cases, leftOut } from './commands/cases.mjs'

@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
-import { slotCount, slotOf } from '../dist/server/topology/slots.js'
+import { slotCount, slotOf } from '../dist/server/base/topology/slots.js'
 import { waitFor } from './support/nodes.mjs'
 import { hundredths, limit } from './support/report.mjs'
 import { withShards } from './support/shards.mjs'

@@ -23,7 +23,7 @@ const ports = [21_900, 21_901, 21_902, 21_910, 21_911, 21_912]
 const commands = [
   ['./scripts/build.sh all Release', /build\/engine\/engine_tests/],
   ["./build/engine/engine_tests '--gtest_filter=MemTableTest.*'", /\[ {2}PASSED {2}\] [1-9]\d* tests/],
-  ['./scripts/test.sh test/server/protocol/text.test.ts', /[1-9]\d* passed, 0 failed/],
+  ['./scripts/test.sh test/server/base/protocol/text.test.ts', /[1-9]\d* passed, 0 failed/],
   ['./scripts/run.sh benchmark --benchmark write_throughput --entries=1000', /fillrandom/],
   ['./scripts/run.sh benchmark --benchmark read_latency --entries=1000', /readrandom/],
   ['./scripts/run.sh benchmark --benchmark compaction --entries=1000', /compact/],

@@ -1,4 +1,4 @@
-// Runs three nodes on this machine until Ctrl-C, with the configurations server/node1.yaml to node3.yaml.
+// Runs three nodes on this machine until Ctrl-C, with the configurations examples/config/node1.yaml to node3.yaml.
 //
 //   npm run cluster                     starts them, and prints a message when they are ready
 //   npm run cluster -- --dir=/tmp/x     stores their data there instead of in ./data
@@ -89,7 +89,7 @@ function isPort(port) {
 
 /** The configuration file of a node: the original, or a copy with the ports of --ports. */
 function configOf(id) {
-  const usual = inRoot('server', `node${id}.yaml`)
+  const usual = inRoot('examples', 'config', `node${id}.yaml`)
   if (options.ports === undefined) return usual
   const own = join(options.dir, `node${id}.yaml`)
   mkdirSync(options.dir, { recursive: true })

@@ -42,12 +42,12 @@ function checkTarball({ path, files, size, unpackedSize }) {
     'native/vendor/lz4/LICENSE',
     'native/vendor/zstd/lib/zstd.h',
     'native/vendor/zstd/LICENSE',
-    'dist/server/lua/short.wasm',
-    'dist/server/lua/long.wasm',
-    'dist/server/lua/LICENSE',
-    'dist/server/console/page/uplot.js',
-    'dist/server/console/page/uplot.css',
-    'dist/server/console/page/uplot-LICENSE',
+    'dist/server/core/lua/short.wasm',
+    'dist/server/core/lua/long.wasm',
+    'dist/server/core/lua/LICENSE',
+    'dist/server/http/console/page/uplot.js',
+    'dist/server/http/console/page/uplot.css',
+    'dist/server/http/console/page/uplot-LICENSE',
     'LICENSE',
     'README.md'
   ]

@@ -3,7 +3,7 @@
 import { createRequire } from 'node:module'
 import { relative } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { commands } from '../server/commands/table.ts'
+import { commands } from '../server/core/commands/table.ts'
 import { anyFaults, banFaults } from './tidy/bans.ts'
 import { groupCircles, importCircles } from './tidy/circles.ts'
 import {
@@ -20,7 +20,7 @@ import {
   versionFaults
 } from './tidy/documents.ts'
 import { exists, filesMatching, readSource, root, type SourceFile } from './tidy/files.ts'
-import { groups } from './tidy/groups.ts'
+import { foldersOf, groups, serverLayers } from './tidy/groups.ts'
 import { layerFaults } from './tidy/imports.ts'
 import { machineFaults } from './tidy/machine.ts'
 import { buildFaults, packageFaults } from './tidy/packaging.ts'
@@ -38,7 +38,24 @@ describe('layers', () => {
   test('the server reaches the library only through its public API and its entry files', () => {
     const allowed = groups.filter(({ name }) => name.startsWith('server')).flatMap(({ imports }) => imports)
     expect(allowed.filter((name) => /^lib\/(?!internal\/)/.test(name))).toEqual([])
-    expect(layerFaults([file('server/store/a.ts', `import '../../lib/base/errors.ts'`)])).toHaveLength(1)
+    expect(layerFaults([file('server/core/store/a.ts', `import '../../../lib/base/errors.ts'`)])).toHaveLength(1)
+  })
+
+  test('the folders of server/ import only lower ones, and no subfolder is an exception', () => {
+    const ofServer = groups.filter(({ name }) => name.startsWith('server/'))
+    const folders = foldersOf(ofServer, 2)
+    expect(folders.map(({ name }) => name).sort()).toEqual(serverLayers.toSorted())
+    const upwards = ({ name, imports }: (typeof folders)[number]) =>
+      imports.filter((other) => serverLayers.indexOf(other) > serverLayers.indexOf(name))
+    expect(folders.filter((folder) => upwards(folder).length > 0)).toEqual([])
+    expect(groupCircles(foldersOf(ofServer, 3))).toEqual([])
+    const excepted = [
+      { name: 'a/low', files: /a/, imports: [] },
+      { name: 'b', files: /b/, imports: ['a/low'] },
+      { name: 'a', files: /a/, imports: ['b'] }
+    ]
+    expect(groupCircles(excepted)).toEqual([])
+    expect(groupCircles(foldersOf(excepted, 1))).toEqual(['a → b → a'])
   })
 
   test('the entry files only re-export, because the build copies them into each bundle that imports them', () => {
@@ -77,7 +94,10 @@ describe('layers', () => {
     expect(layerFaults([file('lib/somewhere/new.ts', '')])).toHaveLength(1)
     expect(
       layerFaults([
-        file('server/connection/client-connection.ts', `import { LsmTree } from '../../lib/engine/tree/lsm-tree.ts'`)
+        file(
+          'server/core/connection/client-connection.ts',
+          `import { LsmTree } from '../../../lib/engine/tree/lsm-tree.ts'`
+        )
       ])
     ).toHaveLength(1)
   })
@@ -128,7 +148,7 @@ describe('bans', () => {
     ['lib/engine/log/log.ts', `import net from 'node:net'`],
     ['lib/engine/tree/lsm-tree.ts', 'const now = Date.now()'],
     ['lib/engine/tree/lsm-tree.ts', 'setTimeout(() => {}, 5)'],
-    ['server/connection/client-connection.ts', `import { Command } from 'commander'`],
+    ['server/core/connection/client-connection.ts', `import { Command } from 'commander'`],
     ['lib/index.ts', '// @ts-ignore'],
     ['lib/index.ts', '// TODO later'],
     ['test/a.test.ts', `test.only('a', () => {})`],

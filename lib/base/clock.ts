@@ -1,5 +1,5 @@
 // Clock: the time as a parameter, so that tests and the simulator can replace it, and the ways to wait on a clock.
-// The engine implements it in timers.ts, the server in server/net/clock.ts, and the client in server/client/clock.ts.
+// The engine implements it in timers.ts, the server in server/base/net/clock.ts, and the client in server/client/clock.ts.
 
 import { onAbort } from './abort.ts'
 

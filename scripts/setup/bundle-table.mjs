@@ -14,7 +14,7 @@ export const entries = [
 ]
 
 /** What a process or a thread runs. These belong to no bundle, and nothing imports them. */
-export const programs = ['server/cli.ts', 'server/lua/worker.ts', 'server/transfer/import/redis/checksum-thread.ts']
+export const programs = ['server/cli.ts', 'server/core/lua/worker.ts', 'server/cli/import/redis/checksum-thread.ts']
 
 /**
  * The entry files through which the server imports the library. They belong to no bundle: the build takes each name
@@ -85,41 +85,41 @@ const rules = [
   ['adapters', /^lib\/adapters\//],
   ['database', /^lib\//],
 
+  ['common', /^server\/(core\/store\/(store|space-numbers|decisions)|start\/(errors|mode))$/],
   [
     'common',
-    /^server\/(store\/(store|space-numbers|decisions)|start\/(errors|mode)|config\/(redis-parameters|version))$/
+    /^server\/base\/(config\/(redis-parameters|version)|net\/(addresses|keep-alive|loopback|pem|tls-causes))$/
   ],
-  ['common', /^server\/net\/(addresses|keep-alive|loopback|pem|tls-causes)$/],
-  ['common', /^server\/files\//],
+  ['common', /^server\/base\/files\//],
   ['cli', /^server\/cli\/(habits|program|terminal\/(exit|help-flags|leading-flags|output|paths))$/],
   [
     'slots',
-    /^server\/topology\/(slots|shards\/(health|map|map-parser|move-steps|operation|slot-set|status|suspension))$/
+    /^server\/base\/topology\/(slots|shards\/(health|map|map-parser|move-steps|operation|slot-set|status|suspension))$/
   ],
   // The tests of the library use these without the server.
-  ['virtual-time', /^server\/simulation\/(scheduler|production\/(engine-time|stepped-disk))$/],
+  ['virtual-time', /^server\/cli\/simulation\/(scheduler|production\/(engine-time|stepped-disk))$/],
+  ['simulation', /^server\/cli\/simulation\//],
   ['client-indexes', /^server\/client\/indexes\//],
   ['client-shards', /^server\/client\/shards\//],
   ['cli-server', /^server\/cli\/serve\/(?!redis-flags$|serve$|signals$)/],
   ['cli-support', /^server\/cli\/(connection|local|terminal|serve)\//],
-  ['cli-support', /^server\/transfer\/(formulas|import\/(entry|report))$/],
+  ['cli-support', /^server\/cli\/(export\/formulas|import\/(entry|report))$/],
   ['cli-asn1', /^server\/cli\/certificates\/(?!certs$)/],
   ['cli-commands', /^server\/cli\/shell\/(history|shell)$/],
-  ['shard-links', /^server\/shards\/(links\/|indexes\/|sharding$|directory-marks$)/],
-  ['shard-control', /^server\/shards\/(controller|etcd)\//],
-  ['shard-copies', /^server\/shards\/copies\//],
   ['cli-copies', /^server\/cli\/copies\//],
-  ['shard-moves', /^server\/shards\/moves\//],
-  ['cli-follow', /^server\/transfer\/import\/redis\/follow\//],
-  ['cli-aof', /^server\/transfer\/import\/redis\/aof\//],
-  ['cli-redis', /^server\/(transfer\/import\/redis\/|cli\/source-options$)/],
-  ['cli-$1', /^server\/(?:cli|transfer)\/(bench|doctor|export|import|indexes|shell)\b/],
+  ['cli-follow', /^server\/cli\/import\/redis\/follow\//],
+  ['cli-aof', /^server\/cli\/import\/redis\/aof\//],
+  ['cli-redis', /^server\/cli\/(import\/redis\/|source-options$)/],
+  ['cli-$1', /^server\/cli\/(bench|doctor|export|import|indexes|shell)\b/],
   ['cli-commands', /^server\/cli\//],
-  ['rdb', /^server\/transfer\/rdb\//],
-  ['http', /^server\/(console|rest)\//],
-  ['$1', /^server\/(auth|backup|client|config|start|http|logging|lua|protocol|simulation)\/.*/],
+  ['shard-links', /^server\/cluster\/shards\/(links\/|indexes\/|sharding$|directory-marks$)/],
+  ['shard-control', /^server\/cluster\/shards\/(controller|etcd)\//],
+  ['shard-copies', /^server\/cluster\/shards\/copies\//],
+  ['shard-moves', /^server\/cluster\/shards\/moves\//],
+  ['server', /^server\/(cluster\/forwarding\/|start\/server$)/],
   ['raft', /^server\/cluster\/raft\//],
-  ['cluster', /^server\/cluster\//],
+  ['$1', /^server\/(?:base|core)\/(auth|backup|config|logging|lua|protocol|rdb)\//],
+  ['$1', /^server\/(client|cluster|http|start)\//],
   ['server', /^server\//]
 ]
 

@@ -37,7 +37,7 @@ export const compilerFiles = [
 export const sourceFiles = () =>
   ['lib', 'server'].flatMap((folder) => filesUnder(folder, (name) => /(?<!\.d)\.ts$/.test(name)))
 /** The files of the console's page, which browsers get as they are. */
-export const pageFiles = () => filesUnder('server/console/page', () => true)
+export const pageFiles = () => filesUnder('server/http/console/page', () => true)
 
 const read = (path) => readFileSync(inRoot(path), 'utf8')
 const readJson = (path, otherwise) => (existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : otherwise)

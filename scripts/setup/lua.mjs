@@ -1,4 +1,4 @@
-// Makes the two WebAssembly modules of server/lua/ from the build of Lua 5.1 in the package wasmoon-lua5.1.
+// Makes the two WebAssembly modules of server/core/lua/ from the build of Lua 5.1 in the package wasmoon-lua5.1.
 //
 // Both get a limit of memory, guarded tables, the string hash of Redis, two corrections of overflows, and three
 // imports for JavaScript.
@@ -182,7 +182,7 @@ function withItems(section, items) {
 }
 
 /**
- * The whole memory that server/lua/sandbox.ts lays out. To grow it would detach its buffer, after which V8 adds a check to
+ * The whole memory that server/core/lua/sandbox.ts lays out. To grow it would detach its buffer, after which V8 adds a check to
  * every access of a typed array in the thread. So only the worker thread grows it, once, to at most 2 GiB.
  */
 const pagesOf = ({ heapBytes }) => (heapBytes + (heapBytes >> cardBits) + 2 ** 24) / 2 ** 16 + 3
@@ -233,7 +233,7 @@ and the runtime of Emscripten (Copyright (c) 2010-2014 Emscripten authors), unde
 
 /** The files of dist/, each with the function that makes its content. */
 export const luaFiles = {
-  'dist/server/lua/short.wasm': () => moduleWith({ heapBytes: 16 * 2 ** 20, isMetered: true }),
-  'dist/server/lua/long.wasm': () => moduleWith({ heapBytes: 128 * 2 ** 20, isMetered: false }),
-  'dist/server/lua/LICENSE': () => notice + fromPackage('LICENSE')
+  'dist/server/core/lua/short.wasm': () => moduleWith({ heapBytes: 16 * 2 ** 20, isMetered: true }),
+  'dist/server/core/lua/long.wasm': () => moduleWith({ heapBytes: 128 * 2 ** 20, isMetered: false }),
+  'dist/server/core/lua/LICENSE': () => notice + fromPackage('LICENSE')
 }

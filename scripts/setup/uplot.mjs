@@ -7,7 +7,7 @@ const fromPackage = (path) => readFileSync(inRoot('node_modules', 'uplot', path)
 /** The files of dist/, each with the function that makes its content. */
 export const uplotFiles = {
   // The package has a minified script, but no minified module.
-  'dist/server/console/page/uplot.js': () => `${fromPackage('dist/uPlot.iife.min.js')}\nexport default uPlot\n`,
-  'dist/server/console/page/uplot.css': () => fromPackage('dist/uPlot.min.css'),
-  'dist/server/console/page/uplot-LICENSE': () => fromPackage('LICENSE')
+  'dist/server/http/console/page/uplot.js': () => `${fromPackage('dist/uPlot.iife.min.js')}\nexport default uPlot\n`,
+  'dist/server/http/console/page/uplot.css': () => fromPackage('dist/uPlot.min.css'),
+  'dist/server/http/console/page/uplot-LICENSE': () => fromPackage('LICENSE')
 }

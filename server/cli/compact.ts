@@ -2,7 +2,7 @@
 // the least space, and reads are fastest.
 import { Command, Option } from 'commander'
 import type { CopyOptions, Database, Stats } from '../../lib/index.ts'
-import { storedOptionsOf } from '../config/stored-options.ts'
+import { storedOptionsOf } from '../base/config/stored-options.ts'
 import { copyingFrom, type JsonFlag, plural } from './local/copying.ts'
 import { effectiveConfig } from './local/server-config.ts'
 import { exit, exitCodes } from './terminal/exit.ts'

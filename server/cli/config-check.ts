@@ -1,7 +1,7 @@
 // `varve config check <file>` and `varve config print`: check and print the configuration of a server without starting
 // it.
 import { Command } from 'commander'
-import type { Effective } from '../config/load.ts'
+import type { Effective } from '../base/config/load.ts'
 import { peersFault } from '../start/mode.ts'
 import { effectiveConfig, readConfigFile } from './local/server-config.ts'
 import { exitCodes } from './terminal/exit.ts'
@@ -21,7 +21,7 @@ export const checkSubcommand = (): Command =>
       examples('varve config check server/server1.yaml', 'varve config check server/server1.yaml --json')
     )
     .action(async (file: string, { json }: CheckFlags) => {
-      const { parseConfig } = await import('../config/load.ts')
+      const { parseConfig } = await import('../base/config/load.ts')
       const result = parseConfig(readConfigFile(file), file)
       const faults = result.ok ? [] : result.faults
       const notes = result.ok
@@ -91,7 +91,7 @@ export const printSubcommand = (): Command =>
       )
     )
     .action(async ({ file, effective, json }: PrintFlags) => {
-      const { shownSettings, yamlLines } = await import('../config/print.ts')
+      const { shownSettings, yamlLines } = await import('../base/config/print.ts')
       const loaded = await effectiveConfig(file, { opensSecrets: false })
       for (const note of loaded.notes) say(note)
       const settings = shownSettings(loaded, effective === true)

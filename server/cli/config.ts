@@ -2,7 +2,7 @@
 // `config check|print` (config-check.ts) concern the configuration of a server.
 import { Command, InvalidArgumentError } from 'commander'
 import { nearest } from '../../lib/internal/base.ts'
-import { redisParameters } from '../config/redis-parameters.ts'
+import { redisParameters } from '../base/config/redis-parameters.ts'
 import { checkSubcommand, printSubcommand } from './config-check.ts'
 import { addressOf, parsePort } from './connection/address.ts'
 import type { Settings } from './connection/settings.ts'

@@ -2,9 +2,9 @@
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command } from 'commander'
-import type { Follower } from '../console/directory/follower.ts'
-import { systemClock } from '../net/clock.ts'
-import { isLoopback } from '../net/loopback.ts'
+import { systemClock } from '../base/net/clock.ts'
+import { isLoopback } from '../base/net/loopback.ts'
+import type { Follower } from '../http/console/directory/follower.ts'
 import { parseHost, parsePort } from './connection/address.ts'
 import { databaseExit } from './local/database-errors.ts'
 import { untilSignal } from './serve/signals.ts'
@@ -35,7 +35,7 @@ export const consoleCommand = (): Command =>
     })
 
 async function follow(dir: string): Promise<Follower> {
-  const { Follower } = await import('../console/directory/follower.ts')
+  const { Follower } = await import('../http/console/directory/follower.ts')
   try {
     if (existsSync(dir) && !statSync(dir).isDirectory())
       throw exit(exitCodes.usage, `${dir} is a file. Name a data directory, which has a file CURRENT.`)
@@ -50,7 +50,7 @@ async function follow(dir: string): Promise<Follower> {
 }
 
 async function serve(follower: Follower, { host, port, json }: ConsoleFlags): Promise<void> {
-  const { serveDirectory } = await import('../console/directory/serve.ts')
+  const { serveDirectory } = await import('../http/console/directory/serve.ts')
   const onFault = (error: unknown): void => say(`A request has failed: ${(error as Error).stack}`)
   const { url, http } = await serveDirectory(follower, { host, port, onFault }).catch(async (error: unknown) => {
     const { listenFault } = await import('../start/listen.ts')

@@ -1,13 +1,6 @@
 // `varve export <file>`: writes the entries of a server to a file that `varve import` reads, as JSON lines, CSV or RDB.
 import { extname } from 'node:path'
 import { Command, Option } from 'commander'
-import { Counts } from '../transfer/export/counts.ts'
-import { checkSpaces, type Dataset, datasetOfDirectory, datasetOfServer } from '../transfer/export/dataset.ts'
-import { formatOf, linesOf, type TextFormat } from '../transfer/export/format.ts'
-import { type Chunks, writeExport } from '../transfer/export/output.ts'
-import type { RdbContent, RdbNotes } from '../transfer/export/rdb.ts'
-import { withDatasetOfShards } from '../transfer/export/shards.ts'
-import { type Pages, pagesOfServer, pagesOfSpace } from '../transfer/export/sources.ts'
 import type { ClientFlags } from './connection/address.ts'
 import { addClientFlags } from './connection/address.ts'
 import { type TypeReport, typeSentences } from './connection/collections.ts'
@@ -15,6 +8,13 @@ import { filledDatabases } from './connection/databases.ts'
 import { type KeyRange, printable, type RangeFlags, rangeOf, rangeOptions, stringsIn } from './connection/range.ts'
 import { withServerOrShards } from './connection/shards.ts'
 import type { Wire } from './connection/wire.ts'
+import { Counts } from './export/counts.ts'
+import { checkSpaces, type Dataset, datasetOfDirectory, datasetOfServer } from './export/dataset.ts'
+import { formatOf, linesOf, type TextFormat } from './export/format.ts'
+import { type Chunks, writeExport } from './export/output.ts'
+import type { RdbContent, RdbNotes } from './export/rdb.ts'
+import { withDatasetOfShards } from './export/shards.ts'
+import { type Pages, pagesOfServer, pagesOfSpace } from './export/sources.ts'
 import { plural } from './local/copying.ts'
 import { filledDatabasesIn, spaceNeedsDirectory, spaceOf, withDirectory } from './local/directory.ts'
 import { exit, exitCodes } from './terminal/exit.ts'
@@ -233,7 +233,7 @@ async function exportText(file: string, format: TextFormat, flags: ExportFlags, 
 }
 
 async function exportRdb(file: string, flags: ExportFlags, dataset: Dataset): Promise<Done> {
-  const { firstExpiringHash, rdbOf } = await import('../transfer/export/rdb.ts')
+  const { firstExpiringHash, rdbOf } = await import('./export/rdb.ts')
   const [run, range] = [new Run(file, flags), rangeOf(flags)]
   async function* pages() {
     let { limit } = range

@@ -1,6 +1,6 @@
 // `varve get <key>`: prints the value of a key.
 import { Command } from 'commander'
-import { nounOf } from '../protocol/type-names.ts'
+import { nounOf } from '../base/protocol/type-names.ts'
 import type { ClientFlags } from './connection/address.ts'
 import { addClientFlags } from './connection/address.ts'
 import { bytesIn } from './connection/replies.ts'

@@ -1,7 +1,7 @@
 // What users of Redis and of other stores type first. A command name with an obvious meaning is accepted, and other
 // errors name the equivalent. serve/redis-flags.ts has the flags of redis-server that are accepted.
 import { isUrl } from '../../lib/internal/base.ts'
-import { redisParameters } from '../config/redis-parameters.ts'
+import { redisParameters } from '../base/config/redis-parameters.ts'
 
 /** Each property names one or more words, separated by spaces. */
 const byWord = (table: Readonly<Record<string, string>>): ReadonlyMap<string, string> =>

@@ -1,23 +1,23 @@
 // `varve import <file>`: streams the entries of a file or another store to a server or into a data directory, shows
 // its progress, and reports at the end what it assumed and skipped.
 import { Command, Option } from 'commander'
-import { refuseShard } from '../shards/copies/directory.ts'
-import { type FileEntry, isFirstPart, isLastPart, type Mapping, shown, timeUnits } from '../transfer/import/entry.ts'
-import type { Input } from '../transfer/import/input.ts'
-import { Preview } from '../transfer/import/preview.ts'
-import { type ImportFormat, importFormats, isEntry } from '../transfer/import/read.ts'
-import type { FollowFlags } from '../transfer/import/redis/follow/import.ts'
-import { type Method, methods, type SourceFlags } from '../transfer/import/redis/live/source.ts'
-import { Report } from '../transfer/import/report.ts'
-import { type FileOptions, mayBeStore, openFile } from '../transfer/import/source.ts'
-import type { StoreOptions } from '../transfer/import/stores/input.ts'
-import { ServerTarget } from '../transfer/import/targets/server.ts'
-import { ShardsTarget } from '../transfer/import/targets/shards.ts'
-import type { Failure, Target } from '../transfer/import/targets/target.ts'
+import { refuseShard } from '../cluster/shards/copies/directory.ts'
 import { addClientFlags, type ClientFlags, targetOf } from './connection/address.ts'
 import { TypeCounts, type TypeReport, typeSentences } from './connection/collections.ts'
 import { withServerOrShards } from './connection/shards.ts'
 import type { Target as Server } from './connection/wire.ts'
+import { type FileEntry, isFirstPart, isLastPart, type Mapping, shown, timeUnits } from './import/entry.ts'
+import type { Input } from './import/input.ts'
+import { Preview } from './import/preview.ts'
+import { type ImportFormat, importFormats, isEntry } from './import/read.ts'
+import type { FollowFlags } from './import/redis/follow/import.ts'
+import { type Method, methods, type SourceFlags } from './import/redis/live/source.ts'
+import { Report } from './import/report.ts'
+import { type FileOptions, mayBeStore, openFile } from './import/source.ts'
+import type { StoreOptions } from './import/stores/input.ts'
+import { ServerTarget } from './import/targets/server.ts'
+import { ShardsTarget } from './import/targets/shards.ts'
+import type { Failure, Target } from './import/targets/target.ts'
 import { refuseOtherStore, spaceNeedsDirectory, withDirectory } from './local/directory.ts'
 import { refuseOptions, sourceOptions } from './source-options.ts'
 import { codeOf, type Exit, exit, exitCodes, isExit, messageOf } from './terminal/exit.ts'
@@ -160,7 +160,7 @@ async function run(file: string, flags: ImportFlags): Promise<void> {
   if (flags.compare !== undefined && !flags.follow && !flags.finish)
     throw exit(exitCodes.usage, '--compare needs --follow or --finish.')
   if (isServerUrl(file) && (flags.follow || flags.finish || flags.detach))
-    return (await import('../transfer/import/redis/follow/command.ts')).follow(file, flags)
+    return (await import('./import/redis/follow/command.ts')).follow(file, flags)
   if (flags.space !== undefined && flags.dir === undefined) {
     throw exit(exitCodes.usage, spaceNeedsDirectory)
   }
@@ -190,7 +190,7 @@ async function openInput(file: string, flags: ImportFlags, reading: Reading, tar
         'A server has no format and no columns: leave out --from, --format, --key and --value.'
       )
     }
-    return (await import('../transfer/import/redis/live/input.ts')).openServer(file, reading, target)
+    return (await import('./import/redis/live/input.ts')).openServer(file, reading, target)
   }
   refuseOptions(serverOptions(), flags)
   if (from === undefined) {
@@ -198,7 +198,7 @@ async function openInput(file: string, flags: ImportFlags, reading: Reading, tar
     return openFile(file, flags.format, reading)
   }
   if (reading.key !== undefined) throw exit(exitCodes.usage, 'A database has no columns: leave out --key.')
-  const { openStore } = await import('../transfer/import/stores/input.ts')
+  const { openStore } = await import('./import/stores/input.ts')
   return openStore(file, { ...reading, from, compressed, hasSpaces: dir !== undefined })
 }
 
@@ -234,7 +234,7 @@ async function withTarget(
       (shards, map) => use(new ShardsTarget(map, shards))
     )
   if (input.noun === 'commands') throw exit(exitCodes.usage, 'Redis commands are sent to a server: leave out --dir.')
-  const { DirectoryTarget } = await import('../transfer/import/targets/directory.ts')
+  const { DirectoryTarget } = await import('./import/targets/directory.ts')
   return await withDirectory(dir, false, async (db) => {
     await refuseShard(db)
     return use(new DirectoryTarget(db, { space, db: flags.db }))

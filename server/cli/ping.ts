@@ -22,7 +22,7 @@ export const pingCommand = (): Command =>
       examples(
         'varve ping',
         'varve ping --host 10.0.1.10 --port 9000 --json',
-        'varve ping -f server/production.yaml   # health check: uses port and TLS of the file, and /readyz if http.port is set'
+        'varve ping -f examples/config/production.yaml   # health check: uses port and TLS of the file, and /readyz if http.port is set'
       )
     )
     .action(async ({ file, ...flags }: PingFlags) => {

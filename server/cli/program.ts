@@ -1,6 +1,6 @@
 // The `varve` program: registers all commands, and turns their errors into messages and exit codes.
 import { Command, CommanderError } from 'commander'
-import { version } from '../config/version.ts'
+import { version } from '../base/config/version.ts'
 import { withAdvice, withOwnCommandName } from './habits.ts'
 import { exitCodes, isExit } from './terminal/exit.ts'
 import { withHelpSpeltOut } from './terminal/help-flags.ts'

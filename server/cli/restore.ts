@@ -1,7 +1,7 @@
 // `varve restore <dest> <dir>`: makes a data directory from a backup, or from a moment of an archive.
 import { Command, InvalidArgumentError, Option } from 'commander'
 import type { Restored, RestoreOptions } from '../../lib/index.ts'
-import { copyAdvice, recordAt } from '../shards/copies/directory.ts'
+import { copyAdvice, recordAt } from '../cluster/shards/copies/directory.ts'
 import { parseCount } from './backup.ts'
 import { setAt } from './copies/places.ts'
 import { type RestoredShard, restoreSet, type SetFlags } from './copies/restore-set.ts'

@@ -1,6 +1,6 @@
 // `varve set <key> <value>`: stores a value.
 import { Command, InvalidArgumentError } from 'commander'
-import { durationMs } from '../config/readers.ts'
+import { durationMs } from '../base/config/readers.ts'
 import type { ClientFlags } from './connection/address.ts'
 import { addClientFlags } from './connection/address.ts'
 import { writeDirectly } from './connection/direct-write.ts'

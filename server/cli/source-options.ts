@@ -1,6 +1,6 @@
 // The options of `varve import` and `varve doctor` for a server of Redis as their source.
 import { InvalidArgumentError, Option } from 'commander'
-import { defaultTimeoutSeconds } from '../transfer/import/redis/live/source.ts'
+import { defaultTimeoutSeconds } from './import/redis/live/source.ts'
 import { exit, exitCodes } from './terminal/exit.ts'
 
 const timeoutSecondsMax = 86_400

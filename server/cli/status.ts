@@ -1,8 +1,8 @@
 // `varve status`: prints the state of a server.
 import { Command } from 'commander'
-import { countedKeysMax } from '../store/store.ts'
-import { shardOf, slotsOfShard } from '../topology/shards/map.ts'
-import { sizeOf } from '../topology/shards/slot-set.ts'
+import { shardOf, slotsOfShard } from '../base/topology/shards/map.ts'
+import { sizeOf } from '../base/topology/shards/slot-set.ts'
+import { countedKeysMax } from '../core/store/store.ts'
 import type { ClientFlags } from './connection/address.ts'
 import { addClientFlags, withClient } from './connection/address.ts'
 import { pairsIn, textIn } from './connection/replies.ts'

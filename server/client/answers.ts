@@ -1,7 +1,7 @@
 // Converts replies of the server to the expected types. A reply of another type is a PROTOCOL error.
-import { ReplyError, type ReplyValue } from '../protocol/resp-replies.ts'
-import type { RequestArgument } from '../protocol/resp-requests.ts'
-import type { Entry as StoredEntry } from '../store/store.ts'
+import { ReplyError, type ReplyValue } from '../base/protocol/resp-replies.ts'
+import type { RequestArgument } from '../base/protocol/resp-requests.ts'
+import type { Entry as StoredEntry } from '../core/store/store.ts'
 import { ClientError, errorOfReply } from './errors.ts'
 
 export interface ServerStatus {

@@ -1,6 +1,6 @@
 // Call: one request and its state: waiting, sent or settled. Reply, timeout and signal may all settle it; the first one
 // counts.
-import type { ReplyValue } from '../protocol/resp-replies.ts'
+import type { ReplyValue } from '../base/protocol/resp-replies.ts'
 import { type ClientError, outcomeUnknown } from './errors.ts'
 import type { ClientSession } from './session.ts'
 

@@ -1,8 +1,8 @@
 // ChangePages: asks one group for pages of changes (CHANGES), on a connection of its own because the server holds the
 // request until there is a change.
 import { encodeToken, onAbort, type ResumePoint } from '../../lib/internal/base.ts'
-import type { ReplyValue } from '../protocol/resp-replies.ts'
-import { encodeRequest, type RequestArgument } from '../protocol/resp-requests.ts'
+import type { ReplyValue } from '../base/protocol/resp-replies.ts'
+import { encodeRequest, type RequestArgument } from '../base/protocol/resp-requests.ts'
 import { listOf, numberOf } from './answers.ts'
 import type { Target } from './endpoints.ts'
 import { type ClientError, isTransient } from './errors.ts'

@@ -8,7 +8,7 @@ import {
   resumePointOf,
   unnamed
 } from '../../lib/internal/base.ts'
-import type { ReplyValue } from '../protocol/resp-replies.ts'
+import type { ReplyValue } from '../base/protocol/resp-replies.ts'
 import { bytesOrNone, listOf, numberOf } from './answers.ts'
 import { ChangePages, type FeedRequest } from './change-pages.ts'
 import { decodeKey, decodeValue, type KeyEncoding, type ValueEncoding } from './encoding.ts'

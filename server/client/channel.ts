@@ -3,7 +3,7 @@
 // varve/client and of the command line are built on it.
 import type { Socket } from 'node:net'
 import type { Clock } from '../../lib/internal/base.ts'
-import { Push, ReplyError, ReplyParser, type ReplyValue } from '../protocol/resp-replies.ts'
+import { Push, ReplyError, ReplyParser, type ReplyValue } from '../base/protocol/resp-replies.ts'
 import { nextTick } from './clock.ts'
 import { Fifo } from './fifo.ts'
 

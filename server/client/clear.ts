@@ -1,6 +1,6 @@
 // The requests of `clear`. Without a limit it is one deletion of a range. The server has no such command with a limit,
 // so the client then reads the keys page by page and deletes those that it has read.
-import type { Range } from '../store/store.ts'
+import type { Range } from '../core/store/store.ts'
 import type { CallOptions } from './call.ts'
 import type { Send } from './decide.ts'
 import { ClientError, invalid, worstOf } from './errors.ts'

@@ -23,8 +23,8 @@ import {
   Stream,
   type TypedHash
 } from '../../lib/internal/client.ts'
-import type { ReplyValue } from '../protocol/resp-replies.ts'
-import type { RequestArgument } from '../protocol/resp-requests.ts'
+import type { ReplyValue } from '../base/protocol/resp-replies.ts'
+import type { RequestArgument } from '../base/protocol/resp-requests.ts'
 import {
   appliedOf,
   bytesOrNone,

@@ -1,8 +1,8 @@
 // The commands of Redis for the operations of lib/collections/api/backend.ts, and their replies as the answers of these
 // operations.
 import type { Answers, CollectionRequest, Elements, Item, KeyType } from '../../lib/internal/client.ts'
-import type { ReplyValue } from '../protocol/resp-replies.ts'
-import type { RequestArgument } from '../protocol/resp-requests.ts'
+import type { ReplyValue } from '../base/protocol/resp-replies.ts'
+import type { RequestArgument } from '../base/protocol/resp-requests.ts'
 import { bytesOrNone, type Command, listOf, numberOf } from './answers.ts'
 import { streamCommands, streamRange, waitingStreamCommandOf } from './stream-commands.ts'
 import type { WaitingArguments } from './waits.ts'

@@ -17,8 +17,8 @@ import type {
   Row,
   Writes
 } from '../../lib/internal/client.ts'
-import type { ReplyValue } from '../protocol/resp-replies.ts'
-import type { RequestArgument } from '../protocol/resp-requests.ts'
+import type { ReplyValue } from '../base/protocol/resp-replies.ts'
+import type { RequestArgument } from '../base/protocol/resp-requests.ts'
 import { listOf } from './answers.ts'
 import { encodingNames } from './call-options.ts'
 import { commandOf, elementsOf, waitingCommandOf } from './collection-commands.ts'

@@ -1,9 +1,9 @@
 // Connection: one socket of a client to a server, after its handshake.
 import type { Socket } from 'node:net'
-import { endpointText } from '../net/addresses.ts'
-import { withKeepAlive } from '../net/keep-alive.ts'
-import { ReplyError, type ReplyValue } from '../protocol/resp-replies.ts'
-import { encodeRequest, type RequestArgument } from '../protocol/resp-requests.ts'
+import { endpointText } from '../base/net/addresses.ts'
+import { withKeepAlive } from '../base/net/keep-alive.ts'
+import { ReplyError, type ReplyValue } from '../base/protocol/resp-replies.ts'
+import { encodeRequest, type RequestArgument } from '../base/protocol/resp-requests.ts'
 import { Call } from './call.ts'
 import { Channel, ChannelError, type EndReason } from './channel.ts'
 import { type Target, unshardedId } from './endpoints.ts'

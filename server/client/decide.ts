@@ -1,9 +1,9 @@
 // Optimistic decisions: reads entries, computes operations from them, and writes these only if the entries are
 // unchanged; otherwise it starts again. A retry means that another write succeeded, so the system as a whole makes
 // progress.
-import type { ReplyValue } from '../protocol/resp-replies.ts'
-import type { RequestArgument } from '../protocol/resp-requests.ts'
-import { ifWithEpoch } from '../protocol/shard-scopes.ts'
+import type { ReplyValue } from '../base/protocol/resp-replies.ts'
+import type { RequestArgument } from '../base/protocol/resp-requests.ts'
+import { ifWithEpoch } from '../base/protocol/shard-scopes.ts'
 import { appliedOf, type Entries, entriesOf } from './answers.ts'
 import type { CallOptions } from './call.ts'
 import { ClientError } from './errors.ts'

@@ -1,6 +1,6 @@
 // Encodes keys and values to bytes and decodes them. It repeats some encodings of the library because the client must
 // not load the addon.
-import { keyBytesMax } from '../store/store.ts'
+import { keyBytesMax } from '../core/store/store.ts'
 import { ClientError, invalid } from './errors.ts'
 
 interface KeyTypes {

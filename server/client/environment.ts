@@ -2,7 +2,7 @@
 import { connect as connectPlain, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import type { Clock } from '../../lib/internal/base.ts'
-import { connectOptionsOf } from '../net/addresses.ts'
+import { connectOptionsOf } from '../base/net/addresses.ts'
 import { realClock } from './clock.ts'
 import type { Target } from './endpoints.ts'
 

@@ -1,7 +1,7 @@
 // The errors of the client: one class and a table of codes. docs/server/client.md repeats the table, and a test
 // compares them.
 import { shareClass } from '../../lib/internal/base.ts'
-import type { ReplyError } from '../protocol/resp-replies.ts'
+import type { ReplyError } from '../base/protocol/resp-replies.ts'
 
 export const clientErrorCodes = {
   INVALID_ARGUMENT: 'An argument or option is not what the call takes; nothing was written.',

@@ -1,7 +1,7 @@
 // ServerGroup: the connections to one server, or to the members of one Raft group. It sends each request to the
 // leader's pool or to that of a follower, and gives each wait a pool of its own.
-import type { ReplyValue } from '../protocol/resp-replies.ts'
-import type { RequestArgument } from '../protocol/resp-requests.ts'
+import type { ReplyValue } from '../base/protocol/resp-replies.ts'
+import type { RequestArgument } from '../base/protocol/resp-requests.ts'
 import type { CallOptions } from './call.ts'
 import { collectionReads } from './collection-commands.ts'
 import type { Settings } from './options.ts'

@@ -68,9 +68,9 @@ export type {
   Vector,
   VectorOptions
 } from '../../lib/internal/client.ts'
-export type { Push, ReplyValue } from '../protocol/resp-replies.ts'
-export { ReplyError } from '../protocol/resp-replies.ts'
-export type { RequestArgument as RequestPart } from '../protocol/resp-requests.ts'
+export type { Push, ReplyValue } from '../base/protocol/resp-replies.ts'
+export { ReplyError } from '../base/protocol/resp-replies.ts'
+export type { RequestArgument as RequestPart } from '../base/protocol/resp-requests.ts'
 export type { ServerStatus } from './answers.ts'
 export type { CallOptions } from './call.ts'
 export type { CallEncodings } from './call-options.ts'

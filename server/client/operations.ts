@@ -1,8 +1,8 @@
 // The types of operations and conditions, and their encoding as arguments of APPLY.
 
 import { warnOfIgnoredIn } from '../../lib/internal/base.ts'
-import type { RequestArgument } from '../protocol/resp-requests.ts'
-import { ifWithEpoch } from '../protocol/shard-scopes.ts'
+import type { RequestArgument } from '../base/protocol/resp-requests.ts'
+import { ifWithEpoch } from '../base/protocol/shard-scopes.ts'
 import { type CallEncodings, type Encodings, encodingsOf, operationOptions } from './call-options.ts'
 import {
   encodeKey,

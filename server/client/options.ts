@@ -1,7 +1,7 @@
 // The options of a client, with all defaults and checks.
 import type { ConnectionOptions } from 'node:tls'
 import { timerMsMax } from '../../lib/internal/base.ts'
-import { bareHost, socketPathFault } from '../net/addresses.ts'
+import { bareHost, socketPathFault } from '../base/net/addresses.ts'
 import { encodingNames } from './call-options.ts'
 import type { KeyEncoding, ValueEncoding } from './encoding.ts'
 import { type ShardPlace, type Target, targetsOf } from './endpoints.ts'

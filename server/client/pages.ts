@@ -2,8 +2,8 @@
 // snapshot: concurrent writes may or may not be included, but no key appears twice.
 
 import { keyAfter, noBytes } from '../../lib/internal/base.ts'
-import type { RequestArgument } from '../protocol/resp-requests.ts'
-import type { Range } from '../store/store.ts'
+import type { RequestArgument } from '../base/protocol/resp-requests.ts'
+import type { Range } from '../core/store/store.ts'
 import { bytesOrNone, listOf, numberOf } from './answers.ts'
 import type { CallOptions } from './call.ts'
 import type { Send } from './decide.ts'

@@ -10,7 +10,7 @@
 // 4. When the leader changes, the old connections are retired: they close after their last reply. Nothing new is sent
 //    until then, which keeps the order of calls.
 import { backoffMs, onAbort, sleep, WakeSignal } from '../../lib/internal/base.ts'
-import type { ReplyValue } from '../protocol/resp-replies.ts'
+import type { ReplyValue } from '../base/protocol/resp-replies.ts'
 import { Call, type CallOptions } from './call.ts'
 import { Connection } from './connection.ts'
 import { Endpoints } from './endpoints.ts'

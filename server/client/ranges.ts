@@ -1,7 +1,7 @@
 // Converts range options to byte bounds: inclusive start, exclusive end.
 
 import { intersection, isEmpty, keyAfter, noBytes, rangeOfPrefix } from '../../lib/internal/base.ts'
-import type { Range } from '../store/store.ts'
+import type { Range } from '../core/store/store.ts'
 import { type Input, type KeyEncoding, keyBytes } from './encoding.ts'
 import { invalid } from './errors.ts'
 

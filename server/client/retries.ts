@@ -5,7 +5,7 @@
 // 3. A write whose connection broke is *in doubt*. If it has a session, it is sent again until the session answers it.
 //    So is an idempotent write.
 // 4. A call that belongs to another shard rejects, and shards/slot-queues.ts takes it there.
-import { ReplyError, type ReplyValue } from '../protocol/resp-replies.ts'
+import { ReplyError, type ReplyValue } from '../base/protocol/resp-replies.ts'
 import type { Call } from './call.ts'
 import { targetOf } from './endpoints.ts'
 import { ClientError, errorOfReply, isRedirect, isTransient, outcomeUnknown } from './errors.ts'

@@ -1,9 +1,9 @@
 // Router: sends the requests of a client to the group at its addresses. Once a server has said that it belongs to a
 // shard, `Shards` takes over, also for the calls that are under way.
 import { onAbort } from '../../lib/internal/base.ts'
-import type { ReplyValue } from '../protocol/resp-replies.ts'
-import { encodeRequest, type RequestArgument } from '../protocol/resp-requests.ts'
-import { forEachShard, forOneShard } from '../protocol/shard-scopes.ts'
+import type { ReplyValue } from '../base/protocol/resp-replies.ts'
+import { encodeRequest, type RequestArgument } from '../base/protocol/resp-requests.ts'
+import { forEachShard, forOneShard } from '../base/protocol/shard-scopes.ts'
 import type { CallOptions } from './call.ts'
 import type { Target } from './endpoints.ts'
 import { aborted, ClientError, closedBefore, isRedirect } from './errors.ts'

@@ -5,8 +5,8 @@ import {
   encodeArguments,
   prefixRequest,
   type RequestArgument
-} from '../protocol/resp-requests.ts'
-import { sessionWindow } from '../protocol/sessions.ts'
+} from '../base/protocol/resp-requests.ts'
+import { sessionWindow } from '../base/protocol/sessions.ts'
 
 /** The commands that are sent in a session. A test compares them with the server's table. */
 export const sessionCommands: ReadonlySet<string> = new Set(

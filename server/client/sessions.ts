@@ -1,7 +1,7 @@
 // Sessions: decides in which session a write is sent. It opens one before the first write, and another when that has
 // ended. If the server cannot open any, writes are sent without.
-import { ReplyError, type ReplyValue } from '../protocol/resp-replies.ts'
-import { encodeRequest } from '../protocol/resp-requests.ts'
+import { ReplyError, type ReplyValue } from '../base/protocol/resp-replies.ts'
+import { encodeRequest } from '../base/protocol/resp-requests.ts'
 import { Call } from './call.ts'
 import type { Connection } from './connection.ts'
 import { type ClientError, isTransient } from './errors.ts'

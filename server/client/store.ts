@@ -14,7 +14,7 @@ import type {
   StoreOperation,
   StoreStatus,
   WriteOptions
-} from '../store/store.ts'
+} from '../core/store/store.ts'
 import type { Client } from './client.ts'
 import type { Send } from './decide.ts'
 import { type Page, pageOf } from './pages.ts'

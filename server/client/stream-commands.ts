@@ -9,8 +9,8 @@ import {
   type StreamReads,
   type StreamWrites
 } from '../../lib/internal/client.ts'
-import type { ReplyValue } from '../protocol/resp-replies.ts'
-import type { RequestArgument } from '../protocol/resp-requests.ts'
+import type { ReplyValue } from '../base/protocol/resp-replies.ts'
+import type { RequestArgument } from '../base/protocol/resp-requests.ts'
 import { bytesOrNone, type Command, listOf, mapOf, numberOf } from './answers.ts'
 import { ClientError } from './errors.ts'
 import type { WaitingArguments } from './waits.ts'

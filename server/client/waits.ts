@@ -4,8 +4,8 @@
 // To end a wait early, the client ends its side of the connection. The request is then sent again like any write in
 // doubt, without time to wait, so an element that the server had just taken is not lost.
 import { onAbort, timerMsMax } from '../../lib/internal/base.ts'
-import type { ReplyValue } from '../protocol/resp-replies.ts'
-import { encodeRequest, type RequestArgument } from '../protocol/resp-requests.ts'
+import type { ReplyValue } from '../base/protocol/resp-replies.ts'
+import { encodeRequest, type RequestArgument } from '../base/protocol/resp-requests.ts'
 import type { CallOptions } from './call.ts'
 import { ClientError } from './errors.ts'
 import type { Settings } from './options.ts'

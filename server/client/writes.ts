@@ -7,9 +7,9 @@
 // workspace shows each decision the writes of the earlier ones.
 import type { Source } from '../../lib/internal/base.ts'
 import { Workspace, type Write } from '../../lib/internal/workspace.ts'
-import type { RequestArgument } from '../protocol/resp-requests.ts'
-import { type DecisionOutcome, runDecision, writeDecision } from '../store/decisions.ts'
-import { type Decision, type Key, keyBytesMax, type StoreOperation } from '../store/store.ts'
+import type { RequestArgument } from '../base/protocol/resp-requests.ts'
+import { type DecisionOutcome, runDecision, writeDecision } from '../core/store/decisions.ts'
+import { type Decision, type Key, keyBytesMax, type StoreOperation } from '../core/store/store.ts'
 import { appliedOf, type Entries } from './answers.ts'
 import { type Deciding, decide } from './decide.ts'
 import { ClientError } from './errors.ts'

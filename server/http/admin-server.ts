@@ -11,8 +11,8 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { createServer } from 'node:http'
 import type { Socket } from 'node:net'
-import { keepAliveOptions } from '../net/keep-alive.ts'
-import { TlsAcceptor, type TlsOptions } from '../net/tls.ts'
+import { keepAliveOptions } from '../base/net/keep-alive.ts'
+import { TlsAcceptor, type TlsOptions } from '../base/net/tls.ts'
 import type { Answer } from './answer.ts'
 
 export interface AdminOptions {

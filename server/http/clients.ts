@@ -1,9 +1,9 @@
 // Makes the sender of an HTTP request a client of this server. The console and the REST API both run their commands
 // this way, so they have the logins, rights, limits, forwarding and observers of any other client.
 import type { IncomingMessage } from 'node:http'
-import type { Identity, Users } from '../auth/users.ts'
-import type { Connection } from '../net/connection.ts'
-import { MemorySocket } from '../net/memory-socket.ts'
+import type { Connection } from '../base/net/connection.ts'
+import { MemorySocket } from '../base/net/memory-socket.ts'
+import type { Identity, Users } from '../core/auth/users.ts'
 import { HttpError } from './answer.ts'
 
 export type Accept = (socket: Connection, identity: Identity) => void

@@ -2,9 +2,9 @@
 
 import { type ArchiveOptions, type Database, open } from '../../lib/index.ts'
 import { invalid, isUrl } from '../../lib/internal/base.ts'
-import type { Effective } from '../config/load.ts'
-import type { Log } from '../logging/log.ts'
-import { foldersIn, hasCopies, isSet } from '../shards/copies/folders.ts'
+import type { Effective } from '../base/config/load.ts'
+import { foldersIn, hasCopies, isSet } from '../cluster/shards/copies/folders.ts'
+import type { Log } from '../core/logging/log.ts'
 import { codeOf } from './errors.ts'
 
 export interface ArchiveContext {

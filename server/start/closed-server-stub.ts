@@ -4,10 +4,10 @@
 // BullMQ's workers are such clients. If their connection ends instead, `close()` of a worker with an active job repeats
 // its last command in an endless chain of microtasks, which stops the event loop.
 import { timers } from '../../lib/internal/store.ts'
-import { defaultLimits } from '../connection/limits.ts'
-import { MemorySocket } from '../net/memory-socket.ts'
-import { errorReply, ok } from '../protocol/reply.ts'
-import { RespCodec } from '../protocol/resp.ts'
+import { MemorySocket } from '../base/net/memory-socket.ts'
+import { errorReply, ok } from '../base/protocol/reply.ts'
+import { RespCodec } from '../base/protocol/resp.ts'
+import { defaultLimits } from '../core/connection/limits.ts'
 
 /** A worker that stays open asks again at once. */
 const delayMs = 100

@@ -1,9 +1,9 @@
 // Writes the events of a cluster to the log of a member.
 
-import type { LogLevel } from '../config/config.ts'
-import type { Log } from '../logging/log.ts'
-import { type ClusterEvent, ClusterEvents } from '../topology/events.ts'
-import type { ClusterView } from '../topology/view.ts'
+import type { LogLevel } from '../base/config/config.ts'
+import { type ClusterEvent, ClusterEvents } from '../base/topology/events.ts'
+import type { ClusterView } from '../base/topology/view.ts'
+import type { Log } from '../core/logging/log.ts'
 
 const pollMs = 100
 

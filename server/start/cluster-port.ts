@@ -1,8 +1,8 @@
 // Chooses the port on which a member serves clients of Redis Cluster.
 
-import type { ServerConfig } from '../config/config.ts'
-import { isLoopback } from '../net/loopback.ts'
-import type { ClusterMember } from '../topology/view.ts'
+import type { ServerConfig } from '../base/config/config.ts'
+import { isLoopback } from '../base/net/loopback.ts'
+import type { ClusterMember } from '../base/topology/view.ts'
 
 const offset = 10_000
 

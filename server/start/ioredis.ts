@@ -1,5 +1,5 @@
 // The options with which ioredis connects in memory. They need nothing of that package.
-import type { MemorySocket } from '../net/memory-socket.ts'
+import type { MemorySocket } from '../base/net/memory-socket.ts'
 import { dialClosedServerStub } from './closed-server-stub.ts'
 
 /** Options for `new Redis()` of ioredis, and for `connection` of BullMQ. */

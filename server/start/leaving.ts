@@ -1,8 +1,8 @@
 // Stops serving clients when the removal of this member begins, while the cluster still answers its requests.
 
-import type { Log } from '../logging/log.ts'
-import type { Server } from '../server.ts'
-import { ownOf } from '../topology/view.ts'
+import { ownOf } from '../base/topology/view.ts'
+import type { Log } from '../core/logging/log.ts'
+import type { Server } from './server.ts'
 
 export function drainAtRemoval(server: Server, log: Log): void {
   const view = server.cluster?.view

@@ -1,21 +1,21 @@
 // Opens the ports of a server: those for clients, and the one for HTTP.
 
 import { invalid, messageOf } from '../../lib/internal/base.ts'
-import type { ServerConfig } from '../config/config.ts'
-import { version } from '../config/version.ts'
-import type { ConsoleApi } from '../console/api.ts'
+import type { ServerConfig } from '../base/config/config.ts'
+import { version } from '../base/config/version.ts'
+import type { Address } from '../base/net/connection.ts'
+import type { TlsOptions } from '../base/net/tls.ts'
+import { shardNameOf } from '../base/topology/shards/figures.ts'
+import type { Log } from '../core/logging/log.ts'
+import { scriptLogger } from '../core/logging/script-messages.ts'
+import { slowCommandLogger } from '../core/logging/slow-commands.ts'
 import type { AdminServer, RestRoute } from '../http/admin-server.ts'
+import type { ConsoleApi } from '../http/console/api.ts'
 import type { MetricSources } from '../http/metrics/all.ts'
-import type { Log } from '../logging/log.ts'
-import { scriptLogger } from '../logging/script-messages.ts'
-import { slowCommandLogger } from '../logging/slow-commands.ts'
-import type { Address } from '../net/connection.ts'
-import type { TlsOptions } from '../net/tls.ts'
-import type { RestApi } from '../rest/api.ts'
-import type { Server, ServerOptions } from '../server.ts'
-import { shardNameOf } from '../topology/shards/figures.ts'
+import type { RestApi } from '../http/rest/api.ts'
 import { clusterPortsOf } from './cluster-port.ts'
 import { codeOf, failure } from './errors.ts'
+import type { Server, ServerOptions } from './server.ts'
 import type { ServedStore } from './store.ts'
 
 /** The names under which the user sets these values, for messages. */
@@ -33,7 +33,7 @@ export async function listen(
   log: Log,
   names: SettingNames
 ): Promise<Server> {
-  const { Server } = await import('../server.ts')
+  const { Server } = await import('./server.ts')
   const { host, port, hasTcp, socket, insecure } = config.server
   const given = Object.entries(config.limits).filter(([, value]) => value !== undefined)
   const { cert, mode } = config.tls
@@ -113,8 +113,8 @@ export async function listenHttp(
   const { AdminServer } = await import('../http/admin-server.ts')
   const { checksOf, clusterChecksOf, exposeAll, stopChecksOf } = await import('../http/metrics/all.ts')
   const { ProcessMetrics } = await import('../http/metrics/process.ts')
-  const { answerConsole } = await import('../console/routes.ts')
-  const { refuse } = await import('../rest/response.ts')
+  const { answerConsole } = await import('../http/console/routes.ts')
+  const { refuse } = await import('../http/rest/response.ts')
   const rest: RestRoute = {
     clientsMax: () => started.server?.view.limits.connectionsMax ?? 0,
     serve: (request, response) =>
@@ -161,7 +161,7 @@ export async function openConsole(
   log: Log
 ): Promise<ConsoleApi | undefined> {
   if (http.port === undefined || !http.console) return undefined
-  const { ConsoleApi } = await import('../console/api.ts')
+  const { ConsoleApi } = await import('../http/console/api.ts')
   const { checksOf } = await import('../http/metrics/all.ts')
   const checks = () => checksOf({ server, database, stalls: server.view.stalls })
   const onAction = (action: object): void => log.info(action, 'an action was requested in the console')
@@ -183,8 +183,8 @@ export async function openRest(
   log: Log
 ): Promise<RestApi | undefined> {
   if (!http.rest) return undefined
-  const { RestApi } = await import('../rest/api.ts')
-  const { RestTokens } = await import('../rest/tokens.ts')
+  const { RestApi } = await import('../http/rest/api.ts')
+  const { RestTokens } = await import('../http/rest/tokens.ts')
   const { users } = server.view
   if (!users.isOpen) log.info('This server has users, so a token for Redis over HTTP is <user>:<password>.')
   return new RestApi({

@@ -1,9 +1,9 @@
 // Decides whether a configuration is that of a single server or of a member of a cluster.
 
 import { invalid } from '../../lib/internal/base.ts'
-import type { KeyName } from '../config/keys.ts'
-import type { Effective } from '../config/load.ts'
-import type { Log } from '../logging/log.ts'
+import type { KeyName } from '../base/config/keys.ts'
+import type { Effective } from '../base/config/load.ts'
+import type { Log } from '../core/logging/log.ts'
 
 /** A single server accepts these keys, so that it can share a file with the members of a cluster. */
 const clusterKeys: readonly KeyName[] = [

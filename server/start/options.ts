@@ -4,10 +4,10 @@ import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import type { Database } from '../../lib/index.ts'
 import { checkOptions, invalid } from '../../lib/internal/base.ts'
-import { readObjectLayer } from '../config/file.ts'
-import { type KeyName, type Setting, table, type Values } from '../config/keys.ts'
-import { type Effective, loadConfig } from '../config/load.ts'
-import { shown } from '../config/readers.ts'
+import { readObjectLayer } from '../base/config/file.ts'
+import { type KeyName, type Setting, table, type Values } from '../base/config/keys.ts'
+import { type Effective, loadConfig } from '../base/config/load.ts'
+import { shown } from '../base/config/readers.ts'
 
 /** Sizes are texts such as '64MiB'. */
 type Given<Value> = (Value extends number ? number | string : Value) | undefined

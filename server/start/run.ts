@@ -4,21 +4,21 @@
 import { resolve } from 'node:path'
 import { isUrl } from '../../lib/internal/base.ts'
 import { checkNoOtherStore } from '../../lib/internal/tools.ts'
-import type { Users } from '../auth/users.ts'
-import { type BackupOutcome, type BackupSource, Backups } from '../backup/backups.ts'
-import { answerRequests } from '../backup/checkpoint-requests.ts'
-import type { ServerConfig } from '../config/config.ts'
-import type { ConsoleApi } from '../console/api.ts'
+import type { ServerConfig } from '../base/config/config.ts'
+import type { Address } from '../base/net/connection.ts'
+import type { Sharding } from '../cluster/shards/sharding.ts'
+import type { Users } from '../core/auth/users.ts'
+import { type BackupOutcome, type BackupSource, Backups } from '../core/backup/backups.ts'
+import { answerRequests } from '../core/backup/checkpoint-requests.ts'
+import { logEngineEvents } from '../core/logging/engine-events.ts'
+import type { Log } from '../core/logging/log.ts'
 import type { AdminServer } from '../http/admin-server.ts'
-import { logEngineEvents } from '../logging/engine-events.ts'
-import type { Log } from '../logging/log.ts'
-import type { Address } from '../net/connection.ts'
-import type { RestApi } from '../rest/api.ts'
-import type { Server, ServerOptions } from '../server.ts'
-import type { Sharding } from '../shards/sharding.ts'
+import type { ConsoleApi } from '../http/console/api.ts'
+import type { RestApi } from '../http/rest/api.ts'
 import { codeOf, failure, rejectable, untilAborted } from './errors.ts'
 import { drainAtRemoval } from './leaving.ts'
 import { listen, listenHttp, openConsole, openRest, type SettingNames } from './listen.ts'
+import type { Server, ServerOptions } from './server.ts'
 import { type WatchedStalls, watchStalls } from './stalls.ts'
 import { logWaiting, waitingReason } from './starting.ts'
 import { openServedStore, type ServedStore, type StoreContext } from './store.ts'
@@ -152,7 +152,7 @@ async function shardingOf(
 ): Promise<Sharding | undefined> {
   const node = components.served?.node
   if (node === undefined) return undefined
-  const { openSharding } = await import('../shards/sharding.ts')
+  const { openSharding } = await import('../cluster/shards/sharding.ts')
   const isOverQuota = (): boolean => components.server?.view.activity.quota.isExceeded === true
   const onLoss = (message: string): void => fail(failure('MEMBER_FAILED', message, undefined))
   return openSharding({ node, config: config.shards, log, isOverQuota, onLoss })

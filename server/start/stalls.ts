@@ -1,7 +1,7 @@
 // Watches the disk of a server, and logs when it stalls and when it answers again.
 import type { Database } from '../../lib/index.ts'
-import type { Log } from '../logging/log.ts'
-import { StallWatch } from '../store/stall-watch.ts'
+import type { Log } from '../core/logging/log.ts'
+import { StallWatch } from '../core/store/stall-watch.ts'
 
 export interface WatchedStalls extends Pick<StallWatch, 'reason'> {
   /** Has to be called before the database is closed. */

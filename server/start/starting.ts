@@ -1,9 +1,9 @@
 // Says what a starting server waits for, in the log and at /readyz.
 
-import type { Peer } from '../config/config.ts'
-import type { Log } from '../logging/log.ts'
-import { endpointText } from '../net/addresses.ts'
-import { type ClusterView, leaderOf, memberOf } from '../topology/view.ts'
+import type { Peer } from '../base/config/config.ts'
+import { endpointText } from '../base/net/addresses.ts'
+import { type ClusterView, leaderOf, memberOf } from '../base/topology/view.ts'
+import type { Log } from '../core/logging/log.ts'
 
 /** `view` is undefined until the data directory is open and belongs to a cluster. */
 export function waitingReason(peers: readonly Peer[], view: ClusterView | undefined, restoredShare = 1): string {

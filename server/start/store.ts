@@ -2,15 +2,15 @@
 
 import type { Database } from '../../lib/index.ts'
 import { invalid, messageOf, VarveError } from '../../lib/internal/base.ts'
+import type { ServerConfig } from '../base/config/config.ts'
+import type { Effective } from '../base/config/load.ts'
+import { storedOptionsOf } from '../base/config/stored-options.ts'
+import type { ClusterEvents } from '../base/topology/events.ts'
 import type { ClusterNode, NodeOptions } from '../cluster/member/node.ts'
-import type { ServerConfig } from '../config/config.ts'
-import type { Effective } from '../config/load.ts'
-import { storedOptionsOf } from '../config/stored-options.ts'
-import type { Log } from '../logging/log.ts'
-import { refuseRestoredSet, refuseShard, refuseShardAt, refuseUnassigned } from '../shards/copies/directory.ts'
-import { groupPlace } from '../shards/copies/folders.ts'
-import type { Store, SystemRecords } from '../store/store.ts'
-import type { ClusterEvents } from '../topology/events.ts'
+import { refuseRestoredSet, refuseShard, refuseShardAt, refuseUnassigned } from '../cluster/shards/copies/directory.ts'
+import { groupPlace } from '../cluster/shards/copies/folders.ts'
+import type { Log } from '../core/logging/log.ts'
+import type { Store, SystemRecords } from '../core/store/store.ts'
 import { type ArchiveContext, archiveOptionsOf, restoreMissing, uploadRest } from './archive.ts'
 import { logClusterEvents } from './cluster-events.ts'
 import { codeOf, failure, rejectable } from './errors.ts'
@@ -52,7 +52,7 @@ export async function openServedStore(dataDir: string, context: StoreContext): P
 }
 
 async function share(db: unknown): Promise<ServedStore> {
-  const { DatabaseStore } = await import('../store/stand-alone.ts')
+  const { DatabaseStore } = await import('../core/store/stand-alone.ts')
   const store = DatabaseStore.sharing(db)
   const { promise: failed, reject } = rejectable()
   const closing = store.library?.handle.closing
@@ -76,7 +76,7 @@ async function openAlone(dataDir: string, context: StoreContext): Promise<Served
   try {
     // Once it is open, a copy of the first shard would take over the archive from before the shards.
     if (archive !== undefined) await refuseShardAt(dataDir)
-    const { DatabaseStore } = await import('../store/stand-alone.ts')
+    const { DatabaseStore } = await import('../core/store/stand-alone.ts')
     const options = {
       cacheBytes,
       durability,
@@ -157,7 +157,7 @@ async function nodeOptions(
   log: Log,
   onFailure: (error: Error) => void
 ): Promise<NodeOptions> {
-  const { systemClock } = await import('../net/clock.ts')
+  const { systemClock } = await import('../base/net/clock.ts')
   const { config } = effective
   const { node, server, replication, peers, storage, tls } = config
   const { cert, key, ca, mode } = tls

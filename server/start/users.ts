@@ -1,9 +1,9 @@
 // Opens the users of a server, and adds the administrator of the configuration.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { invalid, messageOf } from '../../lib/internal/base.ts'
-import { Users } from '../auth/users.ts'
-import type { ServerConfig } from '../config/config.ts'
-import type { SystemRecords } from '../store/store.ts'
+import type { ServerConfig } from '../base/config/config.ts'
+import { Users } from '../core/auth/users.ts'
+import type { SystemRecords } from '../core/store/store.ts'
 import { codeOf, failure } from './errors.ts'
 
 const pollMs = 100

@@ -1,8 +1,8 @@
 // Warnings about a deployment: files that other accounts can read, and certificates that expire.
 import { chmodSync, readdirSync, statSync } from 'node:fs'
-import type { Effective } from '../config/load.ts'
-import type { Log } from '../logging/log.ts'
-import { type CertificateExpiry, CertificateFiles } from '../net/certificates.ts'
+import type { Effective } from '../base/config/load.ts'
+import { type CertificateExpiry, CertificateFiles } from '../base/net/certificates.ts'
+import type { Log } from '../core/logging/log.ts'
 
 const dayMs = 86_400_000
 const warningDays = 21

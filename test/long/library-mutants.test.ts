@@ -2,8 +2,8 @@
 // within two minutes, and none in the unchanged sources.
 import { afterAll, describe, expect, test } from 'vitest'
 import { mixedMutants, readMixedSources } from '../lib/support/mixed/mutants.ts'
-import { type HuntResult, Hunts } from '../server/simulation/support/hunt.ts'
-import { mutate } from '../server/simulation/support/mutants.ts'
+import { type HuntResult, Hunts } from '../server/cli/simulation/support/hunt.ts'
+import { mutate } from '../server/cli/simulation/support/mutants.ts'
 import { report } from '../support/campaign.ts'
 
 const huntSeconds = 120

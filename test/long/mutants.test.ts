@@ -1,8 +1,8 @@
 // Tests that the simulator detects bugs: it must find a violation in each mutant of the core within two minutes, and
 // none in the unchanged sources.
 import { afterAll, describe, expect, test } from 'vitest'
-import { type HuntResult, Hunts } from '../server/simulation/support/hunt.ts'
-import { mutants, mutate, readSources } from '../server/simulation/support/mutants.ts'
+import { type HuntResult, Hunts } from '../server/cli/simulation/support/hunt.ts'
+import { mutants, mutate, readSources } from '../server/cli/simulation/support/mutants.ts'
 import { report } from '../support/campaign.ts'
 
 const huntSeconds = 120

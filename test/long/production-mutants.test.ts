@@ -1,11 +1,11 @@
 // Tests that the simulation of production code detects bugs: it must find a violation in each mutant within two
 // minutes, and none in the unchanged sources.
 import { afterAll, describe, expect, test } from 'vitest'
-import { simulateShards } from '../../server/simulation/shards/simulation.ts'
-import { type HuntResult, Hunts } from '../server/simulation/support/hunt.ts'
-import { mutate } from '../server/simulation/support/mutants.ts'
-import { productionMutants, readProductionSources } from '../server/simulation/support/production-mutants.ts'
-import { shardMutants } from '../server/simulation/support/shard-mutants.ts'
+import { simulateShards } from '../../server/cli/simulation/shards/simulation.ts'
+import { type HuntResult, Hunts } from '../server/cli/simulation/support/hunt.ts'
+import { mutate } from '../server/cli/simulation/support/mutants.ts'
+import { productionMutants, readProductionSources } from '../server/cli/simulation/support/production-mutants.ts'
+import { shardMutants } from '../server/cli/simulation/support/shard-mutants.ts'
 import { report } from '../support/campaign.ts'
 
 const huntSeconds = 120

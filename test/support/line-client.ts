@@ -7,9 +7,9 @@
 //   await client.get('hello')           // a Buffer, or undefined
 import type { Socket } from 'node:net'
 import { connect } from 'node:net'
+import { LineSplitter } from '../../server/base/protocol/lines.ts'
 import { nextTick } from '../../server/client/clock.ts'
 import { Fifo } from '../../server/client/fifo.ts'
-import { LineSplitter } from '../../server/protocol/lines.ts'
 
 export interface LineClientOptions {
   readonly host: string

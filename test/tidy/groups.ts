@@ -1,5 +1,5 @@
 // The table that defines which folder may import which. A folder in the table includes its subfolders, so only a new
-// folder at the top of a layer needs an entry. The entries `lib`, `server` and `native` concern only the files directly
+// folder at the top of a layer needs an entry. The entries `lib` and `native` concern only the files directly
 // in these folders.
 
 export interface Group {
@@ -8,19 +8,39 @@ export interface Group {
   readonly imports: readonly string[]
 }
 
-const core = (...folders: string[]): string[] => folders.map((folder) => `native/core/${folder}`)
+const native = (...folders: string[]): string[] => folders.map((folder) => `native/core/${folder}`)
 
 const below = (folder: string, names: string): string[] => names.split(/\s+/).map((name) => `${folder}/${name}`)
 const lib = (folders: string): string[] => below('lib', folders)
 const internal = (files: string): string[] => below('lib/internal', files).map((path) => `${path}.ts`)
 const server = (folders: string): string[] => below('server', folders)
-const commands = (folders: string): string[] => below('server/commands', folders)
+const base = (folders: string): string[] => below('server/base', folders)
+const core = (folders: string): string[] => below('server/core', folders)
+const commands = (folders: string): string[] => below('server/core/commands', folders)
+const cluster = (folders: string): string[] => below('server/cluster', folders)
+const cli = (folders: string): string[] => below('server/cli', folders)
+
+/** The folders of server/, lowest first. Each imports only earlier ones, with all of its subfolders. */
+export const serverLayers: readonly string[] = server('base core client cluster http start cli cli.ts')
 
 /** What every definition of a command may use. */
 const forCommands = [
   'lib',
   ...internal('base collections'),
-  ...server('protocol store auth topology services commands/base')
+  ...base('protocol topology'),
+  ...core('store auth services commands/base')
+]
+
+/** What the import and the export of data may use. */
+const forTransfers = [
+  'lib',
+  ...internal('base collections store tools'),
+  ...base('protocol rdb files net topology config'),
+  ...core('store auth lua commands execute'),
+  ...commands('base import'),
+  ...cluster('shards/copies'),
+  ...server('start'),
+  ...cli('terminal local connection')
 ]
 
 /** For each folder, the other folders that its files may import. The lowest layers come first. */
@@ -97,179 +117,211 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/internal/member.ts': lib('member'),
   'lib/internal/tools.ts': lib('base bytes disk options collections/calls backup/buckets backup database repair'),
 
-  'server/protocol': internal('base'),
-  'server/transfer/rdb': internal('base collections json'),
-  'server/files': [],
-  'server/net': internal('base'),
-  'server/peers': internal('base'),
-  'server/topology': [...internal('base'), ...server('peers')],
-  'server/backup': ['lib', ...internal('base'), ...server('files')],
-  'server/store': [
+  'server/base/protocol': internal('base'),
+  'server/base/rdb': internal('base collections json'),
+  'server/base/files': [],
+  'server/base/net': internal('base'),
+  'server/base/peers': internal('base'),
+  'server/base/topology': [...internal('base'), ...base('peers')],
+  'server/base/config': [...internal('base tools'), ...base('net')],
+
+  'server/core/backup': ['lib', ...internal('base'), ...base('files')],
+  'server/core/store': [
     'lib',
     ...internal('base workspace collections store eviction indexes'),
-    ...server('protocol net topology')
+    ...base('protocol net topology')
   ],
-  'server/shards/copies': ['lib', ...internal('base tools indexes'), ...server('topology store')],
-  'server/auth': [...internal('base'), ...server('protocol net store')],
-  'server/services': [
+  'server/core/auth': [...internal('base'), ...base('protocol net'), ...core('store')],
+  'server/core/services': [
     'lib',
     ...internal('base workspace collections eviction indexes'),
-    ...server('protocol peers topology store auth')
+    ...base('protocol peers topology'),
+    ...core('store auth')
   ],
-  'server/config': [...internal('base tools'), ...server('net')],
-  'server/lua': [...internal('base'), ...server('protocol store')],
-  'server/logging': server('services config lua'),
-  'server/cluster/raft': [],
-  'server/cluster/transport': [...internal('base'), ...server('net peers cluster/raft')],
-  'server/cluster/snapshots': [...internal('base member'), ...server('peers cluster/raft cluster/transport')],
-  'server/cluster/member': [
-    'lib',
-    ...internal('base workspace collections store member indexes'),
-    ...server('files net peers topology store cluster/raft cluster/transport cluster/snapshots')
-  ],
-  'server/shards/moves': [
-    'lib',
-    ...internal('base workspace collections store indexes'),
-    ...server('peers topology store services logging cluster/member')
-  ],
-  'server/client': [...internal('base workspace client'), ...server('protocol net topology store')],
-  'server/commands/base': [
+  'server/core/lua': [...internal('base'), ...base('protocol'), ...core('store')],
+  'server/core/logging': [...base('config'), ...core('services lua')],
+  'server/core/commands/base': [
     'lib',
     ...internal('base workspace collections indexes'),
-    ...server('protocol topology backup store auth services lua')
+    ...base('protocol topology'),
+    ...core('backup store auth services lua')
   ],
-  'server/commands/strings': forCommands,
-  'server/commands/bitmaps': forCommands,
-  'server/commands/hashes': forCommands,
-  'server/commands/lists': forCommands,
-  'server/commands/sets': forCommands,
-  'server/commands/sorted-sets': forCommands,
-  'server/commands/streams': forCommands,
-  'server/commands/geo': [...forCommands, ...commands('sorted-sets')],
-  'server/commands/hyperloglog': forCommands,
-  'server/commands/json': [...forCommands, ...internal('json')],
-  'server/commands/keys': [...forCommands, ...server('transfer/rdb net')],
-  'server/commands/search': [...forCommands, ...internal('indexes json'), ...commands('geo keys')],
-  'server/commands/sync': [...forCommands, ...server('transfer/rdb lua')],
-  'server/commands/import': [...forCommands, ...commands('streams')],
-  'server/commands/indexes': [...forCommands, ...internal('indexes')],
-  'server/commands/sessions': forCommands,
-  'server/commands/pubsub': forCommands,
-  'server/commands/cluster': forCommands,
-  'server/commands/transactions': [...forCommands, ...commands('keys strings')],
-  'server/commands/scripting': [...forCommands, ...server('lua'), ...commands('keys')],
-  'server/commands/server': [...forCommands, ...server('backup config'), ...commands('cluster')],
-  'server/commands/connection': [...forCommands, ...commands('pubsub server')],
+  'server/core/commands/strings': forCommands,
+  'server/core/commands/bitmaps': forCommands,
+  'server/core/commands/hashes': forCommands,
+  'server/core/commands/lists': forCommands,
+  'server/core/commands/sets': forCommands,
+  'server/core/commands/sorted-sets': forCommands,
+  'server/core/commands/streams': forCommands,
+  'server/core/commands/geo': [...forCommands, ...commands('sorted-sets')],
+  'server/core/commands/hyperloglog': forCommands,
+  'server/core/commands/json': [...forCommands, ...internal('json')],
+  'server/core/commands/keys': [...forCommands, ...base('rdb net')],
+  'server/core/commands/search': [...forCommands, ...internal('indexes json'), ...commands('geo keys')],
+  'server/core/commands/sync': [...forCommands, ...base('rdb'), ...core('lua')],
+  'server/core/commands/import': [...forCommands, ...commands('streams')],
+  'server/core/commands/indexes': [...forCommands, ...internal('indexes')],
+  'server/core/commands/sessions': forCommands,
+  'server/core/commands/pubsub': forCommands,
+  'server/core/commands/cluster': forCommands,
+  'server/core/commands/transactions': [...forCommands, ...commands('keys strings')],
+  'server/core/commands/scripting': [...forCommands, ...core('lua'), ...commands('keys')],
+  'server/core/commands/server': [...forCommands, ...base('config'), ...core('backup'), ...commands('cluster')],
+  'server/core/commands/connection': [...forCommands, ...commands('pubsub server')],
   // The tables of all commands.
-  'server/commands': [
+  'server/core/commands': [
     ...forCommands,
     ...commands(`strings bitmaps hashes lists sets sorted-sets streams geo hyperloglog json keys sessions pubsub cluster
       transactions scripting server connection indexes search sync import`)
   ],
-  'server/execute': [
+  'server/core/execute': [
     ...forCommands,
     ...internal('workspace store indexes'),
-    ...server('lua commands'),
+    ...core('lua commands'),
     ...commands('sessions pubsub connection import')
   ],
-  'server/connection': [
+  'server/core/connection': [
     ...internal('base'),
-    ...server('protocol net store auth services commands execute'),
+    ...base('protocol net'),
+    ...core('store auth services commands execute'),
     ...commands('base')
   ],
-  'server/forwarding': [
+
+  'server/client': [...internal('base workspace client'), ...base('protocol net topology'), ...core('store')],
+
+  'server/cluster/raft': [],
+  'server/cluster/transport': [...internal('base'), ...base('net peers'), ...cluster('raft')],
+  'server/cluster/snapshots': [...internal('base member'), ...base('peers'), ...cluster('raft transport')],
+  'server/cluster/member': [
+    'lib',
+    ...internal('base workspace collections store member indexes'),
+    ...base('files net peers topology'),
+    ...core('store'),
+    ...cluster('raft transport snapshots')
+  ],
+  'server/cluster/forwarding': [
     ...internal('base'),
-    ...server('protocol peers topology store auth services execute connection'),
+    ...base('protocol peers topology'),
+    ...core('store auth services execute connection'),
     ...commands('base pubsub cluster')
   ],
-  'server/http': ['lib', ...server('net topology backup auth services')],
-  'server/rest': [...internal('base'), ...server('protocol net topology store auth client http'), ...commands('base')],
-  'server/console': [
+  'server/cluster/shards/copies': ['lib', ...internal('base tools indexes'), ...base('topology'), ...core('store')],
+  'server/cluster/shards/moves': [
     'lib',
-    ...internal('base collections'),
-    ...server('protocol net topology store auth services commands execute http'),
-    ...commands('base keys cluster indexes')
+    ...internal('base workspace collections store indexes'),
+    ...base('peers topology'),
+    ...core('store services logging'),
+    ...cluster('member')
   ],
-  // `varve console`, which reads a directory without a server.
-  'server/console/directory': ['lib', ...internal('indexes tools'), ...server('net store auth services http console')],
-  'server/shards/links': [...internal('base'), ...server('peers topology store logging cluster/transport')],
-  'server/shards/indexes': [...internal('base'), ...server('topology store cluster/member')],
-  'server/shards/etcd': [...internal('base'), ...server('net config')],
-  'server/shards/controller': [...internal('base'), ...server('topology store config logging shards/etcd')],
-  'server/shards': [
+  'server/cluster/shards/links': [
     ...internal('base'),
-    ...server('net topology config logging cluster/member shards/moves shards/links shards/indexes shards/controller')
+    ...base('peers topology'),
+    ...core('store logging'),
+    ...cluster('transport')
   ],
-  // server/server.ts, which connects the components.
-  server: [
-    ...server('protocol net topology backup store auth services config lua commands execute connection forwarding'),
-    ...commands('base pubsub')
+  'server/cluster/shards/indexes': [...internal('base'), ...base('topology'), ...core('store'), ...cluster('member')],
+  'server/cluster/shards/etcd': [...internal('base'), ...base('net config')],
+  'server/cluster/shards/controller': [
+    ...internal('base'),
+    ...base('topology config'),
+    ...core('store logging'),
+    ...cluster('shards/etcd')
   ],
-  // The simulator replaces the disks, the threads and the time of the engine.
-  'server/simulation': [
+  'server/cluster/shards': [
+    ...internal('base'),
+    ...base('net topology config'),
+    ...core('logging'),
+    ...cluster('member shards/moves shards/links shards/indexes shards/controller')
+  ],
+
+  'server/http': ['lib', ...base('net topology'), ...core('backup auth services')],
+  'server/http/rest': [
+    ...internal('base'),
+    ...base('protocol net topology'),
+    ...core('store auth'),
+    ...commands('base'),
+    ...server('client http')
+  ],
+  'server/http/console': [
     'lib',
-    'server',
-    ...internal('base collections store member tools'),
-    ...server('protocol net topology store cluster/raft cluster/transport cluster/member shards/moves shards/links')
+    ...internal('base collections indexes tools'),
+    ...base('protocol net topology'),
+    ...core('store auth services commands execute'),
+    ...commands('base keys cluster indexes'),
+    ...server('http')
   ],
-  // `varve/server`, which starts and stops all components of a server, also for `varve serve`.
+
   'server/start': [
     'lib',
-    'server',
     ...internal('base store tools'),
-    ...server(`protocol net topology backup store shards/copies auth config logging cluster/member client
-      connection http rest console shards`)
+    ...base('protocol net topology config'),
+    ...core('backup store auth services lua logging commands execute connection'),
+    ...commands('base pubsub'),
+    ...cluster('member forwarding shards shards/copies'),
+    ...server('client http http/rest http/console')
   ],
-  'server/cli/terminal': ['lib', ...internal('base'), ...server('net start')],
+
+  // The simulator replaces the disks, the threads and the time of the engine.
+  'server/cli/simulation': [
+    'lib',
+    ...internal('base collections store member tools'),
+    ...base('protocol net topology'),
+    ...core('store'),
+    ...cluster('raft transport member shards/moves shards/links'),
+    ...server('start')
+  ],
+  'server/cli/terminal': ['lib', ...internal('base'), ...base('net'), ...server('start')],
   'server/cli/local': [
     'lib',
     ...internal('base tools'),
-    ...server('topology backup store shards/copies config cluster/member start cli/terminal')
+    ...base('topology config'),
+    ...core('backup store'),
+    ...cluster('member shards/copies'),
+    ...server('start'),
+    ...cli('terminal')
   ],
   'server/cli/connection': [
     ...internal('base collections'),
-    ...server('protocol transfer/rdb files net topology store config client cli/terminal cli/local')
+    ...base('protocol rdb files net topology config'),
+    ...core('store'),
+    ...server('client'),
+    ...cli('terminal local')
   ],
-  'server/transfer': [
-    'lib',
-    'server',
-    ...internal('base collections store tools'),
-    ...server(`protocol transfer/rdb files net topology store shards/copies auth config lua commands execute start
-      cli/terminal cli/local cli/connection`),
-    ...commands('base import')
-  ],
+  'server/cli/export': forTransfers,
+  'server/cli/import': [...forTransfers, ...cli('export')],
   'server/cli': [
     'lib',
-    'server',
     ...internal('base collections client indexes member tools'),
-    ...server(`protocol files net topology backup store shards/copies auth config logging cluster/member client
-      commands console/directory shards/etcd simulation start cli/terminal cli/local cli/connection
-      transfer`)
+    ...base('protocol files net topology config'),
+    ...core('backup store auth logging commands'),
+    ...cluster('member shards/copies shards/etcd'),
+    ...server('client http/console start'),
+    ...cli('simulation terminal local connection import export')
   ],
   // The program `varve`.
-  'server/cli.ts': server('cli/terminal cli'),
+  'server/cli.ts': [...server('cli'), ...cli('terminal')],
 
   // The sources of libraries, which the build copies there.
   'native/vendor': [],
   'native/core/util': [],
-  'native/core/entry': core('util'),
-  'native/core/file': core('util'),
-  'native/core/block': [...core('util', 'entry'), 'native/vendor'],
-  'native/core/memtable': core('util', 'entry', 'block'),
-  'native/core/table': core('util', 'entry', 'file', 'block'),
-  'native/core/wal': core('util', 'entry', 'file', 'memtable'),
-  'native/core/read': core('util', 'entry', 'block', 'memtable', 'table'),
-  'native/core/vector': core('util', 'entry', 'read'),
-  'native/core/compaction': core('util', 'entry', 'memtable', 'table', 'read'),
-  'native/core/archive': core('util', 'block', 'memtable', 'wal'),
-  'native/core/load': core('util', 'entry', 'file', 'memtable', 'compaction'),
-  'native/core/salvage': core('util', 'entry', 'file', 'block', 'memtable', 'table', 'wal', 'compaction'),
+  'native/core/entry': native('util'),
+  'native/core/file': native('util'),
+  'native/core/block': [...native('util', 'entry'), 'native/vendor'],
+  'native/core/memtable': native('util', 'entry', 'block'),
+  'native/core/table': native('util', 'entry', 'file', 'block'),
+  'native/core/wal': native('util', 'entry', 'file', 'memtable'),
+  'native/core/read': native('util', 'entry', 'block', 'memtable', 'table'),
+  'native/core/vector': native('util', 'entry', 'read'),
+  'native/core/compaction': native('util', 'entry', 'memtable', 'table', 'read'),
+  'native/core/archive': native('util', 'block', 'memtable', 'wal'),
+  'native/core/load': native('util', 'entry', 'file', 'memtable', 'compaction'),
+  'native/core/salvage': native('util', 'entry', 'file', 'block', 'memtable', 'table', 'wal', 'compaction'),
   // The engine, which connects the parts, and the ports through which threads share it.
-  'native/core': core('util', 'file', 'block', 'memtable', 'table', 'wal', 'read'),
-  'native/testing': core('util', 'file'),
-  'native/net': core('util'),
+  'native/core': native('util', 'file', 'block', 'memtable', 'table', 'wal', 'read'),
+  'native/testing': native('util', 'file'),
+  'native/net': native('util'),
   'native/binding': [
-    ...core(
+    ...native(
       'util',
       'entry',
       'file',
@@ -304,4 +356,13 @@ export const groups: readonly Group[] = Object.entries(layers)
 /** Returns the group of a file; undefined if the table has no entry for it. */
 export function groupOf(path: string, table: readonly Group[] = groups): Group | undefined {
   return table.find((group) => group.files.test(path))
+}
+
+/** The imports between folders that a table allows, where each entry counts as its folder at this depth. */
+export function foldersOf(table: readonly Group[], depth: number): Group[] {
+  const folderOf = (name: string): string => name.split('/').slice(0, depth).join('/')
+  return [...new Set(table.map(({ name }) => folderOf(name)))].map((name) => {
+    const imports = table.flatMap((group) => (folderOf(group.name) === name ? group.imports.map(folderOf) : []))
+    return { name, files: pattern(name), imports: [...new Set(imports)].filter((other) => other !== name) }
+  })
 }

@@ -1,5 +1,5 @@
 // WorkspaceStore: the half of a CollectionStore that keeps sub-entries in a workspace. The store of the library
-// (store.ts) and that of commands (server/execute/collections.ts) add the access to heads, which differs between them.
+// (store.ts) and that of commands (server/core/execute/collections.ts) add the access to heads, which differs between them.
 import type { Page, PageLimits, PageRange, Range, Values } from '../../base/source.ts'
 import type { Workspace } from '../../engine/write/workspace/workspace.ts'
 import { isMemberKey } from '../structures/sub-entries.ts'

@@ -1,5 +1,5 @@
 // Waiters: the calls and commands that wait for an element of a collection, such as BLPOP. The library (calls/waits.ts)
-// and a server on the same database (server/services/waits.ts) share one instance, and so one order.
+// and a server on the same database (server/core/services/waits.ts) share one instance, and so one order.
 //
 // A waiter is in a wait queue at each of its keys. A write of a key marks its queues as *ready*. The code that builds a
 // batch then *serves* them: it runs the request of each waiter again, and adds the writes to that batch. So a push and

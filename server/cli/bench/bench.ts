@@ -2,7 +2,7 @@
 // `varve-bench:`; it removes them at the end.
 import { Command, InvalidArgumentError } from 'commander'
 import { noBytes, prefixEnd } from '../../../lib/internal/base.ts'
-import type { RequestArgument } from '../../protocol/resp-requests.ts'
+import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
 import { addClientFlags, type ClientFlags, targetOf } from '../connection/address.ts'
 import { ShardRouter } from '../connection/shard-routing.ts'
 import { type Target, Wire } from '../connection/wire.ts'

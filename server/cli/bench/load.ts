@@ -1,8 +1,8 @@
 // The load of `varve bench`. Each connection sends a batch of pipelined requests, waits for all replies, then sends the
 // next batch. redis-benchmark does the same, so the figures are comparable.
 import type { Socket } from 'node:net'
-import { ReplyError, ReplyParser } from '../../protocol/resp-replies.ts'
-import { encodeRequest, type RequestArgument } from '../../protocol/resp-requests.ts'
+import { ReplyError, ReplyParser } from '../../base/protocol/resp-replies.ts'
+import { encodeRequest, type RequestArgument } from '../../base/protocol/resp-requests.ts'
 import { dial, type Target, Wire } from '../connection/wire.ts'
 import { Latencies } from './latency.ts'
 

@@ -1,7 +1,7 @@
 // Leader: sends the requests of one command to the leader of a cluster, whichever member the flags name. Unlike
 // ShardRouter it needs no map, so it also serves clusters without shards, and it never uses a follower.
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { ReplyValue } from '../../protocol/resp-replies.ts'
+import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import { type ClientFlags, targetOf, withTarget } from '../connection/address.ts'
 import { retry, temporaryExit } from '../connection/retry.ts'
 import { targetOfMember } from '../connection/shards.ts'

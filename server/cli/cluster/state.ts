@@ -1,5 +1,5 @@
 // Reads the reply of VARVE.CLUSTER STATUS. Fields that a server of the first release does not send are undefined.
-import type { ReplyValue } from '../../protocol/resp-replies.ts'
+import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import { itemsIn, mapIn, pairsIn, textIn } from '../connection/replies.ts'
 import type { Wire } from '../connection/wire.ts'
 

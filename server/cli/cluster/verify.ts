@@ -1,8 +1,8 @@
 // `varve cluster verify` compares the digests of all members at one index of the log.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Command } from 'commander'
-import type { ReplyValue } from '../../protocol/resp-replies.ts'
-import type { MemberDigest } from '../../topology/verification.ts'
+import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
+import type { MemberDigest } from '../../base/topology/verification.ts'
 import { addClientFlags, type ClientFlags, withClient } from '../connection/address.ts'
 import { itemsIn, mapIn, textIn } from '../connection/replies.ts'
 import { mapAt } from '../connection/shards.ts'

@@ -11,10 +11,10 @@ import {
   textOfId,
   wordsOfElement
 } from '../../../lib/internal/collections.ts'
-import { scoreText } from '../../protocol/printable.ts'
-import type { ReplyValue } from '../../protocol/resp-replies.ts'
-import { nounOf, type RedisType, redisTypes } from '../../protocol/type-names.ts'
-import type { Framing } from '../../transfer/rdb/output.ts'
+import { scoreText } from '../../base/protocol/printable.ts'
+import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
+import { nounOf, type RedisType, redisTypes } from '../../base/protocol/type-names.ts'
+import type { Framing } from '../../base/rdb/output.ts'
 import { entriesOf, plural } from '../local/copying.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 

@@ -1,6 +1,6 @@
 // The numbered databases of a server.
 import { Option } from 'commander'
-import { databaseIndexes } from '../../store/store.ts'
+import { databaseIndexes } from '../../core/store/store.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 import type { Wire } from './wire.ts'
 

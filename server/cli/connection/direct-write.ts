@@ -1,5 +1,5 @@
 // Writes at the member that the user has named. A follower refuses, unless it has `cluster.writes: forward`.
-import type { RequestArgument } from '../../protocol/resp-requests.ts'
+import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
 import { isReplyError, type Wire } from './wire.ts'
 
 export async function writeDirectly(wire: Wire, ...request: readonly RequestArgument[]): Promise<void> {

@@ -1,8 +1,15 @@
 // Takes a snapshot or a backup of each shard, such that every slot is in exactly one of them.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
-import { type OwnedRange, slotsIn } from '../../topology/shards/map.ts'
-import { allSlots, intersectionOf, type Slots, slotsText, unionOf, without } from '../../topology/shards/slot-set.ts'
+import { type OwnedRange, slotsIn } from '../../base/topology/shards/map.ts'
+import {
+  allSlots,
+  intersectionOf,
+  type Slots,
+  slotsText,
+  unionOf,
+  without
+} from '../../base/topology/shards/slot-set.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 import { mapAt, type ShardWire } from './shards.ts'
 

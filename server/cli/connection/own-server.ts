@@ -1,8 +1,8 @@
 // For `varve ping`: finds the server that a configuration starts on this machine, for health checks. It
 // sends no password, because another program may be listening on the port.
 import { get } from 'node:http'
-import type { ServerConfig } from '../../config/config.ts'
-import { withoutServiceLinks } from '../../config/environment.ts'
+import type { ServerConfig } from '../../base/config/config.ts'
+import { withoutServiceLinks } from '../../base/config/environment.ts'
 import { effectiveConfig } from '../local/server-config.ts'
 import { type Address, connectionExit, exit, exitCodes } from '../terminal/exit.ts'
 import { addressOf, type ClientFlags, contentOf } from './address.ts'

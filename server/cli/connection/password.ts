@@ -2,7 +2,7 @@
 // one, except as a part of a URL, because every user of the machine can read the arguments of a process.
 import { createInterface } from 'node:readline'
 import { Writable } from 'node:stream'
-import { bareSecret } from '../../config/readers.ts'
+import { bareSecret } from '../../base/config/readers.ts'
 import { readTextFile } from '../local/text-file.ts'
 import { exit, exitCodes, messageOf } from '../terminal/exit.ts'
 

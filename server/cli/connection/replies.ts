@@ -1,5 +1,5 @@
 // Converts replies to the types that the commands expect. A reply of another type ends the command with an error.
-import type { ReplyValue } from '../../protocol/resp-replies.ts'
+import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 
 const unexpected = (): Error =>

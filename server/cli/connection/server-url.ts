@@ -1,5 +1,5 @@
 // Reads the URL of a server, as clients of Redis take it: redis[s]://[user[:password]@]host[:port][/database].
-import { databaseIndexes } from '../../store/store.ts'
+import { databaseIndexes } from '../../core/store/store.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 import { databaseOf } from './databases.ts'
 

@@ -2,7 +2,7 @@
 // Windows under %APPDATA%.
 import { mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { replaceFileSync } from '../../files/replace-file.ts'
+import { replaceFileSync } from '../../base/files/replace-file.ts'
 import { configHome } from '../local/homes.ts'
 import { codeOf, exit, exitCodes, messageOf } from '../terminal/exit.ts'
 

@@ -1,9 +1,10 @@
 // Takes the requests of the command line to the shards that they are for, through moves and elections.
+
+import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
+import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
+import { mergeMaps, rangeOf, type Shard, type ShardMap, shardOf } from '../../base/topology/shards/map.ts'
+import { slotOf } from '../../base/topology/slots.ts'
 import { mergedPage, shareOf } from '../../client/shards/merged-page.ts'
-import type { ReplyValue } from '../../protocol/resp-replies.ts'
-import type { RequestArgument } from '../../protocol/resp-requests.ts'
-import { mergeMaps, rangeOf, type Shard, type ShardMap, shardOf } from '../../topology/shards/map.ts'
-import { slotOf } from '../../topology/slots.ts'
 import { connectionExit, exit, exitCodes } from '../terminal/exit.ts'
 import { type ClientFlags, targetOf, withTarget } from './address.ts'
 import { isConnectionLost, isTemporary, retry, temporaryExit } from './retry.ts'

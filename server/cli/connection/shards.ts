@@ -1,8 +1,8 @@
 // Connections to all shards of a cluster, with the login and the TLS options of the first one.
 import { fieldsOf } from '../../../lib/internal/base.ts'
-import { endpointText } from '../../net/addresses.ts'
-import type { OwnedRange, Shard, ShardMap, ShardMember } from '../../topology/shards/map.ts'
-import { parseMap, parseRanges } from '../../topology/shards/map-parser.ts'
+import { endpointText } from '../../base/net/addresses.ts'
+import type { OwnedRange, Shard, ShardMap, ShardMember } from '../../base/topology/shards/map.ts'
+import { parseMap, parseRanges } from '../../base/topology/shards/map-parser.ts'
 import { connectionExit, type Exit, exit, exitCodes } from '../terminal/exit.ts'
 import { type ClientFlags, targetOf, withTarget } from './address.ts'
 import { textIn } from './replies.ts'

@@ -1,7 +1,7 @@
 // TLS connections of the command line, and their errors as messages that tell the user what to do.
 import type { Socket } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
-import { certificateCause, handshakeCause } from '../../net/tls-causes.ts'
+import { certificateCause, handshakeCause } from '../../base/net/tls-causes.ts'
 import { codeOf, type Exit, exit, exitCodes, messageOf } from '../terminal/exit.ts'
 
 export async function connectTls(options: ConnectionOptions): Promise<Socket> {

@@ -1,7 +1,7 @@
 // `varve backup --archive`: lets the writer of an archive make a base backup at once.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ArchiveStats, Backup } from '../../../lib/index.ts'
-import type { BaseOutcome } from '../../backup/base-requests.ts'
+import type { BaseOutcome } from '../../core/backup/base-requests.ts'
 import { type ClientFlags, targetOf, withTarget } from '../connection/address.ts'
 import { textIn } from '../connection/replies.ts'
 import { withServerOrShards } from '../connection/shards.ts'

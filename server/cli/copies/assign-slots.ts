@@ -3,17 +3,17 @@ import { readdir } from 'node:fs/promises'
 import { open } from '../../../lib/index.ts'
 import { ownerOf } from '../../../lib/internal/member.ts'
 import { isIgnorable } from '../../../lib/internal/tools.ts'
+import { slotsIn } from '../../base/topology/shards/map.ts'
+import type { ShardRecord } from '../../base/topology/shards/record.ts'
+import { slotsText } from '../../base/topology/shards/slot-set.ts'
 import {
   type Assignment,
   assignSlotsInCluster,
   type Living,
   obstacleTo,
   shardNameOf
-} from '../../shards/copies/assign-slots.ts'
-import { applyAssignment, recordAt } from '../../shards/copies/directory.ts'
-import { slotsIn } from '../../topology/shards/map.ts'
-import type { ShardRecord } from '../../topology/shards/record.ts'
-import { slotsText } from '../../topology/shards/slot-set.ts'
+} from '../../cluster/shards/copies/assign-slots.ts'
+import { applyAssignment, recordAt } from '../../cluster/shards/copies/directory.ts'
 import { type ClientFlags, withClient } from '../connection/address.ts'
 import { textIn } from '../connection/replies.ts'
 import { type JsonFlag, plural } from '../local/copying.ts'

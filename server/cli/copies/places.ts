@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { archiveSpans, backups, type ListBackupsOptions } from '../../../lib/index.ts'
-import { below, foldersIn, hasCopies, isSet, isShardFolder } from '../../shards/copies/folders.ts'
+import { below, foldersIn, hasCopies, isSet, isShardFolder } from '../../cluster/shards/copies/folders.ts'
 import { codeOf, exit, exitCodes } from '../terminal/exit.ts'
 import { isBucketUrl } from '../terminal/paths.ts'
 

@@ -1,7 +1,7 @@
 // Checks whether a server could use each member of etcd with its settings. It changes nothing there.
-import type { EtcdConfig } from '../../config/config.ts'
-import { systemClock } from '../../net/clock.ts'
-import { Etcd } from '../../shards/etcd/etcd.ts'
+import type { EtcdConfig } from '../../base/config/config.ts'
+import { systemClock } from '../../base/net/clock.ts'
+import { Etcd } from '../../cluster/shards/etcd/etcd.ts'
 import { messageOf } from '../terminal/exit.ts'
 import { bad, type Finding, well } from './finding.ts'
 

@@ -6,8 +6,8 @@ import {
   type IndexStatus,
   type VectorOptions
 } from '../../../lib/internal/client.ts'
-import { printable } from '../../protocol/printable.ts'
-import { indexKeyText, parseIndexKey } from '../../protocol/queries.ts'
+import { printable } from '../../base/protocol/printable.ts'
+import { indexKeyText, parseIndexKey } from '../../base/protocol/queries.ts'
 import { databaseExit } from '../local/database-errors.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 import { alignedRows, examples, print, printJson, say } from '../terminal/output.ts'

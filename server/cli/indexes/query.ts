@@ -1,8 +1,8 @@
 // `varve query`: prints the entries that meet conditions on indexes, their number, or the plan.
 import { Command, Option } from 'commander'
 import type { Explanation, IndexRange } from '../../../lib/index.ts'
+import { type Operator, parseIndexKey, queryLimits } from '../../base/protocol/queries.ts'
 import type { Found } from '../../client/indexes/replies.ts'
-import { type Operator, parseIndexKey, queryLimits } from '../../protocol/queries.ts'
 import { jsonEntry, printable, type RangeFlags, rangeOf, rangeOptions, textOrBase64 } from '../connection/range.ts'
 import { exit, exitCodes, messageOf } from '../terminal/exit.ts'
 import { alignedRows, examples, print, printJson, wrote } from '../terminal/output.ts'

@@ -1,5 +1,7 @@
 // The indexes of a server. Any member answers for its cluster, and for all shards.
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
+import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
 import { progressReporter } from '../../client/indexes/progress.ts'
 import {
   explanationOf,
@@ -9,8 +11,6 @@ import {
   verificationOf
 } from '../../client/indexes/replies.ts'
 import { clausesOf, createRequestOf } from '../../client/indexes/requests.ts'
-import type { ReplyValue } from '../../protocol/resp-replies.ts'
-import type { RequestArgument } from '../../protocol/resp-requests.ts'
 import { type ClientFlags, withClient } from '../connection/address.ts'
 import { retry } from '../connection/retry.ts'
 import { isReplyError, type Wire } from '../connection/wire.ts'

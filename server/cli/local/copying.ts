@@ -2,9 +2,9 @@
 
 import type { CopyOptions, Database, OpenOptions } from '../../../lib/index.ts'
 import { type Copies, withCopiesOf } from '../../../lib/internal/tools.ts'
-import { RequestError, takesRequests, withRequestedCheckpoint } from '../../backup/checkpoint-requests.ts'
-import { recordAt } from '../../shards/copies/directory.ts'
-import type { ShardRecord } from '../../topology/shards/record.ts'
+import type { ShardRecord } from '../../base/topology/shards/record.ts'
+import { recordAt } from '../../cluster/shards/copies/directory.ts'
+import { RequestError, takesRequests, withRequestedCheckpoint } from '../../core/backup/checkpoint-requests.ts'
 import { codeOf, exit, exitCodes, interruptedExitCode } from '../terminal/exit.ts'
 import { say } from '../terminal/output.ts'
 import { Progress } from '../terminal/progress.ts'

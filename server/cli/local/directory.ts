@@ -3,7 +3,7 @@
 
 import type { Database } from '../../../lib/index.ts'
 import { checkNoOtherStore, findOtherStore, type OtherStore } from '../../../lib/internal/tools.ts'
-import type { KeySpace } from '../../store/databases.ts'
+import type { KeySpace } from '../../core/store/databases.ts'
 import { codeOf } from '../terminal/exit.ts'
 import { databaseExit } from './database-errors.ts'
 import { openBeside } from './sharing.ts'
@@ -56,12 +56,12 @@ export async function refuseOtherStore(path: string): Promise<void> {
 
 /** The named space, or else the one that a server would use as this database. */
 export async function spaceOf(db: Database<Buffer, Buffer>, name: string | undefined, database = 0): Promise<KeySpace> {
-  const { Databases } = await import('../../store/databases.ts')
+  const { Databases } = await import('../../core/store/databases.ts')
   return name === undefined ? new Databases(db, () => false).spaceOf(database) : db.space(name)
 }
 
 /** The numbered databases that have keys. */
 export async function filledDatabasesIn(db: Database<Buffer, Buffer>): Promise<number[]> {
-  const { Databases } = await import('../../store/databases.ts')
+  const { Databases } = await import('../../core/store/databases.ts')
   return (await new Databases(db, () => false).summaries()).map(({ database }) => database)
 }

@@ -1,5 +1,5 @@
 // Loads the configuration of a server: from the configuration file, the environment and the flags of `varve serve`.
-import type { Effective, FlagValues } from '../../config/load.ts'
+import type { Effective, FlagValues } from '../../base/config/load.ts'
 import { codeOf, exit, exitCodes, messageOf } from '../terminal/exit.ts'
 import { readTextFile } from './text-file.ts'
 
@@ -19,7 +19,7 @@ export interface ConfigUse {
 /** Ends the program with a list of all errors if the configuration is not valid. */
 export async function effectiveConfig(file: string | undefined, use: ConfigUse): Promise<Effective> {
   const { flags = {}, env = process.env, opensSecrets, secretsOf } = use
-  const { loadConfig } = await import('../../config/load.ts')
+  const { loadConfig } = await import('../../base/config/load.ts')
   const readSecret = opensSecrets ? readTextFile : undefined
   const named = file === undefined ? undefined : { name: file, text: readConfigFile(file) }
   const result = loadConfig({ file: named, env, flags, readSecret, secretsOf })

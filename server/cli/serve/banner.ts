@@ -1,7 +1,7 @@
 // The banner that `varve serve` prints when it is listening: its addresses, and example commands to try.
 
-import { version } from '../../config/version.ts'
-import { endpointText } from '../../net/addresses.ts'
+import { version } from '../../base/config/version.ts'
+import { endpointText } from '../../base/net/addresses.ts'
 import type { Address } from '../terminal/exit.ts'
 import { print } from '../terminal/output.ts'
 

@@ -1,5 +1,5 @@
 // Prepares the process of `varve serve` for a member of a cluster.
-import type { ServerConfig } from '../../config/config.ts'
+import type { ServerConfig } from '../../base/config/config.ts'
 import { setV8Flag } from '../local/v8-flags.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 
@@ -16,7 +16,7 @@ export async function prepareMember({ server, shards }: ServerConfig): Promise<v
   }
   setV8Flag('--no-lazy')
   try {
-    await import('../../server.ts')
+    await import('../../start/server.ts')
     await import('../../cluster/member/node.ts')
   } finally {
     setV8Flag('--lazy')

@@ -1,9 +1,9 @@
 // The flags of redis-server that `varve serve` accepts. `--help` shows only varve's own.
 import { type Command, Option } from 'commander'
-import { table } from '../../config/keys.ts'
-import type { FlagValues } from '../../config/load.ts'
-import { speltValue } from '../../config/readers.ts'
-import { redisParameters } from '../../config/redis-parameters.ts'
+import { table } from '../../base/config/keys.ts'
+import type { FlagValues } from '../../base/config/load.ts'
+import { speltValue } from '../../base/config/readers.ts'
+import { redisParameters } from '../../base/config/redis-parameters.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 
 /** As in Redis, the value of some flags can consist of several arguments. */

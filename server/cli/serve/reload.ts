@@ -1,11 +1,11 @@
 // SIGHUP: reads the configuration again and applies the log level, the certificates and the administrator. An invalid
 // configuration changes nothing.
 import { isDeepStrictEqual } from 'node:util'
-import type { Users } from '../../auth/users.ts'
-import type { KeyName } from '../../config/keys.ts'
-import type { Effective } from '../../config/load.ts'
-import type { Log, OpenLog } from '../../logging/log.ts'
-import { CertificateFiles } from '../../net/certificates.ts'
+import type { KeyName } from '../../base/config/keys.ts'
+import type { Effective } from '../../base/config/load.ts'
+import { CertificateFiles } from '../../base/net/certificates.ts'
+import type { Users } from '../../core/auth/users.ts'
+import type { Log, OpenLog } from '../../core/logging/log.ts'
 import { seedAdmin } from '../../start/users.ts'
 import { messageOf } from '../terminal/exit.ts'
 

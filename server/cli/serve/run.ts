@@ -1,6 +1,6 @@
 // Runs the server of `varve serve`, and adds what belongs to a process: signals, the banner and exit codes.
 import { resolve } from 'node:path'
-import type { Users } from '../../auth/users.ts'
+import type { Users } from '../../core/auth/users.ts'
 import { runServer } from '../../start/run.ts'
 import { databaseExit } from '../local/database-errors.ts'
 import { setV8Flag } from '../local/v8-flags.ts'

@@ -1,8 +1,8 @@
 // `varve serve`: serves a database, alone or as a member of a cluster, until a signal stops it.
 import { Command, InvalidArgumentError, Option } from 'commander'
-import { defaultConfig, type LogLevel } from '../../config/config.ts'
-import type { Effective, FlagValues } from '../../config/load.ts'
-import { fileMode } from '../../config/readers.ts'
+import { defaultConfig, type LogLevel } from '../../base/config/config.ts'
+import type { Effective, FlagValues } from '../../base/config/load.ts'
+import { fileMode } from '../../base/config/readers.ts'
 import { parseEndpointFlag, parseHost, parsePort } from '../connection/address.ts'
 import { effectiveConfig } from '../local/server-config.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
@@ -98,7 +98,7 @@ async function serve(file: string | undefined, flags: FlagValues): Promise<void>
   process.on('SIGHUP', () => {})
   const load = (): Promise<Effective> => effectiveConfig(file, { flags, opensSecrets: true })
   const effective = await load()
-  const { openLog } = await import('../../logging/log.ts')
+  const { openLog } = await import('../../core/logging/log.ts')
   const opened = openLog(effective.config.logging)
   outliveReaders()
   const stopExitingAtSignal = exitAtSignal(opened)

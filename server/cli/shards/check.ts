@@ -2,15 +2,15 @@
 // counting every second, so that it ends soon after the command, however that ends.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Command } from 'commander'
-import { durationMs } from '../../config/readers.ts'
-import { endpointText } from '../../net/addresses.ts'
+import { durationMs } from '../../base/config/readers.ts'
+import { endpointText } from '../../base/net/addresses.ts'
 import {
   addExample,
   type CrossSlotCount,
   type CrossSlotReport,
   type Obstacle,
   uniqueIndexText
-} from '../../topology/shards/cross-slots.ts'
+} from '../../base/topology/shards/cross-slots.ts'
 import { askState } from '../cluster/state.ts'
 import { addClientFlags, type ClientFlags, targetOf, withTarget } from '../connection/address.ts'
 import { targetOfMember } from '../connection/shards.ts'

@@ -1,7 +1,7 @@
 // Shows the progress of an operation until it has ended. The cluster does the work, so the command may end at any time.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { isActive, type ShardOperation, titleOf } from '../../topology/shards/operation.ts'
-import type { ShardsStatus } from '../../topology/shards/status.ts'
+import { isActive, type ShardOperation, titleOf } from '../../base/topology/shards/operation.ts'
+import type { ShardsStatus } from '../../base/topology/shards/status.ts'
 import { exit, interruptedExitCode, isExit } from '../terminal/exit.ts'
 import { say } from '../terminal/output.ts'
 import { Progress } from '../terminal/progress.ts'

@@ -1,10 +1,10 @@
 // The text of `varve shards status`, and of the moves in a plan.
-import { briefSlotsText, clusterHealthOf, problemOf, type ShardHealth } from '../../topology/shards/health.ts'
-import { type ShardMap, shardOf } from '../../topology/shards/map.ts'
-import { type ShardOperation, titleOf } from '../../topology/shards/operation.ts'
-import { intersectionOf, type Slots, sizeOf } from '../../topology/shards/slot-set.ts'
-import type { ShardStatus, ShardsStatus, Transfer } from '../../topology/shards/status.ts'
-import { slotCount } from '../../topology/slots.ts'
+import { briefSlotsText, clusterHealthOf, problemOf, type ShardHealth } from '../../base/topology/shards/health.ts'
+import { type ShardMap, shardOf } from '../../base/topology/shards/map.ts'
+import { type ShardOperation, titleOf } from '../../base/topology/shards/operation.ts'
+import { intersectionOf, type Slots, sizeOf } from '../../base/topology/shards/slot-set.ts'
+import type { ShardStatus, ShardsStatus, Transfer } from '../../base/topology/shards/status.ts'
+import { slotCount } from '../../base/topology/slots.ts'
 import { plural } from '../local/copying.ts'
 import { alignedRows, sizeText } from '../terminal/output.ts'
 

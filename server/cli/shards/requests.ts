@@ -1,15 +1,15 @@
 // The requests of `varve shards`. All can be repeated, so they outlast elections, restarts and the removal of the shard
 // that the flags name.
-import { endpointText } from '../../net/addresses.ts'
-import type { ShardMap } from '../../topology/shards/map.ts'
-import type { ShardOperation } from '../../topology/shards/operation.ts'
+import { endpointText } from '../../base/net/addresses.ts'
+import type { ShardMap } from '../../base/topology/shards/map.ts'
+import type { ShardOperation } from '../../base/topology/shards/operation.ts'
 import {
   type Joined,
   type JoinRequest,
   notSharded,
   type ShardChange,
   type ShardsStatus
-} from '../../topology/shards/status.ts'
+} from '../../base/topology/shards/status.ts'
 import { Leader } from '../cluster/leader.ts'
 import { withTarget } from '../connection/address.ts'
 import { textIn } from '../connection/replies.ts'

@@ -1,10 +1,10 @@
 // `varve shards` with its subcommands. Each can be repeated, and then follows what is in progress or does nothing.
 
 import { Command, InvalidArgumentError } from 'commander'
-import { parseEndpoint, rate } from '../../config/readers.ts'
-import { hasTls } from '../../topology/shards/map.ts'
-import { isActive, type PlannedMove, titleOf } from '../../topology/shards/operation.ts'
-import type { Joined, ShardChange } from '../../topology/shards/status.ts'
+import { parseEndpoint, rate } from '../../base/config/readers.ts'
+import { hasTls } from '../../base/topology/shards/map.ts'
+import { isActive, type PlannedMove, titleOf } from '../../base/topology/shards/operation.ts'
+import type { Joined, ShardChange } from '../../base/topology/shards/status.ts'
 import { addClientFlags, type ClientFlags, parseEndpointFlag, targetOf } from '../connection/address.ts'
 import { temporaryExit } from '../connection/retry.ts'
 import { removedNote, targetOfMember } from '../connection/shards.ts'

@@ -1,7 +1,7 @@
 // The history of `varve shell`: a file that only its owner can read. Lines that may contain passwords are not saved.
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { isSecret } from '../../commands/secret-lines.ts'
+import { isSecret } from '../../core/commands/secret-lines.ts'
 import { stateHome } from '../local/homes.ts'
 
 const linesMax = 1_000

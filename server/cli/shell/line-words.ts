@@ -1,5 +1,5 @@
 // Translates the commands of the line protocol that RESP lacks or reads differently: PUT, DELETE and SCAN with a range.
-import { type Words, wordsOf } from '../../protocol/shell-words.ts'
+import { type Words, wordsOf } from '../../base/protocol/shell-words.ts'
 
 /** The RESP request for a line of `varve shell`. */
 export function requestOf(line: string): Words {

@@ -8,7 +8,7 @@
 //   130  stopped by Ctrl-C
 
 import { messageOf } from '../../../lib/internal/base.ts'
-import { type Endpoint, endpointText } from '../../net/addresses.ts'
+import { type Endpoint, endpointText } from '../../base/net/addresses.ts'
 import { codeOf } from '../../start/errors.ts'
 
 export const exitCodes = { done: 0, failed: 1, usage: 2, connection: 3, damaged: 4 } as const

@@ -10,8 +10,8 @@ import {
   type IndexOptions,
   type IndexStatus
 } from '../../../lib/internal/client.ts'
-import type { ReplyValue } from '../../protocol/resp-replies.ts'
-import type { RequestArgument } from '../../protocol/resp-requests.ts'
+import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
+import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
 import type { CallOptions } from '../call.ts'
 import { aborted, ClientError, invalid, isTransient } from '../errors.ts'
 import type { Router } from '../router.ts'

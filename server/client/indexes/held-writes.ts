@@ -1,7 +1,7 @@
 // HeldWrites: the writes that wait for the build of a unique index, which cannot recognise all duplicates until it has
 // ended. Later calls wait behind such a write, so all keep their order.
 import { noop, onAbort } from '../../../lib/internal/base.ts'
-import type { ReplyValue } from '../../protocol/resp-replies.ts'
+import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import { aborted, busy, ClientError } from '../errors.ts'
 import { Fifo } from '../fifo.ts'
 import type { RoutedRequest } from '../group.ts'

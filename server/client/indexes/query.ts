@@ -1,9 +1,9 @@
 // RemoteQuery: one call of `query`, `page`, `count` or `explain`. It reads as many pages as it needs, and applies
 // `filter` to them. Each page is a snapshot of its own.
 import type { Explanation, QueryPage } from '../../../lib/internal/client.ts'
-import { defaultPageEntries, queryLimits } from '../../protocol/queries.ts'
-import type { ReplyValue } from '../../protocol/resp-replies.ts'
-import type { RequestArgument } from '../../protocol/resp-requests.ts'
+import { defaultPageEntries, queryLimits } from '../../base/protocol/queries.ts'
+import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
+import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
 import { numberOf } from '../answers.ts'
 import { type Encodings, encodingsOf } from '../call-options.ts'
 import { decodeKey, decodeValue, type ValueEncoding } from '../encoding.ts'

@@ -1,8 +1,8 @@
 // Converts the replies of VARVE.INDEX, VARVE.QUERY and VARVE.EXPLAIN, in RESP2 and RESP3.
 import { noBytes } from '../../../lib/internal/base.ts'
 import type { Duplicate, Explanation, IndexStatus, IndexVerification } from '../../../lib/internal/client.ts'
-import { parseIndexKey } from '../../protocol/queries.ts'
-import type { ReplyValue } from '../../protocol/resp-replies.ts'
+import { parseIndexKey } from '../../base/protocol/queries.ts'
+import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import { bytesOrNone, listOf, mapOf, numberOf } from '../answers.ts'
 import { ClientError } from '../errors.ts'
 

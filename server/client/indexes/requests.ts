@@ -1,8 +1,8 @@
 // Checks declarations and queries, and converts them to the arguments of VARVE.INDEX and VARVE.QUERY.
 import { checkOptions, messageOf, rangeNames, VarveError } from '../../../lib/internal/base.ts'
 import { bytesOfVector, type FieldDeclaration, queryVectorOf } from '../../../lib/internal/client.ts'
-import { indexKeyText, type Operator, operators } from '../../protocol/queries.ts'
-import type { RequestArgument } from '../../protocol/resp-requests.ts'
+import { indexKeyText, type Operator, operators } from '../../base/protocol/queries.ts'
+import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
 import type { KeyEncoding } from '../encoding.ts'
 import { invalid } from '../errors.ts'
 import { rangeOf } from '../ranges.ts'

@@ -3,11 +3,11 @@
 // knew.
 
 import { type Backoff, backoffMs, sleep, WakeSignal } from '../../../lib/internal/base.ts'
-import type { ReplyValue } from '../../protocol/resp-replies.ts'
-import { encodeRequest } from '../../protocol/resp-requests.ts'
-import { hasTls, mergeMaps, rangeOf, type Shard, type ShardMap, shardOf } from '../../topology/shards/map.ts'
-import { parseMap } from '../../topology/shards/map-parser.ts'
-import { slotCount } from '../../topology/slots.ts'
+import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
+import { encodeRequest } from '../../base/protocol/resp-requests.ts'
+import { hasTls, mergeMaps, rangeOf, type Shard, type ShardMap, shardOf } from '../../base/topology/shards/map.ts'
+import { parseMap } from '../../base/topology/shards/map-parser.ts'
+import { slotCount } from '../../base/topology/slots.ts'
 import type { CallOptions } from '../call.ts'
 import { type Target, targetOf, unshardedId } from '../endpoints.ts'
 import { ClientError } from '../errors.ts'

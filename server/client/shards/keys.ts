@@ -1,7 +1,7 @@
 // Where the requests have their first key. A test compares it with the server's table of commands.
 import { keyBytesMax } from '../../../lib/internal/base.ts'
-import type { RequestArgument } from '../../protocol/resp-requests.ts'
-import { slotOf } from '../../topology/slots.ts'
+import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
+import { slotOf } from '../../base/topology/slots.ts'
 
 type Arguments = readonly RequestArgument[]
 

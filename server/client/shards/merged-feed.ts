@@ -7,9 +7,9 @@
 // was removed before the feed began. A `~` follows while the feed passes over what a group did before it got its first
 // slots.
 import { barePoint, encodeToken, type ResumePoint, resumePointOf, unnamed } from '../../../lib/internal/base.ts'
-import type { ReplyValue } from '../../protocol/resp-replies.ts'
-import { encodeRequest, type RequestArgument } from '../../protocol/resp-requests.ts'
-import { parseSlots, type Slots } from '../../topology/shards/slot-set.ts'
+import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
+import { encodeRequest, type RequestArgument } from '../../base/protocol/resp-requests.ts'
+import { parseSlots, type Slots } from '../../base/topology/shards/slot-set.ts'
 import { listOf, numberOf } from '../answers.ts'
 import { ChangePages, type FeedRequest } from '../change-pages.ts'
 import { ClientError, invalid } from '../errors.ts'

@@ -1,10 +1,10 @@
 // Answers one PAGE from the pages of all shards. Each of those names the slots that its snapshot has. They count only
 // if every slot is in exactly one of them, so a move neither hides nor doubles a key. Nothing is kept from one page to
 // the next.
-import type { ReplyValue } from '../../protocol/resp-replies.ts'
-import type { RequestArgument } from '../../protocol/resp-requests.ts'
-import { parseSlots, sizeOf, unionOf } from '../../topology/shards/slot-set.ts'
-import { slotCount } from '../../topology/slots.ts'
+import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
+import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
+import { parseSlots, sizeOf, unionOf } from '../../base/topology/shards/slot-set.ts'
+import { slotCount } from '../../base/topology/slots.ts'
 import { listOf } from '../answers.ts'
 
 type Arguments = readonly RequestArgument[]

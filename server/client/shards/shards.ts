@@ -1,8 +1,15 @@
 // Shards: answers the requests of a client from a sharded cluster, with the replies that a single server would give.
-import type { ReplyValue } from '../../protocol/resp-replies.ts'
-import { encodeRequest, type RequestArgument } from '../../protocol/resp-requests.ts'
-import { forEachShard, forOneShard, indexCommands } from '../../protocol/shard-scopes.ts'
-import { allSlots, intersectionOf, parseSlots, type Slots, slotsText, without } from '../../topology/shards/slot-set.ts'
+import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
+import { encodeRequest, type RequestArgument } from '../../base/protocol/resp-requests.ts'
+import { forEachShard, forOneShard, indexCommands } from '../../base/protocol/shard-scopes.ts'
+import {
+  allSlots,
+  intersectionOf,
+  parseSlots,
+  type Slots,
+  slotsText,
+  without
+} from '../../base/topology/shards/slot-set.ts'
 import { listOf } from '../answers.ts'
 import type { Target } from '../endpoints.ts'
 import { ClientError, closedBefore, invalid, isRedirect, outcomeUnknown, worstOf } from '../errors.ts'

@@ -7,7 +7,7 @@
 // 3. If the shard answers a later call instead, as after an aborted move, a read is repeated. A write has overtaken the
 //    refused writes, which therefore reject.
 // 4. A barrier holds the later calls that it covers, and with them the rest of their slots' calls.
-import type { ReplyValue } from '../../protocol/resp-replies.ts'
+import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import { busy, ClientError, closedBefore, isRedirect } from '../errors.ts'
 import type { RoutedRequest, ServerGroup } from '../group.ts'
 import type { Settings } from '../options.ts'

@@ -4,12 +4,19 @@
 import { catalogKey, recordPrefix } from '../../../lib/internal/indexes.ts'
 import { type Batch, type EntryBody, type Member, operationsOf, SpaceIds } from '../../../lib/internal/member.ts'
 import { isMovedAfter } from '../../../lib/internal/store.ts'
-import { type Change, Changes } from '../../store/changes.ts'
-import { Databases, type IdOf, positionsKey, spaceNameOf, systemSpace, type Writes } from '../../store/databases.ts'
-import { declaredSpaceOf } from '../../store/indexes/catalog.ts'
-import { databaseIndexes } from '../../store/store.ts'
-import { Ownership } from '../../topology/shards/ownership.ts'
-import { shardRecordKey } from '../../topology/shards/record.ts'
+import { Ownership } from '../../base/topology/shards/ownership.ts'
+import { shardRecordKey } from '../../base/topology/shards/record.ts'
+import { type Change, Changes } from '../../core/store/changes.ts'
+import {
+  Databases,
+  type IdOf,
+  positionsKey,
+  spaceNameOf,
+  systemSpace,
+  type Writes
+} from '../../core/store/databases.ts'
+import { declaredSpaceOf } from '../../core/store/indexes/catalog.ts'
+import { databaseIndexes } from '../../core/store/store.ts'
 import type { LogIndex, Entry as RaftEntry } from '../raft/types.ts'
 import { isOfSystem } from './log/entries.ts'
 import { shiftExpiries } from './time/conversion.ts'

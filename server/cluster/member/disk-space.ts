@@ -12,7 +12,7 @@
 import { VarveError } from '../../../lib/index.ts'
 import type { Fields } from '../../../lib/internal/base.ts'
 import type { Member } from '../../../lib/internal/member.ts'
-import { encodePeerMessage } from '../../peers/messages.ts'
+import { encodePeerMessage } from '../../base/peers/messages.ts'
 import { payloadBytes } from '../raft/entry.ts'
 import { membersOf } from '../raft/membership.ts'
 import { jointIndex } from '../raft/quorum.ts'

@@ -8,10 +8,16 @@
 // A member is *healthy* if it has room on its disk and can answer a linearizable read, which shows that it has caught up.
 
 import { type Clock, fieldsOf } from '../../../lib/internal/base.ts'
-import type { PeerCalls } from '../../peers/calls.ts'
-import { StoreError } from '../../store/store.ts'
-import { ChangeRefused } from '../../topology/membership.ts'
-import { type ClusterMember, type ClusterView, type DrainControl, leaderOf, memberOf } from '../../topology/view.ts'
+import type { PeerCalls } from '../../base/peers/calls.ts'
+import { ChangeRefused } from '../../base/topology/membership.ts'
+import {
+  type ClusterMember,
+  type ClusterView,
+  type DrainControl,
+  leaderOf,
+  memberOf
+} from '../../base/topology/view.ts'
+import { StoreError } from '../../core/store/store.ts'
 import type { ClusterMember as MemberStore } from './member.ts'
 
 export interface DrainsContext {

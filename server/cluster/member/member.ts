@@ -8,13 +8,14 @@
 import type { Stats } from '../../../lib/index.ts'
 import { fieldsOf, type Spans } from '../../../lib/internal/base.ts'
 import { emptyBody, type IncomingSnapshot, type Member } from '../../../lib/internal/member.ts'
-import { PeerDispatcher } from '../../peers/dispatcher.ts'
-import { ChangeLog } from '../../store/change-log.ts'
-import type { Changes } from '../../store/changes.ts'
-import { writeDecision } from '../../store/decisions.ts'
-import { StoreIndexes } from '../../store/indexes/store-indexes.ts'
-import { PinnedDatabase, readEntries, readValues } from '../../store/reading.ts'
-import { MemberShard } from '../../store/shard-state.ts'
+import { PeerDispatcher } from '../../base/peers/dispatcher.ts'
+import type { ClusterView } from '../../base/topology/view.ts'
+import { ChangeLog } from '../../core/store/change-log.ts'
+import type { Changes } from '../../core/store/changes.ts'
+import { writeDecision } from '../../core/store/decisions.ts'
+import { StoreIndexes } from '../../core/store/indexes/store-indexes.ts'
+import { PinnedDatabase, readEntries, readValues } from '../../core/store/reading.ts'
+import { MemberShard } from '../../core/store/shard-state.ts'
 import type {
   Decision,
   Entry,
@@ -26,10 +27,9 @@ import type {
   StoreOperation,
   StoreStatus,
   WriteObserver
-} from '../../store/store.ts'
-import { StoreError, type SystemRecords } from '../../store/store.ts'
-import { Watches } from '../../store/watches.ts'
-import type { ClusterView } from '../../topology/view.ts'
+} from '../../core/store/store.ts'
+import { StoreError, type SystemRecords } from '../../core/store/store.ts'
+import { Watches } from '../../core/store/watches.ts'
 import { RawNode } from '../raft/node.ts'
 import {
   type InstallSnapshot,

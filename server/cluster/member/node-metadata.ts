@@ -5,7 +5,7 @@
 // The format version is the lowest cluster version that a varve must support to start with this directory.
 import { mkdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { replaceDataFile } from '../../files/replace-file.ts'
+import { replaceDataFile } from '../../base/files/replace-file.ts'
 import { type NodeId, none } from '../raft/types.ts'
 import type { BootstrapRecord } from './bootstrap/bootstrap.ts'
 import { isMemberList, type MemberList, ownVersion } from './membership/member-list.ts'

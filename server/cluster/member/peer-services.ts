@@ -2,8 +2,8 @@
 // digests and drains.
 import { fieldsOf } from '../../../lib/internal/base.ts'
 import type { Member } from '../../../lib/internal/member.ts'
-import { PeerCalls } from '../../peers/calls.ts'
-import type { ClusterView } from '../../topology/view.ts'
+import { PeerCalls } from '../../base/peers/calls.ts'
+import type { ClusterView } from '../../base/topology/view.ts'
 import type { NodeId } from '../raft/types.ts'
 import type { SnapshotContext } from '../snapshots/context.ts'
 import { defaultSnapshotBytesPerSecond, Snapshots } from '../snapshots/snapshots.ts'

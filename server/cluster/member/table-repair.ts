@@ -8,7 +8,7 @@
 
 import { type Backoff, backoffMs } from '../../../lib/internal/base.ts'
 import type { IncomingSnapshot, Member } from '../../../lib/internal/member.ts'
-import { StoreError } from '../../store/store.ts'
+import { StoreError } from '../../core/store/store.ts'
 import { type LogIndex, type NodeId, none } from '../raft/types.ts'
 import { memberListOf } from './membership/member-list.ts'
 

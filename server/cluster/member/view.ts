@@ -1,11 +1,10 @@
 // MemberView: the state of the cluster as this member sees it, for its server and clients (topology/view.ts).
 
 import type { Clock } from '../../../lib/internal/base.ts'
-import { PeerDispatcher } from '../../peers/dispatcher.ts'
-import { refusalTo } from '../../peers/messages.ts'
-import { StoreError } from '../../store/store.ts'
-import type { MembershipControl, OpenInvitation, Recovery } from '../../topology/membership.ts'
-import type { Verification } from '../../topology/verification.ts'
+import { PeerDispatcher } from '../../base/peers/dispatcher.ts'
+import { refusalTo } from '../../base/peers/messages.ts'
+import type { MembershipControl, OpenInvitation, Recovery } from '../../base/topology/membership.ts'
+import type { Verification } from '../../base/topology/verification.ts'
 import type {
   ClusterMember,
   ClusterTime,
@@ -14,7 +13,8 @@ import type {
   MemberRole,
   PeerMessages,
   PeerProgress
-} from '../../topology/view.ts'
+} from '../../base/topology/view.ts'
+import { StoreError } from '../../core/store/store.ts'
 import { isVoter } from '../raft/membership.ts'
 import { type NodeId, none, type Status } from '../raft/types.ts'
 import { type ListedMember, type MemberList, ownVersion } from './membership/member-list.ts'

@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../../lib/internal/base.ts'
 import type { IncomingSnapshot, Member } from '../../../lib/internal/member.ts'
-import type { PeerCalls } from '../../peers/calls.ts'
+import type { PeerCalls } from '../../base/peers/calls.ts'
 import type { InstallSnapshot, LogIndex, NodeId, Status } from '../raft/types.ts'
 
 /** The methods are described in ClusterMember. */

@@ -1,7 +1,7 @@
 // Receiver: takes one snapshot at a time, and passes it to the member when all its tables are on disk.
 import type { Fields } from '../../../lib/internal/base.ts'
 import type { IncomingSnapshot } from '../../../lib/internal/member.ts'
-import { countOf } from '../../peers/calls.ts'
+import { countOf } from '../../base/peers/calls.ts'
 import { type InstallSnapshot, type NodeId, none } from '../raft/types.ts'
 import type { SnapshotContext } from './context.ts'
 import { offerOf, Staging } from './staging.ts'

@@ -3,7 +3,7 @@
 
 import { type Fields, sleep } from '../../../lib/internal/base.ts'
 import type { Version } from '../../../lib/internal/member.ts'
-import { countOf } from '../../peers/calls.ts'
+import { countOf } from '../../base/peers/calls.ts'
 import type { LogIndex, Membership, NodeId, Term } from '../raft/types.ts'
 import { TransportFault } from '../transport/fault.ts'
 import { resumableMs, type SnapshotContext, transfersMax } from './context.ts'

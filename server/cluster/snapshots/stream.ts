@@ -8,7 +8,7 @@
 import { open } from 'node:fs/promises'
 import { fieldsOf } from '../../../lib/internal/base.ts'
 import { decodeVersion, encodeVersion, type Member, type Version } from '../../../lib/internal/member.ts'
-import { countOf } from '../../peers/calls.ts'
+import { countOf } from '../../base/peers/calls.ts'
 import type { NodeId } from '../raft/types.ts'
 import { badBytes } from '../transport/fault.ts'
 

@@ -2,7 +2,7 @@
 // dials its peers for the messages that it sends, and receives theirs over the connections that they have dialled.
 //
 //   control    heartbeats, votes, acknowledgements, reads: short messages that are useless when they arrive late
-//   log        appends, forwarded proposals and peer messages (server/peers/messages.ts), which may all be long.
+//   log        appends, forwarded proposals and peer messages (server/base/peers/messages.ts), which may all be long.
 //              Appends without entries use this channel too: one that overtook the entries before it would be rejected.
 //   snapshot   one snapshot in chunks, and its result; one connection for each snapshot
 //   bootstrap  the statements of nodes before a cluster exists; one connection for each exchange

@@ -6,7 +6,7 @@
 // - Invalid bytes end the connection. Other errors that a handler throws are not caught here.
 import type { Socket } from 'node:net'
 import type { Clock } from '../../../lib/internal/base.ts'
-import { handshakeByte } from '../../net/tls.ts'
+import { handshakeByte } from '../../base/net/tls.ts'
 import { ByteReader } from './bytes.ts'
 import { badBytes, faultOf, TransportFault } from './fault.ts'
 import { encodeFrame, type Frame, FrameReader, frameKinds } from './frames.ts'

@@ -9,7 +9,7 @@
 // system has not accepted yet. Raft and each kind of peer message have a limited share of it (queue-share.ts).
 
 import { backoffMs } from '../../../lib/internal/base.ts'
-import { type PeerMessageKind, peerMessageKindOf } from '../../peers/messages.ts'
+import { type PeerMessageKind, peerMessageKindOf } from '../../base/peers/messages.ts'
 import type { PeerMessage as RaftMessage } from '../raft/types.ts'
 import { type Address, parseAddress } from './address.ts'
 import type { SteadyChannel } from './channels.ts'

@@ -18,10 +18,10 @@ import {
   TLSSocket,
   connect as tlsConnect
 } from 'node:tls'
-import { keepAliveOptions, withKeepAlive } from '../../net/keep-alive.ts'
-import { isLoopback } from '../../net/loopback.ts'
-import { TlsAcceptor, type TlsMode, type TlsOptions } from '../../net/tls.ts'
-import { certificateCause, handshakeCause } from '../../net/tls-causes.ts'
+import { keepAliveOptions, withKeepAlive } from '../../base/net/keep-alive.ts'
+import { isLoopback } from '../../base/net/loopback.ts'
+import { TlsAcceptor, type TlsMode, type TlsOptions } from '../../base/net/tls.ts'
+import { certificateCause, handshakeCause } from '../../base/net/tls-causes.ts'
 import { TransportFault } from './fault.ts'
 import { tlsFault } from './tls-failures.ts'
 

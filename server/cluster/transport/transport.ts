@@ -50,7 +50,7 @@ import type { Notice, Wiring } from './wiring.ts'
 export interface TransportEvents {
   /** Errors that it throws are not caught. */
   readonly onMessage: (message: RaftMessage) => void
-  /** Receives the peer messages of other members (server/peers/messages.ts). Without it they are ignored. */
+  /** Receives the peer messages of other members (server/base/peers/messages.ts). Without it they are ignored. */
   readonly onPeerMessage?: ((peer: NodeId, message: Buffer) => void) | undefined
   /**
    * Recent messages to this peer may be lost; pass this on to `reportUnreachable` of the core. Called at most once a

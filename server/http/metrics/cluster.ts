@@ -1,9 +1,9 @@
 // Metrics of a cluster member: its role, the leader, and the progress of this member and its peers.
 
-import type { RelayCounts } from '../../services/pubsub/broker.ts'
-import type { ClusterEvents } from '../../topology/events.ts'
-import type { ShardsView } from '../../topology/shards/view.ts'
-import { type ClusterView, lagOf, leaderOf, type MemberRole, memberOf, ownOf } from '../../topology/view.ts'
+import type { ClusterEvents } from '../../base/topology/events.ts'
+import type { ShardsView } from '../../base/topology/shards/view.ts'
+import { type ClusterView, lagOf, leaderOf, type MemberRole, memberOf, ownOf } from '../../base/topology/view.ts'
+import type { RelayCounts } from '../../core/services/pubsub/broker.ts'
 import type { Exposition } from './exposition.ts'
 
 /** The sources of the cluster metrics. */

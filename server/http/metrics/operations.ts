@@ -1,7 +1,7 @@
 // Metrics of backups, the archive and certificates.
 import type { ArchiveState, ArchiveStats } from '../../../lib/index.ts'
-import type { BackupStatus } from '../../backup/backups.ts'
-import type { CertificateExpiry } from '../../net/certificates.ts'
+import type { CertificateExpiry } from '../../base/net/certificates.ts'
+import type { BackupStatus } from '../../core/backup/backups.ts'
 import type { Exposition } from './exposition.ts'
 
 export function exposeBackups(to: Exposition, status: BackupStatus): void {

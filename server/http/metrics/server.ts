@@ -16,7 +16,7 @@ export interface ServerFigures {
   readonly cluster?: ClusterFigures | undefined
 }
 
-/** The part of Statistics (server/services/statistics/statistics.ts) that is exposed. */
+/** The part of Statistics (server/core/services/statistics/statistics.ts) that is exposed. */
 export interface StatisticsView {
   readonly counts: {
     readonly connectionsReceived: number

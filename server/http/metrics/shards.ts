@@ -1,5 +1,5 @@
 // Metrics of the member of a shard. While all shards are reachable, the number of series does not depend on theirs.
-import type { MoveFigures, ShardFigures } from '../../topology/shards/figures.ts'
+import type { MoveFigures, ShardFigures } from '../../base/topology/shards/figures.ts'
 import type { Exposition, Sample } from './exposition.ts'
 
 export function exposeShards(to: Exposition, figures: ShardFigures, redirects: number): void {

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { describe, expect, expectTypeOf, test, vi } from 'vitest'
 import { open, restore, type Space } from '../../../lib/index.ts'
-import { DatabaseStore } from '../../../server/store/stand-alone.ts'
+import { DatabaseStore } from '../../../server/core/store/stand-alone.ts'
 import { scratch } from '../../support/directory.ts'
 import { failureOf } from '../support/databases.ts'
 import { keyOf, keysOf, openUsers, outcomeOf, type User, users } from '../support/users.ts'

@@ -2,7 +2,7 @@
 // test/system/library/release-orders.test.ts has all orders of two releases.
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { isStoredAsUnique } from '../../../lib/indexes/local/catalog.ts'
-import { DatabaseStore } from '../../../server/store/stand-alone.ts'
+import { DatabaseStore } from '../../../server/core/store/stand-alone.ts'
 import { scratch } from '../../support/directory.ts'
 import { openRelease, whenRestored } from '../support/releases.ts'
 import { keyOf, keysOf, openUsers, outcomeOf, type User, type Users, users } from '../support/users.ts'

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { loadConfig } from '../../../server/config/load.ts'
+import { loadConfig } from '../../../server/base/config/load.ts'
 import { modeOf } from '../../../server/start/mode.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { run } from './support/in-process.ts'

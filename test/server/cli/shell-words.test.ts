@@ -1,7 +1,7 @@
 // Tests the commands of the line protocol in `varve shell`, its suggestions, and which lines stay out of its history.
 import { expect, test } from 'vitest'
 import { requestOf } from '../../../server/cli/shell/line-words.ts'
-import { isSecret } from '../../../server/commands/secret-lines.ts'
+import { isSecret } from '../../../server/core/commands/secret-lines.ts'
 import { run } from './support/in-process.ts'
 import { startServer } from './support/local-server.ts'
 

@@ -1,6 +1,6 @@
 // Tests the log of slow commands: at most one line per second and level, without keys and values.
 import { expect, test } from 'vitest'
-import { slowCommandLogger } from '../../../server/logging/slow-commands.ts'
+import { slowCommandLogger } from '../../../server/core/logging/slow-commands.ts'
 
 test('logs at most one line per second, with the number of omitted commands', () => {
   let nowMs = 5_000

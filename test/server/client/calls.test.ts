@@ -3,8 +3,8 @@
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, describe, expect, expectTypeOf, test } from 'vitest'
 import { Client, ClientError, type ClientOptions, clientErrorCodes, ReplyError } from '../../../server/client/index.ts'
-import { Server } from '../../../server/server.ts'
-import { DatabaseStore } from '../../../server/store/stand-alone.ts'
+import { DatabaseStore } from '../../../server/core/store/stand-alone.ts'
+import { Server } from '../../../server/start/server.ts'
 import { scratch } from '../../support/directory.ts'
 import { pageAt } from '../../support/pages.ts'
 

@@ -2,7 +2,7 @@
 import { expect, test, vi } from 'vitest'
 import { Client } from '../../../server/client/index.ts'
 import { atEnd } from '../../support/cleanup.ts'
-import { ServedShards } from '../shards/support/served-shards.ts'
+import { ServedShards } from '../cluster/shards/support/served-shards.ts'
 import { opened, served } from '../start/support.ts'
 
 const keysOf = (count: number): string[] => Array.from({ length: count }, (_, i) => `k${1_000 + i}`)

@@ -1,6 +1,8 @@
 // The order of calls through refusals, with shards whose replies the test chooses.
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
+import { keysOf, withSubcommands } from '../../../server/base/protocol/description.ts'
+import { ReplyError } from '../../../server/base/protocol/resp-replies.ts'
 import { errorOfReply } from '../../../server/client/errors.ts'
 import type { RoutedRequest } from '../../../server/client/group.ts'
 import { settingsOf } from '../../../server/client/options.ts'
@@ -8,9 +10,7 @@ import type { Directory } from '../../../server/client/shards/directory.ts'
 import { firstKeyOf } from '../../../server/client/shards/keys.ts'
 import { mergedPage } from '../../../server/client/shards/merged-page.ts'
 import { SlotQueues } from '../../../server/client/shards/slot-queues.ts'
-import { commands } from '../../../server/commands/table.ts'
-import { keysOf, withSubcommands } from '../../../server/protocol/description.ts'
-import { ReplyError } from '../../../server/protocol/resp-replies.ts'
+import { commands } from '../../../server/core/commands/table.ts'
 
 function scripted() {
   const sent: { line: string; answer: (reply: string) => void }[] = []

@@ -1,10 +1,11 @@
 // A caller without a connection, for tests of commands.
-import { Caller } from '../../../server/commands/base/caller.ts'
-import { accept } from '../../../server/execute/accept.ts'
-import { dispatchAll } from '../../../server/execute/dispatch.ts'
-import type { Reply } from '../../../server/protocol/reply.ts'
-import { Server, type ServerOptions } from '../../../server/server.ts'
-import type { Store } from '../../../server/store/store.ts'
+
+import type { Reply } from '../../../server/base/protocol/reply.ts'
+import { Caller } from '../../../server/core/commands/base/caller.ts'
+import { accept } from '../../../server/core/execute/accept.ts'
+import { dispatchAll } from '../../../server/core/execute/dispatch.ts'
+import type { Store } from '../../../server/core/store/store.ts'
+import { Server, type ServerOptions } from '../../../server/start/server.ts'
 import { atEnd } from '../../support/cleanup.ts'
 
 export function callerOver(store: Store, options: Partial<ServerOptions> = {}): Caller {

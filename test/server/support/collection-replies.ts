@@ -1,6 +1,6 @@
 // Judges the replies of varve to the commands of random-collections.ts by those of Redis. They must have the same bytes,
 // except where Redis defines no order or chooses by chance.
-import { differencesOf } from '../commands/differences.ts'
+import { differencesOf } from '../core/commands/differences.ts'
 import type { Words } from './random-collections.ts'
 
 /** A command that both servers have executed. */

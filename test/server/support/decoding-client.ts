@@ -2,8 +2,8 @@
 // then pipelined. `callOf` makes a function of it that resolves with plain values.
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
-import { Push, ReplyError, ReplyParser, type ReplyValue } from '../../../server/protocol/resp-replies.ts'
-import { encodeRequest } from '../../../server/protocol/resp-requests.ts'
+import { Push, ReplyError, ReplyParser, type ReplyValue } from '../../../server/base/protocol/resp-replies.ts'
+import { encodeRequest } from '../../../server/base/protocol/resp-requests.ts'
 import { atEnd } from '../../support/cleanup.ts'
 import { requestOf, socketTo, type Target } from './raw-client.ts'
 

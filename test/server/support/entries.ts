@@ -3,7 +3,7 @@
 import { contains, rangeAfter } from '../../../lib/base/key-ranges.ts'
 import type { Entry, Pair } from '../../../lib/base/source.ts'
 import type { Write } from '../../../lib/engine/write/workspace/write-set.ts'
-import { databaseIndexes, type Key, type Snapshot } from '../../../server/store/store.ts'
+import { databaseIndexes, type Key, type Snapshot } from '../../../server/core/store/store.ts'
 
 interface Batch {
   readonly writes: readonly Write[]

@@ -1,6 +1,6 @@
 // A fake server. A function receives each request and returns the bytes of the reply, or nothing.
 import { createServer, type Server, type Socket } from 'node:net'
-import { RespCodec } from '../../../server/protocol/resp.ts'
+import { RespCodec } from '../../../server/base/protocol/resp.ts'
 
 export interface Asked {
   readonly words: readonly string[]

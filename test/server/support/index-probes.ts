@@ -4,10 +4,10 @@
 //   CHECK                for each index `name:documents`, with what `verify` has found and the marks that it lacks
 import type { Steps } from '../../../lib/base/source.ts'
 import { verifyIndex } from '../../../lib/indexes/write/verify.ts'
-import type { Command } from '../../../server/commands/base/command.ts'
-import type { Keyspace } from '../../../server/commands/base/keyspace.ts'
-import { commands } from '../../../server/commands/table.ts'
-import { integerReply, ok, type Reply, textValue } from '../../../server/protocol/reply.ts'
+import { integerReply, ok, type Reply, textValue } from '../../../server/base/protocol/reply.ts'
+import type { Command } from '../../../server/core/commands/base/command.ts'
+import type { Keyspace } from '../../../server/core/commands/base/keyspace.ts'
+import { commands } from '../../../server/core/commands/table.ts'
 import type { Call, Words } from './decoding-client.ts'
 
 function* check(db: Keyspace): Steps<Reply> {

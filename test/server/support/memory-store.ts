@@ -4,12 +4,13 @@
 import { randomBytes } from 'node:crypto'
 import type { Spans } from '../../../lib/base/spans.ts'
 import { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
-import type { ChangeLog } from '../../../server/store/change-log.ts'
-import { Changes } from '../../../server/store/changes.ts'
-import { writesAt } from '../../../server/store/databases.ts'
-import { type DecisionOutcome, runDecision, writeDecision } from '../../../server/store/decisions.ts'
-import { StoreIndexes } from '../../../server/store/indexes/store-indexes.ts'
-import { PinnedDatabase, readEntries, readValues } from '../../../server/store/reading.ts'
+import type { ClusterView } from '../../../server/base/topology/view.ts'
+import type { ChangeLog } from '../../../server/core/store/change-log.ts'
+import { Changes } from '../../../server/core/store/changes.ts'
+import { writesAt } from '../../../server/core/store/databases.ts'
+import { type DecisionOutcome, runDecision, writeDecision } from '../../../server/core/store/decisions.ts'
+import { StoreIndexes } from '../../../server/core/store/indexes/store-indexes.ts'
+import { PinnedDatabase, readEntries, readValues } from '../../../server/core/store/reading.ts'
 import type {
   Decision,
   Key,
@@ -20,9 +21,8 @@ import type {
   StoreStatus,
   SystemRecords,
   WriteObserver
-} from '../../../server/store/store.ts'
-import { Watches } from '../../../server/store/watches.ts'
-import type { ClusterView } from '../../../server/topology/view.ts'
+} from '../../../server/core/store/store.ts'
+import { Watches } from '../../../server/core/store/watches.ts'
 import { Entries } from './entries.ts'
 
 export class MemoryStore implements Store {

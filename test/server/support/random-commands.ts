@@ -2,7 +2,7 @@
 // differences (../commands/differences.ts) are left out, or used only where the difference does not change stored
 // entries.
 
-import { encodeDump } from '../../../server/commands/keys/dump-format.ts'
+import { encodeDump } from '../../../server/core/commands/keys/dump-format.ts'
 import type { Random } from './random.ts'
 import {
   badSeconds,

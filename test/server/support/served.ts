@@ -1,10 +1,10 @@
 // Starts servers and clients for a test and closes them after it.
 
 import { expect } from 'vitest'
-import type { ServerClock } from '../../../server/net/clock.ts'
-import type { ServerOptions } from '../../../server/server.ts'
-import { Server } from '../../../server/server.ts'
-import { DatabaseStore } from '../../../server/store/stand-alone.ts'
+import type { ServerClock } from '../../../server/base/net/clock.ts'
+import { DatabaseStore } from '../../../server/core/store/stand-alone.ts'
+import type { ServerOptions } from '../../../server/start/server.ts'
+import { Server } from '../../../server/start/server.ts'
 import { atEnd } from '../../support/cleanup.ts'
 import { scratch } from '../../support/directory.ts'
 import { peerAt } from './ask.ts'

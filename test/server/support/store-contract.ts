@@ -1,4 +1,4 @@
-// The tests of the guarantees that every store gives (server/store/store.ts).
+// The tests of the guarantees that every store gives (server/core/store/store.ts).
 import { afterEach, beforeEach, describe } from 'vitest'
 import { testDecisions } from './store-contract/decisions.ts'
 import { testExpiry } from './store-contract/expiry.ts'

@@ -1,8 +1,8 @@
 // Users for tests. The password of each is its name.
 import crypto from 'node:crypto'
 import { vi } from 'vitest'
-import { Users } from '../../../server/auth/users.ts'
-import { commands } from '../../../server/commands/table.ts'
+import { Users } from '../../../server/core/auth/users.ts'
+import { commands } from '../../../server/core/commands/table.ts'
 
 /**
  * Lowers the cost of scrypt until setup.ts restores the mocks after the file, which saves tens of milliseconds for each

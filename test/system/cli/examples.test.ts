@@ -11,15 +11,15 @@ import { ClassicLevel } from 'classic-level'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { open } from '../../../lib/index.ts'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
-import { Users } from '../../../server/auth/users.ts'
+import { wordsOf } from '../../../server/base/protocol/shell-words.ts'
 import { completionScript } from '../../../server/cli/completion.ts'
 import { createProgram } from '../../../server/cli/program.ts'
-import { wordsOf } from '../../../server/protocol/shell-words.ts'
+import { Users } from '../../../server/core/auth/users.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { type LocalServer, startServer } from '../../server/cli/support/local-server.ts'
 import { type MockRedis, mockRedis } from '../../server/cli/support/mock-redis.ts'
+import { ServedShards, until } from '../../server/cluster/shards/support/served-shards.ts'
 import { startCluster } from '../../server/cluster/support/steered-cluster.ts'
-import { ServedShards, until } from '../../server/shards/support/served-shards.ts'
 import { campaign } from '../../support/campaign.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { blocksOf, pages } from '../../support/pages.ts'
@@ -29,6 +29,11 @@ import { redis7 } from '../redis/support/products.ts'
 import { onDisks, onNewPorts, start as startGroup } from '../shards/support/disks.ts'
 import { needsEtcd } from '../shards/support/shards.ts'
 import { etcdOfTest } from '../shards/support/with-etcd.ts'
+
+const configurations = [
+  'server/server1.yaml',
+  ...readdirSync(join(root, 'examples', 'config')).map((name) => `examples/config/${name}`)
+]
 
 const password = 'correct horse'
 const directory = temporaryDirectory()
@@ -73,13 +78,10 @@ async function prepare(): Promise<void> {
   chmodSync(shim, 0o755)
   const settings = { host: '127.0.0.1', port: server.port, user: 'root' }
   writeFileSync(join(home, 'config', 'varve', 'config.json'), JSON.stringify(settings))
-  cpSync(join(root, 'server'), join(work, 'server'), {
-    recursive: true,
-    filter: (path) => !path.includes('.') || path.endsWith('.yaml')
-  })
+  for (const path of configurations) cpSync(join(root, path), join(work, path))
   await freePeerPorts()
   // `varve ping --file` uses the port in this file: here that of the test's server, which has no HTTP port.
-  const production = join(work, 'server', 'production.yaml')
+  const production = join(work, 'examples', 'config', 'production.yaml')
   const text = readFileSync(production, 'utf8').replace(/^http:[\s\S]*/m, '')
   writeFileSync(production, text.replace('port: 9000', `port: ${server.port}`))
   const cities = '{"key":"city:1","value":"Ada"}\n'
@@ -115,8 +117,8 @@ async function prepare(): Promise<void> {
 /** The example files have fixed ports for members, which another program may use. */
 async function freePeerPorts(): Promise<void> {
   const ports = await steadyPorts(3)
-  for (const name of readdirSync(join(work, 'server')).filter((name) => name.endsWith('.yaml'))) {
-    const path = join(work, 'server', name)
+  for (const name of configurations) {
+    const path = join(work, name)
     writeFileSync(
       path,
       readFileSync(path, 'utf8').replace(/\b910([0-2])\b/g, (_, member) => String(ports[Number(member)]))
@@ -315,8 +317,7 @@ describe('the examples of --help', () => {
   test('of serve start a server, as does every example configuration', async () => {
     const examples = ofHelp.filter(isServe).map((line) => line.replace(/\s+# .*$/, ''))
     expect(examples.length).toBeGreaterThanOrEqual(4)
-    const files = readdirSync(join(root, 'server')).filter((name) => name.endsWith('.yaml'))
-    const lines = new Set([...examples, ...files.map((name) => `varve serve -f server/${name}`)])
+    const lines = new Set([...examples, ...configurations.map((path) => `varve serve -f ${path}`)])
     // All are started before the first is stopped, because the members of a cluster wait for each other.
     const begun = await Promise.allSettled([...lines].map((line, i) => startsBy(line, join(work, `serve-${i}`))))
     for (const one of begun) if (one.status === 'fulfilled') await one.value[Symbol.asyncDispose]()

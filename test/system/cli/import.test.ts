@@ -1,4 +1,4 @@
-// Tests the command `varve import` with a server, and its progress output. test/server/transfer/import/ tests how files are
+// Tests the command `varve import` with a server, and its progress output. test/server/cli/import/ tests how files are
 // read.
 
 import { spawn } from 'node:child_process'

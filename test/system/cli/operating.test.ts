@@ -4,7 +4,7 @@ import { chmodSync, copyFileSync, mkdirSync, readdirSync, statSync, writeFileSyn
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
-import { CertificateFiles } from '../../../server/net/certificates.ts'
+import { CertificateFiles } from '../../../server/base/net/certificates.ts'
 import { expiryWarning } from '../../../server/start/warnings.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { makeCertificates } from '../../server/support/certificates.ts'

@@ -2,7 +2,7 @@
 // clients must find the new leader without an error for the program.
 import { readFileSync } from 'node:fs'
 import { describe, expect, test, vi } from 'vitest'
-import { systemClock } from '../../../server/net/clock.ts'
+import { systemClock } from '../../../server/base/net/clock.ts'
 import { ids, type OptionsOf, type ServedMembers } from '../../server/cluster/support/served-members.ts'
 import { startCluster } from '../../server/cluster/support/steered-cluster.ts'
 import { makeCertificates } from '../../server/support/certificates.ts'

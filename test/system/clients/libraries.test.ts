@@ -22,7 +22,7 @@ import { createClient } from 'redis'
 import { Server as SocketServer } from 'socket.io'
 import { io } from 'socket.io-client'
 import { beforeEach, expect, test } from 'vitest'
-import { eventually, start } from '../../server/scripts/support.ts'
+import { eventually, start } from '../../server/core/scripts/support.ts'
 import type { Ask } from '../../server/support/ask.ts'
 import { atEnd } from '../../server/support/served.ts'
 

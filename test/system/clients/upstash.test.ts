@@ -2,8 +2,8 @@
 import { MultiRegionRatelimit, Ratelimit } from '@upstash/ratelimit'
 import { Redis } from '@upstash/redis'
 import { expect, test, vi } from 'vitest'
-import { servedRest } from '../../server/rest/support.ts'
-import { until } from '../../server/shards/support/served-shards.ts'
+import { until } from '../../server/cluster/shards/support/served-shards.ts'
+import { servedRest } from '../../server/http/rest/support.ts'
 import { redisOf } from '../../server/start/support.ts'
 import { atEnd } from '../../support/cleanup.ts'
 

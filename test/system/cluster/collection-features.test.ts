@@ -1,9 +1,9 @@
-// The table of features, last part: collections in a cluster. test/server/collections/keys.test.ts has the first part.
+// The table of features, last part: collections in a cluster. test/server/core/collections/keys.test.ts has the first part.
 import { expect, test, vi } from 'vitest'
 import { MemberView } from '../../../server/cluster/member/view.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { ServedMembers } from '../../server/cluster/support/served-members.ts'
-import { examplesOf } from '../../server/collections/support/examples.ts'
+import { examplesOf } from '../../server/core/collections/support/examples.ts'
 import {
   add,
   count,
@@ -19,8 +19,8 @@ import {
   read,
   sizeOf,
   verbs
-} from '../../server/collections/support/samples.ts'
-import { idsOfHeads, idsOfSubEntries } from '../../server/collections/support/world.ts'
+} from '../../server/core/collections/support/samples.ts'
+import { idsOfHeads, idsOfSubEntries } from '../../server/core/collections/support/world.ts'
 import { type Call, callOf, outcomeOf } from '../../server/support/decoding-client.ts'
 import { ClusterProcesses, type Node, withoutElections } from './support/nodes.ts'
 

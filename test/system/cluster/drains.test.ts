@@ -1,6 +1,6 @@
 // Drains and the advice of /canstop, on members with real sockets.
 import { expect, test } from 'vitest'
-import type { DrainControl } from '../../../server/topology/view.ts'
+import type { DrainControl } from '../../../server/base/topology/view.ts'
 import { Site } from '../../server/cluster/support/site.ts'
 
 const patiently = { timeout: 60_000, interval: 20 }

@@ -1,7 +1,7 @@
 // FUNCTION and FCALL on members with real sockets and disks.
 import { expect, test } from 'vitest'
 import { Site } from '../../server/cluster/support/site.ts'
-import { eventually, library } from '../../server/scripts/support.ts'
+import { eventually, library } from '../../server/core/scripts/support.ts'
 import { connectTo } from '../../server/support/ask.ts'
 import { served } from '../../server/support/served.ts'
 

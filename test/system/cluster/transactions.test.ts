@@ -2,8 +2,8 @@
 // killed and replaced. The history must be linearizable. The seed determines the faults, but not the timing.
 import { setTimeout as pause } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
-import { pickOf, Random } from '../../../server/simulation/random.ts'
-import { type ClientConnection, Transactions } from '../../../server/simulation/transactions.ts'
+import { pickOf, Random } from '../../../server/cli/simulation/random.ts'
+import { type ClientConnection, Transactions } from '../../../server/cli/simulation/transactions.ts'
 import { campaign, report, seedOf } from '../../support/campaign.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { ChangingCluster, type Member } from './support/changing.ts'

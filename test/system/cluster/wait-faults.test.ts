@@ -1,7 +1,7 @@
 // Tests waits on members in memory under lost and late messages, partitions, handovers and stops.
 import { describe, expect, test } from 'vitest'
 import native from '#native'
-import { deleteOldReplies } from '../../../server/services/sessions/member-session.ts'
+import { deleteOldReplies } from '../../../server/core/services/sessions/member-session.ts'
 import { popped, waitingCluster } from '../../server/cluster/support/waits.ts'
 import { requestOf } from '../../server/support/raw-client.ts'
 import { usersWith } from '../../server/support/users.ts'

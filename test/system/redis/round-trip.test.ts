@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { DatabaseStore } from '../../../server/store/stand-alone.ts'
+import { DatabaseStore } from '../../../server/core/store/stand-alone.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { startServer } from '../../server/cli/support/local-server.ts'
 import { Site } from '../../server/cluster/support/site.ts'

@@ -1,12 +1,12 @@
 // Compares the categories and ACL DRYRUN with those of redis-server, for every command that both servers have.
 import { describe, expect, test } from 'vitest'
-import { commands } from '../../../server/commands/table.ts'
 import {
   type CommandDescription,
   categories,
   displayNameOf,
   withSubcommands
-} from '../../../server/protocol/description.ts'
+} from '../../../server/base/protocol/description.ts'
+import { commands } from '../../../server/core/commands/table.ts'
 import { type Ask, connectTo } from '../../server/support/ask.ts'
 import { startRedis } from '../../server/support/redis-server.ts'
 import { atEnd, served } from '../../server/support/served.ts'

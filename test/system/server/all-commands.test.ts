@@ -1,9 +1,9 @@
 // Each command of Redis and Valkey works or has a reason why not. The rarer ones answer like redis-server.
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { supportOf } from '../../../server/commands/support.ts'
-import { redisVersion } from '../../../server/protocol/redis-version.ts'
-import { refusalNamed, refusedOfCore, refusedOfOthers } from '../../../server/protocol/refusals.ts'
+import { redisVersion } from '../../../server/base/protocol/redis-version.ts'
+import { refusalNamed, refusedOfCore, refusedOfOthers } from '../../../server/base/protocol/refusals.ts'
+import { supportOf } from '../../../server/core/commands/support.ts'
 import { type Ask, connectTo } from '../../server/support/ask.ts'
 import { type RedisServer, startRedis } from '../../server/support/redis-server.ts'
 import { databaseStore, served } from '../../server/support/served.ts'

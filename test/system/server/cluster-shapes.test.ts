@@ -2,9 +2,9 @@
 // and a real Sentinel if redis-server is installed.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { ReplyError, ReplyParser, type ReplyValue } from '../../../server/base/protocol/resp-replies.ts'
+import { slotOf } from '../../../server/base/topology/slots.ts'
 import { Wire } from '../../../server/cli/connection/wire.ts'
-import { ReplyError, ReplyParser, type ReplyValue } from '../../../server/protocol/resp-replies.ts'
-import { slotOf } from '../../../server/topology/slots.ts'
 import type { ServedMembers } from '../../server/cluster/support/served-members.ts'
 import { startCluster } from '../../server/cluster/support/steered-cluster.ts'
 import { randomOf } from '../../server/support/random.ts'

@@ -6,8 +6,8 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { putFlags } from '../../../lib/base/source.ts'
 import { timers } from '../../../lib/base/timers.ts'
 import { sizeAt, sizeMax } from '../../../lib/collections/structures/head.ts'
-import { Execution } from '../../../server/execute/execution.ts'
-import { ReplyParser } from '../../../server/protocol/resp-replies.ts'
+import { ReplyParser } from '../../../server/base/protocol/resp-replies.ts'
+import { Execution } from '../../../server/core/execute/execution.ts'
 import {
   add,
   count,
@@ -22,8 +22,13 @@ import {
   read,
   types,
   verbs
-} from '../../server/collections/support/samples.ts'
-import { expectNoOrphans, filledWorld, idsOfHeads, idsOfSubEntries } from '../../server/collections/support/world.ts'
+} from '../../server/core/collections/support/samples.ts'
+import {
+  expectNoOrphans,
+  filledWorld,
+  idsOfHeads,
+  idsOfSubEntries
+} from '../../server/core/collections/support/world.ts'
 import { outcomeOf } from '../../server/support/decoding-client.ts'
 import { bytesOf, requestOf } from '../../server/support/raw-client.ts'
 import { atEnd } from '../../server/support/served.ts'

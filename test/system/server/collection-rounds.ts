@@ -2,7 +2,7 @@
 // notifications and the collections that remain.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
-import { itemsOf, respelled } from '../../server/commands/differences.ts'
+import { itemsOf, respelled } from '../../server/core/commands/differences.ts'
 import { type Exchange, elementsOf, isRight, partsOf, textOf } from '../../server/support/collection-replies.ts'
 import {
   collectionKeys,

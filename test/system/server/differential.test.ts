@@ -2,10 +2,10 @@
 // from the differences in differences.ts.
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { Server } from '../../../server/server.ts'
-import { DatabaseStore } from '../../../server/store/stand-alone.ts'
-import { differences, differencesOf, respelled } from '../../server/commands/differences.ts'
-import { neverBusy } from '../../server/scripts/support.ts'
+import { DatabaseStore } from '../../../server/core/store/stand-alone.ts'
+import { Server } from '../../../server/start/server.ts'
+import { differences, differencesOf, respelled } from '../../server/core/commands/differences.ts'
+import { neverBusy } from '../../server/core/scripts/support.ts'
 import { type Random, randomOf } from '../../server/support/random.ts'
 import { Round, type Shape, shapes } from '../../server/support/random-collections.ts'
 import { oneWrite, someRequests, transactionOf, watchOf } from '../../server/support/random-commands.ts'

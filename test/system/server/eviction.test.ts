@@ -1,7 +1,7 @@
 // A cache from its configuration on: as a process, beside a program, and in shards.
 import { expect, test } from 'vitest'
-import { eventually } from '../../server/scripts/support.ts'
-import { ServedShards } from '../../server/shards/support/served-shards.ts'
+import { ServedShards } from '../../server/cluster/shards/support/served-shards.ts'
+import { eventually } from '../../server/core/scripts/support.ts'
 import { opened, redisOf, served } from '../../server/start/support.ts'
 import { type Ask, askLines, connectTo } from '../../server/support/ask.ts'
 import { scratch } from '../../support/directory.ts'

@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, test, vi } from 'vitest'
-import { limitsForMemory } from '../../../server/connection/limits.ts'
+import { limitsForMemory } from '../../../server/core/connection/limits.ts'
 import { peerAt } from '../../server/support/ask.ts'
 import { requestOf } from '../../server/support/raw-client.ts'
 import { atEnd, databaseStore, served } from '../../server/support/served.ts'

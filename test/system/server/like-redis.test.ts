@@ -1,7 +1,7 @@
 // Compares varve with redis-server where random commands cannot: messages, dropped replies, and long values.
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { commands } from '../../../server/commands/table.ts'
+import { commands } from '../../../server/core/commands/table.ts'
 import { type Ask, connectTo } from '../../server/support/ask.ts'
 import { randomOf } from '../../server/support/random.ts'
 import { requestOf } from '../../server/support/raw-client.ts'

@@ -1,15 +1,15 @@
 // Sends the same scripts, shard messages and tracking requests to varve and to redis-server, and compares the bytes.
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import { generatedScripts } from '../../server/scripts/generated.ts'
-import { library, longPrefix, start } from '../../server/scripts/support.ts'
+import { generatedScripts } from '../../server/core/scripts/generated.ts'
+import { library, longPrefix, start } from '../../server/core/scripts/support.ts'
 import { connectTo } from '../../server/support/ask.ts'
 import { requestOf } from '../../server/support/raw-client.ts'
 import { startRedis } from '../../server/support/redis-server.ts'
 import { atEnd } from '../../server/support/served.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 
-const examples = readFileSync(new URL('../../server/scripts/examples.txt', import.meta.url), 'latin1')
+const examples = readFileSync(new URL('../../server/core/scripts/examples.txt', import.meta.url), 'latin1')
   .split(/\r?\n/)
   .filter((line) => line !== '' && !line.startsWith('--'))
 

@@ -1,13 +1,13 @@
 // Tests the counting of requests that shards would refuse, and `varve shards check`.
 import { expect, test, vi } from 'vitest'
+import type { CrossSlotReport } from '../../../server/base/topology/shards/cross-slots.ts'
 import { Wire } from '../../../server/cli/connection/wire.ts'
 import { Client } from '../../../server/client/index.ts'
-import type { Server } from '../../../server/server.ts'
-import type { CrossSlotReport } from '../../../server/topology/shards/cross-slots.ts'
+import type { Server } from '../../../server/start/server.ts'
 import { run } from '../../server/cli/support/in-process.ts'
+import { together } from '../../server/cluster/shards/ownership/support.ts'
+import { ServedShards, until } from '../../server/cluster/shards/support/served-shards.ts'
 import { TickClock } from '../../server/cluster/support/served-members.ts'
-import { together } from '../../server/shards/ownership/support.ts'
-import { ServedShards, until } from '../../server/shards/support/served-shards.ts'
 import { connectTo } from '../../server/support/ask.ts'
 import { databaseStore, served } from '../../server/support/served.ts'
 

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import type { ShardsStatus } from '../../../server/topology/shards/status.ts'
+import type { ShardsStatus } from '../../../server/base/topology/shards/status.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { archiveKeys } from '../../server/support/archive.ts'
 import { askOnce } from '../../server/support/ask.ts'

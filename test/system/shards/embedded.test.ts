@@ -1,6 +1,6 @@
 // A program whose embedded server is a member of a shard.
 import { expect, test } from 'vitest'
-import { ServedShards } from '../../server/shards/support/served-shards.ts'
+import { ServedShards } from '../../server/cluster/shards/support/served-shards.ts'
 import { served } from '../../server/start/support.ts'
 import { makeCertificates } from '../../server/support/certificates.ts'
 import { scratch } from '../../support/directory.ts'

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { run } from '../../server/cli/support/in-process.ts'
 import { cases, type Subject, uniqueCases } from '../../server/client/indexes/cases.ts'
 import { connected } from '../../server/client/indexes/connected.ts'
-import { ServedShards } from '../../server/shards/support/served-shards.ts'
+import { ServedShards } from '../../server/cluster/shards/support/served-shards.ts'
 
 // Members take long to start, so the cases share them.
 async function runInTurn(db: Subject, chosen: typeof cases): Promise<void> {

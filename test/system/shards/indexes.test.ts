@@ -1,8 +1,17 @@
 // Indexes on whole servers that form a sharded cluster.
 import { expect, test } from 'vitest'
-import type { Slots } from '../../../server/topology/shards/slot-set.ts'
-import { all, filled, high, intercept, keysIn, low, namesIn, patient } from '../../server/shards/support/queries.ts'
-import { ServedShards, until } from '../../server/shards/support/served-shards.ts'
+import type { Slots } from '../../../server/base/topology/shards/slot-set.ts'
+import {
+  all,
+  filled,
+  high,
+  intercept,
+  keysIn,
+  low,
+  namesIn,
+  patient
+} from '../../server/cluster/shards/support/queries.ts'
+import { ServedShards, until } from '../../server/cluster/shards/support/served-shards.ts'
 import { callOf } from '../../server/support/decoding-client.ts'
 import { campaign, report, seedOf } from '../../support/campaign.ts'
 import { IndexModel } from '../support/index-model.ts'

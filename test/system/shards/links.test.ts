@@ -1,12 +1,12 @@
 // The calls between shards, and the map that they keep up to date, with restarts and real timers.
 import { randomBytes } from 'node:crypto'
 import { expect, test, vi } from 'vitest'
+import { systemClock } from '../../../server/base/net/clock.ts'
+import { shardOf } from '../../../server/base/topology/shards/map.ts'
 import { certify } from '../../../server/cli/certificates/directory.ts'
+import { Announcer } from '../../../server/cluster/shards/links/announcer.ts'
 import type { ShardChannel } from '../../../server/cluster/transport/shards/shard-channel.ts'
-import { systemClock } from '../../../server/net/clock.ts'
-import { Announcer } from '../../../server/shards/links/announcer.ts'
-import { shardOf } from '../../../server/topology/shards/map.ts'
-import { type ServedMember, ServedShards, until } from '../../server/shards/support/served-shards.ts'
+import { type ServedMember, ServedShards, until } from '../../server/cluster/shards/support/served-shards.ts'
 import { connectTo } from '../../server/support/ask.ts'
 import { scratch } from '../../support/directory.ts'
 

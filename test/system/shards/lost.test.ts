@@ -1,8 +1,8 @@
 // A shard whose members all start with empty directories.
 import { cpSync, rmSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import { namesIn, patient } from '../../server/shards/support/queries.ts'
-import { type ServedMember, ServedShards, until } from '../../server/shards/support/served-shards.ts'
+import { namesIn, patient } from '../../server/cluster/shards/support/queries.ts'
+import { type ServedMember, ServedShards, until } from '../../server/cluster/shards/support/served-shards.ts'
 import { connectTo } from '../../server/support/ask.ts'
 import { isLong } from '../../support/campaign.ts'
 import { skipUnless } from '../../support/skip.ts'

@@ -2,9 +2,9 @@
 
 import { expect, test } from 'vitest'
 import { putFlags } from '../../../lib/base/source.ts'
-import { databasesOf } from '../../../server/console/data/key-spaces.ts'
-import { abortedIn } from '../../../server/topology/shards/move-steps.ts'
-import { crossSlot, moved, oneShard, recordAt, together } from '../../server/shards/ownership/support.ts'
+import { abortedIn } from '../../../server/base/topology/shards/move-steps.ts'
+import { databasesOf } from '../../../server/http/console/data/key-spaces.ts'
+import { crossSlot, moved, oneShard, recordAt, together } from '../../server/cluster/shards/ownership/support.ts'
 import { clientOf } from '../../server/support/served.ts'
 
 const longLoop = 'for i = 1, 3000 do redis.call("SET", KEYS[1] .. i, i) end'

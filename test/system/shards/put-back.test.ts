@@ -1,8 +1,8 @@
 // Tests the relay of a put-back over the real links between two shards.
 import { expect, test } from 'vitest'
-import { PutBackRelay } from '../../../server/forwarding/waits/put-back-relay.ts'
-import { systemClock } from '../../../server/net/clock.ts'
-import { ServedShards } from '../../server/shards/support/served-shards.ts'
+import { systemClock } from '../../../server/base/net/clock.ts'
+import { PutBackRelay } from '../../../server/cluster/forwarding/waits/put-back-relay.ts'
+import { ServedShards } from '../../server/cluster/shards/support/served-shards.ts'
 import { connectTo } from '../../server/support/ask.ts'
 
 test('the new owner puts a long element back once', async () => {

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect, test } from 'vitest'
-import { ServedShards } from '../../server/shards/support/served-shards.ts'
+import { ServedShards } from '../../server/cluster/shards/support/served-shards.ts'
 
 test('a subscriber is redirected and disconnected, after its earlier replies', async () => {
   const site = await ServedShards.start({ a: 1, b: 1 })

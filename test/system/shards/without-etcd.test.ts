@@ -1,7 +1,7 @@
 // etcd is needed only to change the map, and the shards can tell it the map again.
 import { cpSync, rmSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { type ShardMap, slotsOfShard } from '../../../server/topology/shards/map.ts'
+import { type ShardMap, slotsOfShard } from '../../../server/base/topology/shards/map.ts'
 import { askOnce } from '../../server/support/ask.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { ShardLoad, spreadTags } from './support/load.ts'

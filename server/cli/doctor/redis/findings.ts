@@ -1,13 +1,13 @@
 // The checks of `varve doctor <url>`: what a server of Redis uses that varve does not offer. A finding is bad if data
 // cannot be imported or a program would fail, and a warning if something has to be set up or looked at.
 
-import { supportOf } from '../../../commands/support.ts'
-import { valueBytesForMemory } from '../../../protocol/long-arguments.ts'
-import { redisRelease, redisVersionNumber } from '../../../protocol/redis-version.ts'
-import { redisTypes } from '../../../protocol/type-names.ts'
-import { databaseIndexes, keyBytesMax } from '../../../store/store.ts'
-import { nodesOf, productOf } from '../../../transfer/import/redis/live/nodes.ts'
-import type { Source } from '../../../transfer/import/redis/live/source.ts'
+import { valueBytesForMemory } from '../../../base/protocol/long-arguments.ts'
+import { redisRelease, redisVersionNumber } from '../../../base/protocol/redis-version.ts'
+import { redisTypes } from '../../../base/protocol/type-names.ts'
+import { supportOf } from '../../../core/commands/support.ts'
+import { databaseIndexes, keyBytesMax } from '../../../core/store/store.ts'
+import { nodesOf, productOf } from '../../import/redis/live/nodes.ts'
+import type { Source } from '../../import/redis/live/source.ts'
 import { plural } from '../../local/copying.ts'
 import { sizeText } from '../../terminal/output.ts'
 import { bad, type Finding, warning, well } from '../finding.ts'

@@ -1,13 +1,13 @@
 // Collects what `varve doctor <url>` judges: the statistics of each node, and the types and sizes of a sample of its keys.
 // All commands only read, and each may be forbidden.
 import { setTimeout } from 'node:timers/promises'
-import { valueBytesForMemory } from '../../../protocol/long-arguments.ts'
-import { ReplyError, type ReplyValue } from '../../../protocol/resp-replies.ts'
-import { keyBytesMax } from '../../../store/store.ts'
-import { shown } from '../../../transfer/import/entry.ts'
-import { SourceConnection, withoutControls } from '../../../transfer/import/redis/live/connection.ts'
-import { keyCountsOf, pagesOfKeys, selectEach } from '../../../transfer/import/redis/live/keys.ts'
-import { infoIn, type Node, partOf } from '../../../transfer/import/redis/live/nodes.ts'
+import { valueBytesForMemory } from '../../../base/protocol/long-arguments.ts'
+import { ReplyError, type ReplyValue } from '../../../base/protocol/resp-replies.ts'
+import { keyBytesMax } from '../../../core/store/store.ts'
+import { shown } from '../../import/entry.ts'
+import { SourceConnection, withoutControls } from '../../import/redis/live/connection.ts'
+import { keyCountsOf, pagesOfKeys, selectEach } from '../../import/redis/live/keys.ts'
+import { infoIn, type Node, partOf } from '../../import/redis/live/nodes.ts'
 import { exitCodes, isExit } from '../../terminal/exit.ts'
 import { Progress } from '../../terminal/progress.ts'
 

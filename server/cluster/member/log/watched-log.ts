@@ -2,8 +2,8 @@
 // on the member of its client and sees what that member applies, so a change of leader does not affect it.
 import { isSubEntryKey } from '../../../../lib/internal/collections.ts'
 import { type EntryBody, operationsOf } from '../../../../lib/internal/member.ts'
-import { positionsKey, swappedDatabaseOf, systemSpace } from '../../../store/databases.ts'
-import type { WatchedLog, Watches } from '../../../store/watches.ts'
+import { positionsKey, swappedDatabaseOf, systemSpace } from '../../../core/store/databases.ts'
+import type { WatchedLog, Watches } from '../../../core/store/watches.ts'
 import type { Entry, LogIndex } from '../../raft/types.ts'
 import type { MemberDatabases } from '../databases.ts'
 import { eachPart, isLong, isOfSystem } from './entries.ts'

@@ -8,7 +8,7 @@ import { createHash } from 'node:crypto'
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Clock } from '../../../../lib/internal/base.ts'
-import { replaceDataFile } from '../../../files/replace-file.ts'
+import { replaceDataFile } from '../../../base/files/replace-file.ts'
 import type { Acknowledgement } from './peers.ts'
 import type { TermHistory } from './term-history.ts'
 

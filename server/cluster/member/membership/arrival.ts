@@ -3,7 +3,7 @@
 import { mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type DirectoryOwner, isDatabaseFile, ownerOf } from '../../../../lib/internal/member.ts'
-import { syncDirectory } from '../../../files/sync-directory.ts'
+import { syncDirectory } from '../../../base/files/sync-directory.ts'
 import { type NodeId, none } from '../../raft/types.ts'
 import { NodeMetadata } from '../node-metadata.ts'
 import { isDamage } from '../table-repair.ts'

@@ -1,8 +1,8 @@
 // MembershipChanges: the leader proposes the steps of rules.ts, one at a time. All that remains to be done follows from
 // the member list, so the next leader continues where this one stops.
 import type { Member } from '../../../../lib/internal/member.ts'
-import { StoreError } from '../../../store/store.ts'
-import { ChangeRefused, type InvitationRequest, type MembershipControl } from '../../../topology/membership.ts'
+import { ChangeRefused, type InvitationRequest, type MembershipControl } from '../../../base/topology/membership.ts'
+import { StoreError } from '../../../core/store/store.ts'
 import { isJoint } from '../../raft/membership.ts'
 import type { Entry, LogIndex, NodeId } from '../../raft/types.ts'
 import type { MemberInfo } from '../../transport/identity.ts'

@@ -11,7 +11,7 @@
 //    for a moved member when the original restarts.
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../../../lib/internal/base.ts'
-import { encodePeerMessage } from '../../../peers/messages.ts'
+import { encodePeerMessage } from '../../../base/peers/messages.ts'
 import type { NodeId } from '../../raft/types.ts'
 import type { ExpectedPeer, Identity, MemberInfo } from '../../transport/identity.ts'
 import type { Transport } from '../../transport/transport.ts'

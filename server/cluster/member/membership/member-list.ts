@@ -1,7 +1,7 @@
 // MemberList: what a cluster has agreed about itself in addition to Raft's voters and learners: names and addresses,
 // the cluster version, and open invitations. A membership entry carries the whole next member list as JSON, and the
 // member list of the last applied entry is stored with the tables.
-import type { Recovery } from '../../../topology/membership.ts'
+import type { Recovery } from '../../../base/topology/membership.ts'
 import { invariant } from '../../raft/invariant.ts'
 import { changeMembership, emptyMembership } from '../../raft/membership.ts'
 import type { LogIndex, Membership, MembershipChange, MembershipEntry, PeerChange } from '../../raft/types.ts'

@@ -5,7 +5,7 @@
 // A voter becomes a learner before it is removed. Once its removal is committed, a majority therefore knows that its
 // vote is not needed, and it can stop.
 import { createHash } from 'node:crypto'
-import { ChangeRefused, type InvitationRequest } from '../../../topology/membership.ts'
+import { ChangeRefused, type InvitationRequest } from '../../../base/topology/membership.ts'
 import type { NodeId, PeerChange } from '../../raft/types.ts'
 import type { MemberInfo } from '../../transport/identity.ts'
 import { type ListedMember, type MemberList, ownVersion } from './member-list.ts'

@@ -5,8 +5,8 @@
 
 import type { Source, Spans } from '../../../../lib/internal/base.ts'
 import type { Member } from '../../../../lib/internal/member.ts'
-import { servedEnd } from '../../../store/shard-state.ts'
-import type { Reads, RespOutput, Snapshot } from '../../../store/store.ts'
+import { servedEnd } from '../../../core/store/shard-state.ts'
+import type { Reads, RespOutput, Snapshot } from '../../../core/store/store.ts'
 import { type LogIndex, none } from '../../raft/types.ts'
 import type { MemberDatabases } from '../databases.ts'
 import type { Leadership } from '../leadership.ts'

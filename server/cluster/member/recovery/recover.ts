@@ -6,7 +6,7 @@
 // From the second step until the end, the server refuses the directory, and another call continues the work.
 import { connect } from 'node:net'
 import { Survivor } from '../../../../lib/internal/member.ts'
-import { ChangeRefused, type Recovery } from '../../../topology/membership.ts'
+import { ChangeRefused, type Recovery } from '../../../base/topology/membership.ts'
 import { parseAddress } from '../../transport/address.ts'
 import { readAcknowledgements } from '../membership/acknowledgement-file.ts'
 import { type MemberList, storedOf, withAddresses } from '../membership/member-list.ts'

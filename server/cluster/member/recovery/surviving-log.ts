@@ -1,6 +1,6 @@
 // SurvivingLog: what the log of a surviving member holds, and the member list of a cluster that continues from it.
 import type { Survivor } from '../../../../lib/internal/member.ts'
-import type { Recovery } from '../../../topology/membership.ts'
+import type { Recovery } from '../../../base/topology/membership.ts'
 import { emptyMembership, isVoter } from '../../raft/membership.ts'
 import type { LogIndex, NodeId, Term } from '../../raft/types.ts'
 import { toEntry } from '../log/entries.ts'

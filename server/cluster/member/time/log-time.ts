@@ -5,8 +5,8 @@
 //   answer   { askedMs, wallMs, logMs? }   the sender's wall clock and, from the leader, its log time
 
 import type { Fields } from '../../../../lib/internal/base.ts'
-import { encodePeerMessage } from '../../../peers/messages.ts'
-import { StoreError } from '../../../store/store.ts'
+import { encodePeerMessage } from '../../../base/peers/messages.ts'
+import { StoreError } from '../../../core/store/store.ts'
 import type { Halves } from '../../raft/quorum.ts'
 import { type NodeId, none } from '../../raft/types.ts'
 import { ClockWatch, type OnClock } from './clock-watch.ts'

@@ -14,9 +14,9 @@ import type {
   Values
 } from '../../../../lib/internal/base.ts'
 import { shiftedHead, trailerOf } from '../../../../lib/internal/collections.ts'
-import { ownershipIn } from '../../../store/shard-state.ts'
-import { type Snapshot, systemDatabase } from '../../../store/store.ts'
-import type { Ownership } from '../../../topology/shards/ownership.ts'
+import type { Ownership } from '../../../base/topology/shards/ownership.ts'
+import { ownershipIn } from '../../../core/store/shard-state.ts'
+import { type Snapshot, systemDatabase } from '../../../core/store/store.ts'
 import type { LogTime } from './log-time.ts'
 
 export interface DueEntries {

@@ -7,7 +7,7 @@ import type { Pair } from '../../../../lib/internal/base.ts'
 import { allTimers } from '../../../../lib/internal/collections.ts'
 import { recordPrefix } from '../../../../lib/internal/indexes.ts'
 import type { Member } from '../../../../lib/internal/member.ts'
-import { indexesClusterVersion } from '../../../store/indexes/store-indexes.ts'
+import { indexesClusterVersion } from '../../../core/store/indexes/store-indexes.ts'
 import { memberListOf } from '../membership/member-list.ts'
 
 export interface DigestProgress {

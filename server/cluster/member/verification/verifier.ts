@@ -3,8 +3,8 @@
 // The leader tells all members the id of the verification, and then commits a marker: the deletion of a system record
 // that has this id as its key. Each member takes a snapshot of its database right after it has applied the marker.
 import type { Member } from '../../../../lib/internal/member.ts'
-import type { PeerCalls } from '../../../peers/calls.ts'
-import type { MemberDigest, Verification } from '../../../topology/verification.ts'
+import type { PeerCalls } from '../../../base/peers/calls.ts'
+import type { MemberDigest, Verification } from '../../../base/topology/verification.ts'
 import type { NodeId } from '../../raft/types.ts'
 import { type DigestProgress, digestOf, verifyTables } from './digest.ts'
 

@@ -3,9 +3,9 @@
 // with the size of its arguments until it has run. It may write more, so the queue postpones the decisions that follow
 // when the bound is reached.
 
-import type { Writes } from '../../../store/databases.ts'
-import { bytesOf } from '../../../store/decisions.ts'
-import { StoreError } from '../../../store/store.ts'
+import type { Writes } from '../../../core/store/databases.ts'
+import { bytesOf } from '../../../core/store/decisions.ts'
+import { StoreError } from '../../../core/store/store.ts'
 import type { LogIndex } from '../../raft/types.ts'
 
 interface Waiting {

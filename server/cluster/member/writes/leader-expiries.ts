@@ -14,9 +14,9 @@ import {
   postpone,
   takeDue
 } from '../../../../lib/internal/store.ts'
-import type { ShardState } from '../../../store/shard-state.ts'
-import { type Decision, StoreError, systemDatabase } from '../../../store/store.ts'
-import { isInTransit, ownsKey } from '../../../topology/shards/move-steps.ts'
+import { isInTransit, ownsKey } from '../../../base/topology/shards/move-steps.ts'
+import type { ShardState } from '../../../core/store/shard-state.ts'
+import { type Decision, StoreError, systemDatabase } from '../../../core/store/store.ts'
 import type { MemberDatabases } from '../databases.ts'
 import type { Leadership } from '../leadership.ts'
 import type { LogTime } from '../time/log-time.ts'

@@ -4,9 +4,9 @@
 // expired in the other shard.
 import { OrphanPass, type OrphanStep, orphanGcStep, type SubEntryStore } from '../../../../lib/internal/collections.ts'
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
-import type { ShardState } from '../../../store/shard-state.ts'
-import { type Decision, type DecisionView, databaseIndexes, systemDatabase } from '../../../store/store.ts'
-import { isInTransit } from '../../../topology/shards/move-steps.ts'
+import { isInTransit } from '../../../base/topology/shards/move-steps.ts'
+import type { ShardState } from '../../../core/store/shard-state.ts'
+import { type Decision, type DecisionView, databaseIndexes, systemDatabase } from '../../../core/store/store.ts'
 import type { MemberDatabases } from '../databases.ts'
 import type { Leadership } from '../leadership.ts'
 import type { LogTime } from '../time/log-time.ts'

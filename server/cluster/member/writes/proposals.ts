@@ -1,6 +1,6 @@
 // Proposals: the calls that wait until their entry is applied. If leadership is lost before that, the outcome of a call
 // is unknown.
-import { StoreError } from '../../../store/store.ts'
+import { StoreError } from '../../../core/store/store.ts'
 import type { Entry, LogIndex } from '../../raft/types.ts'
 
 interface Waiting {

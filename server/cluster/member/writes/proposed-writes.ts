@@ -2,7 +2,7 @@
 // however many entries there are. Most entries are applied before a decision reads, and are never indexed.
 import type { Source } from '../../../../lib/internal/base.ts'
 import { Workspace, type Write, WriteSet } from '../../../../lib/internal/workspace.ts'
-import { isZeroCopy, recordWriteIn, type Writes, writesAt } from '../../../store/databases.ts'
+import { isZeroCopy, recordWriteIn, type Writes, writesAt } from '../../../core/store/databases.ts'
 import type { LogIndex } from '../../raft/types.ts'
 
 interface Proposed {

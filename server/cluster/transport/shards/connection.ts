@@ -1,7 +1,7 @@
 // ShardConnection: one connection to a member of a shard, with the calls that wait for their answers. Requests arrive
 // in order. It has no pings, because a member may have hundreds of them: it ends when it is silent for the time of a
 // call.
-import { PendingCalls } from '../../../peers/pending-calls.ts'
+import { PendingCalls } from '../../../base/peers/pending-calls.ts'
 import type { Address } from '../address.ts'
 import type { Connection } from '../connection.ts'
 import { dial } from '../dial.ts'

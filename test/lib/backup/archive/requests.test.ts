@@ -5,7 +5,7 @@ import type { Archiver } from '../../../../lib/backup/archive/writer/archiver.ts
 import { timers } from '../../../../lib/base/timers.ts'
 import { archiveSpans, backups, pruneBackups, verifyBackup } from '../../../../lib/index.ts'
 import { becomeMember, type Member, openMember } from '../../../../lib/member/member.ts'
-import { foldersIn } from '../../../../server/shards/copies/folders.ts'
+import { foldersIn } from '../../../../server/cluster/shards/copies/folders.ts'
 import { bucketAt, namesIn } from '../../../support/buckets/contract.ts'
 import { errorReply } from '../../../support/buckets/mock-s3.ts'
 import { holdTime } from '../../../support/buckets/time.ts'

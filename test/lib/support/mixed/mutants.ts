@@ -1,5 +1,5 @@
 // Faults where features of the library meet, as patches of the sources. The mixed model test must detect each of them.
-import { type Mutant, sourcesIn } from '../../../server/simulation/support/mutants.ts'
+import { type Mutant, sourcesIn } from '../../../server/cli/simulation/support/mutants.ts'
 import type { Promised } from './promises.ts'
 
 export interface MixedMutant extends Mutant {

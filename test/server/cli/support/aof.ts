@@ -2,8 +2,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { atOnce } from '../../../../lib/base/source.ts'
-import { encodeDump } from '../../../../server/commands/keys/dump-format.ts'
-import { encodeRequest } from '../../../../server/protocol/resp-requests.ts'
+import { encodeRequest } from '../../../../server/base/protocol/resp-requests.ts'
+import { encodeDump } from '../../../../server/core/commands/keys/dump-format.ts'
 import { scratch } from '../../../support/directory.ts'
 
 type Line = string | readonly (string | Buffer)[]

@@ -1,9 +1,9 @@
 // Starts the built server with its own database in this process.
 import { join } from 'node:path'
-import { Users } from '../../../../server/auth/users.ts'
-import { Backups } from '../../../../server/backup/backups.ts'
-import { Server, type ServerOptions } from '../../../../server/server.ts'
-import { DatabaseStore } from '../../../../server/store/stand-alone.ts'
+import { Users } from '../../../../server/core/auth/users.ts'
+import { Backups } from '../../../../server/core/backup/backups.ts'
+import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
+import { Server, type ServerOptions } from '../../../../server/start/server.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 
 export interface LocalServer {

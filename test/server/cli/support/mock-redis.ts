@@ -3,8 +3,8 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
-import { ReplyParser } from '../../../../server/protocol/resp-replies.ts'
-import { Checksum } from '../../../../server/transfer/rdb/checksum.ts'
+import { ReplyParser } from '../../../../server/base/protocol/resp-replies.ts'
+import { Checksum } from '../../../../server/base/rdb/checksum.ts'
 
 export interface MockKey {
   readonly database?: number

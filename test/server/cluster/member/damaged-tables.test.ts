@@ -1,8 +1,8 @@
 // Tests members with a damaged table: they give no wrong answer, do not lead, and take the tables of the leader.
 import { afterEach, expect, test } from 'vitest'
 import type { ClusterMember } from '../../../../server/cluster/member/member.ts'
-import { PinnedDatabase, readEntries } from '../../../../server/store/reading.ts'
-import type { StoreOperation } from '../../../../server/store/store.ts'
+import { PinnedDatabase, readEntries } from '../../../../server/core/store/reading.ts'
+import type { StoreOperation } from '../../../../server/core/store/store.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { noise } from '../../../support/layouts.ts'
 import { Members } from '../support/members.ts'

@@ -2,7 +2,7 @@
 import { afterEach, expect, test } from 'vitest'
 import native from '#native'
 import type { ClusterMember } from '../../../../server/cluster/member/member.ts'
-import { StoreError, type StoreOperation } from '../../../../server/store/store.ts'
+import { StoreError, type StoreOperation } from '../../../../server/core/store/store.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { Members, type MembersOptions } from '../support/members.ts'
 

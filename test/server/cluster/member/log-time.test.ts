@@ -1,8 +1,8 @@
 // Tests the expiry of entries on members whose clocks are wrong. All clocks stand still unless a test moves them.
 import { afterEach, expect, test } from 'vitest'
 import type { ClusterMember } from '../../../../server/cluster/member/member.ts'
-import { readValues } from '../../../../server/store/reading.ts'
-import type { Store } from '../../../../server/store/store.ts'
+import { readValues } from '../../../../server/core/store/reading.ts'
+import type { Store } from '../../../../server/core/store/store.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { Members } from '../support/members.ts'
 

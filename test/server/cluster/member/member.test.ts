@@ -1,7 +1,7 @@
 // Tests members of a cluster as stores: the guarantees of a single member, and the loss of the leader.
 import { afterEach, expect, test } from 'vitest'
 import type { ClusterMember } from '../../../../server/cluster/member/member.ts'
-import { type Decision, type Store, StoreError, type StoreOperation } from '../../../../server/store/store.ts'
+import { type Decision, type Store, StoreError, type StoreOperation } from '../../../../server/core/store/store.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { storeContract } from '../../support/store-contract.ts'
 import { Members, type MembersOptions } from '../support/members.ts'

@@ -5,10 +5,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { open } from '../../../../lib/index.ts'
 import { steadyPorts } from '../../../../scripts/support/ports.mjs'
+import { systemClock } from '../../../../server/base/net/clock.ts'
+import { encodePeerMessage } from '../../../../server/base/peers/messages.ts'
 import { type ClusterNode, type NodeOptions, startNode } from '../../../../server/cluster/member/node.ts'
-import { systemClock } from '../../../../server/net/clock.ts'
-import { encodePeerMessage } from '../../../../server/peers/messages.ts'
-import { type Store, StoreError, type StoreOperation } from '../../../../server/store/store.ts'
+import { type Store, StoreError, type StoreOperation } from '../../../../server/core/store/store.ts'
 import { scratch } from '../../../support/directory.ts'
 
 let directory: string

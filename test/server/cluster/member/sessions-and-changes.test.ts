@@ -1,9 +1,9 @@
 // Tests client sessions and change feeds on members with real storage, through snapshots and changes of the leader.
 import { expect, test } from 'vitest'
+import type { ClusterView } from '../../../../server/base/topology/view.ts'
 import { Client } from '../../../../server/client/index.ts'
 import type { ClusterMember } from '../../../../server/cluster/member/member.ts'
-import { idleMsMax } from '../../../../server/services/sessions/record.ts'
-import type { ClusterView } from '../../../../server/topology/view.ts'
+import { idleMsMax } from '../../../../server/core/services/sessions/record.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { connectTo } from '../../support/ask.ts'
 import { atEnd, served } from '../../support/served.ts'

@@ -2,10 +2,10 @@
 
 import { expect, test } from 'vitest'
 import { fieldsOf } from '../../../../lib/base/fields.ts'
+import { decodePeerMessage, encodePeerMessage } from '../../../../server/base/peers/messages.ts'
+import { parseForwardResponse } from '../../../../server/cluster/forwarding/messages.ts'
 import { memberListOf } from '../../../../server/cluster/member/membership/member-list.ts'
 import { MemberView, type MemberViewContext } from '../../../../server/cluster/member/view.ts'
-import { parseForwardResponse } from '../../../../server/forwarding/messages.ts'
-import { decodePeerMessage, encodePeerMessage } from '../../../../server/peers/messages.ts'
 
 test('without a listener, a forwarded write is refused and other peer messages are lost', () => {
   const said: [number, Buffer][] = []

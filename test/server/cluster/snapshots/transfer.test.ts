@@ -12,13 +12,13 @@ import {
   type Member,
   openMember
 } from '../../../../lib/member/member.ts'
+import { PeerCalls } from '../../../../server/base/peers/calls.ts'
+import { PeerDispatcher } from '../../../../server/base/peers/dispatcher.ts'
 import { emptyMembership } from '../../../../server/cluster/raft/membership.ts'
 import type { InstallSnapshot, Status } from '../../../../server/cluster/raft/types.ts'
 import type { SnapshotStore } from '../../../../server/cluster/snapshots/context.ts'
 import { Snapshots } from '../../../../server/cluster/snapshots/snapshots.ts'
 import { TransportFault } from '../../../../server/cluster/transport/fault.ts'
-import { PeerCalls } from '../../../../server/peers/calls.ts'
-import { PeerDispatcher } from '../../../../server/peers/dispatcher.ts'
 import { scratch } from '../../../support/directory.ts'
 import { noiseBytes } from '../../../support/layouts.ts'
 

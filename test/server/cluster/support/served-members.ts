@@ -1,13 +1,13 @@
 // ServedMembers: a server with real sockets on each of three members in memory (members.ts). The clocks of the servers
 // follow the ticks of the members, unless the test has a clock of its own (steered-cluster.ts).
 
+import type { ServerClock } from '../../../../server/base/net/clock.ts'
+import { peerMessageKindOf } from '../../../../server/base/peers/messages.ts'
 import type { ClusterMember } from '../../../../server/cluster/member/member.ts'
 import { memberListOf } from '../../../../server/cluster/member/membership/member-list.ts'
 import { MemberView } from '../../../../server/cluster/member/view.ts'
 import type { NodeId } from '../../../../server/cluster/raft/types.ts'
-import type { ServerClock } from '../../../../server/net/clock.ts'
-import { peerMessageKindOf } from '../../../../server/peers/messages.ts'
-import type { Server, ServerOptions } from '../../../../server/server.ts'
+import type { Server, ServerOptions } from '../../../../server/start/server.ts'
 import { connectTo } from '../../support/ask.ts'
 import { atEnd, served } from '../../support/served.ts'
 import { heartbeatTicks, Members, type MembersOptions } from './members.ts'

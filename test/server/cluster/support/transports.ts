@@ -2,12 +2,12 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { expect } from 'vitest'
+import { systemClock } from '../../../../server/base/net/clock.ts'
 import type { NodeId, PeerMessage } from '../../../../server/cluster/raft/types.ts'
 import { addressText } from '../../../../server/cluster/transport/address.ts'
 import type { Identity, MemberInfo } from '../../../../server/cluster/transport/identity.ts'
 import { Transport, type TransportOptions } from '../../../../server/cluster/transport/transport.ts'
 import type { Notice } from '../../../../server/cluster/transport/wiring.ts'
-import { systemClock } from '../../../../server/net/clock.ts'
 import { atEnd } from '../../../support/cleanup.ts'
 
 export { atEnd }

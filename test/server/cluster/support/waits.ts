@@ -1,5 +1,5 @@
 // A cluster in memory with clients that wait.
-import type { ServerOptions } from '../../../../server/server.ts'
+import type { ServerOptions } from '../../../../server/start/server.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import type { Ask } from '../../support/ask.ts'
 import type { MembersOptions } from './members.ts'

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { connect, isIP, Socket } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import { describe, expect, test, vi } from 'vitest'
+import { encodePeerMessage, type PeerMessageKind, peerMessageKindOf } from '../../../../server/base/peers/messages.ts'
 import { ByteReader } from '../../../../server/cluster/transport/bytes.ts'
 import type { Channel } from '../../../../server/cluster/transport/channels.ts'
 import { encodeFrame, FrameReader, frameKinds } from '../../../../server/cluster/transport/frames.ts'
@@ -13,7 +14,6 @@ import {
   readHello,
   welcomeFrame
 } from '../../../../server/cluster/transport/handshake.ts'
-import { encodePeerMessage, type PeerMessageKind, peerMessageKindOf } from '../../../../server/peers/messages.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 import {

@@ -1,9 +1,9 @@
 // Tests that both sides report a failed TLS handshake with its cause, and not at every attempt.
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { systemClock } from '../../../../server/base/net/clock.ts'
 import { certify } from '../../../../server/cli/certificates/directory.ts'
 import type { TransportTls } from '../../../../server/cluster/transport/security.ts'
-import { systemClock } from '../../../../server/net/clock.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'
 import { expiredPair } from '../../support/certificates.ts'
 import { connectAll, type Opened, transportOf } from '../support/transports.ts'

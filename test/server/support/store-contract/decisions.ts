@@ -1,6 +1,6 @@
 // Decisions: atomic steps that read entries and write what depends on them.
 import { expect, test } from 'vitest'
-import type { Key } from '../../../../server/store/store.ts'
+import type { Key } from '../../../../server/core/store/store.ts'
 import { add, bytes, put, rangeOf, type Subject, text } from './subject.ts'
 
 export function testDecisions(subject: Subject): void {

@@ -1,6 +1,6 @@
 // Random calls, whose results and effects are compared with those of a map in memory.
 import { expect, test } from 'vitest'
-import type { BasicStore } from '../../../../server/store/store.ts'
+import type { BasicStore } from '../../../../server/core/store/store.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { type Random, randomOf } from '../random.ts'
 import { bytes, del, deleteRange, put, type Subject, text } from './subject.ts'

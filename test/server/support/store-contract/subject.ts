@@ -6,7 +6,7 @@ import type {
   Pinned,
   Range,
   StoreOperation
-} from '../../../../server/store/store.ts'
+} from '../../../../server/core/store/store.ts'
 
 export const bytes = (text: string): Buffer => Buffer.from(text, 'latin1')
 export const put = (key: string, value: string, expiresAt?: number): StoreOperation => ({

@@ -1,6 +1,6 @@
 // The order and the atomicity of writes.
 import { expect, test } from 'vitest'
-import { writtenNothing } from '../../../../server/store/store.ts'
+import { writtenNothing } from '../../../../server/core/store/store.ts'
 import { seedOf } from '../../../support/campaign.ts'
 import { randomOf } from '../random.ts'
 import { add, bytes, del, deleteRange, put, type Subject, text } from './subject.ts'

@@ -19,7 +19,7 @@ import type { StoredRecord } from '../../../../lib/collections/structures/stream
 import { StoredStream } from '../../../../lib/collections/structures/streams/stream.ts'
 import { removeOldest } from '../../../../lib/collections/structures/streams/trim.ts'
 import { verifyCollection } from '../../../../lib/collections/structures/verify.ts'
-import { encodeDump } from '../../../../server/commands/keys/dump-format.ts'
+import { encodeDump } from '../../../../server/core/commands/keys/dump-format.ts'
 import {
   damagedOf,
   isRefused,

@@ -2,9 +2,9 @@
 // No call may fail.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
+import { rangeOf, shardOf } from '../../../../server/base/topology/shards/map.ts'
+import { slotCount, slotOf } from '../../../../server/base/topology/slots.ts'
 import { Client } from '../../../../server/client/index.ts'
-import { rangeOf, shardOf } from '../../../../server/topology/shards/map.ts'
-import { slotCount, slotOf } from '../../../../server/topology/slots.ts'
 import { isLong } from '../../../support/campaign.ts'
 import { commonContents } from '../../cluster/support/contents.ts'
 import { History } from '../../cluster/support/history.ts'

@@ -1,7 +1,7 @@
 // ShardProcesses: etcd, and groups of `varve serve` processes that `varve shards` turns into a sharded cluster.
 import { hasEtcd, startEtcd } from '../../../../scripts/support/servers.mjs'
-import type { ShardMap } from '../../../../server/topology/shards/map.ts'
-import type { ShardsStatus } from '../../../../server/topology/shards/status.ts'
+import type { ShardMap } from '../../../../server/base/topology/shards/map.ts'
+import type { ShardsStatus } from '../../../../server/base/topology/shards/status.ts'
 import { run as varve } from '../../../server/cli/support/in-process.ts'
 import { askOnce } from '../../../server/support/ask.ts'
 import { temporaryDirectory } from '../../../support/directory.ts'

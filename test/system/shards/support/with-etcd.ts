@@ -2,7 +2,7 @@
 import { expect } from 'vitest'
 import { startEtcd } from '../../../../scripts/support/servers.mjs'
 import { run } from '../../../server/cli/support/in-process.ts'
-import type { ServedMember, ServedShards } from '../../../server/shards/support/served-shards.ts'
+import type { ServedMember, ServedShards } from '../../../server/cluster/shards/support/served-shards.ts'
 import { atEnd } from '../../../support/cleanup.ts'
 import { scratch } from '../../../support/directory.ts'
 

@@ -12,7 +12,7 @@ import {
 import { type Savepoint, Workspace } from '../../../../../lib/engine/write/workspace/workspace.ts'
 import { type Write, WriteSet } from '../../../../../lib/engine/write/workspace/write-set.ts'
 import { ProposedWrites } from '../../../../../server/cluster/member/writes/proposed-writes.ts'
-import { bytesOf as sizeOf } from '../../../../../server/store/decisions.ts'
+import { bytesOf as sizeOf } from '../../../../../server/core/store/decisions.ts'
 import { type Random, randomOf } from '../../../../server/support/random.ts'
 import { campaign, seedOf } from '../../../../support/campaign.ts'
 

@@ -1,11 +1,11 @@
 // Tests WATCH on servers of members with real storage: on every member, across changes of the leader and snapshots.
 import { expect, test } from 'vitest'
+import { systemClock } from '../../../../../server/base/net/clock.ts'
+import { peerMessageKindOf } from '../../../../../server/base/peers/messages.ts'
 import type { ClusterMember } from '../../../../../server/cluster/member/member.ts'
 import { memberListOf, ownVersion, storedOf } from '../../../../../server/cluster/member/membership/member-list.ts'
 import { MemberView } from '../../../../../server/cluster/member/view.ts'
 import { emptyMembership } from '../../../../../server/cluster/raft/membership.ts'
-import { systemClock } from '../../../../../server/net/clock.ts'
-import { peerMessageKindOf } from '../../../../../server/peers/messages.ts'
 import { seedOf } from '../../../../support/campaign.ts'
 import { connectTo } from '../../../support/ask.ts'
 import { atEnd, served } from '../../../support/served.ts'

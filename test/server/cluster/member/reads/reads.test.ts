@@ -1,8 +1,8 @@
 // Tests the reads of a member: local reads with and without a bound, and lease reads.
 import { afterEach, describe, expect, test } from 'vitest'
 import type { ClusterMember } from '../../../../../server/cluster/member/member.ts'
-import { PinnedDatabase, readEntries, readValues } from '../../../../../server/store/reading.ts'
-import { type Reads, type Store, StoreError, type StoreOperation } from '../../../../../server/store/store.ts'
+import { PinnedDatabase, readEntries, readValues } from '../../../../../server/core/store/reading.ts'
+import { type Reads, type Store, StoreError, type StoreOperation } from '../../../../../server/core/store/store.ts'
 import { seedOf } from '../../../../support/campaign.ts'
 import { Members, type MembersOptions } from '../../support/members.ts'
 

@@ -1,6 +1,6 @@
 // Tests the writes of a leader during a handover.
 import { expect, onTestFinished, test } from 'vitest'
-import type { StoreError } from '../../../../../server/store/store.ts'
+import type { StoreError } from '../../../../../server/core/store/store.ts'
 import { seedOf } from '../../../../support/campaign.ts'
 import { Members } from '../../support/members.ts'
 

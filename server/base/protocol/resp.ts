@@ -1,0 +1,436 @@
+// RespCodec: decodes RESP2 and RESP3 requests, which are arrays of bulk strings, from input in any fragmentation.
+//
+//   request = "*" count CRLF count( "$" length CRLF bytes CRLF ) | a line that does not begin with "*" (inline.ts)
+//
+//   "*2\r\n$3\r\nGET\r\n$5\r\nhello\r\n"  →  GET, ["hello"]
+//
+// 1. Memory is never allocated for an announced length before the data has arrived; the buffer of an unfinished
+//    argument doubles, and takes its final size when a sixteenth has arrived.
+// 2. Every byte is examined once and copied a bounded number of times.
+// 3. Malformed input gets an error reply and ends the connection, because nothing after it can be decoded reliably.
+
+import { SlabBuffer } from '../../../lib/internal/base.ts'
+import { encodeInChunks, splitReplies } from './chunks.ts'
+import { decodeInline, inlineTooBig } from './inline.ts'
+import { carriageReturn, lineFeed } from './line-ends.ts'
+import { LineSplitter } from './lines.ts'
+import { noteOwnBuffer } from './long-arguments.ts'
+import type { Reply } from './reply.ts'
+import {
+  type Codec,
+  type Decoded,
+  ownCopies,
+  type RequestLimits,
+  requestSetting,
+  spells,
+  upperCaseOf
+} from './request.ts'
+import { burstAt } from './resp-bursts.ts'
+import { encodeResp } from './resp-encoder.ts'
+
+const star = 0x2a
+const dollar = 0x24
+/** The longest header: "*" or "$", a number and CR. */
+const headBytesMax = 32
+
+/** The approximate memory that an argument takes in addition to its bytes. */
+const argumentBytes = 96
+/** The longest name that is kept for error messages; no command has a longer one. */
+const nameBytesMax = 128
+
+export class RespCodec implements Codec {
+  readonly name = 'resp'
+  /** 2 until HELLO selects 3. */
+  version: 2 | 3 = 2
+  /** The limits are lower before the login. */
+  limits: RequestLimits
+  readonly #names = new Map<string, string>()
+  #held = Buffer.alloc(0)
+  #heldBytes = 0
+  #lastSpelt = ''
+  #lastName = ''
+  /** Arguments of the unfinished request that have not arrived yet; 0 between requests. */
+  #missing = 0
+  #args: Buffer[] = []
+  #argsBytes = 0
+  /** The index of the first argument that lies in the present chunk. */
+  #firstInChunk = 0
+  /** The length of the unfinished argument, or -1 if its header has not arrived. */
+  #bulk = -1
+  #isBroken = false
+  readonly #inline = new LineSplitter(0)
+  #decoded: Decoded[] = []
+
+  readonly #findsBursts: boolean
+
+  /** With `findsBursts`, consecutive plain requests are returned as one burst (resp-bursts.ts). */
+  constructor(limits: RequestLimits, { findsBursts = false }: { readonly findsBursts?: boolean } = {}) {
+    this.limits = limits
+    this.#findsBursts = findsBursts
+  }
+
+  get isUnfinished(): boolean {
+    return this.#heldBytes > 0 || this.#missing > 0 || this.#inline.isUnfinished
+  }
+
+  get heldBytes(): number {
+    // The pages of a buffer take no memory before they are written.
+    const held = Math.min(this.#held.length, 2 * this.#heldBytes) + this.#inline.heldBytes
+    return held + this.#argsBytes + argumentBytes * this.#args.length
+  }
+
+  push(chunk: Buffer): Decoded[] {
+    if (!this.#isBroken) this.#read(chunk)
+    const decoded = this.#decoded
+    this.#decoded = []
+    return decoded
+  }
+
+  #read(chunk: Buffer): void {
+    let at = 0
+    if (this.#heldBytes > 0) at = this.#fill(chunk)
+    else if (this.#inline.isUnfinished) at = this.#readInline(chunk, 0)
+    const args = this.#args
+    // One copy of the chunk is much faster than one of each of its many short arguments.
+    const isCopied = at !== -1 && this.#missing > wholeArgumentsMax && this.#argsBytes < argumentBytes * args.length
+    const end = at === -1 ? chunk.length : this.#decode(isCopied ? (ownCopies([chunk])[0] as Buffer) : chunk, at)
+    // The arguments keep that copy only if `heldBytes` counts about as much for them.
+    if (isCopied && args === this.#args && chunk.length < 2 * argumentBytes * (args.length - this.#firstInChunk))
+      this.#firstInChunk = args.length
+    if (end < chunk.length && !this.#isBroken) this.#hold(chunk, end)
+    this.#ownArguments()
+  }
+
+  encode(replies: readonly Reply[]): Buffer {
+    return encodeResp(replies, this.version)
+  }
+
+  chunks(replies: Reply[], bytes: number, onEncoded?: (part: Reply) => void): Generator<Buffer, void> {
+    const { version } = this
+    return encodeInChunks(
+      splitReplies(replies, onEncoded, version),
+      bytes,
+      (parts) => encodeResp(parts, version),
+      onEncoded
+    )
+  }
+
+  /** Copies the arguments of the unfinished request, so that they do not keep the chunk in memory. */
+  #ownArguments(): void {
+    const args = this.#args
+    const first = this.#firstInChunk
+    if (first < args.length) {
+      const own = ownCopies(args.slice(first))
+      for (let i = 0; i < own.length; i++) args[first + i] = own[i] as Buffer
+    }
+    this.#firstInChunk = args.length
+  }
+
+  /**
+   * Completes the unfinished header or argument with the beginning of a chunk. Returns where the next one begins, or -1
+   * if the chunk does not complete it.
+   */
+  #fill(chunk: Buffer): number {
+    let at = 0
+    if (this.#bulk >= 0) {
+      const wanted = this.#bulk + 2 - this.#heldBytes
+      at = Math.min(wanted, chunk.length)
+      this.#append(chunk, 0, at)
+      if (at < wanted) return -1
+    } else {
+      const found = chunk.indexOf(lineFeed)
+      at = found === -1 ? chunk.length : found + 1
+      this.#append(chunk, 0, Math.min(at, headBytesMax + 1))
+      // Errors are detected at the same byte as in unfragmented input.
+      const fault = this.#headFault()
+      if (fault !== undefined) this.#break(fault)
+      if (found === -1 || fault !== undefined) return -1
+    }
+    // Decoded arguments are views of this buffer, so the next one needs a new buffer.
+    const held = this.#held.subarray(0, this.#heldBytes)
+    this.#held = Buffer.alloc(0)
+    this.#heldBytes = 0
+    if (this.#bulk >= 0) noteOwnBuffer(held.subarray(0, this.#bulk))
+    this.#decode(held, 0)
+    // These arguments do not lie in the chunk and need no copy.
+    this.#firstInChunk = this.#args.length
+    return this.#isBroken ? -1 : at
+  }
+
+  /** Decodes headers and arguments from `from` on. Returns where the first unfinished one begins. */
+  #decode(chunk: Buffer, from: number): number {
+    let at = from
+    // The getter of `buffer` is slow, so it is called at most once.
+    let memory: ArrayBufferLike | undefined
+    while (at < chunk.length) {
+      if (this.#bulk >= 0) {
+        const end = at + this.#bulk
+        if (end + 2 > chunk.length) return at
+        if (chunk[end] !== carriageReturn || chunk[end + 1] !== lineFeed) {
+          this.#break('Protocol error: an argument is longer than it said')
+          return at
+        }
+        memory ??= chunk.buffer
+        this.#args.push(new SlabBuffer(memory, chunk.byteOffset + at, this.#bulk))
+        this.#argsBytes += this.#bulk
+        this.#bulk = -1
+        at = end + 2
+        if (--this.#missing === 0) this.#finish()
+        continue
+      }
+      const found = this.#findsBursts && this.#missing === 0 ? burstAt(chunk, at, this.limits) : undefined
+      if (found !== undefined) {
+        this.#decoded.push(found.burst)
+        at = found.end
+        continue
+      }
+      if (this.#missing === 0 && chunk[at] !== star) {
+        at = this.#readInline(chunk, at)
+        continue
+      }
+      memory ??= chunk.buffer
+      const end = this.#missing === 0 ? this.#readWhole(chunk, memory, at) : this.#readArguments(chunk, memory, at)
+      if (end !== -1) {
+        at = end
+        continue
+      }
+      const lineEnd = endOfLine(chunk, at)
+      if (lineEnd === unfinished) {
+        if (chunk.length - at > headBytesMax) this.#break(this.#tooLong())
+        return at
+      }
+      if (lineEnd === malformed) {
+        this.#break(malformedLine)
+        return at
+      }
+      if (this.#missing === 0 ? !this.#beginRequest(chunk, at, lineEnd) : !this.#beginArgument(chunk, at, lineEnd))
+        return at
+      at = lineEnd + 2
+    }
+    return at
+  }
+
+  /**
+   * Decodes a request that is short, complete and valid, in one pass. Returns where it ends, or -1 without an effect for
+   * any other, which the general code then reads or refuses.
+   */
+  #readWhole(chunk: Buffer, memory: ArrayBufferLike, from: number): number {
+    const { argumentsMax, bulkBytesMax, requestBytesMax } = this.limits
+    const { byteOffset } = chunk
+    let at = endOfHeader(chunk, from)
+    const count = headerNumber
+    if (at === -1 || count === 0 || count > Math.min(argumentsMax, wholeArgumentsMax)) return -1
+    const args = new Array<Buffer>(count - 1)
+    let spelt = this.#lastSpelt
+    for (let i = -1; i < count - 1; i++) {
+      at = startOfArgument(chunk, at)
+      const end = at + headerNumber
+      if (at === -1 || headerNumber > bulkBytesMax || end - from > requestBytesMax) return -1
+      if (i >= 0) args[i] = new SlabBuffer(memory, byteOffset + at, headerNumber)
+      else if (!spells(chunk, spelt, at, end)) spelt = chunk.latin1Slice(at, Math.min(end, at + nameBytesMax))
+      at = end + 2
+    }
+    this.#add(spelt, args)
+    return at
+  }
+
+  /** `#readWhole` for the next arguments of the unfinished request. Returns where the last of them ends, or -1. */
+  #readArguments(chunk: Buffer, memory: ArrayBufferLike, from: number): number {
+    const { bulkBytesMax, requestBytesMax } = this.limits
+    const { byteOffset } = chunk
+    // In a long request, equal tiny arguments such as the words of BITFIELD share one view. That spares the garbage
+    // collector.
+    const tiny = this.#missing > wholeArgumentsMax ? new Map<number, Buffer>() : undefined
+    let at = from
+    for (; this.#missing > 0; this.#missing--) {
+      const start = startOfArgument(chunk, at)
+      const length = headerNumber
+      if (start === -1 || length > bulkBytesMax || this.#argsBytes + length > requestBytesMax) break
+      const code = tiny === undefined ? -1 : codeOfTiny(chunk, start, length)
+      let argument = code === -1 ? undefined : tiny?.get(code)
+      if (argument === undefined) {
+        argument = new SlabBuffer(memory, byteOffset + start, length)
+        if (code !== -1 && tiny !== undefined && tiny.size < sharedArgumentsMax) tiny.set(code, argument)
+      }
+      this.#args.push(argument)
+      this.#argsBytes += length
+      at = start + length + 2
+    }
+    if (this.#missing === 0) this.#finish()
+    return at === from ? -1 : at
+  }
+
+  /** Reads one line, or as much of it as has arrived. Returns where the next request begins. */
+  #readInline(chunk: Buffer, from: number): number {
+    this.#inline.lineBytesMax = this.limits.lineBytesMax
+    const bytes = this.#inline.push(chunk.subarray(from), (line) => {
+      const request = line === undefined ? inlineTooBig : decodeInline(line, this.limits)
+      if (request !== undefined) this.#decoded.push(request)
+      this.#isBroken = request !== undefined && request.kind !== 'request'
+      return false
+    })
+    return this.#isBroken ? chunk.length : from + bytes
+  }
+
+  /** The error in the unfinished header, as far as it has arrived. */
+  #headFault(): string | undefined {
+    const lineEnd = endOfLine(this.#held.subarray(0, this.#heldBytes), 0)
+    if (lineEnd === malformed) return malformedLine
+    return lineEnd === unfinished && this.#heldBytes > headBytesMax ? this.#tooLong() : undefined
+  }
+
+  #tooLong(): string {
+    return `Protocol error: too big ${this.#missing > 0 ? 'bulk' : 'mbulk'} count string`
+  }
+
+  /** Reads a header such as "*3". */
+  #beginRequest(chunk: Buffer, at: number, lineEnd: number): boolean {
+    const count = numberIn(chunk, at + 1, lineEnd)
+    if (count === undefined || count > this.limits.argumentsMax) {
+      const advice = count !== undefined && count < 2 ** 31 ? this.#advice('limits.arguments') : ''
+      return this.#break(`Protocol error: invalid multibulk length${advice}`)
+    }
+    this.#missing = Math.max(count, 0)
+    return true
+  }
+
+  /** Reads a header such as "$5". */
+  #beginArgument(chunk: Buffer, at: number, lineEnd: number): boolean {
+    if (chunk[at] !== dollar) return this.#break(`Protocol error: expected '$', got '${shown(chunk[at])}'`)
+    const length = numberIn(chunk, at + 1, lineEnd)
+    if (length === undefined || length < 0 || length > this.limits.bulkBytesMax) {
+      // What Redis refuses too gets exactly its error.
+      const isValid = length !== undefined && length >= 0 && length <= 2 ** 29
+      const advice = isValid ? this.#advice('limits.bulk (proto-max-bulk-len)') : ''
+      return this.#break(`Protocol error: invalid bulk length${advice}`)
+    }
+    if (this.#argsBytes + length > this.limits.requestBytesMax) {
+      const advice = this.#advice(requestSetting)
+      return this.#break(`Protocol error: the arguments of a request are too long together${advice}`)
+    }
+    this.#bulk = length
+    return true
+  }
+
+  #advice(setting: string): string {
+    return this.limits.hasSettings === true ? `; raise ${setting}` : ''
+  }
+
+  #finish(): void {
+    const args = this.#args
+    this.#args = []
+    this.#argsBytes = 0
+    this.#firstInChunk = 0
+    const name = args.shift()
+    if (name !== undefined) this.#add(name.latin1Slice(0, Math.min(name.length, nameBytesMax)), args)
+  }
+
+  #add(spelt: string, args: Buffer[]): void {
+    if (spelt !== this.#lastSpelt) {
+      this.#lastSpelt = spelt
+      // The names are cached as the client writes them, because a client uses few.
+      this.#lastName = this.#names.get(spelt) ?? upperCaseOf(spelt)
+      if (this.#names.size < 64) this.#names.set(spelt, this.#lastName)
+    }
+    const name = this.#lastName
+    this.#decoded.push({ kind: 'request', name, spelt: spelt === name ? undefined : spelt, args })
+  }
+
+  #break(reason: string): false {
+    this.#isBroken = true
+    this.#held = Buffer.alloc(0)
+    this.#heldBytes = 0
+    this.#args = []
+    this.#argsBytes = 0
+    this.#firstInChunk = 0
+    this.#decoded.push({ kind: 'fatal', reason })
+    return false
+  }
+
+  #hold(chunk: Buffer, from: number): void {
+    this.#append(chunk, from, chunk.length)
+  }
+
+  #append(chunk: Buffer, from: number, to: number): void {
+    const length = this.#heldBytes + to - from
+    if (this.#held.length < length) {
+      const wanted = this.#bulk >= 0 ? this.#bulk + 2 : headBytesMax
+      const grown = Buffer.allocUnsafeSlow(Math.max(length, 16 * length >= wanted ? wanted : 2 * this.#held.length))
+      this.#held.copy(grown, 0, 0, this.#heldBytes)
+      this.#held = grown
+    }
+    chunk.copy(this.#held, this.#heldBytes, from, to)
+    this.#heldBytes = length
+  }
+}
+
+const malformedLine = 'Protocol error: a line ends with CR and LF'
+const unfinished = -1
+const malformed = -2
+
+const wholeArgumentsMax = 1_000
+const sharedArgumentsMax = 64
+/** The second result of `endOfHeader`. */
+let headerNumber = 0
+
+/** Reads a header with a number of up to 6 digits. Returns where it ends, or -1 if there is no such header. */
+function endOfHeader(chunk: Buffer, from: number): number {
+  const last = Math.min(from + 7, chunk.length - 2)
+  let at = from + 1
+  let number = 0
+  for (; at < last; at++) {
+    const digit = (chunk[at] as number) - 0x30
+    if (digit < 0 || digit > 9) break
+    number = number * 10 + digit
+  }
+  headerNumber = number
+  if (at === from + 1 || (at > from + 2 && chunk[from + 1] === 0x30)) return -1
+  return chunk[at] === carriageReturn && chunk[at + 1] === lineFeed ? at + 2 : -1
+}
+
+/** Where the bytes of an argument begin if it is short, complete and valid; otherwise -1. Its length is `headerNumber`. */
+function startOfArgument(chunk: Buffer, from: number): number {
+  const start = from < chunk.length && chunk[from] === dollar ? endOfHeader(chunk, from) : -1
+  const end = start + headerNumber
+  const isWhole =
+    start !== -1 && end + 2 <= chunk.length && chunk[end] === carriageReturn && chunk[end + 1] === lineFeed
+  return isWhole ? start : -1
+}
+
+/** A number that stands for up to three bytes; -1 for more. */
+function codeOfTiny(chunk: Buffer, start: number, length: number): number {
+  if (length > 3) return -1
+  let code = 1
+  for (let i = 0; i < length; i++) code = (code << 8) | (chunk[start + i] as number)
+  return code
+}
+
+/** The position of the CR that ends the line. */
+function endOfLine(chunk: Buffer, at: number): number {
+  const last = Math.min(chunk.length, at + headBytesMax)
+  for (let i = at; i < last; i++) {
+    if (chunk[i] === lineFeed) return malformed
+    if (chunk[i] !== carriageReturn) continue
+    if (i + 1 === chunk.length) return unfinished
+    return chunk[i + 1] === lineFeed ? i : malformed
+  }
+  return unfinished
+}
+
+/** Parses a decimal number in its only valid form: "-1", "0" and "17", but not "+1", "01" or "". */
+function numberIn(chunk: Buffer, from: number, end: number): number | undefined {
+  const isNegative = chunk[from] === 0x2d
+  const first = isNegative ? from + 1 : from
+  if (first >= end || end - first > 15) return undefined
+  if (chunk[first] === 0x30 && (isNegative || end - first > 1)) return undefined
+  let value = 0
+  for (let i = first; i < end; i++) {
+    const digit = (chunk[i] as number) - 0x30
+    if (digit < 0 || digit > 9) return undefined
+    value = value * 10 + digit
+  }
+  return isNegative ? -value : value
+}
+
+const shown = (byte: number | undefined): string =>
+  byte !== undefined && byte > 0x20 && byte < 0x7f ? String.fromCharCode(byte) : ' '

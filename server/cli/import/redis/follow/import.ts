@@ -1,0 +1,222 @@
+// FollowingImport: `varve import <url>` with --follow, --finish or --detach. Read this file first.
+//
+//   master ─▶ feed ─▶ spool ─▶ applier ─▶ writer ─▶ group (a server, a cluster or a shard)
+//
+// All that has to survive is in the records of the groups, which go through three phases:
+//
+//   copying     the snapshots are being written; the next attempt begins anew
+//   following   the record has the position in the stream of each master
+//   ending      the expiry times are being released; the next attempt completes that, without the source
+import { randomUUID } from 'node:crypto'
+import { endpointText } from '../../../../base/net/addresses.ts'
+import type { Target } from '../../../../cli/connection/wire.ts'
+import { capital, exit, exitCodes } from '../../../../cli/terminal/exit.ts'
+import type { ImportRecord } from '../../../../core/store/import-record.ts'
+import { keyCountsOf } from '../live/keys.ts'
+import { type Info, infoIn } from '../live/nodes.ts'
+import { Applier } from './applier.ts'
+import { Attempt, Restart, reconnectMs, TakenOver } from './attempt.ts'
+import type { Extent } from './comparison.ts'
+import { copy } from './copy.ts'
+import { backlogGone, Feed, isPassing, type SourceContext, slotsMoved } from './feed.ts'
+import { type Group, groupsAt, type TargetContext } from './group.ts'
+import { canContinue, knowsStream, type Master, type Position } from './masters.ts'
+import { Watch } from './watch.ts'
+import { heartbeatMs, stateOf, Writer } from './writer.ts'
+import { Writers } from './writers.ts'
+
+export interface FollowFlags {
+  readonly follow?: boolean
+  readonly finish?: boolean
+  readonly detach?: boolean
+  readonly compare?: Extent | 'none'
+}
+
+type Context = SourceContext & TargetContext
+type Records = readonly (ImportRecord | undefined)[]
+
+const failed = (message: string): Error => exit(exitCodes.failed, message)
+const recordsOf = (groups: readonly Group[]): Promise<Records> => Promise.all(groups.map((group) => group.record()))
+const areEmpty = async (groups: readonly Group[]): Promise<boolean> =>
+  (await Promise.all(groups.map((group) => group.isEmpty()))).every(Boolean)
+
+export class FollowingImport {
+  readonly #flags: FollowFlags
+  readonly #shared: Omit<Context, 'attempt'>
+  /** The beginning of the owners of this process. */
+  readonly #name = randomUUID()
+  #claims = 0
+  #hasClaimed = false
+  #servers: readonly Target[]
+  /** A reason for a copy that the records do not show. */
+  #copyReason: string | undefined
+  #isEnding: boolean
+
+  constructor(server: Target, flags: FollowFlags, shared: Omit<Context, 'attempt'>) {
+    this.#servers = [server]
+    this.#flags = flags
+    this.#shared = shared
+    this.#isEnding = flags.detach === true
+  }
+
+  async run(): Promise<void> {
+    const { display } = this.#shared
+    for (let pauseMs = 0; ; ) {
+      const attempt = new Attempt()
+      try {
+        await attempt.sleep(pauseMs)
+        const isEnding = this.#isEnding
+        await attempt.run(() => this.#attempt({ ...this.#shared, attempt }))
+        if (isEnding) return
+        pauseMs = 0
+      } catch (error) {
+        if (error instanceof TakenOver) {
+          const message = 'Another process has taken this import over.'
+          if (this.#flags.finish || this.#flags.detach) throw failed(message)
+          return display.notice('replaced', message)
+        }
+        // At the start, a server that does not answer is more likely a wrong address.
+        if (!(error instanceof Restart || (this.#hasClaimed && isPassing(error)))) throw error
+        if (error instanceof Restart && error.needsCopy) this.#copyReason = error.message
+        display.notice('waiting', `${capital(error.message).replace(/\.?$/, '.')} Trying again.`)
+        pauseMs = reconnectMs
+      }
+    }
+  }
+
+  /** The end has an attempt of its own, so that nothing that happens at the source can disturb it. */
+  async #attempt(context: Context): Promise<void> {
+    const groups = await groupsAt(this.#servers, context)
+    this.#servers = [this.#servers[0] as Target, ...groups.flatMap(({ members }) => members)]
+    const records = await recordsOf(groups)
+    await this.#checkTarget(groups, records)
+    if (this.#isEnding) return this.#end(await this.#claim(groups, records, context), context)
+    if (!records.some((record) => stateOf(record)?.phase === 'ending')) {
+      const watch = await this.#follow(groups, records, context)
+      const { finish, compare = 'sample' } = this.#flags
+      await (finish ? watch.untilEqual(compare) : watch.forever(compare))
+    }
+    this.#isEnding = true
+  }
+
+  async #checkTarget(groups: readonly Group[], records: Records): Promise<void> {
+    const owners = records.flatMap((record) => record?.owner ?? [])
+    if (this.#hasClaimed && (owners.length === 0 || owners.some((owner) => !owner.startsWith(this.#name))))
+      throw new TakenOver()
+    if (owners.length > 0) return
+    if (!this.#flags.follow) throw failed('The target has no import to end. --follow begins one.')
+    if (!(await areEmpty(groups)))
+      throw failed('The target has keys or functions, and --follow would replace them all. Name an empty target.')
+  }
+
+  async #claim(groups: readonly Group[], records: Records, { attempt }: Context): Promise<Writers> {
+    // A download may have taken long since the last check.
+    await this.#checkTarget(groups, records)
+    const writers: Writer[] = []
+    for (const [at, group] of groups.entries()) {
+      const reply = await group.call(
+        'VARVE.IMPORT',
+        'CLAIM',
+        `${this.#name}/${this.#claims++}`,
+        records[at]?.owner ?? ''
+      )
+      writers.push(new Writer(group, JSON.parse(String(reply)) as ImportRecord, attempt))
+    }
+    this.#hasClaimed = true
+    return new Writers(writers, attempt)
+  }
+
+  async #follow(groups: readonly Group[], records: Records, context: Context): Promise<Watch> {
+    // A copy would abort the move under way, and the next move would undo the copy.
+    if (await groups[0]?.isMovingSlots()) throw new Restart('slots of the target are moving', { needsCopy: false })
+    const claim = () => this.#claim(groups, records, context)
+    const isNew = records.every((record) => record === undefined)
+    if (!isNew && !this.#hasClaimed) await awaitOwner(groups, await context.masters.find(), context)
+    const claimed = isNew ? undefined : await claim()
+    const masters = await context.masters.find()
+    const feeds = masters.map((master) => new Feed(master, context))
+    const reason = claimed && (this.#copyReason ?? obstacleToResuming(claimed, masters))
+    if (reason !== undefined) await this.#checkCopy(reason, claimed as Writers, masters)
+    const resumed = reason === undefined ? claimed : undefined
+    if (resumed === undefined)
+      context.display.notice('copying', `Copying the source${reason === undefined ? '' : ` again, because ${reason}`}.`)
+    const writers = resumed ?? (await copy(feeds, async () => claimed ?? claim(), context))
+    this.#copyReason = undefined
+    const appliers: Applier[] = []
+    for (const feed of feeds) {
+      const positions = writers.all.map(({ stored }) => stored.positions[feed.master.name] as Position)
+      const start = positions.reduce((a, b) => (a.offset <= b.offset ? a : b))
+      if (resumed !== undefined) await feed.beginAt(start.id, start.offset)
+      appliers.push(new Applier(feed, start, writers, context))
+    }
+    return new Watch(appliers, writers, context)
+  }
+
+  async #checkCopy(reason: string, writers: Writers, masters: readonly Master[]): Promise<void> {
+    const keep = '--detach ends the import with the data that the target has.'
+    if (!this.#flags.follow)
+      throw failed(`The target cannot catch up, because ${reason}. --follow copies again. ${keep}`)
+    const loss = reason === backlogGone ? await signOfLoss(writers, masters) : undefined
+    if (loss === undefined) return
+    const anew = 'To copy all the same, follow that with FLUSHALL and FUNCTION FLUSH on the target, and --follow.'
+    throw failed(`${loss}, as after a restart without persistence, so it is not copied again. ${keep} ${anew}`)
+  }
+
+  async #end(writers: Writers, { display }: Context): Promise<void> {
+    if (writers.all.some(({ record }) => stateOf(record)?.phase === 'copying'))
+      display.notice('warning', 'The copy was not complete, so keys are missing in the target.')
+    await writers.enter('ending')
+    display.notice('releasing', 'The target has stopped following. Setting its expiry times.')
+    await Promise.all(writers.all.map((writer) => writer.release()))
+    for (const { group, record } of writers.all) await group.call('VARVE.IMPORT', 'END', record.owner)
+    display.notice('finished', 'The import has ended. Clients can use the target.')
+  }
+}
+
+const keysIn = (infos: readonly Info[]): number =>
+  infos.flatMap((info) => [...keyCountsOf(info).values()]).reduce((sum, count) => sum + count, 0)
+
+/** Returns a clause if the target may have the only copy. A Redis that has lost its data does not stay empty for long. */
+async function signOfLoss({ all }: Writers, masters: readonly Master[]): Promise<string | undefined> {
+  const groups = all.map(({ group }) => group)
+  if (await areEmpty(groups)) return undefined
+  if (keysIn(masters.map(({ info }) => info)) === 0) return 'The source is empty'
+  const infos = await Promise.all(groups.map(async (group) => infoIn(await group.call('INFO', 'keyspace'))))
+  const share = keysIn(infos) / masters.length
+  const shrunk = masters.find(
+    ({ name, info }) => !knowsStream(info, all[0]?.stored.positions[name]?.id) && keysIn([info]) < share / 2
+  )
+  return shrunk && `The source ${endpointText(shrunk.source)} has a new history and far fewer keys than the target`
+}
+
+/** Returns a clause, or undefined if the streams can bring the target up to date. */
+function obstacleToResuming({ all }: Writers, masters: readonly Master[]): string | undefined {
+  if (all.some(({ stored, record }) => stored.stamp !== record.stamp)) return 'slots of the target have moved'
+  if (all.some(({ stored }) => stored.phase !== 'following')) return 'the last copy is not complete'
+  for (const { name, info } of masters) {
+    for (const position of all.map(({ stored }) => stored.positions[name])) {
+      if (position === undefined) return slotsMoved
+      if (!canContinue(info, position)) return backlogGone
+    }
+  }
+  return undefined
+}
+
+/** Lets a running import catch up before it is replaced, because its spool may have more than the source's backlog. */
+async function awaitOwner(groups: readonly Group[], masters: readonly Master[], context: Context): Promise<void> {
+  const hasCaughtUp = (record: ImportRecord | undefined): boolean =>
+    masters.every(({ name, info }) => {
+      const position = stateOf(record)?.positions[name]
+      if (position === undefined) return false
+      return canContinue(info, position) || position.offset >= Number(info.get('master_repl_offset'))
+    })
+  for (let [last, changedMs] = ['', 0]; ; await context.attempt.sleep(reconnectMs)) {
+    const records = await recordsOf(groups)
+    const batches = records.map((record) => record?.batch).join()
+    if (records.every(hasCaughtUp) || (batches === last && performance.now() - changedMs > 4 * heartbeatMs)) return
+    if (batches === last) continue
+    if (last !== '') context.display.notice('waiting', 'Waiting for the running import to catch up.')
+    last = batches
+    changedMs = performance.now()
+  }
+}

@@ -1,0 +1,73 @@
+// OpenFile: the bytes of a file at any offset. Redis replaces its files by renaming, which does not affect an open one.
+import { once } from 'node:events'
+import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { Worker } from 'node:worker_threads'
+import { Checksum } from '../../../base/rdb/checksum.ts'
+import type { Bytes } from '../../../base/rdb/input.ts'
+import { exit, exitCodes } from '../../../cli/terminal/exit.ts'
+
+const windowBytes = 2 ** 18
+
+/** Returns false if the file ends before the buffer is full. */
+function fill(descriptor: number, bytes: Buffer, offset: number): boolean {
+  for (let at = 0, count = 0; at < bytes.length; at += count) {
+    count = readSync(descriptor, bytes, at, bytes.length - at, offset + at)
+    if (count === 0) return false
+  }
+  return true
+}
+
+/** Of the bytes before `end`. It is of no use if the file has become shorter. */
+export function checksumOfFile(descriptor: number, end: number): Uint8Array {
+  const [checksum, window] = [new Checksum(), Buffer.allocUnsafeSlow(windowBytes)]
+  for (let at = 0; at < end; at += windowBytes) {
+    const chunk = window.subarray(0, end - at)
+    if (fill(descriptor, chunk, at)) checksum.update(chunk)
+  }
+  return checksum.digest()
+}
+
+export class OpenFile implements Bytes {
+  readonly length: number
+  readonly #name: string
+  readonly #descriptor: number
+  #ahead: { readonly end: number; readonly thread: Worker; readonly checksum: Promise<Uint8Array[]> } | undefined
+
+  /** `name` is for messages. */
+  constructor(path: string, name: string) {
+    this.#name = name
+    this.#descriptor = openSync(path, 'r')
+    this.length = fstatSync(this.#descriptor).size
+  }
+
+  from(offset: number, count: number): Buffer {
+    return this.bytesAt(offset, Math.max(count, windowBytes))
+  }
+
+  /** Fewer at the end of the file. */
+  bytesAt(offset: number, count: number): Buffer {
+    const bytes = Buffer.allocUnsafeSlow(Math.min(count, this.length - offset))
+    if (fill(this.#descriptor, bytes, offset)) return bytes
+    throw exit(exitCodes.failed, `${this.#name} became shorter while it was read. Import a copy of it.`)
+  }
+
+  /** Begins `checksumOf` on another thread. */
+  sumAhead(end: number): void {
+    const workerData = { descriptor: this.#descriptor, end }
+    const thread = new Worker(createRequire(import.meta.url).resolve('#checksum-thread'), { workerData })
+    this.#ahead = { end, thread, checksum: once(thread, 'message') }
+    this.#ahead.checksum.catch(() => {})
+  }
+
+  /** Of the bytes before `end`. */
+  async checksumOf(end: number): Promise<Uint8Array> {
+    const ahead = this.#ahead?.end === end ? await this.#ahead.checksum.catch(() => undefined) : undefined
+    return ahead?.[0] ?? checksumOfFile(this.#descriptor, end)
+  }
+
+  close(): void {
+    void this.#ahead?.thread.terminate()
+    closeSync(this.#descriptor)
+  }
+}

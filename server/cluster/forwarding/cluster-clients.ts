@@ -1,0 +1,229 @@
+// ClusterClients: keeps the clients of a member's server working when the leader changes or this member stops. Clients
+// that only listen would not notice that this member is cut off: their caches are invalidated, and subscribers are
+// disconnected, which is the only way to tell them that they have missed a message.
+
+import { randomUUID } from 'node:crypto'
+import { ClusterPorts } from '../../base/topology/cluster-ports.ts'
+import { LeaderWatch } from '../../base/topology/leader-watch.ts'
+import type { Ownership } from '../../base/topology/shards/ownership.ts'
+import type { ServedShards } from '../../base/topology/shards/view.ts'
+import type { Caller, ServedCluster } from '../../core/commands/base/caller.ts'
+import { listensToSentinels, publishSwitch } from '../../core/commands/cluster/sentinel-events.ts'
+import { isTransferring } from '../../core/commands/cluster/varve-cluster.ts'
+import { endMovedSubscriptions } from '../../core/commands/pubsub/slots.ts'
+import type { ClientConnection } from '../../core/connection/client-connection.ts'
+import type { Broker, ChannelKind } from '../../core/services/pubsub/broker.ts'
+import { Deliveries } from '../../core/services/pubsub/deliveries.ts'
+import { Relay } from '../../core/services/pubsub/relay.ts'
+import type { ForwarderContext } from './context.ts'
+import { Forwarder } from './forwarding.ts'
+import { Freshness } from './freshness.ts'
+import { SentinelBarrier } from './sentinel-barrier.ts'
+import { SentinelNotices } from './sentinel-notices.ts'
+
+interface ClusterClientsContext extends ForwarderContext {
+  readonly shards?: ServedShards | undefined
+  readonly masterName: string
+  readonly broker: Broker
+  readonly connections: ReadonlyMap<number, ClientConnection>
+  readonly onStale: (isStale: boolean) => void
+}
+
+/** The time that clients get to move to another member. A member that is removed stays connected for longer. */
+const drainMs = 1_000
+/** A member becomes stale after about 4 seconds, so its clients wait for about 10. */
+const staleTicksMax = 7
+
+const followsRedirects = ({ isClusterClient, link, knowsRedirect, server }: Caller): boolean =>
+  isClusterClient || link.isOnClusterPort || knowsRedirect || server.store.shard?.ownership !== undefined
+
+const lastMoveOf = (ownership: Ownership | undefined): string | undefined =>
+  ownership?.fault === undefined ? ownership?.record.ended.at(-1)?.id : undefined
+
+/** This member itself publishes the invalidations and the events of a Sentinel, so it cannot miss them. */
+function listensToOthers(caller: Caller): boolean {
+  const { channels, patterns, shardChannels } = caller
+  if (shardChannels.size > 0 || [...patterns.keys()].some((pattern) => pattern.includes('*'))) return true
+  return channels.size + patterns.size > Number(channels.has('__redis__:invalidate')) && !listensToSentinels(caller)
+}
+
+export class ClusterClients {
+  readonly deliveries: Deliveries
+  readonly forwarder: Forwarder
+  readonly relay: Relay
+  readonly ports: ClusterPorts
+  readonly watch: LeaderWatch
+  readonly served: ServedCluster
+  readonly #context: ClusterClientsContext
+  readonly #freshness: Freshness
+  readonly #sentinelBarrier: SentinelBarrier
+  readonly #notices: SentinelNotices
+  readonly #stopFollowingSlots: (() => void) | undefined
+  #isDrained = false
+  #staleTicks = 0
+
+  constructor(context: ClusterClientsContext) {
+    const { view, broker, masterName, nowMs } = context
+    this.#context = context
+    this.ports = new ClusterPorts(view)
+    this.#notices = new SentinelNotices({
+      ...context,
+      publish: (change, admits) => publishSwitch(broker, this.served, change, admits)
+    })
+    this.watch = new LeaderWatch(view, {
+      nowMs,
+      onStepDown: () => {
+        context.server().scripts.leadershipLost()
+        if (view.isHandingOver === true && context.forwards !== false) this.#notices.handedOver()
+        this.#disconnect()
+      },
+      onSwitch: (change) => this.#notices.switched(change)
+    })
+    this.deliveries = new Deliveries({
+      view,
+      incarnation: randomUUID(),
+      queuedBytesMax: () => this.#queuedBytesMax,
+      onLoss: () => this.#disconnectSubscribers()
+    })
+    this.relay = new Relay(view, broker, this.deliveries)
+    this.#freshness = new Freshness(context.store.reads, context.onStale)
+    this.forwarder = new Forwarder(context)
+    this.#sentinelBarrier = new SentinelBarrier(context)
+    this.#stopFollowingSlots = this.#followSlots()
+    const sentinelBarrier = async (): Promise<void> => {
+      await Promise.all(this.#notices.formerLeaders.map((id) => this.#sentinelBarrier.wait(id)))
+    }
+    this.served = {
+      view,
+      shards: context.shards,
+      sentinelBarrier,
+      watch: this.watch,
+      ports: this.ports,
+      masterName,
+      relayed: this.relay.counts,
+      freshness: this.#freshness
+    }
+  }
+
+  /** The server listens. */
+  start(clusterPort: number | undefined): void {
+    const { shards, broker } = this.#context
+    this.ports.start(clusterPort)
+    shards?.start({
+      ports: this.ports,
+      counts: this.relay.counts,
+      queuedBytesMax: () => this.#queuedBytesMax,
+      deliver: (channel, message) => broker.publish(channel, message),
+      onLoss: () => this.#disconnectSubscribers()
+    })
+  }
+
+  /** The limit for the published messages on their way to one member. */
+  get #queuedBytesMax(): number {
+    return this.#context.server().limits.outputBytesTotalMax
+  }
+
+  /** Sends the message of a client to the other members. */
+  publish(channel: Buffer, message: Buffer, kind: ChannelKind = 'channels'): void {
+    this.relay.publish(channel, message, kind)
+    if (kind === 'channels') this.#context.shards?.publish(channel, message)
+  }
+
+  /**
+   * Lets RESP clients move to other members before this one stops. Clients that follow redirects leave by themselves.
+   * The connection of any other ends together with a reply, when the client is least likely to be sending a request.
+   */
+  async drain(): Promise<void> {
+    const { connections, after } = this.#context
+    this.#context.server().waits.close()
+    const all = [...connections.values()].filter(({ language }) => language === 'resp')
+    for (const connection of all)
+      if (!connection.isOnClusterPort && !connection.caller.knowsRedirect) connection.endWithReply()
+    let cancel = (): void => {}
+    await Promise.race([
+      Promise.all(all.map(({ closed }) => closed)),
+      new Promise<void>((resolve) => (cancel = after(drainMs, resolve)))
+    ])
+    cancel()
+  }
+
+  /** Has to be called about once a second. */
+  tick(): void {
+    this.forwarder.tick()
+    this.ports.announce()
+    this.#notices.tick()
+    this.deliveries.tick()
+    this.#freshness.tick()
+    if (this.#freshness.isStale) this.#tellListeners()
+    this.#releaseWaits()
+  }
+
+  close(): void {
+    for (const part of [this.watch, this.relay, this.forwarder, this.ports, this.#sentinelBarrier, this.#notices])
+      part.close()
+    this.deliveries.close()
+    this.#stopFollowingSlots?.()
+  }
+
+  /** This member does not see the writes to slots that have left. A waiter that runs again is redirected. */
+  #followSlots(): (() => void) | undefined {
+    const { store, server, connections } = this.#context
+    let last = store.shard?.ownership
+    return store.shard?.onChange(() => {
+      const before = last
+      last = store.shard?.ownership
+      // The target may take writes long before this shard hears of that.
+      const isNewFence = last?.isFenced === true && before?.isFenced !== true
+      if (last?.stamp !== before?.stamp || isNewFence) server().trackingTable.invalidateAll()
+      // A waiter may have met the fence of a move that was then aborted.
+      if (last?.stamp !== before?.stamp || lastMoveOf(last) !== lastMoveOf(before)) server().waits.wakeAll()
+      if (last?.isOutside === true) this.#disconnectSubscribers()
+      if (last !== undefined && last.stamp !== before?.stamp)
+        for (const { caller } of connections.values()) endMovedSubscriptions(caller, last)
+    })
+  }
+
+  /**
+   * Repeated while this member is stale, because local reads fill the caches again and subscribers come back. A member
+   * that has a leader still gets messages, but it finds expired keys only in the entries that it has applied.
+   */
+  #tellListeners(): void {
+    const { trackingTable, activity } = this.#context.server()
+    trackingTable.invalidateAll()
+    if (this.watch.isLeaderless || activity.notifications.reportsExpiries) this.#disconnectSubscribers()
+  }
+
+  /**
+   * Closes the connections of waiting clients, so that they go on with another member: once when this member is
+   * drained, and as long as it is cut off. A client that comes back to a drained member may wait there, because it has
+   * no other address.
+   */
+  #releaseWaits(): void {
+    const { view, connections, server } = this.#context
+    const wasDrained = this.#isDrained
+    this.#isDrained = view.drains?.member?.id === view.ownId
+    this.#staleTicks = this.#freshness.isStale ? this.#staleTicks + 1 : 0
+    if ((wasDrained || !this.#isDrained) && this.#staleTicks < staleTicksMax) return
+    for (const { caller } of connections.values()) server().waits.of(caller)?.end('release')
+  }
+
+  #disconnectSubscribers(): void {
+    for (const connection of this.#context.connections.values())
+      if (listensToOthers(connection.caller)) void connection.stop()
+  }
+
+  /**
+   * Disconnects the clients that have no other way to find the new leader. Forwarding is such a way after a handover.
+   * Without one, this member may be cut off from the others. A wait follows the leader by itself.
+   */
+  #disconnect(): void {
+    const { connections, view, server } = this.#context
+    for (const connection of connections.values()) {
+      const isTold =
+        connection.language === 'line' || followsRedirects(connection.caller) || listensToSentinels(connection.caller)
+      const isForwarded = view.isHandingOver === true && this.forwarder.serves(connection.caller)
+      const isWaiting = server().waits.of(connection.caller) !== undefined
+      if (!isTold && !isForwarded && !isWaiting && !isTransferring(connection.caller)) connection.leave()
+    }
+  }
+}

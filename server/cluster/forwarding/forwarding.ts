@@ -1,0 +1,327 @@
+// Forwarding: a follower sends the writes of its clients to the leader, which executes them as the same user.
+//
+//   request ─▶ dispatch ─▶ message to the leader ─▶ admitted and executed there ─▶ message with the replies
+//
+// 1. No write is executed twice. A request is only sent again if the other member confirmed that it executed nothing.
+//    If that member does not answer in time, the outcome is unknown. That time is extended once a second while the
+//    leader reports that the request runs, and while a long message is on its way between the two.
+// 2. The requests of one message run in order, and a connection sends its messages one after the other.
+// 3. A transaction is one decision on the leader. The follower itself makes the replies of commands that concern the
+//    client's connection.
+// 4. Blocking writes take another way (waits/), on which they can be sent again.
+// 5. Queries and declarations of indexes go to all shards (shards/).
+
+import { sleep, WakeSignal } from '../../../lib/internal/base.ts'
+import { encodePeerMessage } from '../../base/peers/messages.ts'
+import { PendingCalls } from '../../base/peers/pending-calls.ts'
+import { type CommandRequest, wordOf } from '../../base/protocol/description.ts'
+import { missingArray, type Reply, unknownOutcome } from '../../base/protocol/reply.ts'
+import { leaderOf, leads } from '../../base/topology/view.ts'
+import type { Forwarding } from '../../core/commands/base/caller.ts'
+import { Caller } from '../../core/commands/base/caller.ts'
+import type { AdmittedRequest } from '../../core/commands/base/command.ts'
+import { accept } from '../../core/execute/accept.ts'
+import { dispatchAll } from '../../core/execute/dispatch.ts'
+import { isRefused, repeatable, replaced } from '../../core/execute/errors.ts'
+import { aborted, transact } from '../../core/execute/transaction.ts'
+import { endAll, isTouched, type Watched } from '../../core/services/watched-keys.ts'
+import { LeaderQueue } from '../../core/store/leader-queue.ts'
+import { leaderWaitMs } from '../../core/store/waiting-list.ts'
+import type { ForwarderContext } from './context.ts'
+import {
+  encodeForwardRequest,
+  encodeLongArrays,
+  type ForwardPayload,
+  type ForwardRequest,
+  type ForwardResponse,
+  hasLongArray,
+  messageBytesMaxTo,
+  parseForwardRequest,
+  parseForwardResponse,
+  plain,
+  refused,
+  replyCountOf,
+  shareBytesFor,
+  tooLarge
+} from './messages.ts'
+import { hasManyArguments, packRequests, unpackRequests } from './packed-requests.ts'
+import { AllShardsRequest, type ReceivedTotal } from './shards/all-shards.ts'
+import { ServedParts } from './shards/served-parts.ts'
+import { ClusterWaits } from './waits/cluster-waits.ts'
+
+interface PendingRequest {
+  readonly to: string
+  untilMs: number
+  readonly count: number
+}
+
+/** After this time without an answer, the outcome is reported as unknown. */
+const answerTimeoutMs = 5_000
+/** A long request gets further time at this rate. */
+const bytesPerMs = 4_096
+/** The same after a change of leader. A member that has handed over answers at once. */
+const formerLeaderMs = 1_000
+/** The pause before a refused request is sent again. */
+const retryDelayMs = 50
+
+const repeated = (reply: Reply, count: number): readonly Reply[] => Array.from({ length: count }, () => reply)
+
+const senderOf = ({ user, link: { language }, version, database }: Caller) => ({ user, language, version, database })
+
+const isKill = ({ name, args: [word] }: CommandRequest): boolean =>
+  (name === 'SCRIPT' || name === 'FUNCTION') && word !== undefined && wordOf(word) === 'KILL'
+
+export class Forwarder implements Forwarding {
+  readonly #context: ForwarderContext
+  readonly #leaderQueue: LeaderQueue
+  readonly #waits: ClusterWaits
+  readonly #parts: ServedParts
+  readonly #receivedParts: ReceivedTotal = { bytes: 0 }
+  /** These calls have no timers, which would cost time for each write. `tick` checks their deadlines. */
+  readonly #pending: PendingCalls<readonly Reply[], PendingRequest>
+  readonly #stops: readonly ((() => void) | undefined)[]
+  /** Ends the current pauses between attempts. */
+  readonly #wakeSignal = new WakeSignal()
+  /** The requests of other members that are not answered yet, with their senders. */
+  readonly #executing = new Map<ForwardRequest, string>()
+  #lastId = 0
+  #leads: boolean
+  #isClosed = false
+
+  constructor(context: ForwarderContext) {
+    const { view, nowMs, after } = context
+    this.#context = context
+    this.#pending = new PendingCalls(context)
+    this.#leads = leads(view)
+    this.#leaderQueue = new LeaderQueue({ isReady: () => leaderOf(view) !== undefined, nowMs, after })
+    this.#waits = new ClusterWaits(context)
+    this.#parts = new ServedParts(context)
+    this.#stops = [
+      view.peerMessages?.on('forward', parseForwardRequest, (from, request) => {
+        const end = (): void => void this.#executing.delete(request)
+        this.#executing.set(request, from)
+        this.#respond(from, request).then(end, end)
+      }),
+      view.peerMessages?.on('forwarded', parseForwardResponse, (from, response) => this.#receive(from, response)),
+      view.onChange(() => this.#leaderChanged())
+    ]
+  }
+
+  /** Whether the writes of this connection are forwarded while another member leads. */
+  serves({ link: { language, isOnClusterPort }, knowsRedirect }: Caller): boolean {
+    const { forwards } = this.#context
+    if (isOnClusterPort) return false
+    return forwards === 'auto' ? language === 'resp' && !knowsRedirect : forwards
+  }
+
+  isNeededFor(caller: Caller): boolean {
+    return !this.#leads && this.serves(caller)
+  }
+
+  forward(requests: readonly CommandRequest[], caller: Caller): Promise<readonly Reply[]> {
+    return this.#request({ ...senderOf(caller), requests })
+  }
+
+  wait(request: AdmittedRequest, caller: Caller): Promise<Reply> {
+    return this.#waits.run(request, caller, this.#leads || this.serves(caller))
+  }
+
+  acrossShards(request: AdmittedRequest, caller: Caller): Promise<Reply> {
+    return new AllShardsRequest(this.#context, this.#receivedParts, request, caller).run()
+  }
+
+  async exec(requests: readonly CommandRequest[], watched: readonly Watched[], caller: Caller): Promise<Reply> {
+    const { store } = this.#context
+    // A leader of varve 0.2.0 checks only sequences, so this member first learns of all writes that came before EXEC.
+    if (watched.some(({ sequence }) => sequence === undefined)) await store.reads.barrier()
+    if (watched.some(isTouched)) return missingArray
+    const upTo = watched.length > 0 ? { watchedUpTo: store.watches.applied } : {}
+    const seen = watched.map(({ database, key, sequence = null, epoch }) => ({
+      database,
+      key: Buffer.from(key),
+      sequence,
+      epoch
+    }))
+    // This member makes the login itself, so the password need not travel.
+    const sent = requests.map((request) =>
+      request.name === 'AUTH' ? { name: 'AUTH', args: [Buffer.alloc(0)] } : request
+    )
+    const [reply] = await this.#request({ ...senderOf(caller), requests: sent, watched: seen, ...upTo })
+    return reply ?? unknownOutcome
+  }
+
+  /** Gives up requests without an answer. The server calls this about once a second. */
+  tick(): void {
+    const nowMs = this.#context.nowMs()
+    for (const [, pending] of this.#pending)
+      if (this.#context.view.peerMessages?.isTransferring(pending.to) === true) this.#extend(pending)
+    this.#abandon(({ untilMs }) => nowMs >= untilMs)
+    this.#waits.tick()
+    this.#parts.tick()
+    this.#reportRunning()
+  }
+
+  #reportRunning(): void {
+    for (const [{ id, run }, from] of this.#executing)
+      this.#answer(from, encodePeerMessage('forwarded', { id, run, replies: 'running' } satisfies ForwardResponse))
+  }
+
+  /** If the answer cannot be sent, the other member runs into its timeout and reports an unknown outcome. */
+  #answer(to: string, message: Buffer): void {
+    const { view, server } = this.#context
+    view.peerMessages?.send(to, message, shareBytesFor(server().limits.outputBytesTotalMax))
+  }
+
+  /** Gives a request to the present leader the whole time for an answer again. */
+  #extend(pending: PendingRequest): void {
+    const { view, nowMs } = this.#context
+    if (leaderOf(view)?.id === pending.to) pending.untilMs = Math.max(pending.untilMs, nowMs() + answerTimeoutMs)
+  }
+
+  /** Settles all requests: sent ones with an unknown outcome, others as refused. Nothing is sent afterwards. */
+  close(): void {
+    this.#isClosed = true
+    for (const stop of this.#stops) stop?.()
+    this.#leaderQueue.close()
+    this.#waits.close()
+    this.#parts.close()
+    this.#abandon(() => true)
+    this.#wakeSignal.wake()
+  }
+
+  async #request(payload: ForwardPayload): Promise<readonly Reply[]> {
+    const { view, nowMs } = this.#context
+    const untilMs = nowMs() + leaderWaitMs
+    let { epoch } = view
+    let replies = await this.#send(payload)
+    while (replies.some(isRefused) && nowMs() < untilMs && !this.#isClosed) {
+      const positions = repeatable(replies)
+      if (positions.length === 0) break
+      if (view.epoch === epoch) await sleep(this.#context, retryDelayMs, this.#wakeSignal)
+      epoch = view.epoch
+      const { requests, watched } = payload
+      const rest = watched === undefined ? positions.map((at) => requests[at] as CommandRequest) : requests
+      replies = replaced(replies, positions, await this.#send({ ...payload, requests: rest }))
+    }
+    return replies.map((reply) => (isRefused(reply) ? refused : reply))
+  }
+
+  /** If the queue rejects, nothing was sent. If an attempt fails, it is unknown whether the requests were executed. */
+  async #send(payload: ForwardPayload): Promise<readonly Reply[]> {
+    const count = replyCountOf(payload)
+    if (this.#isClosed) return repeated(refused, count)
+    return this.#leaderQueue
+      .run(() => this.#attempt(payload).catch(() => repeated(unknownOutcome, count)))
+      .catch(() => repeated(refused, count))
+  }
+
+  async #attempt(payload: ForwardPayload): Promise<readonly Reply[]> {
+    const { view, server, nowMs } = this.#context
+    const leader = leaderOf(view)
+    const count = replyCountOf(payload)
+    if (leader === undefined) return repeated(refused, count)
+    if (leader.id === view.ownId) return this.#execute(payload)
+    const id = ++this.#lastId
+    const isPacked = hasManyArguments(payload.requests) && view.peerMessages?.takesLongMessages(leader.id) === true
+    const body = isPacked ? { ...payload, requests: [], packed: await packRequests(payload.requests) } : payload
+    if (this.#isClosed) return repeated(refused, count)
+    const message = encodeForwardRequest({ ...body, id, run: server().runId })
+    const bytesMax = messageBytesMaxTo(view, leader.id)
+    if (message.length > bytesMax) return repeated(tooLarge(bytesMax), count)
+    if (view.peerMessages?.send(leader.id, message, shareBytesFor(server().limits.inputBytesTotalMax)) !== true)
+      return repeated(refused, count)
+    return this.#pending.add(id, {
+      to: leader.id,
+      untilMs: nowMs() + answerTimeoutMs + Math.floor(message.length / bytesPerMs),
+      count
+    })
+  }
+
+  #receive(from: string, { id, run, replies }: ForwardResponse): void {
+    const pending = this.#pending.get(id)
+    if (pending === undefined || pending.to !== from || run !== this.#context.server().runId) return
+    if (replies === 'running') this.#extend(pending)
+    else if (replies === 'refused') this.#pending.resolve(id, repeated(refused, pending.count))
+    else this.#pending.resolve(id, replies.length === pending.count ? replies : repeated(unknownOutcome, pending.count))
+  }
+
+  /** Only a member that lost the leadership can tell whether it has executed the requests that it received. */
+  #leaderChanged(): void {
+    const { view, nowMs } = this.#context
+    const leader = leaderOf(view)
+    const connected = view.peers.filter(({ isConnected }) => isConnected).map(({ id }) => id)
+    this.#leads = leader?.id === view.ownId
+    this.#abandon(({ to }) => to !== leader?.id && !connected.includes(to))
+    for (const [, pending] of this.#pending)
+      if (pending.to !== leader?.id) pending.untilMs = Math.min(pending.untilMs, nowMs() + formerLeaderMs)
+    this.#waits.leaderChanged()
+    this.#leaderQueue.release()
+    this.#wakeSignal.wake()
+  }
+
+  #abandon(isOver: (pending: PendingRequest) => boolean): void {
+    for (const [id, pending] of this.#pending) {
+      if (isOver(pending)) this.#pending.resolve(id, repeated(unknownOutcome, pending.count))
+    }
+  }
+
+  async #respond(from: string, received: ForwardRequest): Promise<void> {
+    const { id, run, packed } = received
+    const request = packed === undefined ? received : { ...received, requests: await unpackRequests(packed) }
+    // During CLIENT PAUSE the other member gets a refusal, and repeats the request for a while.
+    const isPaused =
+      this.#context.server().activity.pause.mode !== undefined &&
+      (request.watched !== undefined || !request.requests.every(isKill))
+    let replies = isPaused ? repeated(refused, replyCountOf(request)) : await this.#execute(request)
+    if (request.language === 'resp' && replies.some(hasLongArray))
+      replies = await encodeLongArrays(replies, request.version, request.watched !== undefined)
+    const encode = (some: readonly Reply[]) =>
+      encodePeerMessage('forwarded', { id, run, replies: some.map(plain) } satisfies ForwardResponse)
+    const message = encode(replies)
+    const isTooLong = message.length > messageBytesMaxTo(this.#context.view, from)
+    this.#answer(from, isTooLong ? encode(repeated(unknownOutcome, replies.length)) : message)
+  }
+
+  async #execute({
+    user,
+    language,
+    version,
+    database = 0,
+    requests,
+    watched,
+    watchedUpTo
+  }: ForwardPayload): Promise<readonly Reply[]> {
+    const server = this.#context.server()
+    const caller = Caller.detached(server, server.users.identityOf(user), version, database)
+    if (watched !== undefined) caller.transaction = { requests: [], bytes: 0, argumentCount: 0, isBroken: false }
+    const accepted = requests.map(({ name, args, clientName }) =>
+      accept({ kind: 'request', name, args, clientName }, caller, language)
+    )
+    return watched === undefined
+      ? dispatchAll(accepted, caller)
+      : [await executeTransaction(watched, watchedUpTo, caller)]
+  }
+}
+
+/** Executes the transaction that the caller has queued. */
+async function executeTransaction(
+  watched: NonNullable<ForwardRequest['watched']>,
+  watchedUpTo: number | undefined,
+  caller: Caller
+): Promise<Reply> {
+  const { transaction, server } = caller
+  if (transaction?.isBroken !== false) return aborted
+  const { watches } = server.store
+  const seen = watched.map(({ database = 0, key, sequence, epoch }) => ({
+    database,
+    epoch,
+    key,
+    sequence: sequence ?? undefined,
+    watch: watches.begin(database, key)
+  }))
+  try {
+    return await transact(transaction.requests as AdmittedRequest[], seen, caller, watchedUpTo)
+  } finally {
+    endAll(seen, watches)
+  }
+}

@@ -1,0 +1,169 @@
+// The messages for forwarded writes: the request and its response. The shape of a received message is checked here. A
+// message of another shape is dropped, and the sender reports an unknown outcome after its timeout.
+
+import { setImmediate } from 'node:timers/promises'
+import { fieldsOf, isCount, isObject } from '../../../lib/internal/base.ts'
+import { encodePeerMessage, formerPeerMessageBytesMax, peerMessageBytesMax } from '../../base/peers/messages.ts'
+import { encodeInChunks, splitReplies } from '../../base/protocol/chunks.ts'
+import type { CommandRequest } from '../../base/protocol/description.ts'
+import { errorReply, type Reply } from '../../base/protocol/reply.ts'
+import { encodeResp } from '../../base/protocol/resp-encoder.ts'
+import type { ClusterView } from '../../base/topology/view.ts'
+import { databaseIndexes } from '../../core/store/store.ts'
+
+export const refused = errorReply('no leader has taken the write; try again', 'NO_LEADER')
+
+/** The longest request or answer for a member. */
+export const messageBytesMaxTo = ({ peerMessages }: ClusterView, id: string): number =>
+  peerMessages?.takesLongMessages(id) === false ? formerPeerMessageBytesMax : peerMessageBytesMax
+
+const shareBytesMin = 64 * 2 ** 20
+
+/**
+ * The limit for the requests or replies that wait in the queue to a member. A low total for clients does not lower it,
+ * because the client of a dropped reply cannot know the outcome of its write.
+ */
+export const shareBytesFor = (bytesTotalMax: number): number => Math.max(bytesTotalMax, shareBytesMin)
+
+export function tooLarge(bytesMax: number): Reply {
+  const advice = bytesMax < peerMessageBytesMax ? 'send the request to the leader, or upgrade it' : 'divide the request'
+  return errorReply(`a follower forwards at most ${bytesMax} bytes at once; ${advice}`, 'TOO_LARGE')
+}
+
+/** The body of a request to the leader. */
+export interface ForwardRequest {
+  readonly id: number
+  /** The incarnation of the sender, so that a restarted process ignores answers to the previous one. */
+  readonly run: string
+  readonly user: string
+  readonly language: 'line' | 'resp'
+  readonly version: 2 | 3
+  /** The selected database; 0 if it is missing. */
+  readonly database?: number
+  readonly requests: readonly CommandRequest[]
+  /** Replaces `requests`, which is empty then (packed-requests.ts). */
+  readonly packed?: readonly Buffer[]
+  /** Set for a transaction: its watched keys with the sequences of their entries. `null`: there was no entry. */
+  readonly watched?: readonly {
+    readonly database?: number
+    readonly key: Buffer
+    readonly sequence: number | null
+    readonly epoch?: number | undefined
+  }[]
+  /**
+   * The sender has seen no change of the watched keys up to this index of the log. Members of varve 0.2.0 neither send
+   * nor read it.
+   */
+  readonly watchedUpTo?: number | undefined
+}
+
+export type ForwardPayload = Omit<ForwardRequest, 'id' | 'run'>
+
+export interface ForwardResponse extends Pick<ForwardRequest, 'id' | 'run'> {
+  /**
+   * One reply for each request. `refused`: nothing was executed. `running`: the replies follow later; members of varve
+   * 0.3.0 drop that message.
+   */
+  readonly replies: readonly Reply[] | 'refused' | 'running'
+}
+
+/** The reply as plain data, which is all that a message can hold. */
+export function plain(reply: Reply): Reply {
+  if (reply.kind === 'bulk-strings') return { kind: 'many', replies: [...splitReplies([reply])] }
+  return reply.kind === 'array' ? { ...reply, items: reply.items.map(plain) } : reply
+}
+
+const plainItemsMax = 256
+const chunkBytesMax = 128 * 2 ** 10
+const noItems: readonly Reply[] = []
+
+const itemsOf = (reply: Reply): readonly Reply[] =>
+  reply.kind === 'array' ? reply.items : reply.kind === 'many' ? reply.replies : noItems
+
+export const hasLongArray = (reply: Reply): boolean =>
+  itemsOf(reply).length > plainItemsMax || itemsOf(reply).some(hasLongArray)
+
+/**
+ * Encodes the long arrays in the replies as RESP, a chunk in each turn. As JSON, each item would take 50 more bytes,
+ * and both members would convert all items at once. The reply of a transaction stays an array, because the follower
+ * completes it.
+ */
+export async function encodeLongArrays(
+  replies: readonly Reply[],
+  version: 2 | 3,
+  isTransaction = false
+): Promise<Reply[]> {
+  const all: Reply[] = []
+  for (const reply of replies) {
+    if (!hasLongArray(reply)) all.push(reply)
+    else if (reply.kind === 'array' && (isTransaction || reply.items.length <= plainItemsMax))
+      all.push({ ...reply, items: await encodeLongArrays(reply.items, version) })
+    else {
+      const chunks: Reply[] = []
+      for (const bytes of encodeInChunks(splitReplies([reply]), chunkBytesMax, (parts) => encodeResp(parts, version)))
+        chunks.push(await setImmediate<Reply>({ kind: 'encoded', bytes, count: 0 }))
+      all.push({ kind: 'many', replies: chunks })
+    }
+  }
+  return all
+}
+
+/** The number of replies that the request gets. */
+export const replyCountOf = ({ requests, watched }: ForwardPayload): number =>
+  watched === undefined ? requests.length : 1
+
+/**
+ * A leader of a release without numbered databases would write into database 0. A request that uses others is therefore
+ * nested in the field `selected`, a shape that such a leader drops.
+ */
+export function encodeForwardRequest(request: ForwardRequest): Buffer {
+  const { id, run, requests, watched = [] } = request
+  const isNested =
+    [request, ...watched].some(({ database = 0 }) => database !== 0) ||
+    requests.some(({ name, args }) => name === 'SELECT' && String(args[0]) !== '0')
+  return encodePeerMessage('forward', isNested ? { id, run, selected: request } : request)
+}
+
+export function parseForwardRequest(outer: unknown): ForwardRequest | undefined {
+  const { selected } = fieldsOf(outer)
+  const body = isObject(selected) ? selected : outer
+  const { id, run, user, language, version, database, requests, packed, watched, watchedUpTo } = fieldsOf(body)
+  const isRequestBody =
+    typeof id === 'number' &&
+    typeof run === 'string' &&
+    typeof user === 'string' &&
+    (language === 'line' || language === 'resp') &&
+    (version === 2 || version === 3) &&
+    isDatabase(database) &&
+    isListOf(requests, isRequest) &&
+    (packed === undefined || isListOf(packed, isBytes)) &&
+    (watched === undefined || isListOf(watched, isWatched)) &&
+    (watchedUpTo === undefined || isCount(watchedUpTo))
+  return isRequestBody ? (body as ForwardRequest) : undefined
+}
+
+export function parseForwardResponse(body: unknown): ForwardResponse | undefined {
+  const { id, run, replies } = fieldsOf(body)
+  const isResponseBody =
+    typeof id === 'number' &&
+    typeof run === 'string' &&
+    (replies === 'refused' || replies === 'running' || isListOf(replies, isReply))
+  return isResponseBody ? (body as ForwardResponse) : undefined
+}
+
+export const isListOf = (value: unknown, is: (item: unknown) => boolean): boolean =>
+  Array.isArray(value) && value.every(is)
+export const isDatabase = (value: unknown = 0): boolean => databaseIndexes.includes(value as number)
+export const isBytes = (value: unknown): boolean => Buffer.isBuffer(value)
+export const isReply = (value: unknown): boolean => typeof fieldsOf(value)['kind'] === 'string'
+
+export function isRequest(value: unknown): boolean {
+  const { name, args, clientName } = fieldsOf(value)
+  return typeof name === 'string' && isListOf(args, isBytes) && typeof (clientName ?? '') === 'string'
+}
+
+function isWatched(value: unknown): boolean {
+  const { database, key, epoch, sequence } = fieldsOf(value)
+  const isSequence = sequence === null || typeof sequence === 'number'
+  return isDatabase(database) && isBytes(key) && typeof (epoch ?? 0) === 'number' && isSequence
+}

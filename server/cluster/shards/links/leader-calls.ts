@@ -1,0 +1,140 @@
+// LeaderCalls: finds the leader of a shard for each call, and answers the calls of others. A request goes to the next
+// member only if it cannot have been executed.
+//
+//   request  { name, fields }
+//   answer   { fields } or { error }; from a member that does not lead { isFollower: true, leader }
+
+import { fieldsOf, withinMs } from '../../../../lib/internal/base.ts'
+import { type ShardCalls, type ShardMessage, unknownCall } from '../../../base/topology/shards/calls.ts'
+import type { Shard, ShardMember } from '../../../base/topology/shards/map.ts'
+import { parseMember } from '../../../base/topology/shards/map-parser.ts'
+import { leaderOf, leads } from '../../../base/topology/view.ts'
+import { faultOf } from '../../transport/fault.ts'
+import type { CallMessage } from '../../transport/shards/call-frames.ts'
+import { answerMsMax, type Recipient, type ShardConnections } from './connections.ts'
+import type { LinksContext } from './context.ts'
+import type { LiveMap } from './live-map.ts'
+
+type Handler = Parameters<ShardCalls['handle']>[1]
+
+interface Waiting extends Recipient {
+  readonly reject: (error: Error) => void
+  cancel?: () => void
+}
+
+/** A former leader that is still running answers within this time. */
+const deposedMs = 500
+const attemptsMax = 16
+const ownSilence = `This member has not finished the request within ${answerMsMax / 1_000} s.`
+
+export class LeaderCalls implements ShardCalls {
+  readonly #context: LinksContext
+  readonly #live: LiveMap
+  readonly #connections: ShardConnections
+  readonly #handlers = new Map<unknown, Handler>()
+  /** The member to try first, for as long as the description of its shard has this stamp. */
+  readonly #guesses = new Map<string, { readonly stamp: string; readonly member: ShardMember | undefined }>()
+  readonly #waiting = new Map<Waiting, Shard>()
+
+  constructor(context: LinksContext, live: LiveMap, connections: ShardConnections) {
+    this.#context = context
+    this.#live = live
+    this.#connections = connections
+    live.onChange(() => this.#mapChanged())
+  }
+
+  handle(name: string, handler: Handler): void {
+    this.#handlers.set(name, handler)
+  }
+
+  async call(shardId: string, name: string, { fields, bytes, isOfQuery }: ShardMessage): Promise<ShardMessage> {
+    if (this.#live.muted !== undefined) throw new Error(this.#live.muted)
+    const request = { head: { name, fields }, bytes }
+    const kind = isOfQuery === true ? 'query' : bytes === undefined ? 'short' : 'long'
+    const isLocal = shardId === this.#live.ownId && leads(this.#context.view)
+    const answer = await (isLocal
+      ? withinMs(this.#context.clock, answerMsMax, this.answer(request, shardId), ownSilence)
+      : this.#search(shardId, kind, request))
+    const { error, fields: result } = fieldsOf(answer.head)
+    if (typeof error === 'string') throw new Error(error)
+    return { fields: fieldsOf(result), bytes: answer.bytes }
+  }
+
+  async answer({ head, bytes }: CallMessage, fromShardId: string): Promise<CallMessage> {
+    const { name, fields } = fieldsOf(head)
+    try {
+      if (!leads(this.#context.view)) return { head: { isFollower: true, leader: this.#ownLeader() } }
+      if (this.#live.muted !== undefined) throw new Error(this.#live.muted)
+      const handler = this.#handlers.get(name)
+      if (handler === undefined) throw new Error(unknownCall(name))
+      const answer = await handler({ fields: fieldsOf(fields), bytes }, fromShardId)
+      return { head: { fields: answer.fields }, bytes: answer.bytes }
+    } catch (error) {
+      return { head: { error: faultOf(error).message } }
+    }
+  }
+
+  #ownLeader(): ShardMember | undefined {
+    const leader = leaderOf(this.#context.view)
+    return this.#context.members().find(({ id }) => id === leader?.id)
+  }
+
+  #firstOf({ id, members, leaderId, stamp }: Shard): ShardMember | undefined {
+    const guess = this.#guesses.get(id)
+    const guessed = guess?.stamp === String(stamp) ? guess.member : undefined
+    const own = id === this.#live.ownId ? this.#ownLeader() : undefined
+    return own ?? guessed ?? members.find((member) => member.id === leaderId) ?? members[0]
+  }
+
+  async #search(shardId: string, kind: Recipient['kind'], request: CallMessage): Promise<CallMessage> {
+    const shard = this.#live.shard(shardId)
+    if (shard === undefined) throw new Error(`The cluster has no shard with the id ${shardId}.`)
+    const stamp = String(shard.stamp)
+    const tried = new Set<string>()
+    const placeOf = ({ name, peer }: ShardMember): string => `${name} ${peer}`
+    const untried = (members: readonly ShardMember[]) => members.find((one) => !tried.has(placeOf(one)))
+    let cause: string | undefined
+    for (let member = this.#firstOf(shard); member !== undefined && tried.size < attemptsMax; ) {
+      tried.add(placeOf(member))
+      try {
+        const answer = await this.#ask({ shardId, member, kind }, shard, request)
+        const { isFollower, leader } = fieldsOf(answer.head)
+        this.#guesses.set(shardId, { stamp, member })
+        if (isFollower !== true) return answer
+        member = untried([...(leader === undefined ? [] : [parseMember(leader)]), ...shard.members])
+      } catch (error) {
+        const { code, message } = faultOf(error)
+        cause ??= `Member ${member?.name} at ${member?.peer}: ${message}`
+        member = untried(shard.members)
+        this.#guesses.set(shardId, { stamp, member })
+        if (code !== 'UNREACHABLE') break
+      }
+    }
+    cause ??= tried.size === 0 ? 'Its addresses are not known yet.' : 'Its members have not elected one.'
+    throw new Error(`The leader of shard ${shard.name} cannot be reached. ${cause}`)
+  }
+
+  #ask(recipient: Recipient, shard: Shard, request: CallMessage): Promise<CallMessage> {
+    return new Promise((resolve, reject) => {
+      const waiting: Waiting = { ...recipient, reject }
+      this.#waiting.set(waiting, shard)
+      void this.#connections
+        .call(recipient, request)
+        .then(resolve, reject)
+        .then(() => {
+          waiting.cancel?.()
+          this.#waiting.delete(waiting)
+        })
+    })
+  }
+
+  /** A call to a leader that has gone silent need not wait for its time limit once another one is known. */
+  #mapChanged(): void {
+    for (const id of this.#guesses.keys()) if (this.#live.shard(id) === undefined) this.#guesses.delete(id)
+    for (const [waiting, before] of this.#waiting) {
+      const { leaderId } = this.#live.shard(before.id) ?? before
+      if (leaderId === before.leaderId || leaderId === waiting.member.id) continue
+      waiting.cancel ??= this.#context.clock.after(deposedMs, () => waiting.reject(new Error('It has lost the lead.')))
+    }
+  }
+}

@@ -1,0 +1,221 @@
+// MoveSource: the work of the source's leader during a move (moves.ts has the overview). It sends one batch at a time,
+// commits the fence when the target has nearly caught up, sends the rest, and records the outcome that the target
+// reports.
+//
+// The source stores no progress. Each answer of the target has the position of its last committed batch, and the next
+// batch is read from there. After an error or a change of leader, the source first asks for that position.
+//
+// Once the fence is committed, the target may take over at any moment. So only its answer lifts the fence, and no
+// timeout does: otherwise both shards could serve the same slots.
+
+import { type Fields, noop } from '../../../../lib/internal/base.ts'
+import { allSubEntries } from '../../../../lib/internal/collections.ts'
+import { slotsIn } from '../../../base/topology/shards/map.ts'
+import { abortedIn, completedIn } from '../../../base/topology/shards/move-steps.ts'
+import type { Move } from '../../../base/topology/shards/moves.ts'
+import { sizeOf } from '../../../base/topology/shards/slot-set.ts'
+import { fetched } from '../../../core/store/reading.ts'
+import {
+  declarationsIn,
+  declaringSlot,
+  hasRestoredDeclarations,
+  needsIndexVersion,
+  type SharedDeclaration
+} from '../../../core/store/shard-indexes.ts'
+import { putMarker } from '../../../core/store/shard-state.ts'
+import { decideOnRecord, type MovesContext, skewMsMax, skewReason } from './context.ts'
+import {
+  type Answer,
+  type BatchHeader,
+  callNames,
+  type Fence,
+  isSame,
+  moveNameOf,
+  type Position,
+  type Receiving
+} from './messages.ts'
+import { isScanned } from './scan.ts'
+import { BrokenStream, MoveStream, type ReadBatch } from './stream.ts'
+import type { MoveTask } from './task.ts'
+import { Throttle } from './throttle.ts'
+
+/** A longer batch is sent in several messages. */
+const fragmentBytes = 2 ** 20
+/** While the rate of the move allows no further page of the scan, logged changes are sent at this interval. */
+const changesEveryMs = 50
+/**
+ * Clients wait from the fence until the rest of the log is sent. So the fence is postponed while that rest exceeds one
+ * batch, but at most this many times.
+ */
+const delaysMax = 8
+const notFinalized =
+  'The slots have hash fields with an expiry, which need cluster version 5 in the target. Upgrade its members, run "varve cluster upgrade finalize" there, and repeat the move.'
+
+/**
+ * Before the fence, this aborts the move and tells the target. After the fence, it only asks the target to abort, and
+ * MoveSource learns the outcome from its next call.
+ */
+export async function abortFromSource({ store, calls }: MovesContext, move: Move, reason: string): Promise<void> {
+  const isFenced = await decideOnRecord(store, (record, view) => {
+    if (!isSame(record.move, move)) return { result: false }
+    if (record.move?.step === 'fenced') return { result: true }
+    return { result: false, next: abortedIn(record, reason, view.nowMs) }
+  })
+  const told = calls.call(move.targetId, callNames.abort, { fields: { name: moveNameOf(move), reason } })
+  // Before the fence the call may be lost, because the target also polls the source (MoveTarget.watch).
+  if (isFenced) await told
+  else told.catch(noop)
+}
+
+export class MoveSource {
+  readonly #task: MoveTask
+  readonly #stream: MoveStream
+  readonly #throttle: Throttle
+  /** The last answer of the target. It is undefined if the target has to be asked for its position. */
+  #target: Receiving | undefined
+  /** Set once the fence is committed. Every later call carries it, which allows the target to take over. */
+  #fence: Fence | undefined
+  /** The estimated number of entries to scan, for reporting progress. */
+  #entries: number | undefined
+  #sent = 0
+  #delays = 0
+
+  constructor(task: MoveTask) {
+    this.#task = task
+    this.#stream = new MoveStream(task)
+    this.#throttle = new Throttle(task.context)
+  }
+
+  async run(): Promise<void> {
+    const { context, move } = this.#task
+    await this.#task.repeat(() =>
+      this.#step().catch((error: unknown) => {
+        this.#target = undefined
+        this.#throttle.reset()
+        if (error instanceof BrokenStream) return abortFromSource(context, move, error.message)
+        throw error
+      })
+    )
+    this.#throttle.reset()
+    this.#stream.close()
+  }
+
+  /**
+   * Sends the next batch. If the target's position is unknown, or the target has all data and waits for the time of the
+   * fence (`waitMs`), it asks for the target's state instead.
+   */
+  async #step(): Promise<void> {
+    const { context, move } = this.#task
+    const { shard, database, time } = context.store
+    // Expiry times can be converted only once this member has compared its clock with those of the others.
+    if (!time.isSet) return time.reach(0)
+    if (shard.record?.move?.step === 'fenced') {
+      const { sequence, timeMs } = database.history.end
+      const indexes = move.slots[0]?.[0] === declaringSlot ? await this.#declarations() : undefined
+      this.#fence ??= { sequence, timeMs, indexes }
+    }
+    if (this.#target !== undefined && this.#target.waitMs === undefined) return this.#copy(this.#target)
+    await this.#task.sleep(this.#target?.waitMs ?? 0)
+    await (this.#fence === undefined ? this.#call(callNames.begin, { move }) : this.#call(callNames.batch, {}))
+  }
+
+  /**
+   * Sends one batch. Before the fence, it then throttles the clients if logged changes are still unsent, pauses for the
+   * rate if the scan is incomplete, and otherwise commits the fence.
+   */
+  async #copy({ pieces: batchCount, position: from, formatMax = 3 }: Receiving): Promise<void> {
+    const task = this.#task
+    this.#entries ??= await this.#estimateEntries()
+    const read = await this.#stream.read(from)
+    if (read.content.format > formatMax) throw new BrokenStream(notFinalized)
+    if (formatMax < 4 && (await this.#declarations()).length > 0) throw new BrokenStream(needsIndexVersion)
+    await this.#send(read, batchCount)
+    const position = this.#target?.position
+    if (position === undefined) return
+    const share = isScanned(position) ? 1 : Math.min(0.99, position.scanned / Math.max(1, this.#entries))
+    task.progress = { keys: position.keys, bytes: position.bytes, share }
+    if (this.#fence !== undefined) return
+    if (!read.isCurrent)
+      return this.#throttle.behind(position.sequence - (from ?? position).sequence, this.#lagOf(position))
+    this.#throttle.reset()
+    if (!isScanned(position)) await task.sleep(Math.min(task.restMs, changesEveryMs))
+    else await this.#commitFence(position)
+  }
+
+  #declarations(): Promise<SharedDeclaration[]> {
+    const { store } = this.#task.context
+    const snapshot = store.databases.source(true)
+    return fetched(snapshot, () => declarationsIn(store, snapshot)).finally(() => snapshot.close())
+  }
+
+  /** The number of logged operations after the position. */
+  #lagOf({ sequence }: Position): number {
+    return this.#task.context.store.database.history.end.sequence - sequence
+  }
+
+  /** The lag is checked inside the decision, because a long write may come before it in the queue. */
+  #commitFence(position: Position): Promise<void> {
+    return this.#task.change((record, move, view) => {
+      if (move.step !== 'copying') return record
+      if (this.#lagOf(position) > this.#task.batchLimits.entriesMax && ++this.#delays <= delaysMax) return record
+      const givesDeclarations = move.slots[0]?.[0] === declaringSlot && this.#task.context.store.indexes.isOffered
+      if (givesDeclarations && hasRestoredDeclarations(view.workspace))
+        throw new Error('The restored shard first has to ask the others for their indexes.')
+      // The marker tells the readers of change feeds that the changes of these slots end here.
+      putMarker(view.workspace, { type: 'slotsOut', moveId: move.id, slots: move.slots, shardId: move.targetId })
+      return { ...record, move: { ...move, step: 'fenced' } }
+    })
+  }
+
+  async #send({ content, position }: ReadBatch, number: number): Promise<void> {
+    const { context, move, term } = this.#task
+    const bytes = content.batch.openPayload()
+    let fragment = { pieceId: `${term}.${this.#sent++}`, offset: 0, length: bytes.length }
+    for (let end = fragmentBytes; end < bytes.length; end += fragmentBytes) {
+      const message = { fields: { name: moveNameOf(move), fragment }, bytes: bytes.subarray(fragment.offset, end) }
+      await context.calls.call(move.targetId, callNames.fragment, message)
+      fragment = { ...fragment, offset: end }
+    }
+    const header: BatchHeader = {
+      number,
+      position,
+      leadMs: content.leadMs,
+      format: content.format,
+      hasCollections: content.format >= 3,
+      fragment
+    }
+    await this.#call(callNames.batch, { piece: header }, bytes.subarray(fragment.offset))
+  }
+
+  /** Calls the target, and keeps its position or records its outcome. */
+  async #call(callName: string, request: Fields, bytes?: Uint8Array): Promise<void> {
+    const { context, move } = this.#task
+    const { time } = context.store
+    const sentMs = time.clientMs()
+    const fields = { ...request, name: moveNameOf(move), ...(this.#fence && { fence: this.#fence }) }
+    const answer = (await context.calls.call(move.targetId, callName, { fields, bytes })).fields as Answer
+    this.#target = answer.state === 'receiving' ? answer : undefined
+    if (answer.state !== 'receiving') return this.#conclude(answer)
+    // If the clocks agree, the target's time lies between the start and the end of the call.
+    const skewMs = Math.max(sentMs - answer.timeMs, answer.timeMs - time.clientMs())
+    if (skewMs > skewMsMax && time.isSet) throw new BrokenStream(skewReason(skewMs))
+  }
+
+  /** Records the outcome that the target has committed. Nothing else lifts the fence. */
+  #conclude(answer: Exclude<Answer, Receiving>): Promise<void> {
+    this.#throttle.reset()
+    return this.#task.change((record, move, { nowMs }) => {
+      if (answer.state === 'aborted') return abortedIn(record, answer.reason, nowMs)
+      if (answer.state !== 'done') throw new Error('The answer of the target has an unknown form. Upgrade varve.')
+      if (move.step === 'fenced') return completedIn(record, move, nowMs)
+      return abortedIn(record, 'The target knows of a later owner of these slots.', nowMs)
+    })
+  }
+
+  async #estimateEntries(): Promise<number> {
+    const { context, move } = this.#task
+    const { shard, database } = context.store
+    const share = sizeOf(move.slots) / Math.max(1, sizeOf(slotsIn(shard.record?.owned ?? [])))
+    return share * database.systemBytes.estimateCount(allSubEntries) + (await this.#task.estimateKeys())
+  }
+}

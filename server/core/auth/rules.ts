@@ -1,0 +1,186 @@
+// The rules of ACL SETUSER: the subset of Redis's rules that varve supports. Other rules are refused with an error that
+// names the supported form.
+//
+//   on off reset                             allow logins, forbid them, restore the state of a new user
+//   >password <password resetpass            add a password, remove one, remove all
+//   ~app:* allkeys resetkeys                 grant keys by prefix (without the star: one key), grant all, revoke all
+//   %R~app:* %W~app:* %RW~app:*              grant keys only for reading, only for writing, or for both
+//   &news:* allchannels resetchannels        the same for channels
+//   +@read +@write +@admin +@all -@all       set the role; each role includes the ones before it
+//   -@admin -@write -@read                   lower the role to the one before it
+//   +@string -@dangerous +get -client|kill   allow or forbid a category, a command or a subcommand (command-rules.ts)
+import { setImmediate } from 'node:timers/promises'
+import { type CommandTable, commandNamed, withSubcommands } from '../../base/protocol/description.ts'
+import { refusalNamed } from '../../base/protocol/refusals.ts'
+import { type Grant, grantText, keyRuleOf, parseGrant, parseKeyRule } from './access.ts'
+import { type Role, roleFor } from './categories.ts'
+import { concerns, isAllowing, isRule, roleIn } from './command-rules.ts'
+import { hashOf, isAmong, newHashing, passwordBytesMax } from './password.ts'
+import type { User } from './user.ts'
+
+type Ruled = { readonly user: User } | { readonly fault: string }
+
+type Hash = (password: Buffer) => Promise<string>
+
+/** Each grant is compared with all earlier ones, so a long list would hold the event loop. */
+const rulesPerTurn = 32
+
+export const newUser = (name: string): User => ({
+  name,
+  isOn: false,
+  role: 'none',
+  rules: [],
+  keys: [],
+  channels: [],
+  hashing: newHashing(),
+  hashes: []
+})
+
+/** Applies the rules in order and returns the changed user. It stops at the first invalid rule. */
+export async function applyRules(
+  user: User,
+  rules: readonly Buffer[],
+  table: CommandTable = new Map()
+): Promise<Ruled> {
+  let changed = user
+  const hash: Hash = (password) => hashOf(password, user.hashing)
+  for (const [i, rule] of rules.entries()) {
+    if (i % rulesPerTurn === rulesPerTurn - 1) await setImmediate()
+    const next = await applyRule(changed, rule, hash, table)
+    if (typeof next === 'string') return { fault: next }
+    changed = next
+  }
+  return { user: changed }
+}
+
+async function applyRule(user: User, rule: Buffer, hash: Hash, table: CommandTable): Promise<User | string> {
+  const body = rule.subarray(1)
+  switch (String.fromCharCode(rule[0] ?? 0)) {
+    case '>':
+      return addPassword(user, body, hash)
+    case '<':
+      return removePassword(user, body, hash)
+    case '~':
+    case '%':
+      return grantKeys(user, rule)
+    case '&':
+      return grantChannels(user, body)
+    case '+':
+    case '-':
+      return changeCommands(user, rule.toString('latin1', 0, 128).toLowerCase(), table)
+    default:
+      return changeState(user, rule.toString('latin1', 0, 128).toLowerCase(), table)
+  }
+}
+
+async function addPassword(user: User, password: Buffer, hash: Hash): Promise<User | string> {
+  if (password.length === 0) return 'a password is not empty: write >password'
+  if (password.length > passwordBytesMax) return `a password has at most ${passwordBytesMax} bytes, as a login has`
+  const made = await hash(password)
+  if (isAmong(made, user.hashes)) return user
+  return { ...user, hashes: [...user.hashes, made] }
+}
+
+async function removePassword(user: User, password: Buffer, hash: Hash): Promise<User | string> {
+  const gone = await hash(password)
+  if (!isAmong(gone, user.hashes)) return 'the user has no such password'
+  return { ...user, hashes: user.hashes.filter((each) => each !== gone) }
+}
+
+const grantFault = 'a grant is a prefix with a star at its end, or one whole name: app:* or app:counter'
+
+function withGrant(grants: readonly Grant[], grant: Grant | undefined): readonly Grant[] | string {
+  if (grant === undefined) return grantFault
+  const { bytes, isExact, only } = grant
+  const at = grants.findIndex((each) => each.isExact === isExact && each.bytes.equals(bytes))
+  if (at !== -1) return grants[at]?.only === only ? grants : grants.with(at, { bytes, isExact })
+  return [...grants, grant]
+}
+
+function grantKeys(user: User, rule: Buffer): User | string {
+  if (!/^(%[RW]{1,2})?~/i.test(rule.toString('latin1', 0, 4))) return 'a grant of keys begins with ~, %R~, %W~ or %RW~'
+  const keys = withGrant(user.keys, parseKeyRule(rule))
+  return typeof keys === 'string' ? keys : { ...user, keys }
+}
+
+function grantChannels(user: User, text: Buffer): User | string {
+  const channels = withGrant(user.channels, parseGrant(text))
+  return typeof channels === 'string' ? channels : { ...user, channels }
+}
+
+const roleRules: Readonly<Record<string, (role: Role) => Role>> = {
+  '+@read': (role) => (role === 'none' ? 'read' : role),
+  '+@write': (role) => (role === 'admin' ? role : 'write'),
+  '+@admin': () => 'admin',
+  '-@read': () => 'none',
+  '-@write': (role) => (role === 'none' ? role : 'read'),
+  '-@admin': (role) => (role === 'admin' ? 'write' : role)
+}
+
+function changeCommands(user: User, rule: string, table: CommandTable): User | string {
+  if (rule === '+@all') return { ...user, role: 'admin', rules: [] }
+  if (rule === '-@all') {
+    // The role none has the commands that need no role. Those that a rule has forbidden stay forbidden.
+    const free = withSubcommands(table).filter((command) => roleFor(command) === 'none')
+    const rules = user.rules.filter((each) => !isAllowing(each) && free.some((command) => concerns(each, command)))
+    return { ...user, role: 'none', rules }
+  }
+  const name = rule.slice(1)
+  // The rules of a user of Redis may name commands that varve refuses, as `-debug` does.
+  if (!isRule(rule) || !(name.startsWith('@') || (commandNamed(table, name) ?? refusalNamed(name)) !== undefined)) {
+    const shown = /^[!-~]+$/.test(name) ? `'${name}'` : 'this'
+    return `${shown} is no command or category; ACL CAT lists the categories, and COMMAND LIST the commands`
+  }
+  const changeRole = roleRules[rule]
+  if (changeRole !== undefined && user.rules.length === 0) return { ...user, role: changeRole(user.role) }
+  // A rule replaces the earlier one for the same commands, which bounds their number.
+  const isReplaced = (each: string): boolean => (roleIn(rule) === undefined ? each.slice(1) === name : each === rule)
+  return { ...user, rules: [...user.rules.filter((each) => !isReplaced(each)), rule] }
+}
+
+const all = Buffer.from('*')
+
+function changeState(user: User, rule: string, table: CommandTable): User | string {
+  switch (rule) {
+    case 'on':
+    case 'off':
+      return { ...user, isOn: rule === 'on' }
+    case 'allcommands':
+      return changeCommands(user, '+@all', table)
+    case 'nocommands':
+      return changeCommands(user, '-@all', table)
+    case 'allkeys':
+      return grantKeys({ ...user, keys: [] }, Buffer.from('~*'))
+    case 'resetkeys':
+      return { ...user, keys: [] }
+    case 'allchannels':
+      return grantChannels({ ...user, channels: [] }, all)
+    case 'resetchannels':
+      return { ...user, channels: [] }
+    case 'resetpass':
+      return { ...user, hashes: [] }
+    case 'reset':
+      return { ...newUser(user.name), hashing: user.hashing }
+    case 'nopass':
+      return 'every user of varve has a password: write >password'
+    default:
+      return 'there is no such rule; there are on off >password <password ~key* %R~key* %W~key* &channel* +@category -command'
+  }
+}
+
+/** The rules that recreate a user, without its passwords. */
+export function rulesOf(user: User): string[] {
+  const { keys, channels, commands } = rulesByKind(user)
+  return [user.isOn ? 'on' : 'off', ...keys, ...channels, ...commands]
+}
+
+export const rulesByKind = ({
+  role,
+  rules,
+  keys,
+  channels
+}: Pick<User, 'role' | 'rules' | 'keys' | 'channels'>): Record<'commands' | 'keys' | 'channels', string[]> => ({
+  commands: [role === 'none' ? '-@all' : role === 'admin' ? '+@all' : `+@${role}`, ...rules],
+  keys: keys.map(keyRuleOf),
+  channels: channels.map((grant) => `&${grantText(grant)}`)
+})

@@ -1,0 +1,242 @@
+// Backups: the backups that a running server makes of its own data, on request and on a schedule. One runs at a time.
+// Requests that arrive meanwhile share the next run, so a backup always contains what was acknowledged before its request.
+import { stat, statfs } from 'node:fs/promises'
+import { dirname, sep } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import {
+  type Backup,
+  type BackupInfo,
+  type BucketOptions,
+  backups,
+  type Database,
+  pruneBackups
+} from '../../../lib/index.ts'
+import { messageOf } from '../../../lib/internal/base.ts'
+import { BaseRequests } from './base-requests.ts'
+import { noteOwnBackups } from './own-backups.ts'
+
+/** The database of a server. */
+export interface BackupSource {
+  readonly database: Pick<Database, 'backup' | 'backupToArchive' | 'checkpoint' | 'path' | 'stats'>
+  /** Resolves when the database has every acknowledged write. A member of a cluster has to ask the leader for that. */
+  catchUp(): Promise<unknown>
+}
+
+export interface BackupsOptions {
+  readonly source: BackupSource
+  /** A path, or the URL of a bucket. */
+  readonly dir: string
+  readonly bucket?: BucketOptions
+  /** Where in `dir` the next backup goes. Default: into `dir` itself. */
+  readonly placeIn?: ((dir: string) => Promise<string>) | undefined
+  /** Other groups may write into `dir` itself, so only the backups of this database are removed there. */
+  readonly isShared?: boolean
+  /** The number of backups that stay after each new one. */
+  readonly keep: number
+  /** Undefined: backups are only made on request. */
+  readonly everyMs?: number | undefined
+  readonly onEnd?: (outcome: BackupOutcome, place: string) => void
+  readonly onWarning?: (sentence: string) => void
+}
+
+/** The result of an attempt to make a backup. Attempts are numbered from 1 in each process. */
+export type BackupOutcome = { readonly run: number; readonly durationMs: number } & (
+  | { readonly backup: Backup; readonly error?: undefined }
+  | { readonly backup?: undefined; readonly error: string }
+)
+
+export interface BackupStatus {
+  readonly dir: string
+  readonly everyMs: number | undefined
+  /** The progress of the current run in bytes; undefined if there is none. */
+  readonly running: { readonly done: number; readonly total: number } | undefined
+  /** When the current run began; undefined if none has. */
+  readonly beganMs?: number | undefined
+  /** The same by `performance.now`. */
+  readonly beganAtMs?: number | undefined
+  /** The newest backup contains the writes up to this sequence; undefined if there is none. */
+  readonly newestSequence?: number | undefined
+  readonly last: BackupOutcome | undefined
+  /** When the newest backup in `dir` was completed; undefined if there is none. */
+  readonly newestMs: number | undefined
+  /** The same by `performance.now`, so that its age does not depend on the date. */
+  readonly newestAtMs?: number | undefined
+  readonly successes: number
+  readonly failures: number
+}
+
+export interface BackupRun {
+  readonly run: number
+  /** Never rejects. */
+  readonly ended: Promise<BackupOutcome>
+}
+
+/** A scheduled backup that failed is repeated after this time at the latest. */
+const retryMs = 5 * 60_000
+
+/** A bucket that does not answer delays the start of the server at most this long. */
+const listingMs = 5_000
+
+/** The backups of another copy of this database stay until it has made none for this long. */
+const otherWriterMs = 7 * 86_400_000
+
+const otherWriter = (place: string, others: readonly BackupInfo[]): string =>
+  `The backups ${others.map(({ id }) => id).join(', ')} in ${place} come from a copy of this database on another host or ` +
+  'path, and are kept. Unless this server has moved, give the copy its own backup.dir: a restore takes the newest backup of either.'
+
+export class Backups {
+  readonly bases: BaseRequests
+  readonly #options: BackupsOptions
+  #status: BackupStatus
+  #latest: BackupRun | undefined
+  /** The options of `#latest` as long as it has not begun. */
+  #waiting: { isFull: boolean } | undefined
+  #abort = new AbortController()
+  #timer: NodeJS.Timeout | undefined
+  #isClosed = false
+
+  private constructor(options: BackupsOptions, newestMs: number | undefined) {
+    const { dir, everyMs } = options
+    this.#options = options
+    this.bases = new BaseRequests(async (asked) => {
+      await options.source.catchUp()
+      return options.source.database.backupToArchive(asked)
+    })
+    this.#status = { dir, everyMs, newestMs, running: undefined, last: undefined, successes: 0, failures: 0 }
+  }
+
+  /** The schedule continues from the newest backup in the directory, so frequent restarts do not postpone it. */
+  static async open(options: BackupsOptions): Promise<Backups> {
+    // If the directory cannot be read, the first run reports the reason.
+    const dir = (await options.placeIn?.(options.dir).catch(() => undefined)) ?? options.dir
+    const listed = await backups(dir, { ...options.bucket, signal: AbortSignal.timeout(listingMs) }).catch(() => [])
+    const newest = listed.findLast(({ error }) => error === undefined)
+    const newestMs = newest?.createdMs
+    const opened = new Backups(options, newestMs)
+    const [passedMs, everyMs] = [Date.now() - (newestMs ?? 0), options.everyMs ?? 0]
+    // The age of a backup with a date in the future is unknown, so the next one is due.
+    const ageMs = passedMs < 0 ? everyMs : passedMs
+    opened.#update({ dir, newestSequence: newest?.sequence, newestAtMs: newest && performance.now() - ageMs })
+    opened.#schedule(everyMs - ageMs)
+    return opened
+  }
+
+  get status(): BackupStatus {
+    return this.#status
+  }
+
+  /** Requests a backup. A full one also copies the tables that earlier backups have stored. */
+  start(isFull = false): BackupRun {
+    if (this.#waiting !== undefined && this.#latest !== undefined) {
+      this.#waiting.isFull ||= isFull
+      return this.#latest
+    }
+    const waiting = { isFull }
+    const run = (this.#latest?.run ?? 0) + 1
+    this.#waiting = waiting
+    this.#update({ running: this.#status.running ?? { done: 0, total: 0 } })
+    this.#latest = { run, ended: Promise.resolve(this.#latest?.ended).then(() => this.#run(run, waiting.isFull)) }
+    return this.#latest
+  }
+
+  /** Cancels the current run, whose files are removed, and ends the schedule. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    clearTimeout(this.#timer)
+    this.#abort.abort(new Error('The server stopped before the backup was complete.'))
+    await this.#latest?.ended
+  }
+
+  #update(change: Partial<BackupStatus>): void {
+    this.#status = { ...this.#status, ...change }
+  }
+
+  #schedule(delayMs: number): void {
+    const { everyMs } = this.#options
+    if (everyMs === undefined || this.#isClosed) return
+    this.#timer = setTimeout(() => this.start(), Math.max(0, Math.min(delayMs, everyMs))).unref()
+  }
+
+  async #run(run: number, isFull: boolean): Promise<BackupOutcome> {
+    this.#waiting = undefined
+    clearTimeout(this.#timer)
+    if (!this.#isClosed) this.#abort = new AbortController()
+    const { signal } = this.#abort
+    const start = performance.now()
+    this.#update({ beganMs: Date.now(), beganAtMs: start })
+    const result = await this.#copy(isFull, this.#abort).then(
+      (backup) => ({ backup }),
+      (error: unknown) => ({ error: messageOf(signal.aborted ? signal.reason : error) })
+    )
+    const last: BackupOutcome = { run, durationMs: Math.round(performance.now() - start), ...result }
+    const { successes, failures } = this.#status
+    const isMade = last.error === undefined
+    this.#update(isMade ? { successes: successes + 1, newestMs: Date.now() } : { failures: failures + 1 })
+    if (last.backup !== undefined) this.#update({ newestSequence: last.backup.sequence, newestAtMs: performance.now() })
+    this.#update({ beganMs: undefined, beganAtMs: undefined })
+    this.#update({ last, running: this.#waiting === undefined ? undefined : { done: 0, total: 0 } })
+    this.#schedule(isMade ? Number.POSITIVE_INFINITY : retryMs)
+    this.#options.onEnd?.(last, this.#status.dir)
+    return last
+  }
+
+  async #copy(isFull: boolean, abort: AbortController): Promise<Backup> {
+    const { source, dir: root, bucket, placeIn } = this.#options
+    await source.catchUp()
+    const dir = (await placeIn?.(root)) ?? root
+    this.#update({ dir })
+    await checkSpace(source, dir)
+    const onProgress = (done: number, total: number): void => {
+      this.#update({ running: { done, total } })
+      if (done < total) checkSpace(source, dir).catch((error: unknown) => abort.abort(error))
+    }
+    const backup = await source.database.backup(dir, {
+      ...bucket,
+      incremental: !isFull,
+      onProgress,
+      signal: abort.signal
+    })
+    await this.#prune(dir, backup).catch((error: unknown) => {
+      throw new Error(`Backup ${backup.id} was made, but older ones cannot be removed: ${messageOf(error)}`)
+    })
+    return backup
+  }
+
+  async #prune(place: string, newest: Backup): Promise<unknown> {
+    const { dir, bucket, keep, isShared, source, everyMs = 0, onWarning } = this.#options
+    // A clone has its own copy of a folder in the data directory.
+    if (isShared !== true && place.startsWith(source.database.path + sep))
+      return pruneBackups(place, { ...bucket, keep })
+    const listed = (await backups(place, bucket)).filter(({ error }) => error === undefined)
+    const own = listed.find(({ id }) => id === newest.id)
+    const made = await noteOwnBackups(source.database.path, listed, own?.location)
+    const elsewhere = listed.filter(
+      ({ database, location }) => database === own?.database && (location ?? own.location) !== own.location
+    )
+    const others = elsewhere.filter((one) => !made.has(one))
+    const isWhole = place !== dir || isShared !== true
+    const candidates = listed.filter(({ database }) => isWhole || database === own?.database)
+    if (others.some((one) => one === candidates.at(-2))) onWarning?.(otherWriter(place, others))
+    const sinceMs = Date.now() - Math.max(otherWriterMs, 2 * everyMs)
+    const active = new Set(others.flatMap(({ location, createdMs }) => (createdMs > sinceMs ? [location] : [])))
+    if (isWhole && active.size === 0) return pruneBackups(place, { ...bucket, keep })
+    // The backups from before a disk snapshot belong to both sides.
+    if (active.size > 0) for (const one of elsewhere) if (made.has(one)) active.add(one.location)
+    const remove = candidates.flatMap(({ id, location }) => (active.has(location) ? [] : id)).slice(0, -keep)
+    return pruneBackups(place, { ...bucket, remove })
+  }
+}
+
+/** Rejects if backups share the disk of the data and are about to take the space that writes need. */
+async function checkSpace({ database }: BackupSource, dir: string): Promise<void> {
+  if (/^s3:/i.test(dir)) return
+  let existing = /^file:/i.test(dir) ? fileURLToPath(dir) : dir
+  while (!(await stat(existing).catch(() => false)) && existing !== dirname(existing)) existing = dirname(existing)
+  const [data, copies, { bavail, bsize }] = await Promise.all([stat(database.path), stat(existing), statfs(existing)])
+  const { disk, levels, memory } = database.stats()
+  const neededBytes = 2 * (disk.reserveBytes + memory.memtableBytes) + (levels[0]?.bytes ?? 0)
+  if (data.dev !== copies.dev || bavail * bsize >= neededBytes) return
+  throw new Error(
+    `The backup would fill the disk of the data. Free some space, or move backup.dir (${dir}) to another disk.`
+  )
+}

@@ -1,0 +1,33 @@
+// BaseRequests: the base backups of the archive that clients have requested. A base can take hours, so a client gets the
+// number of its request, and polls for the outcome.
+import type { Backup, Database } from '../../../lib/index.ts'
+import { messageOf } from '../../../lib/internal/base.ts'
+
+export interface BaseOutcome {
+  readonly run: number
+  readonly backup?: Backup
+  readonly error?: string
+}
+
+export class BaseRequests {
+  /** The outcome of the latest request that has ended. */
+  last: BaseOutcome | undefined
+  readonly #make: Database['backupToArchive']
+  #runs = 0
+
+  constructor(make: Database['backupToArchive']) {
+    this.#make = make
+  }
+
+  start(isFull: boolean): number {
+    const run = ++this.#runs
+    const end = (result: Omit<BaseOutcome, 'run'>): void => {
+      if (run > (this.last?.run ?? 0)) this.last = { run, ...result }
+    }
+    this.#make({ incremental: !isFull }).then(
+      (backup) => end({ backup }),
+      (error: unknown) => end({ error: messageOf(error) })
+    )
+    return run
+  }
+}

@@ -1,0 +1,212 @@
+// SENTINEL: every member answers like a Redis Sentinel that monitors this cluster under its configured name. The master
+// is the leader, or the last known one until another member leads.
+
+import { type Arguments, argument } from '../../../base/protocol/description.ts'
+import { arrayReply, errorReply, missingArray, type Reply, textValue } from '../../../base/protocol/reply.ts'
+import { nodeIdOf } from '../../../base/topology/node-id.ts'
+import { type ClusterMember, lastLeaderOf, othersOf, ownOf } from '../../../base/topology/view.ts'
+import type { Caller, ServedCluster } from '../base/caller.ts'
+import type { Command } from '../base/command.ts'
+import { container } from '../base/container.ts'
+import { isOnline, offsetOf, replicasOf } from './replicas.ts'
+
+const notClustered = errorReply('This instance has sentinel support disabled: it is no member of a cluster')
+/** Tools such as RedisInsight take every server that answers SENTINEL for a Sentinel. */
+const wrongPort = errorReply("unknown command 'SENTINEL' on the cluster port: Sentinel clients connect to server.port")
+const sharded = errorReply("unknown command 'SENTINEL' in a sharded cluster: use the cluster mode of your client")
+const unknownMaster = errorReply('No such master with that name')
+
+type Answer = (cluster: ServedCluster, args: Arguments) => Reply
+
+const asSentinel =
+  (answer: Answer) =>
+  (caller: Caller, args: Arguments): Reply => {
+    const { cluster } = caller.server
+    if (cluster === undefined) return notClustered
+    if (cluster.shards?.map !== undefined) return sharded
+    if (caller.link.isOnClusterPort) return wrongPort
+    caller.isSentinelClient = true
+    return answer(cluster, args)
+  }
+
+type Subcommand = Pick<Command, 'arity' | 'usage' | 'summary' | 'serve'>
+
+const subcommand = (word: string, rest: Subcommand): Command => ({
+  ...rest,
+  name: `SENTINEL ${word}`,
+  flags: [],
+  group: 'cluster'
+})
+
+/** Answers for the master that the first argument names, or with `unknown` if there is no such master. */
+const ofMaster = (answer: (cluster: ServedCluster, master: ClusterMember) => Reply, unknown: Reply = unknownMaster) =>
+  asSentinel((cluster, args) => {
+    const isNamed = argument(args, 0).toString() === cluster.masterName
+    const master = lastLeaderOf(cluster.view)
+    return isNamed && master !== undefined ? answer(cluster, master) : unknown
+  })
+
+type Fields = readonly (readonly [name: string, value: string | number])[]
+
+/** A map of texts; Sentinels send numbers as text too. */
+const mapOf = (fields: Fields): Reply => ({
+  kind: 'map',
+  pairs: fields.map(([name, value]) => [textValue(name), textValue(String(value))])
+})
+
+/**
+ * The fields that all instances have. Redis reports how long ago its last pings were; members know their state without
+ * pings, so the times are 0.
+ */
+function instanceFields(name: string, member: ClusterMember, flags: string): Fields {
+  return [
+    ['name', name],
+    ['ip', member.host],
+    ['port', member.port],
+    ['runid', nodeIdOf(member.id)],
+    ['flags', flags],
+    ['link-pending-commands', 0],
+    ['link-refcount', 1],
+    ['last-ping-sent', 0],
+    ['last-ok-ping-reply', 0],
+    ['last-ping-reply', 0],
+    ['down-after-milliseconds', 2_000]
+  ]
+}
+
+const flagsOf = (cluster: ServedCluster, member: ClusterMember, kind: string): string =>
+  isOnline(cluster, member) ? kind : `s_down,${kind},disconnected`
+
+/**
+ * The flags of the master. While no leader is known, the reported master may be a dead process: node-redis would wait
+ * for it forever unless a failover is in progress.
+ */
+function masterFlags({ isDown, isLeaderless }: ServedCluster['watch']): string {
+  if (isDown) return 's_down,o_down,master'
+  return isLeaderless ? 'master,failover_in_progress' : 'master'
+}
+
+/** The number of members that have to agree in an election. */
+const quorumOf = ({ view }: ServedCluster): number =>
+  Math.floor(view.members.filter(({ role }) => role !== 'learner').length / 2) + 1
+
+function masterFields(cluster: ServedCluster, master: ClusterMember): Fields {
+  const { view, watch, masterName } = cluster
+  return [
+    ...instanceFields(masterName, master, masterFlags(watch)),
+    ['info-refresh', 0],
+    ['role-reported', 'master'],
+    ['role-reported-time', 0],
+    ['config-epoch', view.epoch],
+    ['num-slaves', replicasOf(cluster).length],
+    ['num-other-sentinels', othersOf(view).length],
+    ['quorum', quorumOf(cluster)],
+    ['failover-timeout', 2_000],
+    ['parallel-syncs', 1]
+  ]
+}
+
+function replicaFields(cluster: ServedCluster, master: ClusterMember, replica: ClusterMember): Fields {
+  return [
+    ...instanceFields(`${replica.host}:${replica.port}`, replica, flagsOf(cluster, replica, 'slave')),
+    ['info-refresh', 0],
+    ['role-reported', 'slave'],
+    ['role-reported-time', 0],
+    ['master-link-down-time', 0],
+    ['master-link-status', isOnline(cluster, replica) ? 'ok' : 'err'],
+    ['master-host', master.host],
+    ['master-port', master.port],
+    ['slave-priority', 100],
+    ['slave-repl-offset', offsetOf(cluster, replica)],
+    ['replica-announced', 1]
+  ]
+}
+
+function sentinelFields(cluster: ServedCluster, member: ClusterMember): Fields {
+  return [
+    ...instanceFields(nodeIdOf(member.id), member, flagsOf(cluster, member, 'sentinel')),
+    ['last-hello-message', 0],
+    ['voted-leader', '?'],
+    ['voted-leader-epoch', 0]
+  ]
+}
+
+const getMaster = subcommand('GET-MASTER-ADDR-BY-NAME', {
+  arity: 3,
+  usage: '<master-name>',
+  summary: 'The address of the master.',
+  serve: ofMaster((_, { host, port }) => arrayReply([textValue(host), textValue(String(port))]), missingArray)
+})
+
+const describeMaster = ofMaster((cluster, master) => mapOf(masterFields(cluster, master)))
+
+const oneMaster = subcommand('MASTER', {
+  arity: 3,
+  usage: '<master-name>',
+  summary: 'The state of the master.',
+  serve: async (caller, args, isInTransaction) => {
+    caller.isSentinelClient = true
+    // forwarding/sentinel-barrier.ts explains the wait.
+    if (!isInTransaction) await caller.server.cluster?.sentinelBarrier()
+    return describeMaster(caller, args)
+  }
+})
+
+const masters = subcommand('MASTERS', {
+  arity: 2,
+  summary: 'The state of all masters, of which there is one.',
+  serve: asSentinel((cluster) => {
+    const master = lastLeaderOf(cluster.view)
+    return arrayReply(master === undefined ? [] : [mapOf(masterFields(cluster, master))])
+  })
+})
+
+const listOfReplicas = (word: string): Command =>
+  subcommand(word, {
+    arity: 3,
+    usage: '<master-name>',
+    summary: 'The state of the followers.',
+    serve: ofMaster((cluster, master) =>
+      arrayReply(replicasOf(cluster).map((replica) => mapOf(replicaFields(cluster, master, replica))))
+    )
+  })
+
+const sentinels = subcommand('SENTINELS', {
+  arity: 3,
+  usage: '<master-name>',
+  summary: 'The other members: each is a Sentinel, too.',
+  serve: ofMaster((cluster) =>
+    arrayReply(othersOf(cluster.view).map((member) => mapOf(sentinelFields(cluster, member))))
+  )
+})
+
+const ckquorum = subcommand('CKQUORUM', {
+  arity: 3,
+  usage: '<master-name>',
+  summary: 'Whether enough members are there to elect a leader.',
+  serve: ofMaster((cluster) => {
+    const { view } = cluster
+    const others = othersOf(view).filter((member) => member.role !== 'learner' && isConnected(cluster, member))
+    const usable = others.length + (ownOf(view).role === 'learner' ? 0 : 1)
+    return usable >= quorumOf(cluster)
+      ? simple(`OK ${usable} usable Sentinels. Quorum and failover authorization can be reached`)
+      : errorReply(`${usable} usable Sentinels. Not enough to elect a leader`, 'NOQUORUM')
+  })
+})
+
+/** The actual connection state, while `isOnline` assumes for some time that the last leader is online. */
+const isConnected = ({ view }: ServedCluster, { id }: ClusterMember): boolean =>
+  view.peers.find((peer) => peer.id === id)?.isConnected !== false
+
+const simple = (text: string): Reply => ({ kind: 'simple', text })
+
+const myid = subcommand('MYID', {
+  arity: 2,
+  summary: 'The id of this Sentinel.',
+  serve: asSentinel(({ view }) => textValue(nodeIdOf(view.ownId)))
+})
+
+export const sentinel = container(
+  { name: 'SENTINEL', group: 'cluster', summary: 'Describes the cluster to clients of Sentinel.' },
+  [getMaster, oneMaster, masters, listOfReplicas('REPLICAS'), listOfReplicas('SLAVES'), sentinels, ckquorum, myid]
+)

@@ -1,0 +1,189 @@
+// The commands for the expiry of hash fields, and HGETDEL, as in Redis.
+import { announce, each, type StoredHash } from '../../../../lib/internal/collections.ts'
+import { type Arguments, argument, oneKey } from '../../../base/protocol/description.ts'
+import { integerReply, type Reply, valueOrMissing } from '../../../base/protocol/reply.ts'
+import { hashes, saveInSlices } from '../base/collections.ts'
+import type { Command } from '../base/command.ts'
+import type { ExpiryWord } from '../base/expiry.ts'
+import type { Keyspace, Steps } from '../base/keyspace.ts'
+import { removeExpired } from './expired-fields.ts'
+import { accessOptionsOf, expireOptionsOf, plainFieldsOf, timeAt } from './field-arguments.ts'
+
+const common = { keys: oneKey, group: 'hash' } as const
+const fieldsUsage = 'FIELDS numfields field [field ...]'
+const timesUsage = 'EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds'
+
+const noField = integerReply(-2)
+const noExpiry = integerReply(-1)
+
+/** Replies with one item for each field, and saves what `replyOf` has changed. Only a write has an `event`. */
+function* eachField(
+  db: Keyspace,
+  hash: StoredHash,
+  fields: Arguments,
+  replyOf: (field: Buffer) => Reply,
+  event?: string
+): Steps<Reply> {
+  if (event !== undefined) removeExpired(db, hash)
+  const array = db.array(fields.length)
+  announce(db.collections, fields.length)
+  yield* each(db.collections, fields, (field) => array.add(replyOf(field)))
+  yield* saveInSlices(db, hash, event)
+  return array.end()
+}
+
+const eventOf = (db: Keyspace, atMs: number | undefined): string =>
+  atMs === undefined ? 'hpersist' : atMs <= db.workspace.nowMs ? 'hdel' : 'hexpire'
+
+/** GT and LT treat a field without an expiry time as one that expires last. */
+function holds(condition: string, atMs: number, beforeMs = Number.POSITIVE_INFINITY): boolean {
+  if (condition === 'GT') return atMs > beforeMs
+  return condition === 'LT' ? atMs < beforeMs : Number.isFinite(beforeMs) === (condition === 'XX')
+}
+
+const expireCommand = (name: string, unit: ExpiryWord, time: string, summary: string): Command => ({
+  ...common,
+  name,
+  arity: -6,
+  flags: ['write', 'allow_oom', 'fast'],
+  keyFlags: ['RW update'],
+  summary,
+  usage: `key ${time} [NX | XX | GT | LT] ${fieldsUsage}`,
+  run: (db, args) => {
+    const hash = hashes.get(db, argument(args, 0))
+    const atMs = timeAt(args, 1, unit, db.nowMs, name)
+    const { fields, condition } = expireOptionsOf(args)
+    const event = eventOf(db, atMs)
+    const expire = (field: Buffer): Reply => {
+      if (!hash.has(field)) return noField
+      if (condition !== undefined && !holds(condition, atMs, hash.expiryOf(field))) return integerReply(0)
+      hash.expire(field, atMs)
+      return integerReply(event === 'hdel' ? 2 : 1)
+    }
+    return eachField(db, hash, fields, expire, event)
+  }
+})
+
+const ttlCommand = (name: string, summary: string, of: (atMs: number, nowMs: number) => number): Command => ({
+  ...common,
+  name,
+  arity: -5,
+  flags: ['read', 'fast'],
+  keyFlags: ['RO access'],
+  summary,
+  usage: `key ${fieldsUsage}`,
+  run: (db, args) => {
+    const hash = hashes.read(db, argument(args, 0))
+    return eachField(db, hash, plainFieldsOf(args), (field) => {
+      const atMs = hash.expiryOf(field)
+      if (atMs !== undefined) return integerReply(of(atMs, db.nowMs))
+      return hash.has(field) ? noExpiry : noField
+    })
+  }
+})
+
+const hpersist: Command = {
+  ...common,
+  name: 'HPERSIST',
+  arity: -5,
+  flags: ['write', 'allow_oom', 'fast'],
+  keyFlags: ['RW update'],
+  summary: 'Removes the expiry times of fields of a hash.',
+  usage: `key ${fieldsUsage}`,
+  run: (db, args) => {
+    const hash = hashes.get(db, argument(args, 0))
+    const persist = (field: Buffer): Reply => {
+      if (hash.expiryOf(field) === undefined) return hash.has(field) ? noExpiry : noField
+      hash.expire(field, undefined)
+      return integerReply(1)
+    }
+    return eachField(db, hash, plainFieldsOf(args), persist, 'hpersist')
+  }
+}
+
+const hgetdel: Command = {
+  ...common,
+  name: 'HGETDEL',
+  arity: -5,
+  flags: ['write', 'allow_oom', 'fast'],
+  keyFlags: ['RW access delete'],
+  summary: 'Removes fields of a hash, and returns their values.',
+  usage: `key ${fieldsUsage}`,
+  run: (db, args) => {
+    const hash = hashes.get(db, argument(args, 0))
+    const take = (field: Buffer): Reply => {
+      const value = hash.get(field)
+      if (value !== undefined) hash.remove(field, true)
+      return valueOrMissing(value)
+    }
+    return eachField(db, hash, plainFieldsOf(args), take, 'hdel')
+  }
+}
+
+const hgetex: Command = {
+  ...common,
+  name: 'HGETEX',
+  arity: -5,
+  flags: ['write', 'allow_oom', 'fast'],
+  keyFlags: ['RW access update'],
+  summary: 'The values of fields of a hash. It can also change their expiry times.',
+  usage: `key [${timesUsage} | PERSIST] ${fieldsUsage}`,
+  run: (db, args) => {
+    const hash = hashes.get(db, argument(args, 0))
+    const { fields, atMs, hasKeyword } = accessOptionsOf(args, 'HGETEX', db.nowMs)
+    const get = (field: Buffer): Reply => {
+      const value = hash.get(field)
+      if (value !== undefined && (atMs !== undefined || hasKeyword)) hash.expire(field, atMs)
+      return valueOrMissing(value)
+    }
+    return eachField(db, hash, fields, get, eventOf(db, atMs))
+  }
+}
+
+/** With COUNTNEW, which Redis does not have, the reply is that of HSET. `varve/client` uses it. */
+const hsetex: Command = {
+  ...common,
+  name: 'HSETEX',
+  arity: -6,
+  flags: ['write', 'fast'],
+  keyFlags: ['RW update'],
+  summary: 'Sets fields of a hash with an expiry time.',
+  usage: `key [FNX | FXX] [${timesUsage} | KEEPTTL] FIELDS numfields field value [field value ...]`,
+  *run(db, args) {
+    const { fields, atMs, hasKeyword, condition, countsNew } = accessOptionsOf(args, 'HSETEX', db.nowMs)
+    const hash = hashes.get(db, argument(args, 0))
+    removeExpired(db, hash)
+    const count = fields.length / 2
+    if (condition !== undefined) {
+      const existing = yield* hash.changeInSlices(count, (i) => hash.has(argument(fields, 2 * i)))
+      if (existing !== (condition === 'FXX' ? count : 0)) return integerReply(0)
+    }
+    const added = yield* hash.changeInSlices(count, (i) =>
+      hash.set(argument(fields, 2 * i), argument(fields, 2 * i + 1), hasKeyword ? 'keep' : atMs)
+    )
+    // A time that has passed leaves missing fields as they are, but has the same events.
+    hash.isChanged = true
+    yield* saveInSlices(db, hash, 'hset', atMs === undefined ? undefined : eventOf(db, atMs))
+    return integerReply(countsNew ? added : 1)
+  }
+}
+
+const seconds = (ms: number): number => Math.ceil(ms / 1_000)
+const left = (atMs: number, nowMs: number): number => Math.max(1, Math.ceil(atMs - nowMs))
+
+export const fieldExpiryCommands: readonly Command[] = [
+  expireCommand('HEXPIRE', 'EX', 'seconds', 'Lets fields of a hash expire in so many seconds.'),
+  expireCommand('HPEXPIRE', 'PX', 'milliseconds', 'Lets fields of a hash expire in so many milliseconds.'),
+  expireCommand('HEXPIREAT', 'EXAT', 'seconds', 'Lets fields of a hash expire at a time in seconds since 1970.'),
+  expireCommand(
+    'HPEXPIREAT',
+    'PXAT',
+    'milliseconds',
+    'Lets fields of a hash expire at a time in milliseconds since 1970.'
+  ),
+  ttlCommand('HTTL', 'In how many seconds fields of a hash expire.', (at, now) => seconds(left(at, now))),
+  ttlCommand('HPTTL', 'In how many milliseconds fields of a hash expire.', left),
+  ttlCommand('HEXPIRETIME', 'When fields of a hash expire, in seconds since 1970.', seconds),
+  ttlCommand('HPEXPIRETIME', 'When fields of a hash expire, in milliseconds since 1970.', (at) => at),
+  ...[hpersist, hgetdel, hgetex, hsetex]
+]

@@ -1,0 +1,138 @@
+// VARVE.INDEX LIST and VERIFY.
+import type { IndexVerification } from '../../../../lib/index.ts'
+import { fetched } from '../../../../lib/internal/collections.ts'
+import { type IndexStatus, markIn, statusOf, statusOfFunction, verifyIndex } from '../../../../lib/internal/indexes.ts'
+import { indexKeyText } from '../../../base/protocol/queries.ts'
+import {
+  arrayReply,
+  integerReply,
+  mapReply,
+  missing,
+  type Reply,
+  textValue,
+  valueReply
+} from '../../../base/protocol/reply.ts'
+import { refuse } from '../base/arguments.ts'
+import type { Command } from '../base/command.ts'
+import { syntaxError } from '../base/expiry.ts'
+import type { Keyspace, Steps } from '../base/keyspace.ts'
+import { type Part, queryCommand, type Ranked } from '../base/queries.ts'
+import { indexNamed, readsAllKeys, refuseMissing } from './access.ts'
+import { Words } from './words.ts'
+
+type StatusRow = IndexStatus & Ranked
+
+/** The summary has the names of all indexes. */
+function* statusesIn(db: Keyspace, wanted: string | undefined): Steps<Part<StatusRow, string[]>> {
+  const at = yield* db.indexes.open()
+  const isWanted = ({ name }: { readonly name: string }): boolean => name === (wanted ?? name)
+  const isComplete = (id: number): boolean => markIn(at.source, at.system, id, 'complete') !== undefined
+  const stored = yield* fetched(db.collections, () => db.indexes.all())
+  const statuses = yield* fetched(db.collections, () =>
+    db.indexes
+      .byFunction()
+      .filter(isWanted)
+      .map((record) => statusOfFunction(record, isComplete(record.id)))
+  )
+  for (const index of stored) if (isWanted(index.record)) statuses.push(yield* statusOf(index, at, db.collections))
+  const rows = statuses.map((status) => ({
+    ...(readsAllKeys(db) ? status : withoutDetails(status)),
+    rank: status.name
+  }))
+  return { rows, summary: stored.map(({ record }) => record.name) }
+}
+
+function withoutDetails(status: IndexStatus): IndexStatus {
+  const text = `The index '${status.name}' has the state '${status.state}'. A user who may read all keys can see why.`
+  return { ...status, done: 0, total: 0, error: status.error && text }
+}
+
+/** An index is ready when every shard has built it for the same declaration. */
+function combined(rows: readonly IndexStatus[], shardCount: number): IndexStatus {
+  const first = rows[0] as IndexStatus
+  const isAgreed = rows.length === shardCount && rows.every(({ declaration }) => declaration === first.declaration)
+  const worst = rows.find(({ error }) => error !== null) ?? rows.find(({ state }) => state !== 'ready')
+  const sum = (name: 'done' | 'total'): number => rows.reduce((all, row) => all + row[name], 0)
+  const isCounted = rows.every(({ state, total }) => state !== 'building' || total > 0)
+  return {
+    ...(worst ?? { ...first, state: isAgreed ? 'ready' : 'building' }),
+    done: sum('done'),
+    total: isCounted ? sum('total') : 0
+  }
+}
+
+const statusReply = ({ name, kind, declaration, state, done, total, error }: IndexStatus): Reply =>
+  mapReply({
+    name: textValue(name),
+    kind: textValue(kind),
+    declaration: declaration === null ? missing : textValue(declaration),
+    state: textValue(state),
+    done: integerReply(done),
+    total: integerReply(total),
+    error: error === null ? missing : textValue(error)
+  })
+
+export const list: Command = {
+  name: 'VARVE.INDEX LIST',
+  arity: -2,
+  flags: ['read'],
+  group: 'varve',
+  summary: 'The indexes with their declarations, and the progress of their builds.',
+  usage: '[name]',
+  ...queryCommand({
+    parse: (args) => (args.length > 1 ? refuse(syntaxError) : args[0] && new Words(args).text('a name')),
+    usedIndexes: (args) => args[0] && [new Words(args).text('a name')],
+    part: statusesIn,
+    reply(parts, wanted) {
+      const byName = new Map<string, IndexStatus[]>()
+      for (const row of parts.flatMap(({ rows }) => rows)) byName.set(row.name, [...(byName.get(row.name) ?? []), row])
+      if (wanted !== undefined && byName.size === 0) refuseMissing(wanted, parts[0]?.summary ?? [])
+      const sorted = [...byName].sort(([a], [b]) => (a < b ? -1 : 1))
+      return arrayReply(sorted.map(([, rows]) => statusReply(combined(rows, parts.length))))
+    }
+  })
+}
+
+/** Its rank is the index key as text. */
+type DuplicateRow = Ranked & { readonly keys: readonly string[] }
+
+function* verifyPart(db: Keyspace, name: string): Steps<Part<DuplicateRow, IndexVerification>> {
+  const at = yield* db.indexes.open()
+  const index = yield* fetched(db.collections, () => indexNamed(db, name))
+  if (!index.isComplete) refuse(`The index '${name}' is not built. VARVE.INDEX LIST shows its state.`)
+  const { acceptsKey } = db.indexes
+  const { duplicates = [], ...counts } = yield* verifyIndex(index, at, db.collections, acceptsKey)
+  const rows = duplicates.map(({ indexKey, keys }) => ({
+    rank: indexKeyText(indexKey),
+    keys: keys.filter((key) => acceptsKey?.(key) !== false)
+  }))
+  return { rows: rows.filter(({ keys }) => keys.length > 1), summary: counts }
+}
+
+const duplicateReply = ({ rank, keys }: DuplicateRow): Reply =>
+  arrayReply([textValue(rank), ...keys.map((key) => valueReply(Buffer.from(key, 'latin1')))])
+
+export const verify: Command = {
+  name: 'VARVE.INDEX VERIFY',
+  arity: 3,
+  flags: ['read'],
+  group: 'varve',
+  summary: 'Compares an index with all entries that the user may read.',
+  usage: 'name',
+  ...queryCommand({
+    parse: (args) => new Words(args).text('a name'),
+    usedIndexes: (args) => [new Words(args).text('a name')],
+    part: verifyPart,
+    reply(parts) {
+      const sum = (name: 'entries' | 'missing' | 'extra'): Reply =>
+        integerReply(parts.reduce((all, { summary }) => all + summary[name], 0))
+      return mapReply({
+        ok: integerReply(parts.every(({ summary }) => summary.ok) ? 1 : 0),
+        entries: sum('entries'),
+        missing: sum('missing'),
+        extra: sum('extra'),
+        duplicates: arrayReply(parts.flatMap(({ rows }) => rows.map(duplicateReply)))
+      })
+    }
+  })
+}

@@ -1,0 +1,122 @@
+// EXPIRE, PEXPIRE, EXPIREAT, PEXPIREAT key time [NX | XX | GT | LT] set the expiry time of a key, and PERSIST key
+// removes it. The conditions and errors are those of Redis; a time in the past deletes the key.
+
+import { keyExpiryOf } from '../../../../lib/internal/collections.ts'
+import { type Arguments, argument, oneKey, shownText, wordOf } from '../../../base/protocol/description.ts'
+import { errorReply, integerReply, type Reply } from '../../../base/protocol/reply.ts'
+import type { Command } from '../base/command.ts'
+import { expireAt, expiryAfter, invalidExpiry, notANumber, timeOf } from '../base/expiry.ts'
+import type { Keyspace } from '../base/keyspace.ts'
+import { wholeNumberOf } from '../base/number.ts'
+
+type Condition = 'NX' | 'XX' | 'GT' | 'LT'
+
+const isCondition = (word: string): word is Condition =>
+  word === 'NX' || word === 'XX' || word === 'GT' || word === 'LT'
+
+interface ExpireVariant {
+  readonly name: string
+  readonly unitMs: bigint
+  readonly isRelative: boolean
+  readonly summary: string
+  readonly argument: string
+}
+
+function expireCommand({ name, unitMs, isRelative, summary, argument: shown }: ExpireVariant): Command {
+  const invalid = invalidExpiry(name.toLowerCase())
+  return {
+    name,
+    arity: -3,
+    flags: ['write', 'fast', 'allow_oom'],
+    keyFlags: ['RW update'],
+    keys: oneKey,
+    group: 'generic',
+    summary,
+    usage: `key ${shown} [NX | XX | GT | LT]`,
+    run: (db, args) => {
+      const conditions = conditionsOf(args)
+      if ('kind' in conditions) return conditions
+      const number = wholeNumberOf(argument(args, 1))
+      if (number === undefined) return notANumber
+      const expiry = expiryAfter(number * unitMs, isRelative)
+      return expiry === undefined ? invalid : expireIf(db, argument(args, 0), timeOf(expiry, db.nowMs), conditions)
+    }
+  }
+}
+
+function conditionsOf(args: Arguments): ReadonlySet<Condition> | Reply {
+  const found = new Set<Condition>()
+  for (const option of args.slice(2)) {
+    const word = wordOf(option)
+    if (!isCondition(word)) return errorReply(`Unsupported option ${shownText(option)}`)
+    found.add(word)
+  }
+  if (found.has('NX') && found.size > 1) {
+    return errorReply('NX and XX, GT or LT options at the same time are not compatible')
+  }
+  if (found.has('GT') && found.has('LT')) {
+    return errorReply('GT and LT options at the same time are not compatible')
+  }
+  return found
+}
+
+/** As in Redis, GT and LT treat an entry without an expiry time as one that expires last. */
+function expireIf(db: Keyspace, key: Buffer, at: number, conditions: ReadonlySet<Condition>): Reply {
+  const entry = db.getAny(key)
+  if (entry === undefined) return integerReply(0)
+  const expiresAt = keyExpiryOf(entry)
+  const isRefused =
+    (conditions.has('NX') && expiresAt !== undefined) ||
+    (conditions.has('XX') && expiresAt === undefined) ||
+    (conditions.has('GT') && (expiresAt === undefined || at <= expiresAt)) ||
+    (conditions.has('LT') && expiresAt !== undefined && at >= expiresAt)
+  if (isRefused) return integerReply(0)
+  expireAt(db, key, entry, at)
+  return integerReply(1)
+}
+
+export const expire = expireCommand({
+  name: 'EXPIRE',
+  unitMs: 1_000n,
+  isRelative: true,
+  summary: 'Lets a key expire in so many seconds.',
+  argument: 'seconds'
+})
+export const pexpire = expireCommand({
+  name: 'PEXPIRE',
+  unitMs: 1n,
+  isRelative: true,
+  summary: 'Lets a key expire in so many milliseconds.',
+  argument: 'milliseconds'
+})
+export const expireat = expireCommand({
+  name: 'EXPIREAT',
+  unitMs: 1_000n,
+  isRelative: false,
+  summary: 'Lets a key expire at a time in seconds since 1970.',
+  argument: 'seconds'
+})
+export const pexpireat = expireCommand({
+  name: 'PEXPIREAT',
+  unitMs: 1n,
+  isRelative: false,
+  summary: 'Lets a key expire at a time in milliseconds since 1970.',
+  argument: 'milliseconds'
+})
+
+export const persist: Command = {
+  name: 'PERSIST',
+  arity: 2,
+  flags: ['write', 'fast', 'allow_oom'],
+  keyFlags: ['RW update'],
+  keys: oneKey,
+  group: 'generic',
+  summary: 'Removes the expiry time of a key.',
+  usage: 'key',
+  run: (db, args) => {
+    const entry = db.getAny(argument(args, 0))
+    if (entry === undefined || keyExpiryOf(entry) === undefined) return integerReply(0)
+    expireAt(db, argument(args, 0), entry, undefined)
+    return integerReply(1)
+  }
+}

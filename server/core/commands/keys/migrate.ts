@@ -1,0 +1,174 @@
+// MIGRATE: moves keys to another varve or Redis server by RESTORE. Other clients are served meanwhile, so a key is
+// deleted only if it still has the entry that was sent. The server connects to an address that the client names, so the
+// command is for administrators. It is not forwarded: the address may mean another machine at the leader, and the
+// command may take longer than a follower waits.
+
+import { collectionOf, deleteAllSubEntries, fetched, idOf, keyExpiryOf } from '../../../../lib/internal/collections.ts'
+import { type Arguments, argument, shownText, wordOf } from '../../../base/protocol/description.ts'
+import { errorReply, ok, type Reply } from '../../../base/protocol/reply.ts'
+import { PinnedDatabase } from '../../store/reading.ts'
+import { ownershipIn } from '../../store/shard-state.ts'
+import { type DecisionView, type Entry, StoreError, systemDatabase } from '../../store/store.ts'
+import type { Caller } from '../base/caller.ts'
+import type { Command } from '../base/command.ts'
+import { notANumber, syntaxError } from '../base/expiry.ts'
+import { CommandRefusal } from '../base/keyspace.ts'
+import { wholeNumberOf } from '../base/number.ts'
+import { checkKeys, pastFence, SlotError } from '../base/slots.ts'
+import { valueBytesMax } from '../base/strings.ts'
+import { encodeDump } from './dump-format.ts'
+import { MigrateTarget, TargetError } from './migrate-target.ts'
+
+interface Options {
+  readonly keys: Arguments
+  readonly login: Arguments
+  readonly words: ReadonlySet<string>
+}
+
+interface Migration extends Options {
+  readonly host: string
+  readonly port: number
+  readonly database: number
+  readonly timeoutMs: number
+}
+
+export const migrate: Command = {
+  name: 'MIGRATE',
+  arity: -6,
+  flags: ['write', 'admin', 'dangerous', 'secret', 'local', 'alone', 'allow_oom'],
+  keyFlags: ['RW access delete'],
+  keysIn: (args) => {
+    const options = optionsOf(args)
+    return 'kind' in options ? [] : options.keys
+  },
+  group: 'generic',
+  summary: 'Moves keys to another server.',
+  usage: 'host port key database timeout [COPY] [REPLACE] [AUTH password | AUTH2 username password] [KEYS key ...]',
+  serve: (caller, args) => {
+    const migration = parse(args)
+    return 'kind' in migration ? migration : run(migration, caller)
+  }
+}
+
+function optionsOf(args: Arguments): Options | Reply {
+  const words = new Set<string>()
+  let login: Arguments = []
+  for (let i = 5; i < args.length; i++) {
+    const word = wordOf(argument(args, i))
+    if (word === 'KEYS') {
+      if (argument(args, 2).length === 0) return { keys: args.slice(i + 1), login, words }
+      return errorReply('When using MIGRATE KEYS option, the key argument must be set to the empty string')
+    }
+    const count = ['AUTH', 'AUTH2'].indexOf(word) + 1
+    if (count > 0 && i + count < args.length) login = args.slice(i + 1, i + 1 + count)
+    else if (word === 'COPY' || word === 'REPLACE') words.add(word)
+    else return syntaxError
+    i += count
+  }
+  return { keys: [argument(args, 2)], login, words }
+}
+
+function parse(args: Arguments): Migration | Reply {
+  const options = optionsOf(args)
+  if ('kind' in options) return options
+  const [port = 0, database = 0, ms = 0] = [1, 3, 4].map((i) => Number(wholeNumberOf(argument(args, i))))
+  if (!(port >= 1 && port <= 65_535) || Number.isNaN(database + ms)) return notANumber
+  const host = argument(args, 0).toString('latin1', 0, 256)
+  if (!/^[\w.:%-]{1,255}$/.test(host)) return errorReply('the host must be a name or an IP address')
+  return { ...options, host, port, database, timeoutMs: ms <= 0 ? 1_000 : Math.min(ms, 2 ** 31 - 1) }
+}
+
+async function run({ host, port, timeoutMs, database, keys, login, words }: Migration, caller: Caller): Promise<Reply> {
+  const { store } = caller.server
+  let target: MigrateTarget | undefined
+  let firstRefusal: Reply | undefined
+  try {
+    for (const key of keys) {
+      // A decision fails on a follower, before anything is sent.
+      const nowMs = await store.decide({ keys: [], decide: (view) => view.nowMs })
+      // A decision could see an entry that is not written yet, and has no sequence of its own.
+      const dumped = await pastFence(caller, () => dumpOf(key, key === keys[0] ? keys : [key], caller))
+      if (dumped === undefined) continue
+      const { entry, payload } = dumped
+      if (target === undefined) {
+        target = new MigrateTarget(host, port, timeoutMs)
+        if (login.length > 0) await target.call('AUTH', ...login)
+        await target.call('SELECT', String(database))
+      }
+      const expiresAt = keyExpiryOf(entry)
+      const ttlMs = expiresAt === undefined ? 0 : Math.max(1, expiresAt - nowMs)
+      const replace = words.has('REPLACE') ? ['REPLACE'] : []
+      const refusal = await target
+        .call('RESTORE', key, String(ttlMs), payload, ...replace)
+        .then(() => undefined, refusalOf)
+      firstRefusal ??= refusal
+      const removed =
+        words.has('COPY') || refusal !== undefined ? ok : await pastFence(caller, () => remove(key, entry, caller))
+      if (removed !== ok) return removed
+    }
+    return target === undefined ? { kind: 'simple', text: 'NOKEY' } : (firstRefusal ?? ok)
+  } catch (error) {
+    if (error instanceof CommandRefusal) return error.reply
+    if (error instanceof TargetError) return errorReply(error.message, error.code)
+    if (target === undefined || !(error instanceof StoreError || error instanceof SlotError)) throw error
+    // The usual reply would claim that nothing has happened.
+    return errorReply(`MIGRATE stopped after it had sent keys: ${error.message}`)
+  } finally {
+    target?.close()
+  }
+}
+
+/** As in Redis, the other keys still move when the target refuses one. */
+function refusalOf(error: unknown): Reply {
+  if (error instanceof TargetError && error.code === 'ERR') return errorReply(error.message)
+  throw error
+}
+
+/** A shard has to serve all `checked` keys. */
+async function dumpOf(
+  key: Buffer,
+  checked: Arguments,
+  caller: Caller
+): Promise<{ entry: Entry; payload: Buffer } | undefined> {
+  const pinned = new PinnedDatabase(caller.server.store.reads, caller.database)
+  try {
+    checkKeys(checked, await pinned.ownership(), caller)
+    return await pinned.run(function* (store) {
+      const entry = yield* fetched(store, () => store.get(key))
+      const collection = yield* fetched(store, () => collectionOf(store, key, entry))
+      return (
+        entry && {
+          entry,
+          payload: yield* encodeDump(collection ?? entry.value, valueBytesMax(caller))
+        }
+      )
+    })
+  } finally {
+    await pinned.close()
+  }
+}
+
+async function remove(key: Buffer, { sequence, value, isTyped }: Entry, caller: Caller): Promise<Reply> {
+  const { server, database } = caller
+  const id = isTyped === true ? idOf(value) : undefined
+  const decide = (view: DecisionView): boolean => {
+    checkKeys([key], ownershipIn(view.workspace), caller)
+    if (view.get(key)?.sequence !== sequence) return false
+    view.del(key)
+    if (id !== undefined) {
+      const subEntries = view.in(systemDatabase)
+      deleteAllSubEntries(
+        { deleteSubEntries: (range) => subEntries.deleteRange(range), delSubEntry: (subKey) => subEntries.del(subKey) },
+        id
+      )
+    }
+    server.activity.notifications.notified('del', key, {
+      database,
+      afterWrite: (call) => view.workspace.afterWrite(call)
+    })
+    return true
+  }
+  if (!(await server.store.decide({ database, keys: [key], decide })))
+    return errorReply(`the key '${shownText(key, 128)}' changed during MIGRATE, and the target has its earlier value`)
+  return ok
+}

@@ -1,0 +1,193 @@
+// SUBSCRIBE, UNSUBSCRIBE, PUBLISH and PUBSUB, with their forms for patterns and shard channels: messages between
+// clients, as in Redis.
+
+import { type Arguments, allKeys, argument, oneKey } from '../../../base/protocol/description.ts'
+import { globMatches } from '../../../base/protocol/glob.ts'
+import { arrayReply, errorReply, integerReply, type Reply, valueReply } from '../../../base/protocol/reply.ts'
+import { heldBytesMin, requestSetting } from '../../../base/protocol/request.ts'
+import {
+  type ChannelKind,
+  reportedCount,
+  type SubscriptionKind,
+  subscriptionReply,
+  subscriptionsOf
+} from '../../services/pubsub/broker.ts'
+import { keyBytesMax } from '../../store/store.ts'
+import type { Caller } from '../base/caller.ts'
+import type { Command } from '../base/command.ts'
+import { alsoInScripts, outsideTransactions } from '../base/command.ts'
+import { container } from '../base/container.ts'
+import { notLocal } from '../base/slots.ts'
+import { canSubscribe } from './rights.ts'
+import { channelRefusal, dismissSubscriber } from './slots.ts'
+
+const many = (replies: readonly Reply[]): Reply => ({ kind: 'many', replies })
+
+/** The approximate memory of the reply for one name, which even a repeated name takes. */
+const replyBytes = 512
+/** A request may have so many names, whatever memory the connections use. */
+const namesMin = 2 ** 20
+
+function namesRefusal(caller: Caller, { length }: Arguments): Reply | undefined {
+  if (length <= namesMin || caller.hasRoomFor(replyBytes * length)) return undefined
+  return errorReply(`the request has too many names; divide it, or raise ${requestSetting}`, 'TOO_LARGE')
+}
+
+/** It sends one reply for each name, which does not fit into the reply of EXEC, so it is refused in a transaction. */
+function subscription(name: string, kind: SubscriptionKind, summary: string): Command {
+  return {
+    name,
+    arity: -2,
+    flags: ['pubsub', 'no_multi', 'subscribed'],
+    channels: allKeys,
+    ...(kind === 'shardChannels' && { shardChannels: allKeys }),
+    group: 'pubsub',
+    summary,
+    usage: kind !== 'patterns' ? 'channel [channel ...]' : 'pattern [pattern ...]',
+    // The slot may have moved since the request was admitted.
+    serve: (caller, names) =>
+      outsideTransactions(caller) ??
+      namesRefusal(caller, names) ??
+      channelRefusal(name, names, caller) ??
+      dismissSubscriber(names, caller) ??
+      subscribeAll(caller, name.toLowerCase(), kind, names)
+  }
+}
+
+function subscribeAll(caller: Caller, word: string, kind: SubscriptionKind, names: Arguments): Reply {
+  const { broker } = caller.server
+  const replies: Reply[] = []
+  let isFull = false
+  for (const name of names) {
+    isFull ||= hasMany(caller) && !caller.mayKeep(replyBytes * replies.length)
+    if (name.length > keyBytesMax) replies.push(errorReply(`the name is longer than ${keyBytesMax} bytes`))
+    // The rights may have changed while the request waited behind others.
+    else if (!canSubscribe(caller.access, kind, name)) replies.push(revoked)
+    else if (isFull) replies.push(tooMany)
+    else replies.push(subscriptionReply(word, name, broker.subscribe(caller, kind, name)))
+  }
+  return many(replies)
+}
+
+const revoked = errorReply('this user has no permissions to access one of the channels used as arguments', 'NOPERM')
+
+/** Below these sizes, a connection may subscribe whatever memory the others use. */
+const hasMany = (caller: Caller): boolean =>
+  subscriptionsOf(caller) >= 10_000 || caller.server.broker.bytesOf(caller) > heldBytesMin
+const tooMany = errorReply(`too many subscriptions; raise ${requestSetting}`)
+
+function unsubscription(name: string, kind: SubscriptionKind, summary: string): Command {
+  return {
+    name,
+    arity: -1,
+    flags: ['pubsub', 'no_multi', 'subscribed'],
+    ...(kind === 'shardChannels' && { shardChannels: allKeys }),
+    group: 'pubsub',
+    summary,
+    usage: kind !== 'patterns' ? '[channel ...]' : '[pattern ...]',
+    serve: (caller, names) =>
+      outsideTransactions(caller) ??
+      namesRefusal(caller, names) ??
+      unsubscribeAll(caller, name.toLowerCase(), kind, names)
+  }
+}
+
+/**
+ * Ends the named subscriptions, or without names all of this kind. There is always at least one reply, because clients
+ * wait for it.
+ */
+function unsubscribeAll(caller: Caller, word: string, kind: SubscriptionKind, names: Arguments): Reply {
+  const { broker } = caller.server
+  const left = names.length > 0 ? names : [...caller[kind].values()]
+  if (left.length === 0) return subscriptionReply(word, undefined, reportedCount(caller, kind))
+  return many(left.map((name) => subscriptionReply(word, name, broker.unsubscribe(caller, kind, name))))
+}
+
+export const subscribe = subscription('SUBSCRIBE', 'channels', 'Subscribes to channels.')
+export const psubscribe = subscription('PSUBSCRIBE', 'patterns', 'Subscribes to the channels that match patterns.')
+export const unsubscribe = unsubscription('UNSUBSCRIBE', 'channels', 'Ends subscriptions to channels.')
+export const punsubscribe = unsubscription('PUNSUBSCRIBE', 'patterns', 'Ends subscriptions to patterns.')
+export const ssubscribe = subscription('SSUBSCRIBE', 'shardChannels', 'Subscribes to shard channels.')
+export const sunsubscribe = unsubscription('SUNSUBSCRIBE', 'shardChannels', 'Ends subscriptions to shard channels.')
+
+const nouns = { channels: 'channel', shardChannels: 'shard channel' } as const
+
+const publication = (name: string, kind: ChannelKind): Command => ({
+  name,
+  arity: 3,
+  flags: ['pubsub', 'fast', 'may_write'],
+  channels: oneKey,
+  ...(kind === 'shardChannels' && { shardChannels: oneKey }),
+  group: 'pubsub',
+  summary: `Sends a message to the subscribers of a ${nouns[kind]}, and returns their number on this server.`,
+  usage: 'channel message',
+  serve: (caller, args) =>
+    channelRefusal(name, args, caller) ??
+    integerReply(caller.server.publish(argument(args, 0), argument(args, 1), kind)),
+  inScript: (db, args) => {
+    if (channelRefusal(name, args, db.caller) !== undefined) return notLocal
+    const [{ server }, channel, message] = [db.caller, argument(args, 0), argument(args, 1)]
+    db.afterWrite(() => server.publish(channel, message, kind), channel.length + message.length)
+    return integerReply(server.broker.receiverCount(channel, kind))
+  }
+})
+
+export const publish = publication('PUBLISH', 'channels')
+export const spublish = publication('SPUBLISH', 'shardChannels')
+
+const grantedNames = ({ server, access }: Caller, kind: SubscriptionKind): Buffer[] =>
+  server.broker.names(kind).filter((name) => canSubscribe(access, kind, name))
+
+const channelList = (word: string, kind: ChannelKind): Command => ({
+  name: `PUBSUB ${word}`,
+  arity: -2,
+  flags: ['pubsub'],
+  group: 'pubsub',
+  usage: '[<pattern>]',
+  summary: `The ${nouns[kind]}s that have subscribers and match the pattern.`,
+  ...alsoInScripts((caller, [pattern, extra]) => {
+    if (extra !== undefined) {
+      const fault = `unknown subcommand or wrong number of arguments for '${word.toLowerCase()}'. Try PUBSUB HELP.`
+      return errorReply(fault)
+    }
+    const matches = (name: Buffer) => pattern === undefined || globMatches(pattern, name)
+    return arrayReply(grantedNames(caller, kind).filter(matches).map(valueReply))
+  })
+})
+
+const subscriberCounts = (word: string, kind: ChannelKind): Command => ({
+  name: `PUBSUB ${word}`,
+  arity: -2,
+  flags: ['pubsub'],
+  group: 'pubsub',
+  usage: '[<channel> ...]',
+  summary: `The number of subscribers of each ${nouns[kind]}, without those of patterns.`,
+  ...alsoInScripts((caller, names) => {
+    const { server, access } = caller
+    const countOf = (name: Buffer) => (canSubscribe(access, kind, name) ? server.broker.subscriberCount(name, kind) : 0)
+    return (
+      namesRefusal(caller, names) ??
+      arrayReply(names.flatMap((name) => [valueReply(name), integerReply(countOf(name))]))
+    )
+  })
+})
+
+const numpat: Command = {
+  name: 'PUBSUB NUMPAT',
+  arity: 2,
+  flags: ['pubsub'],
+  group: 'pubsub',
+  summary: 'How many patterns are subscribed to.',
+  ...alsoInScripts((caller) => integerReply(grantedNames(caller, 'patterns').length))
+}
+
+export const pubsub = container(
+  { name: 'PUBSUB', group: 'pubsub', summary: 'What channels and patterns have subscribers.' },
+  [
+    channelList('CHANNELS', 'channels'),
+    subscriberCounts('NUMSUB', 'channels'),
+    numpat,
+    channelList('SHARDCHANNELS', 'shardChannels'),
+    subscriberCounts('SHARDNUMSUB', 'shardChannels')
+  ]
+)

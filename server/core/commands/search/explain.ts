@@ -1,0 +1,74 @@
+// FT.EXPLAIN index query [options] shows the parsed query in the style of Redis, and then the plan of each shard. The
+// planner decides while it reads, so the query runs.
+import { explain } from '../../../../lib/internal/indexes.ts'
+import { textValue } from '../../../base/protocol/reply.ts'
+import { canAccessRange } from '../../auth/access.ts'
+import type { Command } from '../base/command.ts'
+import type { Keyspace, Steps } from '../base/keyspace.ts'
+import { type Part, queryCommand, type Ranked } from '../base/queries.ts'
+import { shortened } from './errors.ts'
+import { planOf } from './plan.ts'
+import { findIndex, noSuchIndex, usedIndexes } from './search-index.ts'
+import { type SearchRequest, searchRequestOf } from './search-options.ts'
+import type { Bound, FieldName, ParsedQuery, QueryNode, TextNode } from './syntax.ts'
+
+const shown = ({ name }: FieldName): string => `@${shortened(name)}`
+const scopeOf = ({ fields }: TextNode): string => (fields === undefined ? '' : `${fields.map(shown).join('|')}:`)
+const signOf = ({ isExclusive }: Bound): string => (isExclusive ? '<' : '<=')
+const valueOfBound = ({ value }: Bound): string => String(value).replace('Infinity', 'inf')
+
+const block = (title: string, nodes: readonly QueryNode[], indent: string): string =>
+  `${nodes.reduce((text, node) => `${text}\n${indent}  ${textOf(node, `${indent}  `)}`, `${title} {`)}\n${indent}}`
+
+function textOf(node: QueryNode, indent: string): string {
+  switch (node.kind) {
+    case 'all':
+      return '<WILDCARD>'
+    case 'and':
+    case 'or':
+      return block(node.kind === 'and' ? 'INTERSECT' : 'UNION', node.operands, indent)
+    case 'not':
+      return block('NOT', [node.operand], indent)
+    case 'tags':
+      return `TAG:${shown(node.field)} {${node.tags.map((tag) => tag.join('*')).join(' | ')}}`
+    case 'range':
+      return `NUMERIC {${valueOfBound(node.min)} ${signOf(node.min)} ${shown(node.field)} ${signOf(node.max)} ${valueOfBound(node.max)}}`
+    case 'circle':
+      return `GEO:${shown(node.field)} {${node.center.longitude},${node.center.latitude} --> ${node.meters} m}`
+    case 'vector-range':
+      return `VECTOR_RANGE:${shown(node.field)} {${node.radius}}`
+    case 'phrase':
+      return scopeOf(node) + (node.words.length === 1 ? node.words[0] : `EXACT {${node.words.join(' ')}}`)
+    case 'pattern':
+      return scopeOf(node) + node.pattern.join('*')
+    case 'fuzzy':
+      return `${scopeOf(node)}FUZZY {${node.word}}`
+  }
+}
+
+const treeOf = ({ filter, knn }: ParsedQuery): string =>
+  knn === undefined ? textOf(filter, '') : block(`KNN ${knn.count} ${shown(knn.field)}`, [filter], '')
+
+function* part(db: Keyspace, request: SearchRequest, isWhole: boolean): Steps<Part<Ranked, string>> {
+  const index = (yield* findIndex(db, request.options.index)) ?? noSuchIndex(request.options.index)
+  const { query } = yield* planOf(db, index, request, isWhole)
+  const { reason, entriesRead } = yield* explain(index.reader, query)
+  // A plan also counts the documents that the user may not read.
+  const plan = canAccessRange(db.caller.access, {}) ? `Plan: ${reason} ` : ''
+  return { rows: [], summary: `${plan}Documents read: ${entriesRead}.\n` }
+}
+
+export const ftExplain: Command = {
+  name: 'FT.EXPLAIN',
+  arity: -3,
+  flags: ['read'],
+  group: 'search',
+  summary: 'How a query is parsed, and the plan with which it runs. It takes the options of FT.SEARCH.',
+  usage: 'index query [DIALECT dialect]',
+  ...queryCommand({
+    parse: searchRequestOf,
+    usedIndexes,
+    part,
+    reply: (parts, { query }) => textValue(`${treeOf(query)}\n${parts.map(({ summary }) => summary).join('')}`)
+  })
+}

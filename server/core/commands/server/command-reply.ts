@@ -1,0 +1,125 @@
+// Descriptions of commands in the format of COMMAND INFO and COMMAND DOCS, with Redis's names for flags, categories and
+// key positions.
+
+import type { CommandDescription } from '../../../base/protocol/description.ts'
+import { displayNameOf, type KeyPositions } from '../../../base/protocol/description.ts'
+import { arrayReply, integerReply, type Reply, textValue } from '../../../base/protocol/reply.ts'
+import { categoriesOf } from '../../auth/categories.ts'
+import { flagsAt, keyFlagsOf } from '../../auth/key-flags.ts'
+import { redisFlagsOf, tipsOf } from './redis-flags.ts'
+import { argumentsOf, type DocsArgument } from './usage-arguments.ts'
+
+const simple = (text: string): Reply => ({ kind: 'simple', text })
+export const setOf = (texts: readonly string[]): Reply => ({ kind: 'set', items: texts.map(simple) })
+const emptySet: Reply = { kind: 'set', items: [] }
+
+/**
+ * The ten fields of COMMAND INFO: name, arity, flags, first key, last key, key step, categories, tips, key
+ * specifications and subcommands.
+ */
+export function infoOf(command: CommandDescription): Reply {
+  const { arity, keys = command.shardChannels, subcommands } = command
+  return arrayReply([
+    textValue(displayNameOf(command)),
+    integerReply(arity),
+    setOf(redisFlagsOf(command)),
+    integerReply(keys?.first ?? 0),
+    integerReply(keys?.last ?? 0),
+    integerReply(keys?.step ?? 0),
+    setOf(categoriesOf(command).map((category) => `@${category}`)),
+    { kind: 'set', items: tipsOf(command).map((tip) => textValue(tip)) },
+    { kind: 'set', items: keySpecs(command) },
+    subcommands === undefined ? emptySet : arrayReply([...subcommands.values()].map(infoOf))
+  ])
+}
+
+const mapOf = (pairs: readonly (readonly [string, Reply])[]): Reply => ({
+  kind: 'map',
+  pairs: pairs.map(([name, reply]) => [textValue(name), reply])
+})
+
+/** If the keys have different flags, the first key has a specification of its own. */
+function keySpecs(command: CommandDescription): Reply[] {
+  const { shardChannels, keys = shardChannels, keyCountAt, keysAfter, keyOptions } = command
+  const flags = shardChannels === undefined ? keyFlagsOf(command) : ['not_key']
+  const specs: Reply[] = []
+  const add = (begin: Reply, type: string, spec: Readonly<Record<string, number>>): void => {
+    const used = setOf(flagsAt(flags, specs.length).split(' '))
+    specs.push(
+      mapOf([
+        ['flags', used],
+        ['begin_search', begin],
+        ['find_keys', search(type, spec)]
+      ])
+    )
+  }
+  // `lastkey` is relative to the first key; a negative value counts from the end.
+  const addRange = ({ first, last, step }: KeyPositions): void =>
+    add(search('index', { index: first }), 'range', {
+      lastkey: last < 0 ? last : last - first,
+      keystep: step,
+      limit: 0
+    })
+  if (keys !== undefined && flags.length > 1 && keys.last !== keys.first) {
+    addRange({ ...keys, last: keys.first })
+    addRange({ ...keys, first: keys.first + keys.step })
+  } else if (keys !== undefined) addRange(keys)
+  if (keyCountAt !== undefined)
+    add(search('index', { index: keyCountAt }), 'keynum', {
+      keynumidx: 0,
+      firstkey: 1,
+      keystep: command.countedKeyStep ?? 1
+    })
+  if (keysAfter !== undefined) {
+    const begin = search('keyword', { keyword: keysAfter.word, startfrom: keysAfter.from })
+    add(begin, 'range', { lastkey: -1, keystep: 1, limit: 2 })
+  }
+  for (const keyword of keyOptions?.words ?? [])
+    add(search('keyword', { keyword, startfrom: keyOptions?.from ?? 0 }), 'range', { lastkey: 0, keystep: 1, limit: 0 })
+  return specs
+}
+
+const search = (type: string, spec: Readonly<Record<string, number | string>>): Reply =>
+  mapOf([
+    ['type', textValue(type)],
+    [
+      'spec',
+      mapOf(
+        Object.entries(spec).map(([name, value]) => [
+          name,
+          typeof value === 'string' ? textValue(value) : integerReply(value)
+        ])
+      )
+    ]
+  ])
+
+export function docsOf(command: CommandDescription): Reply {
+  const { summary, group, usage, subcommands } = command
+  const pairs: [string, Reply][] = [
+    ['summary', textValue(summary)],
+    ['since', textValue('0.1.0')],
+    ['group', textValue(group)]
+  ]
+  if (usage !== undefined) pairs.push(['usage', textValue(usage)])
+  const args = usage === undefined ? [] : argumentsOf(usage)
+  if (args.length > 0) pairs.push(['arguments', arrayReply(args.map(docsOfArgument))])
+  if (subcommands !== undefined) {
+    pairs.push([
+      'subcommands',
+      mapOf([...subcommands.values()].map((each) => [displayNameOf(each), docsOf(each)] as const))
+    ])
+  }
+  return mapOf(pairs)
+}
+
+function docsOfArgument({ name, type, token, isOptional, isMultiple, items }: DocsArgument): Reply {
+  const flags = [...(isOptional === true ? ['optional'] : []), ...(isMultiple === true ? ['multiple'] : [])]
+  return mapOf([
+    ['name', textValue(name)],
+    ['type', textValue(type)],
+    ...(type === 'key' ? [['key_spec_index', integerReply(0)] as const] : []),
+    ...(token === undefined ? [] : [['token', textValue(token)] as const]),
+    ...(flags.length === 0 ? [] : [['flags', setOf(flags)] as const]),
+    ...(items === undefined ? [] : [['arguments', arrayReply(items.map(docsOfArgument))] as const])
+  ])
+}

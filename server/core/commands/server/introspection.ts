@@ -1,0 +1,155 @@
+// COMMAND [COUNT | INFO | DOCS | LIST | GETKEYS]: describes the supported commands in the format of Redis.
+
+import {
+  type Arguments,
+  acceptsCount,
+  argument,
+  type CommandDescription,
+  commandNamed,
+  displayNameOf,
+  keysOf,
+  withSubcommands,
+  wordOf
+} from '../../../base/protocol/description.ts'
+import { globMatches } from '../../../base/protocol/glob.ts'
+import {
+  arrayReply,
+  emptyArray,
+  errorReply,
+  integerReply,
+  missing,
+  type Reply,
+  textValue,
+  valueReply
+} from '../../../base/protocol/reply.ts'
+import { categoriesOf } from '../../auth/categories.ts'
+import { flagsAt, keyFlagsOf } from '../../auth/key-flags.ts'
+import type { ServerView } from '../base/caller.ts'
+import type { Command } from '../base/command.ts'
+import { container } from '../base/container.ts'
+import { syntaxError } from '../base/expiry.ts'
+import { docsOf, infoOf, setOf } from './command-reply.ts'
+
+const common = { flags: [], group: 'server' } as const
+
+const all = ({ commands }: ServerView): readonly CommandDescription[] => [...commands.values()]
+
+const find = ({ commands }: ServerView, name: Buffer): CommandDescription | undefined =>
+  commandNamed(commands, name.toString('latin1', 0, 128))
+
+const count: Command = {
+  ...common,
+  name: 'COMMAND COUNT',
+  arity: 2,
+  summary: 'How many commands there are.',
+  serve: ({ server }) => integerReply(server.commands.size)
+}
+
+const info: Command = {
+  ...common,
+  name: 'COMMAND INFO',
+  arity: -2,
+  usage: '[<command-name> ...]',
+  summary: 'Arity, flags and keys of commands.',
+  serve: ({ server }, names) => {
+    const found = names.length === 0 ? all(server) : names.map((name) => find(server, name))
+    return arrayReply(found.map((command) => (command === undefined ? missing : infoOf(command))))
+  }
+}
+
+const docs: Command = {
+  ...common,
+  name: 'COMMAND DOCS',
+  arity: -2,
+  usage: '[<command-name> ...]',
+  summary: 'The documentation of commands.',
+  serve: ({ server }, names) => {
+    const found = names.length === 0 ? all(server) : names.map((name) => find(server, name))
+    const known = found.filter((command) => command !== undefined)
+    return { kind: 'map', pairs: known.map((command) => [textValue(displayNameOf(command)), docsOf(command)]) }
+  }
+}
+
+const list: Command = {
+  ...common,
+  name: 'COMMAND LIST',
+  arity: -2,
+  usage: '[FILTERBY (MODULE <module-name>|ACLCAT <category>|PATTERN <pattern>)]',
+  summary: 'The names of the commands.',
+  serve: ({ server }, args) => {
+    const filter = filterOf(args)
+    if (typeof filter !== 'function') return filter
+    return arrayReply(
+      withSubcommands(server.commands)
+        .filter(filter)
+        .map((each) => textValue(displayNameOf(each)))
+    )
+  }
+}
+
+function filterOf(args: Arguments): ((command: CommandDescription) => boolean) | Reply {
+  if (args.length === 0) return () => true
+  if (args.length !== 3 || wordOf(argument(args, 0)) !== 'FILTERBY') return syntaxError
+  const value = argument(args, 2)
+  switch (wordOf(argument(args, 1))) {
+    case 'MODULE':
+      return () => false
+    case 'ACLCAT': {
+      const category = value.toString('latin1', 0, 64).toLowerCase()
+      return (command) => categoriesOf(command).some((each) => each === category)
+    }
+    case 'PATTERN': {
+      const pattern = Buffer.from(value.toString('latin1').toLowerCase(), 'latin1')
+      return (command) => globMatches(pattern, Buffer.from(displayNameOf(command)))
+    }
+    default:
+      return syntaxError
+  }
+}
+
+type KeysReply = (command: CommandDescription, args: Arguments) => Reply[]
+
+const keysCommand = (name: string, summary: string, reply: KeysReply): Command => ({
+  ...common,
+  // The request in the arguments may contain a password.
+  flags: [...common.flags, 'secret'],
+  name,
+  arity: -4,
+  usage: '<full-command>',
+  summary,
+  serve: ({ server }, [asked, ...args]) => {
+    const command = asked === undefined ? undefined : find(server, asked)
+    const [word] = args
+    const actual = (word && command?.subcommands?.get(wordOf(word))) ?? command
+    if (actual === undefined) return errorReply('Invalid command specified')
+    if ((actual.keys ?? actual.keysIn) === undefined) return errorReply('The command has no key arguments')
+    if (!acceptsCount(actual, args)) return errorReply('Invalid number of arguments specified for command')
+    if (actual.keyCountAt !== undefined && keysOf(actual, args).length === 0)
+      return errorReply('Invalid arguments specified for command')
+    return arrayReply(reply(actual, args))
+  }
+})
+
+const getkeys = keysCommand('COMMAND GETKEYS', 'The keys of a request.', (command, args) =>
+  keysOf(command, args).map(valueReply)
+)
+
+const getkeysAndFlags = keysCommand(
+  'COMMAND GETKEYSANDFLAGS',
+  'The keys of a request, and how it uses them.',
+  (command, args) => {
+    const flags = keyFlagsOf(command, args)
+    return keysOf(command, args).map((key, i) => arrayReply([valueReply(key), setOf(flagsAt(flags, i).split(' '))]))
+  }
+)
+
+export const commandCommand = container(
+  {
+    name: 'COMMAND',
+    group: 'server',
+    category: 'connection',
+    summary: 'Describes the commands.',
+    serve: ({ server }) => (server.commands.size === 0 ? emptyArray : arrayReply(all(server).map(infoOf)))
+  },
+  [count, info, docs, list, getkeys, getkeysAndFlags]
+)

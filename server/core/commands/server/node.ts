@@ -1,0 +1,84 @@
+// ROLE, TIME, MODULE, DEBUG and LOLWUT: information about this node as in Redis, and answers for features that varve
+// does not have.
+
+import { arrayReply, emptyArray, integerReply, type Reply, textValue } from '../../../base/protocol/reply.ts'
+import { lastLeaderOf, leaderOf, leads } from '../../../base/topology/view.ts'
+import type { ServedCluster } from '../base/caller.ts'
+import type { Command } from '../base/command.ts'
+import { alsoInScripts, refusedCommand } from '../base/command.ts'
+import { container } from '../base/container.ts'
+import { isOnline, offsetOf, replicasOf } from '../cluster/replicas.ts'
+
+export const role: Command = {
+  name: 'ROLE',
+  arity: 1,
+  flags: ['fast', 'admin', 'dangerous'],
+  group: 'server',
+  summary: 'The role of this node, and the position of its log.',
+  serve: ({ server }) => {
+    if (server.cluster !== undefined) return roleIn(server.cluster)
+    const { role: name, commitIndex } = server.status()
+    return arrayReply([textValue(name === 'LEADER' ? 'master' : 'slave'), integerReply(commitIndex), emptyArray])
+  }
+}
+
+function roleIn(cluster: ServedCluster): Reply {
+  const { view } = cluster
+  if (leads(view)) {
+    const there = replicasOf(cluster).filter((replica) => isOnline(cluster, replica))
+    const replicas = there.map((replica) =>
+      arrayReply([replica.host, String(replica.port), String(offsetOf(cluster, replica))].map(textValue))
+    )
+    return arrayReply([textValue('master'), integerReply(view.commitIndex), arrayReply(replicas)])
+  }
+  const master = lastLeaderOf(view)
+  const state = leaderOf(view) === undefined ? 'connect' : 'connected'
+  return arrayReply([
+    textValue('slave'),
+    textValue(master?.host ?? ''),
+    integerReply(master?.port ?? 0),
+    textValue(state),
+    integerReply(view.appliedIndex)
+  ])
+}
+
+export const time: Command = {
+  name: 'TIME',
+  arity: 1,
+  flags: ['fast'],
+  group: 'server',
+  summary: "The server's time: seconds since 1970, and the microseconds of the second that runs.",
+  ...alsoInScripts(({ server }) => {
+    const ms = server.cluster?.view.time?.clientMs() ?? server.nowMs()
+    const seconds = Math.floor(ms / 1_000)
+    const micros = Math.floor((ms - seconds * 1_000) * 1_000)
+    return arrayReply([textValue(String(seconds)), textValue(String(micros))])
+  })
+}
+
+const moduleList: Command = {
+  name: 'MODULE LIST',
+  arity: 2,
+  flags: ['admin'],
+  group: 'server',
+  summary: 'No modules.',
+  serve: () => emptyArray
+}
+
+export const moduleCommand = container({ name: 'MODULE', group: 'server', summary: 'There are no modules.' }, [
+  moduleList
+])
+
+export const debug = refusedCommand('DEBUG', -2)
+
+export const lolwut: Command = {
+  name: 'LOLWUT',
+  arity: -1,
+  flags: ['fast'],
+  group: 'server',
+  summary: 'A year of sediment.',
+  serve: ({ server }) => ({
+    kind: 'text',
+    text: `~~~~~~~~\n========\n~~~~~~~~\nvarve ver. ${server.version}\n`
+  })
+}

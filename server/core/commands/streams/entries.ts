@@ -1,0 +1,246 @@
+// The commands that add, read and remove the entries of a stream, as in Redis.
+import {
+  addAndTrim,
+  compareIds,
+  excessOf,
+  fewIdsMax,
+  highestId,
+  idAtTime,
+  idInMillisecond,
+  isLowest,
+  limitedRanks,
+  parseId,
+  removeExcess,
+  type StoredStream,
+  type StreamId,
+  type Trim
+} from '../../../../lib/internal/collections.ts'
+import { type Arguments, argument, oneKey, wordOf } from '../../../base/protocol/description.ts'
+import { emptyArray, integerReply, missing, missingArray, ok, type Reply } from '../../../base/protocol/reply.ts'
+import { integerAt, refuse } from '../base/arguments.ts'
+import { change, save, saveInSlices, streams } from '../base/collections.ts'
+import type { Command } from '../base/command.ts'
+import { replyWith } from '../base/elements.ts'
+import { notANumber, syntaxError } from '../base/expiry.ts'
+import type { Keyspace, ReplyOrSteps, Steps } from '../base/keyspace.ts'
+import { wholeNumberOf } from '../base/number.ts'
+import { refusalOfOption } from '../base/refused-options.ts'
+import { entries, idOf, idReply, idTextOf, intervalEndOf, invalidId, isSign } from './ids.ts'
+import { changeAll, isPolicy, policyUsage } from './streams.ts'
+
+interface Options {
+  readonly trim: Trim | undefined
+  readonly creates: boolean
+  readonly asked: ReturnType<typeof askedIdOf>
+  /** The index of the first argument that is no option. */
+  readonly end: number
+}
+
+function notNegative(args: Arguments, index: number, name: string): number {
+  const number = integerAt(args, index)
+  return number >= 0 ? number : refuse(`The ${name} argument must be >= 0.`)
+}
+
+/** The options of XADD and XTRIM, in any order. */
+function optionsOf(args: Arguments, isAdding: boolean): Options {
+  let [keep, limit]: [Trim['keep'] | undefined, number | undefined] = [undefined, undefined]
+  let [isApproximate, creates, at] = [false, true, 1]
+  let policy: Trim['policy']
+  for (; at < args.length && !isSign(argument(args, at), '*'); at++) {
+    const [word, left] = [wordOf(argument(args, at)), args.length - 1 - at]
+    if ((word === 'MAXLEN' || word === 'MINID') && left > 0) {
+      if (keep !== undefined) refuse('syntax error, MAXLEN and MINID options at the same time are not compatible')
+      isApproximate = left > 1 && isSign(argument(args, at + 1), '~')
+      at += isApproximate || (left > 1 && isSign(argument(args, at + 1), '=')) ? 2 : 1
+      keep = word === 'MAXLEN' ? notNegative(args, at, word) : idOf(argument(args, at))
+    } else if (word === 'LIMIT' && left > 0) limit = notNegative(args, ++at, word)
+    else if (word === 'NOMKSTREAM' && isAdding) creates = false
+    else if (policy === undefined && isPolicy(word)) policy = word
+    else break
+  }
+  if (at < args.length && !isAdding) refuse(syntaxError)
+  const asked = at < args.length ? askedIdOf(argument(args, at)) : undefined
+  if (limit && keep === undefined) refuse('syntax error, LIMIT cannot be used without specifying a trimming strategy')
+  if (keep === undefined && !isAdding) refuse('syntax error, XTRIM must be called with a trimming strategy')
+  if (limit !== undefined && !isApproximate) refuse('syntax error, LIMIT cannot be used without the special ~ option')
+  return { trim: keep === undefined ? undefined : { keep, isApproximate, limit, policy }, creates, asked, end: at }
+}
+
+/** Undefined for `*`. `5-*` is the first id of that millisecond, and not exact. */
+function askedIdOf(bytes: Buffer): { readonly id: StreamId; readonly isExact: boolean } | undefined {
+  if (isSign(bytes, '*')) return undefined
+  const text = idTextOf(bytes)
+  const isExact = !text.endsWith('-*')
+  return {
+    id:
+      parseId(isExact ? text : `${text.slice(0, -1)}0`) ?? refuse(refusalOfOption('XADD', wordOf(bytes)) ?? invalidId),
+    isExact
+  }
+}
+
+function add(db: Keyspace, args: Arguments): ReplyOrSteps {
+  const { trim, creates, asked, end } = optionsOf(args, true)
+  const fields = args.slice(end + 1)
+  if (fields.length === 0 || fields.length % 2 === 1) refuse("wrong number of arguments for 'xadd' command")
+  if (asked?.isExact === true && isLowest(asked.id)) refuse('The ID specified in XADD must be greater than 0-0')
+  const stream = streams.get(db, argument(args, 0))
+  if (!creates && !stream.exists) return missing
+  const { lastId } = stream
+  if (compareIds(lastId, highestId) === 0)
+    refuse('The stream has exhausted the last possible ID, unable to add more items')
+  const id =
+    asked === undefined ? idAtTime(lastId, db.nowMs) : asked.isExact ? asked.id : idInMillisecond(lastId, asked.id)
+  if (id === undefined || compareIds(id, lastId) <= 0)
+    refuse('The ID specified in XADD is equal or smaller than the target stream top item')
+  const excess = trim === undefined ? 0 : excessOf(stream, trim, id)
+  if (excess > 0) return trimming(db, stream, addAndTrim(stream, { id, fields }, excess, trim), id)
+  stream.insert({ id, fields })
+  save(db, stream, 'xadd')
+  return idReply(id)
+}
+
+function* trimming(db: Keyspace, stream: StoredStream, steps: Steps<number>, id: StreamId): Steps<Reply> {
+  const removed = yield* steps
+  yield* saveInSlices(db, stream, 'xadd')
+  if (removed > 0) db.notify('xtrim', stream.key)
+  return idReply(id)
+}
+
+const trimUsage = '(MAXLEN | MINID) [= | ~] threshold [LIMIT count]'
+
+const xadd: Command = {
+  name: 'XADD',
+  arity: -5,
+  flags: ['write', 'fast'],
+  keyFlags: ['RW update'],
+  keys: oneKey,
+  group: 'stream',
+  summary: 'Adds an entry to a stream, and returns its id.',
+  usage: `key [NOMKSTREAM] ${policyUsage} [${trimUsage}] (* | id) field value [field value ...]`,
+  run: add
+}
+
+const xtrim: Command = {
+  name: 'XTRIM',
+  arity: -4,
+  flags: ['write', 'allow_oom'],
+  keyFlags: ['RW delete'],
+  keys: oneKey,
+  group: 'stream',
+  summary: 'Removes the oldest entries of a stream, and returns their number.',
+  usage: `key ${trimUsage} ${policyUsage}`,
+  run: (db, args) => {
+    const { trim } = optionsOf(args, false)
+    const stream = streams.get(db, argument(args, 0))
+    const excess = excessOf(stream, trim as Trim)
+    return excess === 0 ? integerReply(0) : trimmed(db, stream, removeExcess(stream, excess, trim))
+  }
+}
+
+function* trimmed(db: Keyspace, stream: StoredStream, steps: Steps<number>): Steps<Reply> {
+  const removed = yield* steps
+  if (removed > 0) yield* saveInSlices(db, stream, 'xtrim')
+  return integerReply(removed)
+}
+
+const xdel: Command = {
+  name: 'XDEL',
+  arity: -3,
+  flags: ['write', 'allow_oom', 'fast'],
+  keyFlags: ['RW delete'],
+  keys: oneKey,
+  group: 'stream',
+  summary: 'Removes entries of a stream, and returns how many of them existed.',
+  usage: 'key id [id ...]',
+  run: (db, args) => {
+    const stream = streams.get(db, argument(args, 0))
+    if (!stream.exists) return integerReply(0)
+    if (args.length - 1 > fewIdsMax)
+      return changeAll(db, stream, { args, from: 1, event: 'xdel' }, (ids) => stream.removeAll(ids))
+    const ids = args.slice(1).map(idOf)
+    return change(db, stream, { count: ids.length, event: 'xdel' }, (i) => stream.remove(ids[i] as StreamId))
+  }
+}
+
+const xlen: Command = {
+  name: 'XLEN',
+  arity: 2,
+  flags: ['read', 'fast'],
+  keyFlags: ['RO'],
+  keys: oneKey,
+  group: 'stream',
+  summary: 'Returns the number of entries in a stream.',
+  usage: 'key',
+  run: (db, args) => integerReply(streams.read(db, argument(args, 0)).size)
+}
+
+const rangeCommand = (name: string, isReverse: boolean): Command => ({
+  name,
+  arity: -4,
+  flags: ['read'],
+  keyFlags: ['RO access'],
+  keys: oneKey,
+  group: 'stream',
+  summary: `Returns the entries of a stream between two ids, the ${isReverse ? 'newest' : 'oldest'} first.`,
+  usage: `key ${isReverse ? 'end start' : 'start end'} [COUNT count]`,
+  run: (db, args) => {
+    const first = intervalEndOf(argument(args, isReverse ? 2 : 1), false)
+    const last = intervalEndOf(argument(args, isReverse ? 1 : 2), true)
+    let count = -1
+    for (let at = 3; at < args.length; at += 2) {
+      if (wordOf(argument(args, at)) !== 'COUNT' || at + 1 === args.length) return syntaxError
+      count = Math.max(0, integerAt(args, at + 1))
+    }
+    const stream = streams.read(db, argument(args, 0))
+    if (!stream.exists) return emptyArray
+    if (count === 0) return missingArray
+    const ranks = limitedRanks(stream.ranksOfIds(first, last), 0, count, isReverse)
+    return replyWith(db, entries, ranks.end - ranks.start, stream.reader(ranks, isReverse))
+  }
+})
+
+const xsetid: Command = {
+  name: 'XSETID',
+  arity: -3,
+  flags: ['write', 'fast'],
+  keyFlags: ['RW update'],
+  keys: oneKey,
+  group: 'stream',
+  summary: 'Sets the last id of a stream, and what it remembers of removed entries.',
+  usage: 'key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]',
+  run: (db, args) => {
+    const lastId = idOf(argument(args, 1))
+    let [entriesAdded, maxDeletedId]: [bigint | undefined, StreamId | undefined] = [undefined, undefined]
+    for (let at = 2; at < args.length; at += 2) {
+      const [word, value] = [wordOf(argument(args, at)), args[at + 1] ?? refuse(syntaxError)]
+      if (word === 'ENTRIESADDED') entriesAdded = wholeNumberOf(value) ?? refuse(notANumber)
+      else maxDeletedId = word === 'MAXDELETEDID' ? idOf(value) : refuse(syntaxError)
+      if (entriesAdded !== undefined && entriesAdded < 0n) refuse('entries_added must be positive')
+      if (maxDeletedId !== undefined && compareIds(lastId, maxDeletedId) < 0)
+        refuse('The ID specified in XSETID is smaller than the provided max_deleted_entry_id')
+    }
+    const stream = streams.get(db, argument(args, 0))
+    if (!stream.exists) refuse('no such key')
+    if (stream.size > 0 && compareIds(lastId, stream.idAt(stream.size - 1)) < 0)
+      refuse('The ID specified in XSETID is smaller than the target stream top item')
+    if (entriesAdded !== undefined && entriesAdded < stream.size)
+      refuse('The entries_added specified in XSETID is smaller than the target stream length')
+    stream.setHistory({
+      lastId,
+      entriesAdded: entriesAdded ?? stream.entriesAdded,
+      maxDeletedId: maxDeletedId === undefined || isLowest(maxDeletedId) ? stream.maxDeletedId : maxDeletedId
+    })
+    save(db, stream, 'xsetid')
+    return ok
+  }
+}
+
+export const streamEntries: readonly Command[] = [
+  xadd,
+  xtrim,
+  xdel,
+  xlen,
+  rangeCommand('XRANGE', false),
+  rangeCommand('XREVRANGE', true),
+  xsetid
+]

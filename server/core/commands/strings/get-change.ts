@@ -1,0 +1,68 @@
+// GETSET key value, GETDEL key and GETEX key [EX s | PX ms | EXAT s | PXAT ms | PERSIST]: return the value of a key,
+// then replace it, delete it or change its expiry time, as in Redis.
+
+import { argument, oneKey } from '../../../base/protocol/description.ts'
+import { missing, valueOrMissing, valueReply } from '../../../base/protocol/reply.ts'
+import type { Command } from '../base/command.ts'
+import { expireAt, expiryOfOptions, noExpiryOptions, syntaxError, takeExpiryOption, timeOf } from '../base/expiry.ts'
+import { wrongType } from '../base/keyspace.ts'
+import { isCollection } from '../base/strings.ts'
+
+export const getset: Command = {
+  name: 'GETSET',
+  arity: 3,
+  flags: ['write', 'fast'],
+  keys: oneKey,
+  group: 'string',
+  summary: 'Stores a value, and returns the previous one.',
+  usage: 'key value',
+  run: (db, args) => {
+    const before = db.read(argument(args, 0))
+    db.put(argument(args, 0), argument(args, 1))
+    return valueOrMissing(before?.value)
+  }
+}
+
+export const getdel: Command = {
+  name: 'GETDEL',
+  arity: 2,
+  flags: ['write', 'fast', 'allow_oom'],
+  keyFlags: ['RW access delete'],
+  keys: oneKey,
+  group: 'string',
+  summary: 'The value of a key, which is removed.',
+  usage: 'key',
+  run: (db, args) => {
+    const before = db.read(argument(args, 0))
+    if (before !== undefined) db.del(argument(args, 0))
+    return valueOrMissing(before?.value)
+  }
+}
+
+export const getex: Command = {
+  name: 'GETEX',
+  arity: -2,
+  flags: ['write', 'fast', 'allow_oom'],
+  keys: oneKey,
+  group: 'string',
+  summary: 'Returns the value of a key, and changes its expiry time.',
+  usage: 'key [EX seconds | PX milliseconds | EXAT seconds | PXAT milliseconds | PERSIST]',
+  run: (db, args) => {
+    const key = argument(args, 0)
+    const options = noExpiryOptions()
+    for (let i = 1; i < args.length; ) {
+      const taken = takeExpiryOption(args, i, 'PERSIST', options)
+      if (taken === 0) return syntaxError
+      i += taken
+    }
+    const expiry = expiryOfOptions(options, 'getex')
+    const entry = db.readAny(key)
+    if (entry === undefined) return missing
+    if (isCollection(entry)) return wrongType
+    if (expiry !== undefined && 'kind' in expiry) return expiry
+    const { value } = db.whole(key, entry)
+    if (expiry !== undefined) expireAt(db, key, entry, timeOf(expiry, db.nowMs))
+    else if (options.hasKeyword && entry.expiresAt !== undefined) expireAt(db, key, entry, undefined)
+    return valueReply(value)
+  }
+}

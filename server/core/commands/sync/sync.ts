@@ -1,0 +1,118 @@
+// REPLCONF and SYNC, as far as `redis-cli --rdb` needs them. A client that has not sent REPLCONF rdb-only is a replica.
+// It is refused, because it would wait for later writes.
+//
+//   reply to SYNC = "$EOF:" mark CRLF · RDB · mark, after REPLCONF capa eof  |  "$" length CRLF · RDB
+
+import { argument, wordOf } from '../../../base/protocol/description.ts'
+import { refusalText } from '../../../base/protocol/refusals.ts'
+import { errorReply, ok, type Reply, unanswered } from '../../../base/protocol/reply.ts'
+import { slotsField } from '../../../base/rdb/read-file.ts'
+import { slotsIn } from '../../../base/topology/shards/map.ts'
+import { slotsText } from '../../../base/topology/shards/slot-set.ts'
+import { canAccessRange } from '../../auth/access.ts'
+import { PinnedDatabase } from '../../store/reading.ts'
+import { databaseIndexes } from '../../store/store.ts'
+import type { Caller } from '../base/caller.ts'
+import type { ChunkOutput, Command } from '../base/command.ts'
+import { checkAllSlots, lacksSlots } from '../base/slots.ts'
+import { type FileContent, writeSnapshot } from './snapshot-file.ts'
+
+interface SyncOptions {
+  isFileOnly?: boolean
+  takesMark?: boolean
+  isFunctionsOnly?: boolean
+}
+
+const announced = new WeakMap<Caller, SyncOptions>()
+
+const replconf: Command = {
+  name: 'REPLCONF',
+  arity: -1,
+  flags: ['admin', 'dangerous', 'alone'],
+  group: 'server',
+  summary: 'Prepares the connection for SYNC.',
+  usage: '[option value ...]',
+  serve: (caller, args) => {
+    const options = { ...announced.get(caller) }
+    for (let i = 0; i < args.length; i += 2) {
+      const [name, value] = [wordOf(argument(args, i)), i + 1 < args.length ? wordOf(argument(args, i + 1)) : undefined]
+      if (name === 'CAPA' && value !== undefined) options.takesMark ||= value === 'EOF'
+      else if (name === 'RDB-ONLY' && (value === '0' || value === '1')) options.isFileOnly = value === '1'
+      else if (name === 'RDB-FILTER-ONLY' && value === 'FUNCTIONS') options.isFunctionsOnly = true
+      else return errorReply(refusalText('REPLCONF'))
+    }
+    announced.set(caller, options)
+    return ok
+  }
+}
+
+const sync: Command = {
+  name: 'SYNC',
+  arity: -1,
+  flags: ['admin', 'dangerous', 'alone'],
+  waitsForServers: true,
+  group: 'server',
+  summary: 'After REPLCONF rdb-only 1, sends all data as an RDB file and closes the connection.',
+  serve: async (caller, args, _, output) => {
+    const options = announced.get(caller)
+    if (!options?.isFileOnly || args.length > 0 || output === undefined) return errorReply(refusalText('SYNC'))
+    if (!canAccessRange(caller.access, {})) return errorReply('SYNC needs a grant to read all keys', 'NOPERM')
+    const pinned = new PinnedDatabase(caller.reads, 0, 'owned')
+    try {
+      const ownership = await pinned.ownership()
+      // A backup has to be possible while the target of a fenced move is down.
+      if (ownership?.isFenced !== true) checkAllSlots(ownership)
+      const fields = {
+        'varve-ver': caller.server.version,
+        ctime: Math.floor(caller.server.nowMs() / 1000),
+        ...(ownership && lacksSlots(ownership) && { [slotsField]: slotsText(slotsIn(ownership.record.owned)) })
+      }
+      const databases = options.isFunctionsOnly ? [] : databaseIndexes
+      caller.isSyncing = true
+      const { dataFormat } = caller.server.store.databases
+      return await sendFile({ pinned, fields, databases, dataFormat }, options, caller, output)
+    } finally {
+      caller.isSyncing = false
+      await pinned.close()
+    }
+  }
+}
+
+async function sendFile(
+  content: FileContent,
+  { takesMark }: SyncOptions,
+  { link, server }: Caller,
+  output: ChunkOutput
+): Promise<Reply> {
+  let hasBegun = false
+  const send = (chunk: Uint8Array): Promise<void> => {
+    hasBegun = true
+    // The connection frees what it has sent, so it gets a copy.
+    return output.send([{ kind: 'encoded', bytes: Buffer.from(chunk), count: 0 }])
+  }
+  /** Returns the length of the file. */
+  const write = async (onChunk?: typeof send): Promise<number> => {
+    let length = 0
+    await writeSnapshot(content, (chunk) => {
+      if (link.hasEnded) throw new Error('The connection of SYNC has ended.')
+      length += chunk.length
+      return onChunk?.(chunk)
+    })
+    return length
+  }
+  try {
+    const mark = takesMark ? Buffer.from(server.store.databases.randomBytes(20)).toString('hex') : ''
+    // A first pass measures the file, so that it needs neither memory nor disk space.
+    await send(Buffer.from(takesMark ? `$EOF:${mark}\r\n` : `$${await write()}\r\n`))
+    await write(send)
+    link.close()
+    return { kind: 'encoded', bytes: Buffer.from(mark), count: 1 }
+  } catch (error) {
+    if (link.hasEnded) return unanswered
+    // The client would take an error reply for a part of the file.
+    if (hasBegun) link.destroy()
+    throw error
+  }
+}
+
+export const syncCommands: readonly Command[] = [replconf, sync]

@@ -1,0 +1,66 @@
+// ByteQueue: the bytes of a connection that wait to be decoded or sent.
+import { lineFeed } from '../../base/protocol/line-ends.ts'
+
+const blockBytes = 16 * 2 ** 10
+
+export class ByteQueue {
+  readonly #chunks: Buffer[] = []
+  #bytes = 0
+  /** The unused rest of the block that ends with the last chunk. */
+  #room: Buffer | undefined
+
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  push(chunk: Buffer): void {
+    this.#chunks.push(chunk)
+    this.#bytes += chunk.length
+    this.#room = undefined
+  }
+
+  /** Adds a copy, which keeps no shared buffer in memory. Short chunks are joined. */
+  pushCopy(chunk: Buffer): void {
+    const last = this.#chunks.at(-1)
+    let copied = 0
+    if (last !== undefined && this.#room !== undefined) {
+      copied = chunk.copy(this.#room)
+      this.#chunks[this.#chunks.length - 1] = Buffer.from(last.buffer, last.byteOffset, last.length + copied)
+      this.#room = this.#room.subarray(copied)
+      this.#bytes += copied
+    }
+    if (copied === chunk.length) return
+    const block = Buffer.allocUnsafeSlow(Math.max(blockBytes, chunk.length - copied))
+    const length = chunk.copy(block, 0, copied)
+    this.push(block.subarray(0, length))
+    this.#room = block.subarray(length)
+  }
+
+  clear(): void {
+    this.#chunks.length = 0
+    this.#bytes = 0
+  }
+
+  /**
+   * Takes the next bytes, at most `bytesMax`, and with `lines` at most up to the next line break. Undefined if there
+   * are none.
+   */
+  next(bytesMax: number, lines: boolean): Buffer | undefined {
+    const [chunk] = this.#chunks
+    if (chunk === undefined) return undefined
+    const lineEnd = lines ? chunk.indexOf(lineFeed) : -1
+    const end = Math.min(lineEnd === -1 ? chunk.length : lineEnd + 1, bytesMax)
+    this.#bytes -= end
+    if (end === chunk.length) return this.#chunks.shift()
+    this.#chunks[0] = chunk.subarray(end)
+    return chunk.subarray(0, end)
+  }
+
+  /** Takes the next chunk if it is the only one and has at most `bytesMax` bytes. */
+  nextShort(bytesMax: number): Buffer | undefined {
+    const [chunk] = this.#chunks
+    if (this.#chunks.length !== 1 || chunk === undefined || chunk.length > bytesMax) return undefined
+    this.#bytes = 0
+    return this.#chunks.pop()
+  }
+}

@@ -1,0 +1,448 @@
+// ClientConnection: serves one connection. It owns the socket, and it answers requests in the order in which they
+// arrived.
+//
+//   socket ─▶ RequestReader ─▶ Requests ─▶ Answering ─▶ ReplyWriter ─▶ socket
+//
+// One chunk of input is served at a time, and the socket is paused while another waits. Replies are sent in slices of
+// about `replyBytesMax`, with published messages between them. Many clients send a whole pipeline before they read, so a
+// connection whose replies are not taken goes on reading, as far as memory.ts allows.
+
+import { endpointText } from '../../base/net/addresses.ts'
+import { type Connection, endAndLinger } from '../../base/net/connection.ts'
+import { turn } from '../../base/net/turn.ts'
+import { errorReply, type Reply, sizeOf } from '../../base/protocol/reply.ts'
+import type { Codec } from '../../base/protocol/request.ts'
+import { RespCodec } from '../../base/protocol/resp.ts'
+import type { Identity } from '../auth/users.ts'
+import type { Link, ServerView } from '../commands/base/caller.ts'
+import { Caller } from '../commands/base/caller.ts'
+import { subscriptionsOf } from '../services/pubsub/broker.ts'
+import { Answering, type BarrierNeeded } from './answering.ts'
+import type { Limits } from './limits.ts'
+import type { Memory } from './memory.ts'
+import { isPaused } from './pausing.ts'
+import { type BarrierOutcome, type BarrierWaiter, readBarrier } from './read-barrier.ts'
+import type { Writing } from './reply-writer.ts'
+import { ReplyWriter } from './reply-writer.ts'
+import { RequestReader } from './request-reader.ts'
+import type { Requests } from './requests.ts'
+import { type Stage, stages } from './stages.ts'
+import { Timeouts } from './timeouts.ts'
+import { cutAtUnsent, dropUnwanted } from './unsent-replies.ts'
+
+export interface ConnectionContext {
+  readonly id: number
+  readonly server: ServerView
+  readonly isOnClusterPort: boolean
+  readonly socketPath: string | undefined
+  readonly identity?: Identity | undefined
+  readonly limits: Limits
+  readonly memory: Memory
+  /** Reports an internal error of the server; the affected connection is closed. */
+  readonly onFault: (error: unknown) => void
+  readonly onLimit?: ((client: string, setting: string) => void) | undefined
+}
+
+/** The reason why serving has to wait: for replies, for room in the socket, or for a read barrier. */
+type Wait = Promise<Reply[] | undefined> | BarrierNeeded
+
+/** Longer chunks are worth a lookup of their own and do not join the common lookup of a turn. */
+const preparedBytesMax = 1_024
+
+/** With more undecoded input than this, other connections are served between two chunks. */
+const turnBytesMax = 128 * 2 ** 10
+
+export class ClientConnection implements Link, Writing, BarrierWaiter {
+  readonly caller: Caller
+  readonly address: string
+  readonly localAddress: string
+  readonly remoteHost: string
+  readonly socketPath: string | undefined
+  readonly isOnClusterPort: boolean
+  /** Resolves when the socket is closed and all requests of this connection have ended. */
+  readonly closed: Promise<void>
+  inputBytes = 0
+  outputBytes = 0
+  quietTicks = 0
+  isWaiting = false
+  readonly #socket: Connection
+  readonly #context: ConnectionContext
+  readonly #reader: RequestReader
+  readonly #writer: ReplyWriter
+  readonly #answering: Answering
+  readonly #timeouts: Timeouts
+  /** Decoded requests, not all of them answered. */
+  #requests: Requests | undefined
+  #isServing = false
+  /** The bytes sent and the requests decoded up to the last tick. */
+  #progress = 0
+  #stage: Stage = stages.open
+  /** Input has arrived since the last tick. */
+  #isActive = false
+  /** The client has left the replies to its present input unread for a whole tick. */
+  #isLate = false
+  #endsWithReply = false
+  #whenServed: Promise<void> | undefined
+  #resolveServed: (() => void) | undefined
+  #activeMs: number
+  #resolveClosed: () => void = () => {}
+
+  constructor(socket: Connection, context: ConnectionContext) {
+    const { socketPath, limits, memory } = context
+    const formatAddress = (host = '', port = 0) =>
+      socketPath === undefined ? endpointText({ host, port }) : `${socketPath}:0`
+    this.address = formatAddress(socket.remoteAddress, socket.remotePort)
+    this.localAddress = formatAddress(socket.localAddress, socket.localPort)
+    this.remoteHost = socketPath ?? socket.remoteAddress ?? ''
+    this.socketPath = socketPath
+    this.isOnClusterPort = context.isOnClusterPort
+    this.caller = new Caller(context.id, context.server, this, context.identity)
+    this.#socket = socket
+    this.#context = context
+    this.#activeMs = this.caller.connectedMs
+    this.#reader = new RequestReader(this.caller, this, context)
+    this.#writer = new ReplyWriter(socket, this, context)
+    this.#timeouts = new Timeouts(limits, this.#activeMs)
+    const onFault = (error: unknown) => this.#fail(error)
+    this.#answering = new Answering(this.caller, { holder: this, writer: this.#writer, limits, memory, onFault })
+    this.closed = new Promise((resolve) => {
+      this.#resolveClosed = resolve
+    })
+    socket.setNoDelay(true)
+    socket.on('data', (chunk: Buffer) => this.#receive(chunk))
+    socket.on('end', () => this.#drain())
+    socket.on('drain', () => this.#writer.drained())
+    socket.on('timeout', () => this.disconnect('limits.stalled_ms'))
+    // A reset by the client is an ordinary end of the connection; 'close' follows.
+    socket.on('error', () => {})
+    socket.on('close', () => {
+      this.caller.leave()
+      this.#writer.stopWaiting()
+      this.#finishIfClosed()
+    })
+  }
+
+  get isGone(): boolean {
+    return this.#socket.destroyed
+  }
+
+  get hasEnded(): boolean {
+    return this.isGone || this.#stage === stages.ended
+  }
+
+  get isDraining(): boolean {
+    return this.isGone || this.#stage !== stages.open
+  }
+
+  get isBlocked(): boolean {
+    return this.#writer.isBlocked
+  }
+
+  get expectsLong(): boolean {
+    return this.#answering.expectsLong
+  }
+
+  get isServing(): boolean {
+    return this.#isServing && !this.isWaiting
+  }
+
+  get codec(): Codec | undefined {
+    return this.#reader.codec
+  }
+
+  get language(): 'line' | 'resp' {
+    return this.codec?.name ?? 'line'
+  }
+
+  get version(): 2 | 3 {
+    const { codec } = this
+    return codec instanceof RespCodec ? codec.version : 2
+  }
+
+  /** Replies to earlier requests are still encoded in the previous version. */
+  set version(version: 2 | 3) {
+    const { codec } = this
+    if (!(codec instanceof RespCodec) || codec.version === version) return
+    this.#writer.flush()
+    codec.version = version
+  }
+
+  get activeMs(): number {
+    return this.#isActive ? this.#context.server.monotonicMs() : this.#activeMs
+  }
+
+  get heldBytes(): number {
+    return this.#reader.heldBytes
+  }
+
+  get unsentBytes(): number {
+    return this.#writer.unsentBytes
+  }
+
+  push(message: Reply): void {
+    if (!this.hasEnded) this.#writer.push(message)
+  }
+
+  /** Disconnects a client that exceeds its time limits; called about once a second. */
+  tick(nowMs: number): void {
+    const progress = this.#writer.sentBytes + this.#reader.requestCount
+    const isMoving = this.#isActive || progress !== this.#progress || (this.isServing && !this.isBlocked)
+    this.quietTicks = isMoving ? 0 : this.quietTicks + 1
+    this.#progress = progress
+    if (this.quietTicks > 0 && this.isBlocked) this.#isLate = true
+    if (this.isBlocked) this.regulate()
+    if (this.#isActive) this.#activeMs = nowMs
+    this.#isActive = false
+    this.caller.keptSnapshot?.tick(nowMs)
+    const exceeded = this.#timeouts.exceeded(
+      {
+        isAuthenticated: this.caller.isAuthenticated,
+        isCrowded: this.#context.server.clients.size > this.#context.limits.connectionsMax / 2,
+        isBusy:
+          this.#isServing ||
+          this.#socket.isPaused() ||
+          subscriptionsOf(this.caller) > 0 ||
+          this.#context.server.activity.monitors.clients.has(this.caller),
+        isUnfinished: this.#reader.decoder.isUnfinished,
+        heldBytes: this.inputBytes,
+        requests: this.#reader.requestCount,
+        activeMs: this.#activeMs
+      },
+      nowMs
+    )
+    // To close idle connections is routine, and would fill the log.
+    if (exceeded === 'limits.idle_ms') this.destroy()
+    else if (exceeded !== undefined) this.disconnect(exceeded)
+  }
+
+  /** Closes the connection once the replies up to the present request are written. */
+  close(): void {
+    this.#advance(stages.closing)
+  }
+
+  /** Answers what has been received, then closes the connection. Idempotent. */
+  stop(): Promise<void> {
+    this.#drain()
+    return this.closed
+  }
+
+  /**
+   * Closes the connection at the end of this turn, so that the client connects again and finds the new leader. Requests
+   * without a reply by then stay unanswered.
+   */
+  leave(): void {
+    this.#advance(stages.leaving)
+    setImmediate(() => this.#end())
+  }
+
+  /** Resolves when all input is answered; undefined if it is. */
+  whenServed(): Promise<void> | undefined {
+    if (this.#isServing) this.#whenServed ??= new Promise((resolve) => (this.#resolveServed = resolve))
+    return this.#whenServed
+  }
+
+  /** Closes the connection together with its next reply outside of a transaction. */
+  endWithReply(): void {
+    this.#endsWithReply = true
+  }
+
+  /** A connection that waits goes on reading, because it would not notice its closing otherwise. */
+  setWaiting(isWaiting: boolean): void {
+    this.isWaiting = isWaiting
+    if (!isWaiting) return
+    this.#requests?.own()
+    this.regulate()
+  }
+
+  /** Decides whether the socket is read, and whether requests run although earlier replies are not taken. */
+  regulate(): void {
+    if (this.hasEnded) return
+    const { memory } = this.#context
+    const hasRequests = this.#reader.undecodedBytes > 0 || this.#requests?.isAtEnd === false
+    const wantsInput = !this.isServing || this.isBlocked
+    if (!wantsInput || !memory.mayReceive(this, !hasRequests && !this.isWaiting)) this.#socket.pause()
+    else if (this.#socket.isPaused()) this.#socket.resume()
+    if (hasRequests && this.#stage < stages.closing && memory.mayRunAhead(this, this.#isLate))
+      this.#writer.stopWaiting()
+  }
+
+  disconnect(setting: string): void {
+    if (!this.isGone) this.#context.onLimit?.(this.address, setting)
+    this.destroy()
+  }
+
+  /** Closes the connection at once. */
+  destroy(): void {
+    this.#socket.destroy()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop()
+  }
+
+  // ── called by the turn ───────────────────────────────────────────────────────────────────────────────────────
+
+  barrierCompleted(outcome: BarrierOutcome): void {
+    this.#answering.barrierCompleted(outcome)
+  }
+
+  /** Adds the GETs at the beginning of a short chunk to the turn's common lookup. */
+  prepare(): void {
+    if (!this.caller.isAuthenticated || this.#stage >= stages.closing || this.language !== 'resp') return
+    try {
+      // Requests that were decoded earlier come first: they waited for a read barrier or for this turn.
+      this.#requests ??= this.#reader.nextShort(preparedBytesMax)
+      if (this.#requests !== undefined) this.#answering.prepare(this.#requests)
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
+  serve(): void {
+    this.#resume(undefined)
+  }
+
+  // ── serving ──────────────────────────────────────────────────────────────────────────────────────────────────
+
+  #receive(chunk: Buffer): void {
+    if (this.#stage === stages.ended) return
+    this.#isActive = true
+    this.#context.server.statistics.counts.bytesReceived += chunk.length
+    this.#context.server.statistics.counts.socketReads++
+    if (this.isWaiting || (this.#isServing && this.isBlocked)) {
+      this.#reader.keep(chunk)
+      this.regulate()
+      return
+    }
+    this.#reader.push(chunk)
+    if (this.#isServing) this.#socket.pause()
+    else {
+      this.#isServing = true
+      turn.serve(this)
+    }
+  }
+
+  /** Takes the replies that serving has waited for, and goes on until it has to wait again or all input is answered. */
+  readonly #resume = (replies: Reply[] | undefined): void => {
+    try {
+      if (replies !== undefined) this.#take(replies)
+      const wait = this.#serveNow()
+      if (wait === undefined) this.#served()
+      else if (wait instanceof Promise) wait.then(this.#resume, this.#abandon)
+      else readBarrier.wait(this, wait.barrier)
+    } catch (error) {
+      this.#abandon(error)
+    }
+  }
+
+  readonly #abandon = (error: unknown): void => {
+    this.#fail(error)
+    this.#served()
+  }
+
+  /** Serves the input until there is none left (undefined) or something has to be waited for. */
+  #serveNow(): Wait | undefined {
+    for (;;) {
+      const wait = this.#answerNow()
+      if (wait !== undefined) return wait
+      if (this.#stage === stages.closing) this.#end()
+      this.#requests = this.hasEnded ? undefined : this.#reader.next()
+      if (this.#requests === undefined) return undefined
+      if (this.#reader.undecodedBytes > turnBytesMax) return new Promise((resolve) => setImmediate(resolve, undefined))
+    }
+  }
+
+  /** Answers the decoded requests and writes the replies, slice by slice if they are long. */
+  #answerNow(): Wait | undefined {
+    const writer = this.#writer
+    const requests = this.#requests
+    if (writer.isInChunks) {
+      const full = writer.write()
+      if (full !== undefined) return full
+    }
+    // Messages may have been pushed while the connection waited.
+    if (requests === undefined) return writer.isEmpty ? undefined : writer.write()
+    if (!requests.isAtEnd) this.#answering.begin()
+    while (!requests.isAtEnd && this.#stage < stages.closing && !this.#socket.destroyed) {
+      if (writer.hasSlice) {
+        const full = writer.write()
+        if (full !== undefined) return full
+        this.#answering.begin()
+      }
+      const { pause } = this.#context.server.activity
+      if (pause.mode !== undefined && isPaused(requests.next, pause.mode, this.caller))
+        return writer.write() ?? pause.wait(this.caller)
+      const next = this.#answering.next(requests)
+      if (!Array.isArray(next)) return next
+      this.#take(next)
+    }
+    this.#requests = undefined
+    this.caller.tracking?.answered()
+    return writer.write()
+  }
+
+  #take(replies: Reply[]): void {
+    if (this.#stage === stages.ended) return
+    if (this.language === 'resp' && cutAtUnsent(replies, this.#stage)) this.close()
+    if (this.caller.repliesToDrop === 0) this.#writer.add(replies, this.#answering.bytes, this.#answering.isRead)
+    else {
+      const kept = dropUnwanted(replies, this.caller)
+      this.#writer.add(kept, sizeOf(kept), false)
+    }
+  }
+
+  #served(): void {
+    this.#isServing = this.#isLate = false
+    this.#requests = undefined
+    this.#resolveServed?.()
+    this.#whenServed = this.#resolveServed = undefined
+    if (this.inputBytes > 0 || this.#socket.isPaused()) this.regulate()
+    if (this.#stage !== stages.open || (this.#endsWithReply && this.#isBetweenCalls)) this.#end()
+    this.#finishIfClosed()
+  }
+
+  get #isBetweenCalls(): boolean {
+    return this.caller.transaction === undefined && this.caller.watched.size === 0 && !this.#reader.decoder.isUnfinished
+  }
+
+  #fail(error: unknown): void {
+    this.#context.onFault(error)
+    this.#socket.destroy()
+  }
+
+  // ── closing ──────────────────────────────────────────────────────────────────────────────────────────────────
+
+  #advance(stage: Stage): void {
+    if (stage > this.#stage) this.#stage = stage
+  }
+
+  #drain(): void {
+    this.#advance(stages.draining)
+    this.#context.server.waits.of(this.caller)?.end('release')
+    if (!this.#isServing) this.#end()
+  }
+
+  #end(): void {
+    const socket = this.#socket
+    if (this.#stage === stages.ended || socket.destroyed) return
+    this.#writer.finish()
+    this.#stage = stages.ended
+    this.#reader.clear()
+    this.#context.server.broker.leave(this.caller)
+    const codec = this.#reader.decoder
+    if (codec.name === 'line' && codec.isUnfinished) {
+      socket.write(codec.encode([errorReply('the last line has no line break, it was not executed')]))
+    }
+    // Input is still read, and dropped. Closing a socket with unread input would reset the connection, and the reset
+    // could overtake the last reply.
+    socket.resume()
+    endAndLinger(socket, this.#context.limits.lingerMs)
+  }
+
+  #finishIfClosed(): void {
+    if (!this.#socket.destroyed || this.#isServing) return
+    this.caller.watched.clear()
+    this.#context.memory.forget(this)
+    this.#resolveClosed()
+  }
+}

@@ -1,0 +1,137 @@
+// RequestReader: the input side of a connection. It keeps received bytes, detects the protocol by the first byte (RESP or
+// plain text, see text-input.ts), and decodes the bytes chunk by chunk, because decoded requests take several times the
+// memory of their bytes. It reports the memory of undecoded input and unfinished requests to `Memory`.
+
+import type { Codec, Decoded } from '../../base/protocol/request.ts'
+import { RespCodec } from '../../base/protocol/resp.ts'
+import type { Caller } from '../commands/base/caller.ts'
+import { ByteQueue } from './byte-queue.ts'
+import { earlyLimits, type Limits } from './limits.ts'
+import type { Holder, Memory } from './memory.ts'
+import { Requests } from './requests.ts'
+import { TextInput } from './text-input.ts'
+
+const star = 0x2a
+
+export interface ReaderContext {
+  readonly limits: Limits
+  readonly memory: Memory
+}
+
+export class RequestReader {
+  readonly #caller: Caller
+  readonly #holder: Holder
+  readonly #limits: Limits
+  readonly #memory: Memory
+  readonly #inbox = new ByteQueue()
+  readonly #resp: RespCodec
+  #text: TextInput | undefined
+  /** The input with which a connection changes from plain text to RESP. */
+  #afterText: Buffer | undefined
+  #codec: Codec | undefined
+  #chunkBytes = 0
+  #requestCount = 0
+
+  constructor(caller: Caller, holder: Holder, { limits, memory }: ReaderContext) {
+    this.#caller = caller
+    this.#holder = holder
+    this.#limits = limits
+    this.#memory = memory
+    this.#resp = new RespCodec(limits, { findsBursts: true })
+  }
+
+  /** The codec that holds the unfinished request. */
+  get decoder(): Codec {
+    return this.#text?.codec ?? this.#resp
+  }
+
+  /** The size of the input that is being served or is unfinished. */
+  get heldBytes(): number {
+    return this.decoder.heldBytes + this.#chunkBytes
+  }
+
+  get undecodedBytes(): number {
+    return this.#inbox.bytes
+  }
+
+  /** The codec for the replies to the present requests. Undefined until the first byte has been decoded. */
+  get codec(): Codec | undefined {
+    return this.#codec
+  }
+
+  /** Requests decoded so far. */
+  get requestCount(): number {
+    return this.#requestCount
+  }
+
+  push(chunk: Buffer): void {
+    this.#inbox.push(chunk)
+  }
+
+  /** `push` for input that may stay for long. */
+  keep(chunk: Buffer): void {
+    this.#inbox.pushCopy(chunk)
+    this.#memory.input(this.#holder, this.decoder.heldBytes + this.#inbox.bytes)
+  }
+
+  /** Drops the input that is not decoded yet. */
+  clear(): void {
+    this.#inbox.clear()
+    this.#memory.input(this.#holder, this.decoder.heldBytes)
+  }
+
+  /** Decodes the next chunk of input; undefined if there is none. REQUIRES: all earlier replies are encoded. */
+  next(): Requests | undefined {
+    const segment = this.#text && this.#nextSegment(this.#text)
+    if (segment !== undefined) return segment
+    this.#chunkBytes = 0
+    // Before a login the input is decoded line by line, because other limits apply to what follows a successful AUTH.
+    const chunk = this.#inbox.next(this.#limits.chunkBytesMax, !this.#caller.isAuthenticated)
+    return chunk && this.#decode(chunk)
+  }
+
+  /** Decodes the input if it is a single chunk of RESP with at most `bytesMax` bytes; undefined otherwise. */
+  nextShort(bytesMax: number): Requests | undefined {
+    const chunk = this.#text === undefined ? this.#inbox.nextShort(bytesMax) : undefined
+    return chunk && this.#decode(chunk)
+  }
+
+  #decode(chunk: Buffer): Requests {
+    if (this.#codec === undefined && chunk[0] !== star) {
+      this.#text = new TextInput(this.#limits, chunk)
+      this.#codec = this.#text.codec
+    }
+    const { decoder } = this
+    decoder.limits = this.#caller.isAuthenticated ? this.#limits : earlyLimits
+    this.#chunkBytes = chunk.length
+    const requests =
+      this.#text === undefined
+        ? this.#requestsOf(this.#resp.push(chunk), this.#resp)
+        : this.#decodeText(chunk, this.#text)
+    const held = decoder.heldBytes + this.#inbox.bytes
+    if (held !== this.#holder.inputBytes) this.#memory.input(this.#holder, held)
+    return requests
+  }
+
+  #decodeText(chunk: Buffer, text: TextInput): Requests {
+    this.#afterText = text.push(chunk)
+    return this.#nextSegment(text) ?? new Requests([], this.#caller, 'line')
+  }
+
+  #nextSegment(text: TextInput): Requests | undefined {
+    const segment = text.segments.shift()
+    if (segment !== undefined)
+      return this.#requestsOf(segment.requests, segment.language === 'line' ? text.codec : this.#resp)
+    const chunk = this.#afterText
+    if (chunk === undefined) return undefined
+    this.#text = this.#afterText = undefined
+    return this.#decode(chunk)
+  }
+
+  #requestsOf(decoded: Decoded[], codec: Codec): Requests {
+    this.#codec = codec
+    if (decoded.length > 0) this.#memory.requestArrived(this.#holder)
+    for (const item of decoded) this.#requestCount += item.kind === 'burst' ? item.count - item.from : 1
+    return new Requests(decoded, this.#caller, codec.name)
+  }
+}

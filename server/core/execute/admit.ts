@@ -1,0 +1,200 @@
+// admit: decides whether a request may be executed. Every request passes through it: those of clients, those in a
+// transaction (when they are queued, and again at EXEC), those of client sessions, forwarded ones and calls of scripts.
+
+import {
+  type Arguments,
+  acceptsCount,
+  type CommandRequest,
+  displayNameOf,
+  keysOf,
+  mayWrite,
+  shownText,
+  wordOf
+} from '../../base/protocol/description.ts'
+import { refusalNamed, refusalText } from '../../base/protocol/refusals.ts'
+import { errorReply, type Reply } from '../../base/protocol/reply.ts'
+import { slotOf } from '../../base/topology/slots.ts'
+import { noAccess } from '../auth/access.ts'
+import { refusalOf } from '../auth/permission.ts'
+import type { Caller, Transaction } from '../commands/base/caller.ts'
+import type { AdmittedRequest, Command, ResolvedCommand } from '../commands/base/command.ts'
+import { resolve, resolveAll } from '../commands/base/resolved.ts'
+import { lineCommands } from '../commands/line.ts'
+import { channelRefusal } from '../commands/pubsub/slots.ts'
+import { busyText } from '../lua/scripts.ts'
+import { importIsOpen } from '../services/import-guard.ts'
+import { subscriptionsOf } from '../services/pubsub/broker.ts'
+import { keyBytesMax } from '../store/store.ts'
+import { movedReply } from './errors.ts'
+import { letsScriptGoOn, removesOrMoves } from './reserve.ts'
+import { earlyRefusal } from './slots.ts'
+
+/** The state of the script that makes a call. */
+export interface ScriptOrigin {
+  readonly isReadOnly: boolean
+  /** As in Redis, a script that has begun to write is not stopped halfway by the quota. */
+  readonly passesQuota: boolean
+}
+
+/** The protocol in which a client sent the request, or its script. */
+export type Origin = 'resp' | 'line' | ScriptOrigin
+
+/** Stands in for the command of a request that has none. */
+export const unknown: ResolvedCommand = resolve({ name: '', arity: -1, flags: [], group: 'server', summary: '' })
+const resolvedLineCommands = resolveAll(lineCommands)
+
+export const noAuth = errorReply('Authentication required.', 'NOAUTH')
+const notInScriptsText = 'This Redis command is not allowed from script'
+const unknownInScriptsText = 'Unknown Redis command called from script'
+const notInScripts = errorReply(notInScriptsText)
+const keyTooLong = errorReply(`the key is longer than ${keyBytesMax} bytes`)
+const shownBytesMax = 128
+
+/** The result has a `reply` if the request is refused. */
+export function admit(
+  { name, spelt, args, clientName }: CommandRequest,
+  caller: Caller,
+  origin: Origin,
+  transaction: Transaction | undefined = caller.transaction,
+  isImported = false
+): AdmittedRequest {
+  const command = (origin === 'line' ? resolvedLineCommands.get(name) : commandOf(name, args, caller)) ?? unknown
+  let reply: Reply | undefined
+  // A client without a login does not learn whether a command exists.
+  if (caller.access === noAccess && !command.flags.includes('noauth')) reply = noAuth
+  else if (command === unknown) reply = errorReply(unknownFault({ name, spelt, args }, caller, origin))
+  else if (typeof origin !== 'string')
+    reply = formRefusal(command, args, origin) ?? callRefusal(command, args, caller, origin)
+  else
+    reply =
+      formRefusal(command, args, origin) ??
+      stateRefusal(asSent(command, clientName, caller), args, caller, origin, transaction)
+  // A follower leaves this to its leader, because it learns later that the import has ended.
+  if (!isImported && caller.server.activity.importGuard.refuses(command) && !caller.forwardsWrites)
+    reply ??= importIsOpen
+  return { name, spelt, args, command, kind: reply === undefined ? command.kind : 'answered', reply }
+}
+
+/** A follower forwards EVALSHA as EVAL, which the user need not be allowed to run. */
+const asSent = (command: Command, clientName: string | undefined, caller: Caller): Command =>
+  (clientName !== undefined && command.forwardedAs !== undefined && commandOf(clientName, [], caller)) || command
+
+/** Finds the command, or the subcommand of a container such as CLIENT. */
+export function commandOf(name: string, args: Arguments, { server }: Caller): ResolvedCommand | undefined {
+  const command = server.commands.get(name) as ResolvedCommand | undefined
+  const word = args[0]
+  return command?.subcommands === undefined || word === undefined ? command : command.subcommands.get(wordOf(word))
+}
+
+function formRefusal(command: Command, args: Arguments, origin: Origin): Reply | undefined {
+  if (!acceptsCount(command, args)) return wrongCount(command, origin)
+  const fault = command.fault?.(args)
+  if (fault !== undefined) return errorReply(fault)
+  return hasTooLong(args) && hasTooLong(keysOf(command, args)) ? keyTooLong : undefined
+}
+
+const wrongCount = (command: Command, origin: Origin): Reply =>
+  typeof origin === 'string'
+    ? errorReply(`wrong number of arguments for '${displayNameOf(command)}' command`)
+    : errorReply('Wrong number of args calling Redis command from script')
+
+function hasTooLong(words: readonly Uint8Array[]): boolean {
+  for (let i = 0; i < words.length; i++) if ((words[i] as Uint8Array).length > keyBytesMax) return true
+  return false
+}
+
+/** The refusals of a call that depend on its script, the user or the server. */
+function callRefusal(
+  command: ResolvedCommand,
+  args: Arguments,
+  caller: Caller,
+  script: ScriptOrigin
+): Reply | undefined {
+  if (command.runInScript === undefined) return notInScripts
+  if (script.isReadOnly && mayWrite(command))
+    return errorReply('Write commands are not allowed from read-only scripts.')
+  if (command.needsSync?.(args) === true) return errorReply('SYNC is not allowed from script')
+  const refusal = refusalOf(caller.access, command, args)
+  if (refusal !== undefined) return refusal
+  const overQuota = caller.server.activity.quota.refusalOf(command, args)
+  return overQuota === undefined || script.passesQuota || letsScriptGoOn(command, args) ? undefined : overQuota
+}
+
+/** The refusals of a request that depend on the user, the connection or the server. */
+function stateRefusal(
+  command: Command,
+  args: Arguments,
+  caller: Caller,
+  origin: 'resp' | 'line',
+  transaction?: Transaction
+): Reply | undefined {
+  const { scripts } = caller.server
+  if (subscriptionsOf(caller) > 0 && caller.version === 2 && !command.flags.includes('subscribed')) {
+    const allowed = '(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET'
+    return errorReply(`Can't execute '${displayNameOf(command)}': only ${allowed} are allowed in this context`)
+  }
+  return (
+    refusalOf(caller.access, command, args) ??
+    (origin === 'resp' ? redirection(command, args, caller) : undefined) ??
+    quotaRefusal(command, args, caller, transaction) ??
+    (scripts.isBusy && origin === 'resp' ? busyRefusal(command) : undefined)
+  )
+}
+
+function quotaRefusal(command: Command, args: Arguments, caller: Caller, transaction?: Transaction): Reply | undefined {
+  const refusal = caller.server.activity.quota.refusalOf(command, args)
+  if (refusal === undefined) return undefined
+  if (transaction?.isBroken === false) {
+    const first = transaction.firstWrite ?? { command, args }
+    if (removesOrMoves(first.command, first.args)) return undefined
+  }
+  // A full shard gives slots away, and its clients must learn of that.
+  return earlyRefusal(command, args, caller) ?? refusal
+}
+
+/** These commands find and change the leader, which ends its script. */
+const ofLeadership = /^(FAILOVER|SENTINEL|CLUSTER|VARVE\.CLUSTER)\b/
+
+const busyRefusal = ({ name, flags }: Command): Reply | undefined =>
+  flags.includes('allow_busy') || flags.includes('noauth') || ofLeadership.test(name)
+    ? undefined
+    : errorReply(busyText, 'BUSY')
+
+/**
+ * On the cluster port a follower redirects reads too, unless the client sent READONLY, as a replica of Redis Cluster
+ * does. After the first MOVED, node-redis closes the connection and would fail the reads in progress.
+ */
+function redirection(command: Command, args: Arguments, caller: Caller): Reply | undefined {
+  if (command.channels !== undefined) return channelRefusal(command.name, args, caller)
+  const leader = caller.link.isOnClusterPort ? caller.server.cluster?.ports.movedTo : undefined
+  if (leader === undefined || (caller.readsLocally && !command.flags.includes('write'))) return undefined
+  const [key] = keysOf(command, args)
+  return key === undefined ? undefined : (earlyRefusal(command, args, caller) ?? movedReply(leader, slotOf(key)))
+}
+
+/** RESP clients get the same words as from Redis, because they compare them. */
+function unknownFault({ name, spelt = name, args }: CommandRequest, { server }: Caller, origin: Origin): string {
+  if (origin === 'line') {
+    const shown = /^[\x21-\x7e]+$/.test(name) ? ` ${name}` : ''
+    return `unknown command${shown}, there are ${[...lineCommands.keys()].join(' ')}`
+  }
+  const word = server.commands.has(name) ? args[0] : undefined
+  const refused = refusedFault(word === undefined ? [name] : [name, wordOf(word)], origin)
+  if (refused !== undefined || origin !== 'resp') return refused ?? unknownInScriptsText
+  if (word !== undefined) return `unknown subcommand '${shownText(word, shownBytesMax)}'. Try ${name} HELP.`
+  let shown = ''
+  for (const arg of args) {
+    if (shown.length >= shownBytesMax) break
+    shown += `'${shownText(arg, shownBytesMax - shown.length)}' `
+  }
+  return `unknown command '${shownText(Buffer.from(spelt, 'latin1'), shownBytesMax)}', with args beginning with: ${shown}`
+}
+
+/** Clients detect a missing feature by the words with which Redis begins its error, so those come first. */
+function refusedFault(words: readonly string[], origin: Origin): string | undefined {
+  const refusal = words.every((word) => /^[\w.-]+$/.test(word)) ? refusalNamed(words.join('|')) : undefined
+  if (refusal === undefined) return undefined
+  const text = refusalText(words.join(' '))
+  if (origin !== 'resp') return `${refusal.isOfCore ? notInScriptsText : unknownInScriptsText}: ${text}`
+  return refusal.isOfCore ? text : `unknown ${words.length > 1 ? 'subcommand' : 'command'} '${words.at(-1)}': ${text}`
+}

@@ -1,0 +1,129 @@
+// CommandCollections: the store of the collections in one database, for the commands of one client. Grants and observers
+// concern only heads. Sub-entries can be reached only through a head, and each change of them writes it.
+import { CacheMiss, type DataFormat, type Entry, type Steps } from '../../../lib/internal/base.ts'
+import { type CollectionStore, type Thresholds, WorkspaceStore } from '../../../lib/internal/collections.ts'
+import type { Workspace } from '../../../lib/internal/workspace.ts'
+import type { Reply } from '../../base/protocol/reply.ts'
+import { needsClusterVersion, noIndexes, noJsonCommands } from '../commands/base/cluster-version.ts'
+import { CommandRefusal, type Keyspace } from '../commands/base/keyspace.ts'
+import { allowedFormat, type Key, systemDatabase } from '../store/store.ts'
+
+/** @see DatabaseView */
+interface View extends Omit<Keyspace, 'collections'> {
+  readonly execution: { readonly workspace: Workspace; readonly mode: string; units: number; random(): number }
+  putSilently(key: Key, value: Uint8Array, expiresAt: number | undefined, flags: number): void
+  delSilently(key: Key): void
+  countWrite(isGranted: boolean, bytes: number): void
+}
+
+export const notFinalized = needsClusterVersion('hashes, lists, sets, sorted sets and streams need', 3)
+const noFieldExpiry = needsClusterVersion('the expiry of hash fields needs', 5)
+
+/** A leader of varve 0.2.0 lacks collections, and one of 0.3.0 JSON, indexes and the expiry of fields. Its refusal gets the advice of this version. */
+export function withUpgradeAdvice(reply: Reply): Reply {
+  if (reply.kind !== 'error') return reply
+  if (reply.message.endsWith('because varve has no expiry of hash fields')) return noFieldExpiry
+  if (reply.message.includes('because varve has no JSON module')) return noJsonCommands
+  if (/^unknown command 'VARVE\.INDEX'|because varve has no search module$/i.test(reply.message)) return noIndexes
+  return /^varve holds strings only, and \w+ is for a (hash|list|set|sorted|stream)/.test(reply.message)
+    ? notFinalized
+    : reply
+}
+
+export class CommandCollections extends WorkspaceStore implements CollectionStore {
+  readonly #db: View
+  readonly #execution: View['execution']
+
+  constructor(db: View) {
+    super()
+    this.#db = db
+    this.#execution = db.execution
+  }
+
+  get workspace(): Workspace {
+    return this.#execution.workspace
+  }
+
+  get spaceName(): string {
+    const { caller, workspace, database } = this.#db
+    const { library, databases } = caller.server.store
+    const stored = workspace.order?.[database] ?? database
+    // A waiter may run within a batch of the library. `nameOf` may read the database, which would submit that batch.
+    return library?.spaceOf(stored) ?? databases.nameOf(stored)
+  }
+
+  get thresholds(): Thresholds {
+    return this.#db.caller.server.activity.thresholds
+  }
+
+  get nowMs(): number {
+    return this.workspace.nowMs
+  }
+
+  get leadMs(): number {
+    return this.#db.caller.server.store.cluster?.time?.leadMs ?? 0
+  }
+
+  get isSliceOver(): boolean {
+    return this.#db.isSliceOver
+  }
+
+  spend(units: number): void {
+    this.#execution.units += units
+  }
+
+  random(): number {
+    return this.#execution.random()
+  }
+
+  randomBytes(count: number): Uint8Array {
+    return this.#db.caller.server.store.databases.randomBytes(count)
+  }
+
+  requireFormat(format: DataFormat): void {
+    const { databases, cluster } = this.#db.caller.server.store
+    if (databases.dataFormat >= format) return
+    if (allowedFormat(cluster?.version) < format) throw new CommandRefusal(format === 3 ? notFinalized : noFieldExpiry)
+    throw new CacheMiss(() => databases.prepareFormat(format))
+  }
+
+  expectRemoval(units: number): void {
+    this.#db.caller.server.activity.fieldExpiry.expect(units)
+  }
+
+  expectWrites(): void {
+    if (this.#execution.mode === 'snapshot') this.countWrite(0)
+  }
+
+  get(key: Key, wantsValue?: boolean): Entry | undefined {
+    return this.#db.getAny(key, wantsValue)
+  }
+
+  putHead(key: Key, value: Uint8Array, expiresAt: number | undefined, flags: number): void {
+    this.#db.putSilently(key, value, expiresAt, flags)
+  }
+
+  delHead(key: Key): void {
+    this.#db.delSilently(key)
+  }
+
+  protected get systemSpace(): number {
+    return systemDatabase
+  }
+
+  protected countRead(bytes: number): void {
+    this.#execution.units += 1 + (bytes >>> 10)
+  }
+
+  protected countWrite(bytes: number): void {
+    this.#db.countWrite(true, bytes)
+  }
+
+  forget(): void {
+    this.#db.forget()
+  }
+
+  flush(): Steps<void> {
+    return this.#db.flush()
+  }
+}

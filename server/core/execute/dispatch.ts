@@ -1,0 +1,136 @@
+// dispatch: chooses where and how a group of admitted requests runs. The requests of a group have the same kind:
+//
+//   answered       the reply is already known, for example an error of `admit`
+//   serve          a command about the connection or the server, such as SELECT; its function `serve` is called
+//   local, read    a job on this server (job.ts); `local` commands use no keys
+//   write          a job on this server, unless this is a follower that forwards the writes to the leader
+//
+// A blocking command such as BLPOP goes through waiting.ts. In a cluster, one that writes is first passed to the
+// forwarding, which keeps it waiting across changes of the leader. In a shard, the forwarding also takes the commands
+// that concern all shards. This file is the only place that forwards.
+//
+// A member can lose the leadership between the admission of a write and its execution, as in every handover. The store
+// then refuses the write, and it goes to the new leader like the writes after it.
+
+import type { CommandRequest } from '../../base/protocol/description.ts'
+import type { Reply } from '../../base/protocol/reply.ts'
+import type { Caller } from '../commands/base/caller.ts'
+import type { AdmittedRequest } from '../commands/base/command.ts'
+import { withUpgradeAdvice } from './collections.ts'
+import { errorReplyTo, repeatable, replaced } from './errors.ts'
+import { Job } from './job.ts'
+import { wrapOnce } from './once.ts'
+import type { Output } from './sliced-execution.ts'
+import { mayWait, runWaiting } from './waiting.ts'
+
+/** Whether `next` can be in the group that begins with `first`. */
+export const joins = (first: AdmittedRequest, next: AdmittedRequest): boolean =>
+  first.kind === next.kind &&
+  !standsAlone(first) &&
+  first.requestId?.sessionId === next.requestId?.sessionId &&
+  !mayWait(next) &&
+  (next.command.acrossShards === undefined || first.command.acrossShards !== undefined)
+
+/**
+ * Whether the next request must not even be admitted before this one is answered. A `serve` request can change its
+ * database or its user, and a blocking one may wait for any time.
+ */
+export const standsAlone = (request: AdmittedRequest): boolean => request.kind === 'serve' || mayWait(request)
+
+/**
+ * Returns the replies to the first requests, at least one. The caller dispatches the others again. A failure of the
+ * store becomes an error reply.
+ */
+export function dispatch(
+  requests: readonly AdmittedRequest[],
+  caller: Caller,
+  output?: Output
+): Reply[] | Promise<Reply[]> {
+  const first = requests[0] as AdmittedRequest
+  if (first.kind === 'answered') return requests.map(({ reply }) => reply as Reply)
+  const { forwarding } = caller.server
+  if (forwarding !== undefined && first.kind === 'write' && mayWait(first)) {
+    const reply = forwarding.wait(first, caller)
+    return (output?.wait(reply) ?? reply).then((late) => [late])
+  }
+  if (forwarding !== undefined && needsAllShards(first, caller))
+    return forwarding.acrossShards(first, caller).then((reply) => [reply])
+  if (needsLeader(first) && caller.forwardsWrites) return forward(requests, caller)
+  const replies = first.kind === 'serve' ? serve(first, caller, false, output) : run(requests, caller, output)
+  if (Array.isArray(replies) || forwarding === undefined || !needsLeader(first)) return replies
+  return replies.then((late) => forwardRefused(late, () => requests, caller))
+}
+
+/** Executes requests on this server. */
+export function run(requests: readonly AdmittedRequest[], caller: Caller, output?: Output): Reply[] | Promise<Reply[]> {
+  const first = requests[0] as AdmittedRequest
+  return mayWait(first) ? runWaiting(first, caller, output) : new Job(requests, caller, output).run()
+}
+
+/** A client session belongs to one shard. */
+const needsAllShards = ({ command, requestId }: AdmittedRequest, { server }: Caller): boolean =>
+  command.acrossShards !== undefined && requestId === undefined && server.store.shard?.ownership !== undefined
+
+const needsLeader = ({ kind, command: { flags } }: AdmittedRequest): boolean =>
+  kind === 'write' || (kind === 'serve' && flags.includes('write') && !flags.includes('local'))
+
+export function serve(
+  request: AdmittedRequest,
+  caller: Caller,
+  isInTransaction = false,
+  output?: Output
+): Reply[] | Promise<Reply[]> {
+  const usedSlots = caller.server.activity.crossSlots.begin()
+  usedSlots?.add(request)
+  usedSlots?.end(request.command)
+  const reply = request.command.serve?.(caller, request.args, isInTransaction, output) as Reply | Promise<Reply>
+  if (!(reply instanceof Promise)) return [reply]
+  return reply.then(
+    (late) => [late],
+    (error: unknown) => [errorReplyTo(request, error, caller)]
+  )
+}
+
+/**
+ * Forwards the writes that were refused because another member leads. `requestsOf` returns the requests in the order of
+ * `replies`.
+ */
+export async function forwardRefused(
+  replies: Reply[],
+  requestsOf: () => readonly AdmittedRequest[],
+  caller: Caller
+): Promise<Reply[]> {
+  if (!caller.forwardsWrites || !replies.some((reply) => reply.kind === 'error' && reply.code === 'NOT_LEADER'))
+    return replies
+  const [positions, requests] = [repeatable(replies), requestsOf()]
+  const refused = positions.map((at) => requests[at] as AdmittedRequest)
+  return refused.length === 0 ? replies : replaced(replies, positions, await forward(refused, caller))
+}
+
+async function forward(requests: readonly AdmittedRequest[], caller: Caller): Promise<Reply[]> {
+  const forwarding = caller.server.forwarding as NonNullable<Caller['server']['forwarding']>
+  const sentOf = (request: AdmittedRequest): CommandRequest => {
+    const { command, name, args, requestId, reply } = request
+    const sent = (reply === undefined && command.forwardedAs?.(request, caller)) || { name, args }
+    return requestId === undefined ? sent : wrapOnce(sent, requestId)
+  }
+  const { transaction } = requests[0] as AdmittedRequest
+  if (transaction === undefined) return (await forwarding.forward(requests.map(sentOf), caller)).map(withUpgradeAdvice)
+  try {
+    return [await forwarding.exec(transaction.requests.map(sentOf), transaction.watched, caller)]
+  } catch (error) {
+    return [errorReplyTo(requests[0] as AdmittedRequest, error, caller)]
+  }
+}
+
+/** Dispatches group after group, until all requests are answered. */
+export async function dispatchAll(all: readonly AdmittedRequest[], caller: Caller): Promise<Reply[]> {
+  const replies: Reply[] = []
+  while (replies.length < all.length) {
+    const first = all[replies.length] as AdmittedRequest
+    let end = replies.length + 1
+    while (end < all.length && joins(first, all[end] as AdmittedRequest)) end++
+    for (const reply of await dispatch(all.slice(replies.length, end), caller)) replies.push(reply)
+  }
+  return replies
+}

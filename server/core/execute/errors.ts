@@ -1,0 +1,106 @@
+// Translates errors of the store into replies.
+//
+// When another member leads, RESP clients whose writes are not forwarded get one of three answers. Clients on the cluster
+// port, and those that use cluster commands, get MOVED. Clients that declared support for Valkey's REDIRECT error get
+// REDIRECT. All others get READONLY. Clients that use Sentinel cannot act on READONLY, but they retry on a new connection
+// when theirs closes. Shortly after a change of leader, these connections are therefore closed without a reply.
+
+import { messageOf } from '../../../lib/internal/base.ts'
+import { isRefusal } from '../../../lib/internal/indexes.ts'
+import { keysOf } from '../../base/protocol/description.ts'
+import { errorReply, type Reply, unanswered, unknownOutcome } from '../../base/protocol/reply.ts'
+import { slotOf } from '../../base/topology/slots.ts'
+import { canAccessRange, NotGranted } from '../auth/access.ts'
+import type { Caller } from '../commands/base/caller.ts'
+import type { AdmittedRequest } from '../commands/base/command.ts'
+import { SlotError } from '../commands/base/slots.ts'
+import { type Key, StoreError } from '../store/store.ts'
+
+export function errorReplyTo({ command, args, requestId }: AdmittedRequest, error: unknown, caller: Caller): Reply {
+  // A full disk refuses the record of a session. The client then sends its writes without, so that deletes succeed.
+  if (requestId !== undefined && requestId.step === undefined && codeOf(error) === 'VARVE_DISK_FULL')
+    return errorReply('the disk has no room for the session', 'NOSESSION')
+  const key = requestId === undefined ? (keysOf(command, args)[0] ?? command.rangesIn?.(args)[0]?.gte) : undefined
+  const leader = error instanceof StoreError && error.code === 'NOT_LEADER' ? error.leader : undefined
+  // A follower refuses a write that is never forwarded as with `cluster.writes: reject`.
+  if (leader !== undefined && command.flags.includes('local')) return rejection(leader, caller, key)
+  return storeErrorReply(error, caller, key)
+}
+
+/** `key` is the first key of the request; it determines the slot in MOVED. */
+function storeErrorReply(error: unknown, asker: Caller, key?: Key): Reply {
+  if (error instanceof SlotError) return error.reply
+  if (error instanceof NotGranted) return errorReply(error.message, 'NOPERM')
+  const message = messageOf(error)
+  switch (codeOf(error)) {
+    case 'OUTCOME_UNKNOWN':
+      return unknownOutcome
+    case 'NOT_LEADER':
+      return notLeader(error instanceof StoreError ? error.leader : undefined, asker, key)
+    case 'NO_LEADER':
+      return errorReply(message, 'NO_LEADER')
+    case 'VARVE_DUPLICATE_KEY':
+      return errorReply(canAccessRange(asker.access, {}) ? message : withoutKeys(message), 'DUPLICATE')
+    case 'BUSY':
+      return errorReply(message, 'BUSY')
+    case 'VARVE_HISTORY_GONE':
+      return errorReply(message, 'HISTORY_GONE')
+    case 'TOO_LARGE':
+    case 'VARVE_TOO_LARGE':
+      return errorReply(message, 'TOO_LARGE')
+    case 'VARVE_DISK_FULL':
+    case 'VARVE_POISONED':
+      return errorReply(message, 'MISCONF')
+    default:
+      return errorReply(message)
+  }
+}
+
+export const isRefusedByIndex = (error: unknown): boolean => codeOf(error) === 'VARVE_DUPLICATE_KEY' || isRefusal(error)
+
+/** The message of a duplicate for a user who may not read every key. */
+function withoutKeys(message: string): string {
+  const at = message.lastIndexOf(' in the unique index ')
+  return `Two entries cannot have the same key${at < 0 ? ' in a unique index.' : message.slice(at)}`
+}
+
+function notLeader(leader: string | undefined, asker: Caller, key?: Key): Reply {
+  if (leader === undefined) return errorReply('the leader is not known', 'NO_LEADER')
+  // dispatch.ts recognizes the writes to forward by this code.
+  if (asker.link.language === 'line' || asker.forwardsWrites) return errorReply(leader, 'NOT_LEADER')
+  return rejection(leader, asker, key)
+}
+
+function rejection(leader: string, { isClusterClient, link, knowsRedirect, server }: Caller, key?: Key): Reply {
+  // The clients of a shard have to follow MOVED, also on connections on which they have sent no CLUSTER command.
+  if (isClusterClient || link.isOnClusterPort || (server.store.shard?.ownership !== undefined && !knowsRedirect)) {
+    // Clients note the address for the slot, so a request without a key names one of this shard.
+    const slot = key === undefined ? (server.store.shard?.record?.owned[0]?.first ?? 0) : slotOf(key)
+    return movedReply(server.cluster?.ports.movedTo ?? leader, slot)
+  }
+  if (knowsRedirect) return errorReply(leader, 'REDIRECT')
+  return server.cluster?.watch.hasJustSwitched === true ? unanswered : errorReply(leader, 'NOT_LEADER')
+}
+
+export const movedReply = (leader: string, slot: number): Reply => errorReply(`${slot} ${leader}`, 'MOVED')
+
+/** Whether the request was not executed for want of the leader. */
+export const isRefused = (reply: Reply): boolean =>
+  reply.kind === 'error' && (reply.code === 'NOT_LEADER' || reply.code === 'NO_LEADER')
+
+/** The positions of the refused requests that can be repeated without changing the order of the writes. */
+export function repeatable(replies: readonly Reply[]): number[] {
+  if (replies.some(({ kind }) => kind === 'unknown-outcome')) return []
+  const executed = replies.findLastIndex(({ kind }) => kind !== 'error')
+  return replies.flatMap((reply, at) => (at > executed && isRefused(reply) ? [at] : []))
+}
+
+/** Returns the replies with those at the given positions replaced. */
+export function replaced(replies: readonly Reply[], positions: readonly number[], by: readonly Reply[]): Reply[] {
+  const all = [...replies]
+  for (const [i, at] of positions.entries()) all[at] = by[i] as Reply
+  return all
+}
+
+const codeOf = (error: unknown): string =>
+  error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : ''

@@ -1,0 +1,245 @@
+// Sliced execution: runs one request that could not finish synchronously, because it takes long or needs the disk. It
+// runs on a snapshot, in slices of about a millisecond, between which other clients are served.
+//
+// It is not known beforehand what the request will do. So it begins in the cheapest mode, and starts again from its
+// beginning if it needs another:
+//
+//   snapshot ─┬─ it writes ─────────▶ locked      takes the write lock, runs on a new snapshot, and commits
+//             └─ its reply is long ─▶ streaming   sends the reply in chunks, as fast as the client reads them
+//
+// Under the write lock no other client writes, so the snapshot remains the latest state until the commit, and the
+// request is atomic. Reads of other clients go on. The commit checks for the two writers that the lock cannot stop.
+// After a change of the leader the request fails. If a program that shares the database has changed what the request
+// has read (store/isolation.ts), the request starts again.
+
+import { setImmediate } from 'node:timers/promises'
+import { CacheMiss, type Source } from '../../../lib/internal/base.ts'
+import { Workspace } from '../../../lib/internal/workspace.ts'
+import { errorReply, type Reply } from '../../base/protocol/reply.ts'
+import { drainingMsMax } from '../commands/base/caller.ts'
+import { isHeavy, isQuery } from '../commands/base/command.ts'
+import { CommandRefusal, type Steps } from '../commands/base/keyspace.ts'
+import { fenced } from '../commands/base/slots.ts'
+import type { Supervision } from '../lua/scripts.ts'
+import { Conflict, type Isolation } from '../store/isolation.ts'
+import { onSnapshot } from '../store/reading.ts'
+import { checkCommitSize } from '../store/sliced-commit.ts'
+import { type Key, type Snapshot, StoreError, systemDatabase } from '../store/store.ts'
+import { WriteLock } from '../store/write-lock.ts'
+import { Execution, needsLock, needsStreaming, type Runner, retrying } from './execution.ts'
+
+/** The side of a connection that takes replies, and bounds their memory. */
+export interface Output {
+  /** If false, reads of long values have to go through `lookUp`. */
+  readonly hasRoom: boolean
+  /** Runs a read that does not complete within the call, once the memory allows it. */
+  lookUp<Result>(isLong: boolean, read: () => Promise<Result>): Promise<Result>
+  /** Sends the next chunks of a reply. Resolves when the client is ready for more. */
+  send(chunks: Reply[]): Promise<void>
+  /** Sends the replies so far, and resolves like `ended`. The connection counts as blocked meanwhile. */
+  wait<Result>(ended: Promise<Result>): Promise<Result>
+}
+
+export interface SlicedJob extends Runner {
+  readonly database: number
+  readonly sync: boolean
+  readonly isRefusable: boolean
+  readonly output: Output | undefined
+  /** Executes the first request. */
+  steps(execution: Execution): Steps<Reply[]>
+}
+
+/** The end of the queue of heavy commands (`isHeavy`). They run one at a time, which bounds their memory and load. */
+let calculating: Promise<unknown> = Promise.resolve()
+
+/** After this many conflicts with a program that shares the database, the client gets the error. */
+const attemptsMax = 5
+
+export const abandoned: Reply = errorReply(
+  'The query was stopped, because its connection is closing. Keep it open until the reply.'
+)
+
+/** `ahead` are the keys of the next requests, which are prefetched meanwhile. */
+export async function executeInSlices(job: SlicedJob, ahead: readonly Key[]): Promise<Reply[]> {
+  for (let attempts = 1; ; attempts++) {
+    try {
+      return await attempt(job, ahead)
+    } catch (error) {
+      if (!(error instanceof Conflict && error.isClean) || attempts === attemptsMax) throw error
+    }
+  }
+}
+
+/**
+ * Keeps a delayed request from running after its connection has closed. The client may have reconnected and written
+ * newer values, which the request would overwrite.
+ */
+export function checkConnected({ link }: Runner['caller']): void {
+  if (link.isGone) throw new Error('The request did not run, because its connection is closed.')
+}
+
+function attempt(job: SlicedJob, ahead: readonly Key[]): Promise<Reply[]> {
+  const { caller, first } = job
+  const run = (supervision?: Supervision) => new SlicedExecution(job, supervision).run(ahead)
+  if (first.command.flags.includes('script')) return caller.server.scripts.supervise(caller.user, first, run)
+  if (!isHeavy(first)) return run()
+  const result = calculating.then(() => run())
+  calculating = result.catch(() => undefined).then(() => undefined)
+  return result
+}
+
+class SlicedExecution {
+  readonly #job: SlicedJob
+  /** Only for a script. Its signal aborts the execution, as after SCRIPT KILL. */
+  readonly #supervision: Supervision | undefined
+  /** A batch with visible writes of the request is stored, so the request cannot start again. */
+  #isPartlyStored = false
+  #drainingSinceMs: number | undefined
+
+  constructor(job: SlicedJob, supervision: Supervision | undefined) {
+    this.#job = job
+    this.#supervision = supervision
+  }
+
+  async run(ahead: readonly Key[]): Promise<Reply[]> {
+    const { caller, first, database } = this.#job
+    // The short attempt has run in this turn.
+    if (isQuery(first)) await setImmediate()
+    checkConnected(caller)
+    // A request of a client session always writes the session's record, which must not change after it was checked.
+    if (first.requestId !== undefined) return this.#runLocked()
+    const reads = first.kind === 'read' ? caller.reads : caller.server.store.reads
+    if (first.kind === 'write') await reads.barrier()
+    try {
+      return await onSnapshot(reads, async (source) => {
+        const [replies] = await Promise.all([this.#read(source, 'snapshot'), source.prefetch(database, ahead)])
+        return replies
+      })
+    } catch (error) {
+      if (error === needsLock) return this.#runLocked()
+      if (error !== needsStreaming) throw error
+    }
+    const source = await reads.pin()
+    try {
+      return await this.#read(source, 'streaming')
+    } catch (error) {
+      // The client may have a part of the reply, so it cannot get an error reply, and the connection is closed. Only
+      // `fenced`, the signal that a hash slot is being moved, always comes before the first chunk.
+      if (error !== fenced) caller.link.destroy()
+      throw error
+    } finally {
+      source.close()
+    }
+  }
+
+  async #read(source: Source, mode: 'snapshot' | 'streaming'): Promise<Reply[]> {
+    const execution = new Execution(this.#job, new Workspace(source), mode)
+    const replies = await this.#drive(execution)
+    execution.workspace.written()
+    return replies
+  }
+
+  async #runLocked(): Promise<Reply[]> {
+    const { store } = this.#job.caller.server
+    const lock = new WriteLock()
+    this.#supervision?.holds(lock)
+    let flushed: Snapshot | undefined
+    let isolation: Isolation | undefined
+    const workspaceOn = (source: Source): Workspace => {
+      if (isolation === undefined) isolation = store.library?.isolate(source)
+      else isolation.snapshot = source
+      return new Workspace(isolation ?? source)
+    }
+    const checkIsolation = (): void => {
+      if (isolation?.hasConflict === true) throw new Conflict(!this.#isPartlyStored)
+    }
+    try {
+      // This empty decision takes the lock. When it resolves, all earlier writes are stored.
+      const term = await store.decide({
+        keys: [],
+        lock,
+        isRefusable: this.#job.isRefusable,
+        decide: () => store.status().term
+      })
+      const commit = ({ workspace }: Execution): Promise<void> => {
+        const decide = (): void => {
+          // The lock does not hold back the writes of another leader.
+          if (store.status().term !== term)
+            throw new StoreError('NO_LEADER', 'The leader changed while the request ran. Send it again.')
+          checkIsolation()
+        }
+        checkCommitSize(workspace)
+        return store.decide({ keys: [], lock, workspace, bytes: workspace.bytes, decide }, { sync: this.#job.sync })
+      }
+      return await onSnapshot(store.reads, async (source) => {
+        const execution = new Execution(this.#job, workspaceOn(source), 'locked')
+        // A command with a very large result calls this to store its writes so far, and continues on a new snapshot.
+        execution.flush = async () => {
+          // The store would free long values after the write, but the request goes on and may still need them.
+          execution.workspace.keepValues()
+          await commit(execution)
+          // Sub-entries do not count: without a head they are invisible, and the orphan GC deletes them in the
+          // background.
+          this.#isPartlyStored ||= execution.workspace.writes.some(({ space }) => space < systemDatabase)
+          flushed?.close()
+          flushed = store.library === undefined ? await store.reads.pin() : store.reads.snapshot()
+          execution.workspace = workspaceOn(flushed)
+          execution.open.clear()
+          execution.firstWrite = 0
+        }
+        const replies = await this.#drive(execution).catch((error: unknown) => {
+          // The error may only be the symptom of a conflict: if the program has changed a collection, its sub-entries
+          // in the new snapshot do not match the head that was read from the old one.
+          if (flushed !== undefined) checkIsolation()
+          throw error
+        })
+        await commit(execution)
+        return replies
+      })
+    } finally {
+      isolation?.end()
+      flushed?.close()
+      lock.release()
+    }
+  }
+
+  /** Runs the generator of the request to its end, and waits for whatever it yields. */
+  async #drive(execution: Execution): Promise<Reply[]> {
+    this.#supervision?.signal.throwIfAborted()
+    const steps = retrying({ execution }, () => {
+      if (this.#isPartlyStored) throw new Error('The request was interrupted. A part of it is written; check the keys.')
+      return this.#job.steps(execution)
+    }) as Steps<Reply[]>
+    for (let step = steps.next(); ; ) {
+      if (step.done === true) {
+        this.#supervision?.signal.throwIfAborted()
+        this.#supervision?.end()
+        return step.value
+      }
+      step = await this.#await(step.value, execution).then(
+        () => steps.next(),
+        (error: unknown) => steps.throw(error)
+      )
+    }
+  }
+
+  /** Waits for a fetch or a promise. `undefined` marks the end of a slice, and waits for the next turn. */
+  async #await(awaited: CacheMiss | Promise<unknown> | undefined, execution: Execution): Promise<void> {
+    const { caller, first, output } = this.#job
+    if (awaited instanceof CacheMiss) await Promise.all([awaited.fetch(), awaited.isLong && setImmediate()])
+    else if (awaited !== undefined) await awaited
+    else {
+      execution.endSlice()
+      checkCommitSize(execution.workspace)
+      const { chunks } = execution
+      if (chunks !== undefined && chunks.count > 0) await output?.send(chunks.take())
+      await setImmediate()
+    }
+    this.#supervision?.signal.throwIfAborted()
+    if (first.kind === 'read' && caller.link.isGone) throw new Error('The connection is closed.')
+    if (execution.mode !== 'snapshot' || !isQuery(first) || !caller.link.isDraining) return
+    const nowMs = performance.now()
+    this.#drainingSinceMs ??= nowMs
+    if (nowMs - this.#drainingSinceMs >= drainingMsMax) throw new CommandRefusal(abandoned)
+  }
+}

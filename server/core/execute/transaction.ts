@@ -1,0 +1,165 @@
+// Transactions. Between MULTI and EXEC, requests are admitted and queued. EXEC makes one request of them, which executes
+// them one after the other on the same workspace. So a transaction writes one batch, or none if it only reads.
+//
+// Commands that concern the connection or the server are served afterwards, by the member that has the client.
+
+import { keysOf } from '../../base/protocol/description.ts'
+import {
+  arrayReply,
+  emptyArray,
+  errorReply,
+  missing,
+  missingArray,
+  queued,
+  type Reply,
+  sizeOf
+} from '../../base/protocol/reply.ts'
+import { heldBytesMin, ownCopies, requestSetting } from '../../base/protocol/request.ts'
+import { slotOf } from '../../base/topology/slots.ts'
+import { isRefusal } from '../auth/permission.ts'
+import type { Caller, Transaction } from '../commands/base/caller.ts'
+import type { AdmittedRequest, Command } from '../commands/base/command.ts'
+import type { Steps } from '../commands/base/keyspace.ts'
+import { resolve } from '../commands/base/resolved.ts'
+import { fenced } from '../commands/base/slots.ts'
+import { recordDenial } from '../commands/connection/denials.ts'
+import { busyText } from '../lua/scripts.ts'
+import { endAll, isChanged, type Watched, watchesOf } from '../services/watched-keys.ts'
+import { StoreError } from '../store/store.ts'
+import { admit } from './admit.ts'
+import { dispatch, serve } from './dispatch.ts'
+import { DatabaseView, execute, retrying, transactionBytesMax } from './execution.ts'
+import { removesOrMoves } from './reserve.ts'
+import { earlyRefusal } from './slots.ts'
+
+/** The approximate size of a request without its arguments. */
+const requestBytes = 200
+/** A transaction may have so many arguments, whatever memory other connections use. */
+const argumentsMin = 2 ** 20
+
+export const aborted = errorReply('Transaction discarded because of previous errors.', 'EXECABORT')
+const abortedBy = (reason: string): Reply => errorReply(`Transaction discarded because of: ${reason}`, 'EXECABORT')
+
+export function enqueue(request: AdmittedRequest, transaction: Transaction, caller: Caller): Reply {
+  const { command, args } = request
+  if (command.flags.includes('alone')) {
+    transaction.isBroken = true
+    return errorReply(`Command not allowed inside a transaction: send ${command.name} by itself`)
+  }
+  // The client of another member gets only the reply of EXEC, which therefore has to be the redirect.
+  const refusal = caller.link.address === '' ? undefined : earlyRefusal(command, args, caller)
+  if (refusal !== undefined) {
+    transaction.isBroken = true
+    return refusal
+  }
+  if (transaction.isBroken) return queued
+  transaction.argumentCount += args.length
+  transaction.bytes += args.reduce((sum, { length }) => sum + length, requestBytes)
+  if ((transaction.bytes > heldBytesMin || transaction.argumentCount > argumentsMin) && !caller.mayKeep()) {
+    transaction.isBroken = true
+    transaction.requests.length = transaction.bytes = transaction.argumentCount = 0
+    return errorReply(`the transaction is too large; divide it, or raise ${requestSetting}`, 'TOO_LARGE')
+  }
+  // The request outlives the chunk that its arguments lie in.
+  transaction.requests.push({ ...request, args: ownCopies(args) })
+  if (command.flags.includes('write')) transaction.firstWrite ??= transaction.requests.at(-1)
+  return queued
+}
+
+export async function exec(transaction: Transaction, caller: Caller): Promise<Reply> {
+  const watched = caller.watched.take()
+  try {
+    if (caller.server.scripts.isBusy) return abortedBy(`BUSY ${busyText}`)
+    if (transaction.isBroken) return aborted
+    // The rights of the user and the state of the server may have changed since the requests were queued.
+    const requests = transaction.requests.map((request) => admit(request, caller, 'resp', transaction))
+    const refusal = requests.find(({ reply }) => reply !== undefined)?.reply
+    if (isRefusal(refusal)) recordDenial(caller, refusal.denial, 'multi')
+    if (refusal?.kind === 'error') return refusal.code === 'OOM' ? abortedBy(`OOM ${refusal.message}`) : refusal
+    if (requests.length === 0 && watched.length === 0) return emptyArray
+    const reply = await transact(requests, watched, caller)
+    if (reply.kind !== 'array') return reply
+    const replies = [...reply.items]
+    for (const [i, request] of requests.entries())
+      if (request.kind === 'serve') replies[i] = (await serve(request, caller, true))[0] as Reply
+    for (const [i, { command }] of requests.entries())
+      caller.server.statistics.replied(command.name, replies[i] as Reply)
+    return arrayReply(replies)
+  } finally {
+    endAll(watched, caller.server.store.watches)
+  }
+}
+
+/**
+ * Executes the requests unless a watched key has changed. The reply has nil in the place of each `serve` request.
+ * @see Watches.catchUp for `since`
+ */
+export async function transact(
+  requests: readonly AdmittedRequest[],
+  watched: readonly Watched[],
+  caller: Caller,
+  since?: number
+): Promise<Reply> {
+  const commands = [...new Set(requests.map(({ command }) => command))]
+  const command: Command = {
+    name: 'EXEC',
+    arity: 1,
+    flags: commands.some(({ flags, run }) => run && flags.includes('script')) ? ['write', 'script'] : ['write'],
+    group: 'transactions',
+    summary: '',
+    keysIn: () => requests.flatMap((request) => keysOf(request.command, request.args)),
+    needsSync: () => requests.some((request) => request.command.needsSync?.(request.args)),
+    prepare: () => {
+      const prepared = commands.map(({ prepare }) => prepare?.(caller))
+      if (watched.length > 0) prepared.push(caller.server.store.watches.catchUp(watchesOf(watched), since))
+      return prepared.some((each) => each !== undefined) ? Promise.all(prepared) : undefined
+    },
+    run: (db) => runAll(new DatabaseView((db as DatabaseView).execution, db.database, 'transaction'), requests, watched)
+  }
+  const transaction = { requests, watched }
+  const [reply] = await dispatch(
+    [{ name: 'EXEC', args: [], command: resolve(command), kind: 'write', reply: undefined, transaction }],
+    caller
+  )
+  return reply as Reply
+}
+
+function* runAll(db: DatabaseView, requests: readonly AdmittedRequest[], watched: readonly Watched[]): Steps<Reply> {
+  const { ownership } = db
+  db.execution.usedSlots?.addKeys(watched.map(({ key }) => key))
+  for (const one of watched) {
+    if (ownership?.epochOf(one.key) !== one.epoch) return missingArray
+    if (ownership?.serves(slotOf(one.key)) === false) {
+      if (one.epoch === undefined) return missingArray
+      throw fenced
+    }
+    if (isChanged(one, db.workspace.get(one.database, one.key, false))) return missingArray
+  }
+  const replies: Reply[] = []
+  const heldBytesMax = transactionBytesMax(db.caller)
+  const start = db.workspace.savepoint()
+  let replyBytes = 0
+  for (const request of requests) {
+    if (replyBytes + db.heldBytes > heldBytesMax) {
+      const limit = `${Math.floor(heldBytesMax / 2 ** 20)} MiB`
+      throw new StoreError(
+        'TOO_LARGE',
+        `A transaction writes and returns at most ${limit}. Nothing was written; divide it, or raise ${requestSetting}.`
+      )
+    }
+    // The removal for which the transaction was admitted may have found nothing.
+    const overQuota = db.execution.hasWritten
+      ? undefined
+      : db.caller.server.activity.quota.refusalOf(request.command, request.args)
+    if (overQuota?.kind === 'error' && !removesOrMoves(request.command, request.args)) {
+      db.execution.rollback(start)
+      return abortedBy(`OOM ${overQuota.message}`)
+    }
+    const reply = request.command.run === undefined ? missing : yield* retrying(db, () => execute(db, request))
+    db.execution.compact(start.writes)
+    replies.push(reply)
+    replyBytes += sizeOf([reply])
+    if (db.isSliceOver) yield
+  }
+  return arrayReply(replies)
+}

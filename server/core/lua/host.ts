@@ -1,0 +1,27 @@
+// The boundary between a script and the server that runs it.
+import type { Reply } from '../../base/protocol/reply.ts'
+import type { Script } from './cache.ts'
+
+/** A version of RESP. */
+export type Version = 2 | 3
+
+export type HostRequest =
+  /** `call` runs a command, and `check` asks whether the user may run it. The host may keep the words. */
+  | { readonly type: 'call' | 'check'; readonly words: Buffer[]; readonly version: Version }
+  | { readonly type: 'log'; readonly level: number; readonly message: string }
+
+export type Host = (request: HostRequest) => Reply
+
+export interface Invocation {
+  readonly script: Script
+  readonly keys: readonly Buffer[]
+  readonly args: readonly Buffer[]
+  /** The version that the client uses. */
+  readonly version: Version
+}
+
+/** The script has used up its fuel or its memory. Lua's `pcall` cannot catch this. */
+export class Exhausted extends Error {}
+
+/** A compiled run cannot go on. The caller has to undo its requests and repeat the run, which then uses WebAssembly. */
+export class GivenUp extends Error {}

@@ -1,0 +1,106 @@
+// IndexBuilds: the leader of a cluster builds and sweeps the indexes. Each step is a decision that stores its position,
+// so the next leader continues there. Under a single server the library does this work.
+import { noop } from '../../../lib/internal/base.ts'
+import {
+  buildStep,
+  needsBuild,
+  rangeOf,
+  type StoredIndex,
+  stepBudget,
+  sweepStep
+} from '../../../lib/internal/indexes.ts'
+import { leads } from '../../base/topology/view.ts'
+import { indexSourceOf } from '../store/indexes/catalog.ts'
+import { type DecisionView, databaseIndexes, type Store } from '../store/store.ts'
+import type { Pause } from './pause.ts'
+
+interface Task {
+  readonly database: number
+  /** The index, until the count begins. That follows the first step, so a full disk causes no count at every tick. */
+  uncounted: StoredIndex | undefined
+  /** The number of keys that the build visits, once they are counted. */
+  total?: number
+}
+
+const stepUnits = 2_000
+
+const hasWork = (index: StoredIndex): boolean => needsBuild(index) || !index.isOrphanFree
+
+export class IndexBuilds {
+  readonly #store: Store
+  readonly #pause: Pause
+  /** By the id of the index. */
+  readonly #tasks = new Map<number, Task>()
+  #isRunning = false
+  #isClosed = false
+
+  constructor(store: Store, pause: Pause) {
+    this.#store = store
+    this.#pause = pause
+  }
+
+  /** Looks for work. The store itself reports a lost leadership, a full disk and a damaged table; a later tick tries again. */
+  tick(): void {
+    if (this.#mayWrite) void this.#findTasks().then(() => this.#run(), noop)
+  }
+
+  close(): void {
+    this.#isClosed = true
+  }
+
+  get #mayWrite(): boolean {
+    const { cluster, indexes } = this.#store
+    return (
+      cluster !== undefined && !this.#isClosed && this.#pause.mode === undefined && leads(cluster) && indexes.mayExist
+    )
+  }
+
+  async #findTasks(): Promise<void> {
+    const catalog = this.#store.indexes.applied()
+    for (const database of databaseIndexes) {
+      for (const index of catalog.of(database).filter(hasWork)) {
+        if (this.#tasks.has(index.record.id)) continue
+        const needsTotal = needsBuild(index) && index.progress?.total === undefined
+        this.#tasks.set(index.record.id, { database, uncounted: needsTotal ? index : undefined })
+      }
+    }
+  }
+
+  async #count({ definition }: StoredIndex, task: Task): Promise<void> {
+    task.uncounted = undefined
+    const snapshot = await this.#store.reads.pin()
+    try {
+      let total = 0
+      for (const span of definition.keys) total += (await snapshot.count?.(task.database, rangeOf(span))) ?? 0
+      task.total = total
+    } finally {
+      snapshot.close()
+    }
+  }
+
+  /** The indexes take turns, so a write of a client waits for one step at most. */
+  async #run(): Promise<void> {
+    if (this.#isRunning) return
+    this.#isRunning = true
+    while (this.#tasks.size > 0) {
+      for (const [id, task] of this.#tasks) {
+        const decision = { keys: [], units: stepUnits, decide: (view: DecisionView) => this.#step(view, id, task) }
+        const goesOn = this.#mayWrite && (await this.#store.decide(decision).catch(() => false))
+        if (!goesOn) this.#tasks.delete(id)
+        else if (task.uncounted !== undefined) this.#count(task.uncounted, task).catch(noop)
+      }
+    }
+    this.#isRunning = false
+  }
+
+  /** Returns false if the index needs no work, or is not in this database any more. */
+  #step({ workspace }: DecisionView, id: number, { database, total }: Task): boolean {
+    const indexes = this.#store.indexes.catalogIn(workspace).of(database)
+    const index = indexes.find(({ record }) => record.id === id)
+    if (index === undefined || !hasWork(index)) return false
+    const [at, budget] = [indexSourceOf(workspace, database), stepBudget(stepUnits)]
+    if (needsBuild(index)) buildStep(index, at, workspace, { budget, total })
+    else sweepStep(index, at, workspace, budget)
+    return true
+  }
+}

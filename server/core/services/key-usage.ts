@@ -1,0 +1,128 @@
+// KeyUsage: notes which keys the commands use. With an evicting policy it passes the uses to the evictor. Otherwise they
+// serve only OBJECT IDLETIME, and a small table of times is enough.
+import { keyHash } from '../../../lib/internal/base.ts'
+import { type Arguments, argument, keysOf, oneKey } from '../../base/protocol/description.ts'
+import type { Entry } from '../store/store.ts'
+import { hashOf } from './eviction/eviction.ts'
+import type { AnsweredBurst, ObservedClient, ObservedKeyspace, ObservedRequest, Observer } from './observers.ts'
+import type { Quota } from './quota.ts'
+
+const cellBits = 16
+/** Redis reports longer values as `raw` in any case. */
+export const embeddedBytesMax = 44
+const longArgumentsMin = 1_000
+const editedMax = 1_000
+const editedKeyBytesMax = 1_024
+
+export class KeyUsage implements Observer {
+  readonly #nowMs: () => number
+  readonly #quota: Quota
+  readonly #startedMs: number
+  /** All times are seconds since the start. */
+  readonly #accessed = new Uint32Array(2 ** cellBits)
+  #now = 0
+  #allAccessed = 0
+  #isAsked = false
+  /** The short values that APPEND and SETRANGE made last, by key. */
+  readonly #edited = new Map<string, string>()
+  /** When they were executed last. */
+  readonly #longRequests = new WeakMap<Arguments, number>()
+
+  constructor(nowMs: () => number, quota: Quota) {
+    this.#nowMs = nowMs
+    this.#quota = quota
+    this.#startedMs = nowMs()
+  }
+
+  tick(): void {
+    this.#now = Math.max(this.#now, Math.round((this.#nowMs() - this.#startedMs) / 1_000))
+    if (this.#quota.eviction !== undefined) this.#allAccessed = this.#now
+  }
+
+  executing({ command, args }: ObservedRequest, { caller }: ObservedKeyspace): void {
+    if (command.touchedKeys === undefined || (caller.isNoTouch && command.name !== 'TOUCH')) return
+    if (this.#quota.eviction !== undefined && isSeenByEvictor(command)) return
+    if (command.touchedKeys === oneKey) this.#access(argument(args, 0))
+    else if (!this.#isRepeated(args)) for (const key of keysOf(command, args)) this.#access(key)
+  }
+
+  /** A long request takes up to three attempts, each of which would visit all its keys. */
+  #isRepeated(args: Arguments): boolean {
+    if (args.length < longArgumentsMin) return false
+    const isRepeated = this.#longRequests.get(args) === this.#now
+    this.#longRequests.set(args, this.#now)
+    return isRepeated
+  }
+
+  #access(key: Uint8Array): void {
+    const { eviction } = this.#quota
+    if (eviction === undefined) this.#accessed[cellOf(key, 0, key.length)] = this.#now
+    else eviction.touch(hashOf(key))
+  }
+
+  answeredBurst({ burst: { name, source, spans, from }, count }: AnsweredBurst, client: ObservedClient): void {
+    if (client.isNoTouch) return
+    const { eviction } = this.#quota
+    if (eviction !== undefined) {
+      for (let at = 2 * from; name === 'GET' && at < 2 * (from + count); at += 2) {
+        const start = spans[at] as number
+        eviction.touch(keyHash(source, start, start + (spans[at + 1] as number)))
+      }
+      return
+    }
+    if (count > 1 && !this.#isAsked) {
+      this.#allAccessed = this.#now
+      return
+    }
+    const step = name === 'GET' ? 2 : 4
+    for (let at = step * from; at < step * (from + count); at += step) {
+      this.#accessed[cellOf(source, spans[at] as number, spans[at + 1] as number)] = this.#now
+    }
+  }
+
+  /** Undefined unless the policy is by frequency. */
+  frequency(key: Uint8Array, { sequence }: Entry): number | undefined {
+    const { eviction } = this.#quota
+    return eviction?.countsFrequency ? eviction.evictor.usage.frequency(hashOf(key), sequence) : undefined
+  }
+
+  /** Sets the figure that the policy uses. REQUIRES: the write of the key is applied. */
+  restore(key: Uint8Array, idleSeconds: number | undefined, frequency: number | undefined): void {
+    const { eviction } = this.#quota
+    if (eviction?.countsFrequency) {
+      if (frequency !== undefined) eviction.evictor.usage.setFrequency(hashOf(key), frequency)
+    } else if (idleSeconds !== undefined) eviction?.evictor.usage.setIdle(hashOf(key), 1_000 * idleSeconds)
+  }
+
+  /** Undefined if the policy is by frequency. */
+  idleSeconds(key: Uint8Array, { sequence }: Entry): number | undefined {
+    const { eviction } = this.#quota
+    if (eviction?.countsFrequency) return undefined
+    if (eviction !== undefined) return Math.floor(eviction.evictor.usage.idleMs(hashOf(key), sequence) / 1_000)
+    this.#isAsked = true
+    return this.#now - Math.max(this.#allAccessed, this.#accessed[cellOf(key, 0, key.length)] as number)
+  }
+
+  noteEdited(key: Buffer, value: Buffer): void {
+    if (value.length > embeddedBytesMax || key.length > editedKeyBytesMax) return
+    if (this.#edited.size === editedMax) this.#edited.clear()
+    this.#edited.set(key.toString('latin1'), value.toString('latin1'))
+  }
+
+  isEdited(key: Buffer, value: Uint8Array): boolean {
+    const edited = this.#edited.get(key.toString('latin1'))
+    return edited !== undefined && Buffer.from(edited, 'latin1').equals(value)
+  }
+}
+
+const overwrites = new Set(['SET', 'SETEX', 'PSETEX', 'MSET', 'RESTORE', 'DEL', 'UNLINK'])
+
+/** The evictor sees writes by itself, and the calls of a script one by one. */
+const isSeenByEvictor = ({ name, flags }: ObservedRequest['command']): boolean =>
+  overwrites.has(name) || flags.includes('script')
+
+function cellOf(bytes: Uint8Array, start: number, length: number): number {
+  let hash = length
+  for (let at = start; at < start + length; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x9e3779b1)
+  return hash >>> (32 - cellBits)
+}

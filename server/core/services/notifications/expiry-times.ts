@@ -1,0 +1,126 @@
+// ExpiryTimes: numbered tables from keys to times, in bounded memory and beyond that on disk. Keys are latin1 text. The
+// first tables hold the expiry times of the databases; only their keys become due.
+
+import { endsWithFields } from '../../../../lib/internal/collections.ts'
+import { databaseIndexes, type Key, type Range } from '../../store/store.ts'
+import { ExpirySchedule } from './expiry-schedule.ts'
+import { ExpirySpill } from './expiry-spill.ts'
+
+export interface TimesContext {
+  readonly bytesMax: number
+  /** The directory for the times on disk. */
+  readonly path: string | undefined
+  /** Settles when the previous user of the directory has left it. */
+  readonly vacated: Promise<void>
+}
+
+export const latin1Key = (key: Key): string => Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1')
+export const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
+
+/** The time to keep for an entry. Half a millisecond less marks a hash that ends because its last field expires. */
+export const markedExpiryOf = (entry: Parameters<typeof endsWithFields>[0]): number | undefined =>
+  entry.expiresAt !== undefined && endsWithFields(entry) ? entry.expiresAt - 0.5 : entry.expiresAt
+
+export const isByFields = (markedMs: number): boolean => markedMs % 1 === 0.5
+
+export function testOf({ gte, lt }: Range): (key: string) => boolean {
+  const [from, to] = [gte === undefined ? '' : latin1Key(gte), lt && latin1Key(lt)]
+  return (key) => key >= from && (to === undefined || key < to)
+}
+
+/** The further memory that may be used while the database on disk opens. */
+const openingBytesMax = 64 * 2 ** 20
+export const keysAtOnce = 256
+
+export class ExpiryTimes {
+  readonly #context: TimesContext
+  readonly #tables = new Map<number, ExpirySchedule>()
+  #spill: ExpirySpill | undefined
+  #opening: Promise<void> | undefined
+  #hasGaps = false
+
+  constructor(context: TimesContext) {
+    this.#context = context
+  }
+
+  /** Whether times are lost, because the disk has not taken them. */
+  get hasGaps(): boolean {
+    return this.#hasGaps
+  }
+
+  /** REQUIRES: the key is not in the table. */
+  add(table: number, key: string, atMs: number): void {
+    let excess = -this.#context.bytesMax
+    for (const { bytes } of this.#tables.values()) excess += bytes
+    if (excess >= 0) this.#opening ??= this.#open().catch(this.#fail)
+    if (excess < (this.#spill === undefined ? openingBytesMax : 0)) this.#inMemory(table).add(key, atMs)
+    else if (this.#spill === undefined) this.#fail()
+    else this.#onDisk((spill) => spill.add(table, bytesOf(key), atMs, table < databaseIndexes.length))
+  }
+
+  /** Removes a key, and returns its time. */
+  take(table: number, key: string): number | undefined {
+    return this.#tables.get(table)?.take(key) ?? this.#onDisk((spill) => spill.take(table, bytesOf(key)))
+  }
+
+  deleteRange(table: number, range: Range): void {
+    if (!range.gte?.length && range.lt === undefined) this.#tables.delete(table)
+    this.#tables.get(table)?.deleteRange(range.gte ? latin1Key(range.gte) : '', range.lt && latin1Key(range.lt))
+    this.#onDisk((spill) => spill.deleteRange(table, range))
+  }
+
+  /** Has to be called several times a second. */
+  prune(): void {
+    for (const schedule of this.#tables.values()) schedule.prune()
+  }
+
+  /** Some keys in memory that are due. They stay in the table. */
+  due(database: number, nowMs: number): readonly string[] {
+    return this.#tables.get(database)?.due(nowMs, keysAtOnce) ?? []
+  }
+
+  /** Lets a due key become due again later. It keeps its time. */
+  postpone(database: number, key: string, dueMs: number): void {
+    const atMs = this.#inMemory(database).take(key)
+    if (atMs !== undefined) this.#inMemory(database).add(key, atMs, dueMs)
+  }
+
+  /** Moves some keys that are due from the disk into memory. Returns whether there may be more. */
+  async fetchDue(nowMs: number): Promise<boolean> {
+    const keep = (table: number, key: Buffer, atMs: number): void => this.#inMemory(table).add(latin1Key(key), atMs)
+    return (await this.#onDisk((spill) => spill.takeDue(nowMs, keysAtOnce, keep).catch(this.#fail))) === true
+  }
+
+  /** Never rejects. Files that cannot be removed are left to the next user of the directory. */
+  async close(): Promise<void> {
+    const { path, vacated } = this.#context
+    await (this.#opening ?? vacated)
+    await this.#spill?.close().catch(this.#fail)
+    if (path !== undefined) await ExpirySpill.remove(path).catch(this.#fail)
+  }
+
+  #inMemory(table: number): ExpirySchedule {
+    if (!this.#tables.has(table)) this.#tables.set(table, new ExpirySchedule())
+    return this.#tables.get(table) as ExpirySchedule
+  }
+
+  /** After an error the disk is not used any more, because it may hold times that were removed. */
+  #onDisk<Result>(use: (spill: ExpirySpill) => Result): Result | undefined {
+    try {
+      return this.#spill === undefined || this.#hasGaps ? undefined : use(this.#spill)
+    } catch {
+      this.#fail()
+      return undefined
+    }
+  }
+
+  async #open(): Promise<void> {
+    const { path, vacated } = this.#context
+    await vacated
+    if (path !== undefined) this.#spill = await ExpirySpill.open(path, this.#fail)
+  }
+
+  readonly #fail = (): void => {
+    this.#hasGaps = true
+  }
+}

@@ -1,0 +1,117 @@
+// The most recent slow commands, for SLOWLOG. The number of entries and the stored part of their arguments are bounded.
+
+import type { Arguments, CommandDescription } from '../../base/protocol/description.ts'
+import { displayNameOf } from '../../base/protocol/description.ts'
+import { excerptOf } from '../../base/protocol/long-arguments.ts'
+import type { Reply } from '../../base/protocol/reply.ts'
+import { requestsOf } from '../../base/protocol/resp-bursts.ts'
+import { LatencySpikes } from './latency-spikes.ts'
+import type { AnsweredBurst, ObservedClient, ObservedRequest, Observer } from './observers.ts'
+
+export interface SlowEntry {
+  readonly id: number
+  readonly atMs: number
+  readonly micros: number
+  /** The name and the shortened arguments. */
+  readonly words: readonly string[]
+  readonly address: string
+  readonly clientName: string
+}
+
+const wordsMax = 32
+
+export class SlowLog implements Observer {
+  /** Commands that take at least this long are recorded; 0 records all, a negative value none. */
+  thresholdMicros = 10_000
+  readonly spikes: LatencySpikes
+  #lengthMax = 128
+  /** The oldest entry is first. */
+  #entries: SlowEntry[] = []
+  #nextId = 0
+  readonly #nowMs: () => number
+  readonly #onAdd: (entry: SlowEntry) => void
+
+  constructor(nowMs: () => number, onAdd: (entry: SlowEntry) => void = () => {}) {
+    this.#nowMs = nowMs
+    this.#onAdd = onAdd
+    this.spikes = new LatencySpikes(nowMs)
+  }
+
+  get length(): number {
+    return this.#entries.length
+  }
+
+  get lengthMax(): number {
+    return this.#lengthMax
+  }
+
+  set lengthMax(length: number) {
+    this.#lengthMax = length
+    this.#shorten()
+  }
+
+  answered({ command, args, reply }: ObservedRequest, client: ObservedClient, _: Reply, micros: number): void {
+    if (this.#isSlow(micros) && command.waitsForServers) return
+    this.spikes.note(micros)
+    if (this.#isSlow(micros) && reply?.kind !== 'error' && command.name !== '') this.#add(command, args, client, micros)
+  }
+
+  answeredBurst({ command, burst, count }: AnsweredBurst, client: ObservedClient, micros: number): void {
+    this.spikes.note(micros)
+    if (!this.#isSlow(micros)) return
+    for (const { args } of requestsOf({ ...burst, count: burst.from + count })) this.#add(command, args, client, micros)
+  }
+
+  #isSlow(micros: number): boolean {
+    return this.thresholdMicros >= 0 && micros >= this.thresholdMicros
+  }
+
+  #add(
+    command: CommandDescription,
+    args: Arguments,
+    { link: { address }, name }: ObservedClient,
+    micros: number
+  ): void {
+    const words = shownRequest(displayNameOf(command), args, command.flags.includes('secret'))
+    const added = {
+      id: this.#nextId++,
+      atMs: this.#nowMs(),
+      micros: Math.round(micros),
+      words,
+      address,
+      clientName: name
+    }
+    this.#entries.push(added)
+    this.#shorten()
+    this.#onAdd(added)
+  }
+
+  /** The most recent entries, newest first. */
+  newest(count: number): SlowEntry[] {
+    return this.#entries.slice(Math.max(this.#entries.length - count, 0)).reverse()
+  }
+
+  reset(): void {
+    this.#entries = []
+  }
+
+  #shorten(): void {
+    if (this.#entries.length > this.#lengthMax)
+      this.#entries = this.#entries.slice(this.#entries.length - this.#lengthMax)
+  }
+}
+
+/** The name and arguments of a request in the form that the slow log stores. */
+export function shownRequest(name: string, args: Arguments, isSecret: boolean): string[] {
+  if (isSecret) return [name, '(redacted)']
+  const shown = args.length + 1 > wordsMax ? args.slice(0, wordsMax - 2) : args
+  const words = [name, ...shown.map(shownWord)]
+  if (shown.length < args.length) words.push(`... (${args.length - shown.length} more arguments)`)
+  return words
+}
+
+function shownWord(bytes: Buffer): string {
+  const { head, length } = excerptOf(bytes)
+  const text = head.toString('latin1')
+  return length === head.length ? text : `${text}... (${length - head.length} more bytes)`
+}

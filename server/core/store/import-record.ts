@@ -1,0 +1,53 @@
+// The system record `import`, which exists while `varve import --follow` keeps this store equal to a Redis.
+//
+// Redis sends a deletion for each key or field that expires, and may extend an expiry until then. So nothing may expire
+// here by the clock, however far the import is behind. The import therefore *holds* each expiry time: it stores it about
+// a thousand years later. At its end it *releases* the times. A held time is recognised by its range, so a release can
+// be repeated, and leaves alone what clients have written meanwhile.
+import type { Source } from '../../../lib/internal/base.ts'
+import { systemDatabase } from './store.ts'
+
+export interface ImportRecord {
+  /** A random name of the process that may write. */
+  readonly owner: string
+  /** The number of its last batch. */
+  readonly batch: number
+  /** What the import needs to resume, as JSON. The server reads only its `phase`. */
+  readonly state: string
+  /** The slots of the store when the owner began, and their `Ownership.stamp`. */
+  readonly slots: string
+  readonly stamp: string
+}
+
+export type ImportPhase = 'copying' | 'following' | 'ending'
+
+export const phaseOf = ({ state }: Pick<ImportRecord, 'state'>): ImportPhase =>
+  (/"phase":"(following|ending)"/.exec(state)?.[1] as ImportPhase | undefined) ?? 'copying'
+
+export const importRecordKey: Buffer = Buffer.from('import')
+
+export function importRecordIn(source: Pick<Source, 'get'>): ImportRecord | undefined {
+  const entry = source.get(systemDatabase, importRecordKey, true)
+  return entry && (JSON.parse(entry.value.toString()) as ImportRecord)
+}
+
+/** The first words of the errors of VARVE.IMPORT. */
+export const importErrors = { notOwner: 'NOTOWNER', outdated: 'OUTDATED', notApplied: 'NOTAPPLIED' } as const
+
+const holdMs = 34e12
+/**
+ * Later times are stored as they are. That of keys is in the year 2109, which keeps the range of held times small. The
+ * times of fields must keep their order, because one command compares several with GT or LT, and must stay below 2^46.
+ */
+const heldEndMs = { key: 2 ** 42, field: holdMs } as const
+
+export type Expiring = keyof typeof heldEndMs
+
+export const isHeld = (timeMs: number | undefined, of: Expiring): timeMs is number =>
+  timeMs !== undefined && timeMs > holdMs && timeMs < holdMs + heldEndMs[of]
+
+/** REQUIRES: the time does not look like a held one. */
+export const heldTime = (timeMs: number, of: Expiring): number =>
+  timeMs < heldEndMs[of] ? Math.max(1, timeMs) + holdMs : Math.min(timeMs, Number.MAX_SAFE_INTEGER)
+
+export const releasedTime = (timeMs: number, of: Expiring): number => (isHeld(timeMs, of) ? timeMs - holdMs : timeMs)

@@ -1,0 +1,67 @@
+// Catalog: the indexes of the numbered databases in one state of the store.
+import type { Source } from '../../../../lib/internal/base.ts'
+import {
+  catalogKey,
+  type IndexRecord,
+  type IndexSource,
+  recordPrefix,
+  type StoredIndex
+} from '../../../../lib/internal/indexes.ts'
+import { compareKeys, type Write } from '../../../../lib/internal/workspace.ts'
+import { indexSpaceOf, systemDatabase } from '../space-numbers.ts'
+
+const none: readonly never[] = []
+
+/** Its databases have the numbers that writes carry, so a swap counts only once it is stored. */
+export class Catalog {
+  readonly records: IndexRecord[] = []
+  readonly #indexes: StoredIndex[][] = []
+  readonly #byFunction: IndexRecord[][] = []
+
+  /** The indexes whose declarations are stored. */
+  of(database: number): readonly StoredIndex[] {
+    return this.#indexes[database] ?? none
+  }
+
+  byFunction(database: number): readonly IndexRecord[] {
+    return this.#byFunction[database] ?? none
+  }
+
+  named(database: number, name: string): StoredIndex | undefined {
+    return this.of(database).find(({ record }) => record.name === name)
+  }
+
+  /** It also finds an index by function. */
+  recordNamed(database: number, name: string): IndexRecord | undefined {
+    return this.named(database, name)?.record ?? this.byFunction(database).find((record) => record.name === name)
+  }
+
+  add(database: number, record: IndexRecord, index: StoredIndex | undefined): void {
+    this.#indexes[database] ??= []
+    this.#byFunction[database] ??= []
+    if (index === undefined) this.#byFunction[database].push(record)
+    else this.#indexes[database].push(index)
+    this.records.push(record)
+  }
+}
+
+export const indexSourceOf = (source: Source, database: number): IndexSource => ({
+  source,
+  documents: database,
+  system: systemDatabase,
+  entriesOf: indexSpaceOf
+})
+
+export const changesCatalog = (write: Write): boolean =>
+  write.space === systemDatabase && write.type === 'put' && compareKeys(write.key, catalogKey) === 0
+
+/** Whether it puts or deletes the record of an index. */
+export function isIndexRecord(write: Write): boolean {
+  if (write.space !== systemDatabase || (write.type !== 'put' && write.type !== 'del')) return false
+  for (let i = 0; i < recordPrefix.length; i++) if (write.key[i] !== recordPrefix.charCodeAt(i)) return false
+  return true
+}
+
+/** The name of the space in the stored record of an index. */
+export const declaredSpaceOf = (record: Uint8Array): string =>
+  (JSON.parse(Buffer.from(record).toString()) as IndexRecord).space

@@ -1,0 +1,67 @@
+// Finds the documents that the last writes of a workspace have changed, and derives their index entries in slices.
+import { CacheMiss, type Range, type Steps } from '../../../../lib/internal/base.ts'
+import { type Budget, Derivation, type StoredIndex } from '../../../../lib/internal/indexes.ts'
+import type { Workspace, Write } from '../../../../lib/internal/workspace.ts'
+import { type Key, systemDatabase } from '../store.ts'
+import { indexSourceOf } from './catalog.ts'
+
+export interface Changed {
+  readonly database: number
+  readonly keys: Key[]
+  readonly ranges: Range[]
+}
+
+const writesPerUnit = 16
+/** When one document needs the disk, so many of the following ones are loaded with it. */
+const prefetchedKeys = 256
+
+/** The record of an expiry changes nothing. Sub-entries do not count, because each change of a hash writes its head. */
+export const changesDocuments = (write: Write): boolean =>
+  write.space < systemDatabase && (write.type !== 'del' || write.expiredAt === undefined)
+
+export function* changedIn({ writes, indexedEnd }: Workspace, budget: Budget): Steps<Changed[]> {
+  const all: Changed[] = []
+  for (let at = indexedEnd; at < writes.length; at++) {
+    const write = writes[at] as Write
+    if ((at - indexedEnd + 1) % writesPerUnit === 0) {
+      budget.spend(1)
+      if (budget.isSliceOver) yield
+    }
+    if (!changesDocuments(write)) continue
+    let changed = all.find(({ database }) => database === write.space)
+    if (changed === undefined) {
+      changed = { database: write.space, keys: [], ranges: [] }
+      all.push(changed)
+    }
+    if (write.type === 'deleteRange') changed.ranges.push(write.range)
+    else if (write.type !== 'run') changed.keys.push(write.key)
+  }
+  return all
+}
+
+export function derivationOn(workspace: Workspace, database: number, indexes: readonly StoredIndex[]): Derivation {
+  const before = indexSourceOf(workspace.upTo(workspace.indexedEnd), database)
+  const after = indexSourceOf(workspace.order === undefined ? workspace : workspace.upTo(), database)
+  return new Derivation(indexes, before, after, workspace)
+}
+
+export function* deriveAll(
+  workspace: Workspace,
+  { database, keys, ranges }: Changed,
+  indexes: readonly StoredIndex[],
+  budget: Budget
+): Steps<void> {
+  let [taken, prefetched] = [0, 0]
+  function* counted(): Generator<Key> {
+    while (taken < keys.length) yield keys[taken++] as Key
+  }
+  const { source } = workspace.beneath(systemDatabase)
+  for (const awaited of derivationOn(workspace, database, indexes).all(counted(), ranges, budget)) {
+    if (!(awaited instanceof CacheMiss) || awaited.isLong || taken <= prefetched) yield awaited
+    else {
+      prefetched = taken + prefetchedKeys
+      const ahead = keys.slice(taken, prefetched)
+      yield new CacheMiss(() => Promise.all([awaited.fetch(), source.prefetch(database, ahead)]))
+    }
+  }
+}

@@ -1,0 +1,292 @@
+// StoreIndexes: declares, drops and maintains the indexes of a store, on the workspaces of its decisions.
+//
+// 1. The indexes agree with the writes of a workspace below `indexedEnd`. Each request and each decision ends with an
+//    update, which adds the index entries for the later writes. So these are in the same atomic unit.
+// 2. An update precedes each declaration, so the writes of one update all have the same indexes.
+// 3. Under a single server the library maintains the indexes by function. A member marks them as outdated instead.
+import { CacheMiss, type Source, type Steps, textOf } from '../../../../lib/internal/base.ts'
+import {
+  type Budget,
+  buildStep,
+  catalogKey,
+  Definition,
+  eraseIndex,
+  type IndexRecord,
+  isBuiltFor,
+  isOutdatedIn,
+  needsBuild,
+  newRecord,
+  noteOutdated,
+  putNewIndex,
+  rangeOf,
+  retried,
+  type StoredIndex,
+  stepBudget,
+  touchCatalog
+} from '../../../../lib/internal/indexes.ts'
+import { unsorted, type Workspace, type Write } from '../../../../lib/internal/workspace.ts'
+import type { Databases } from '../databases.ts'
+import { type Key, StoreError, systemDatabase } from '../store.ts'
+import { type Catalog, indexSourceOf } from './catalog.ts'
+import { CatalogCache } from './catalog-cache.ts'
+import { changedIn, changesDocuments, derivationOn, deriveAll } from './changed-documents.ts'
+import type { Indexes } from './types.ts'
+
+export interface IndexesContext {
+  readonly databases: Databases
+  /** Whether the applied state may have an index, in the named space or else in any. It has to be cheap. */
+  readonly hasApplied: (spaceName?: string) => boolean
+  /** Only in a cluster. */
+  readonly member?: {
+    readonly cluster: { readonly version?: number } | undefined
+    readonly leadership: { readonly isReady: boolean }
+  }
+}
+
+export const indexesClusterVersion = 5
+/** In all databases together. Each change of the catalog reads all of them. */
+const indexesMax = 500
+/** As JSON. Shards send each other all declarations in one call. */
+const declarationsMiBMax = 4
+/** A request with more writes is not examined for a single document. */
+const fewWrites = 64
+
+export class StoreIndexes implements Indexes {
+  units = 0
+  readonly #context: IndexesContext
+  readonly #cache = new CatalogCache((position) => this.#context.databases.storedIdAt(position))
+  /** The catalogs beneath workspaces. */
+  readonly #beneath = new WeakMap<Workspace, Catalog>()
+  readonly #unlimited: Budget = {
+    isSliceOver: false,
+    spend: (units) => {
+      this.units += units
+    }
+  }
+  /** The names of the spaces for which a declaration may be in a workspace or in a proposed entry. */
+  readonly #declaredIn = new Set<string>()
+
+  constructor(context: IndexesContext) {
+    this.#context = context
+  }
+
+  get isOffered(): boolean {
+    return (this.#context.member?.cluster?.version ?? indexesClusterVersion) >= indexesClusterVersion
+  }
+
+  get mayExist(): boolean {
+    return (this.#declaredIn.size > 0 || this.#context.hasApplied()) && this.isOffered
+  }
+
+  mayExistIn(database: number): boolean {
+    if (!this.mayExist) return false
+    try {
+      const name = this.#context.databases.nameOf(database)
+      return this.#declaredIn.has(name) || this.#context.hasApplied(name)
+    } catch {
+      // The positions of the databases lie in a damaged table. The write reports that.
+      return true
+    }
+  }
+
+  catalogIn(source: Source): Catalog {
+    return this.#cache.in(source)
+  }
+
+  applied(): Catalog {
+    return this.catalogIn(this.#context.databases.source(false, 'blocking'))
+  }
+
+  appliedIds(): number[] {
+    return this.#context.hasApplied() ? this.applied().records.map(({ id }) => id) : []
+  }
+
+  get areUnmaintained(): boolean {
+    return !this.isOffered && this.#context.hasApplied()
+  }
+
+  markUnmaintained(workspace: Workspace, isShard: boolean): void {
+    for (const record of this.catalogIn(workspace).records) {
+      if (isShard && record.definition !== undefined && Definition.of(record.name, record.definition).isUnique)
+        this.drop(workspace, { record })
+      else noteOutdated(workspace, systemDatabase, record.id)
+    }
+  }
+
+  mayCoverValue(workspace: Workspace, database: number, key: Key): boolean {
+    if (!this.mayExist) return false
+    const [catalog, { space }, text] = [this.#catalogOf(workspace), workspace.beneath(database), textOf(key)]
+    const covers = ({ definition: { fields, coversHashes, keys } }: StoredIndex): boolean =>
+      (fields !== undefined || !coversHashes) &&
+      keys.some(({ start, end }) => text >= start && (end === undefined || text < end))
+    return catalog.byFunction(space).length > 0 || catalog.of(space).some(covers)
+  }
+
+  beginBatch(workspace: Workspace): void {
+    if (this.#declaredIn.size === 0) return
+    try {
+      const { records } = this.#catalogOf(workspace)
+      for (const name of this.#declaredIn)
+        if (!records.some(({ space }) => space === name)) this.#declaredIn.delete(name)
+    } catch {
+      // The first decision that needs the catalog handles the miss or the error.
+    }
+  }
+
+  beforeSwap(workspace: Workspace): void {
+    if (this.#declaredIn.size > 0 || this.#context.hasApplied()) touchCatalog(workspace, systemDatabase)
+  }
+
+  update(workspace: Workspace, budget: Budget): Steps<void> | undefined {
+    try {
+      if (this.#updateOne(workspace, budget)) return void workspace.markIndexed()
+    } catch (error) {
+      if (!(error instanceof CacheMiss)) throw error
+    }
+    return this.#updateAll(workspace, budget)
+  }
+
+  updateNow(workspace: Workspace): void {
+    if (workspace.indexedEnd === workspace.writes.length) return
+    const steps = this.mayExist ? this.update(workspace, this.#unlimited) : undefined
+    if (steps !== undefined) withoutWaiting(steps)
+    workspace.markIndexed()
+  }
+
+  declare(workspace: Workspace, database: number, definition: Definition): StoredIndex {
+    this.updateNow(workspace)
+    return withoutWaiting(this.declaring(workspace, database, definition, this.#unlimited))
+  }
+
+  isDeclared({ record, progress }: StoredIndex, { fingerprint }: Definition): boolean {
+    return isBuiltFor(record, fingerprint) && progress?.failure === undefined
+  }
+
+  *declaring(workspace: Workspace, database: number, definition: Definition, budget: Budget): Steps<StoredIndex> {
+    const { databases, member } = this.#context
+    const { name, format } = definition
+    const { space } = workspace.beneath(database)
+    const current = () => this.catalogIn(workspace).named(space, name) as StoredIndex
+    const catalog = yield* retried(() => this.catalogIn(workspace))
+    const [known, replaced] = [catalog.named(space, name), catalog.recordNamed(space, name)]
+    if (known !== undefined && this.isDeclared(known, definition)) return known
+    checkRoomFor(
+      definition,
+      catalog.records.filter((record) => record.id !== replaced?.id)
+    )
+    if (databases.dataFormat < format) yield new CacheMiss(() => databases.prepareFormat(format))
+    const isLarge = yield* retried(() => exceedsStep(workspace, database, definition))
+    // A sliced execution may outlast its term. An id that it reserved before the next is ready could be taken already.
+    if (member?.leadership.isReady === false)
+      throw new StoreError('NO_LEADER', 'The leader changed while the request ran. Send it again.')
+    if (replaced !== undefined) this.drop(workspace, { record: replaced })
+    const spaceName = databases.nameOf(space)
+    const record = newRecord(definition, { ...databases.ids.reserve(spaceName), space: spaceName })
+    this.#declaredIn.add(spaceName)
+    putNewIndex(workspace, systemDatabase, record)
+    const [at, step] = [indexSourceOf(workspace, database), partOf(budget)]
+    for (;;) {
+      const index = yield* retried(current)
+      if (isLarge || !needsBuild(index) || step.isSliceOver) return index
+      yield* retried(() => buildStep(index, at, workspace, { budget: step }))
+      // The next update has to find these index entries in the state before its writes.
+      workspace.markIndexed()
+      step.spend(catalogUnits * (catalog.records.length + 1))
+    }
+  }
+
+  drop(workspace: Workspace, { record }: Pick<StoredIndex, 'record'>): void {
+    eraseIndex(workspace, indexSourceOf(workspace, 0), record.id)
+  }
+
+  /** Most requests write one document, and need no generator. Returns false, without an effect, for the others. */
+  #updateOne(workspace: Workspace, budget: Budget): boolean {
+    const { writes, indexedEnd } = workspace
+    if (writes.length - indexedEnd > fewWrites) return false
+    let only: Extract<Write, { key: Key }> | undefined
+    for (let at = indexedEnd; at < writes.length; at++) {
+      const write = writes[at] as Write
+      if (!changesDocuments(write)) continue
+      if (only !== undefined || (write.type !== 'put' && write.type !== 'del')) return false
+      only = write
+    }
+    if (only === undefined) return true
+    const indexes = this.#maintainedIn(workspace, only.space)
+    if (indexes.length > 0) budget.spend(derivationOn(workspace, only.space, indexes).key(only.key))
+    return true
+  }
+
+  *#updateAll(workspace: Workspace, budget: Budget): Steps<void> {
+    const savepoint = workspace.savepoint()
+    try {
+      for (const changed of yield* changedIn(workspace, budget)) {
+        const indexes = yield* retried(() => this.#maintainedIn(workspace, changed.database))
+        if (indexes.length > 0) yield* deriveAll(workspace, changed, indexes, budget)
+      }
+    } catch (error) {
+      // A command may turn the error into its reply, and the transaction then goes on.
+      workspace.rollback(savepoint)
+      throw error
+    }
+    workspace.markIndexed()
+  }
+
+  /** Returns the indexes that a write has to maintain, and marks those that nothing maintains. */
+  #maintainedIn(workspace: Workspace, database: number): readonly StoredIndex[] {
+    const catalog = this.#catalogOf(workspace)
+    if (this.#context.member !== undefined)
+      for (const { id } of catalog.byFunction(database))
+        if (!isOutdatedIn(workspace, systemDatabase, id)) noteOutdated(workspace, systemDatabase, id)
+    return catalog.of(database)
+  }
+
+  /** `catalogIn` without a read of the store for each request of a batch. */
+  #catalogOf(workspace: Workspace): Catalog {
+    if (workspace.hasWriteOf(systemDatabase, catalogKey)) return this.catalogIn(workspace)
+    let catalog = this.#beneath.get(workspace)
+    if (catalog === undefined) {
+      catalog = this.catalogIn(workspace.beneath(systemDatabase).source)
+      this.#beneath.set(workspace, catalog)
+    }
+    return catalog
+  }
+}
+
+/** No step of a build visits more keys. */
+const stepKeysMax = 350
+
+/** A declaration builds a small index at once. Beginning a large one would only hold the event loop. */
+const exceedsStep = (workspace: Workspace, database: number, { keys: [span] }: Definition): boolean =>
+  span !== undefined && (workspace.countUpTo(database, rangeOf(span), stepKeysMax) ?? 0) > stepKeysMax
+
+/** The work of reading one index of the catalog. */
+const catalogUnits = 10
+
+/** The budget of one step of a build, whose work also counts in another. */
+function partOf(whole: Budget): Budget {
+  const part = stepBudget()
+  return {
+    get isSliceOver() {
+      return part.isSliceOver
+    },
+    spend: (units) => {
+      part.spend(units)
+      whole.spend(units)
+    }
+  }
+}
+
+/** Throws the first CacheMiss that needs a fetch. */
+function withoutWaiting<Result>(steps: Steps<Result>): Result {
+  for (let step = steps.next(); ; step = steps.next()) {
+    if (step.done === true) return step.value
+    if (step.value !== undefined && step.value !== unsorted) throw step.value
+  }
+}
+
+function checkRoomFor({ declaration }: Definition, others: readonly IndexRecord[]): void {
+  const bytes = Buffer.byteLength(JSON.stringify([declaration, ...others.map(({ definition }) => definition)]))
+  if (others.length < indexesMax && bytes <= declarationsMiBMax * 2 ** 20) return
+  const limits = `${indexesMax} indexes, whose declarations have at most ${declarationsMiBMax} MiB together`
+  throw new StoreError('TOO_LARGE', `A server has at most ${limits}. Drop one that is not used.`)
+}

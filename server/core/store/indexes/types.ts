@@ -1,0 +1,41 @@
+// The indexes of a store, as its decisions and commands use them. store-indexes.ts explains how they are maintained.
+import type { Source, Steps } from '../../../../lib/internal/base.ts'
+import type { Budget, Definition, StoredIndex } from '../../../../lib/internal/indexes.ts'
+import type { Workspace } from '../../../../lib/internal/workspace.ts'
+import type { Catalog } from './catalog.ts'
+
+export interface Indexes {
+  /** All work of `updateNow` and `declare` so far, in units of about a microsecond. */
+  readonly units: number
+  readonly isOffered: boolean
+  /** If false, the next write has no index to maintain. */
+  readonly mayExist: boolean
+  /** `mayExist` for one database. A swap counts once it is stored. */
+  mayExistIn(database: number): boolean
+  /** It may throw a CacheMiss, and ignores the version of the cluster. */
+  catalogIn(source: Source): Catalog
+  /** The catalog of the applied state. It may wait for the disk. */
+  applied(): Catalog
+  appliedIds(): number[]
+  /** A cluster of an earlier version writes past the indexes that its first member had as a library. */
+  readonly areUnmaintained: boolean
+  /** Has such indexes built again once the cluster offers them. A shard cannot have a unique one. */
+  markUnmaintained(workspace: Workspace, isShard: boolean): void
+  /** Whether an index may read the string at a key. */
+  mayCoverValue(workspace: Workspace, database: number, key: Uint8Array): boolean
+  /** Notices that the last index of a space is gone. REQUIRES: the workspace shows all earlier writes, and the write lock is free. */
+  beginBatch(workspace: Workspace): void
+  /** The indexes change their databases with the spaces. */
+  beforeSwap(workspace: Workspace): void
+  /** Returns steps if it is not done at once. If an index refuses a document, the caller has to roll the writes back. */
+  update(workspace: Workspace, budget: Budget): Steps<void> | undefined
+  /** `update` for a plain decision. It may throw a CacheMiss. */
+  updateNow(workspace: Workspace): void
+  /** `declaring` for a plain decision. It may throw a CacheMiss. */
+  declare(workspace: Workspace, database: number, definition: Definition): StoredIndex
+  /** Whether a declaration would change nothing. */
+  isDeclared(index: StoredIndex, definition: Definition): boolean
+  /** Replaces an index with another declaration, and makes the first step of the build. REQUIRES: an update has preceded. */
+  declaring(workspace: Workspace, database: number, definition: Definition, budget: Budget): Steps<StoredIndex>
+  drop(workspace: Workspace, index: Pick<StoredIndex, 'record'>): void
+}

@@ -1,0 +1,66 @@
+// Reads collections from a snapshot, outside of a command's execution: for MIGRATE and for exports.
+import { setImmediate } from 'node:timers/promises'
+import { CacheMiss, type Entry, type Source, type Steps } from '../../../lib/internal/base.ts'
+import { type CollectionStore, defaultThresholds } from '../../../lib/internal/collections.ts'
+import { systemDatabase } from './store.ts'
+import { WholeStrings } from './whole-strings.ts'
+
+const sliceUnits = 1_000
+
+export interface SnapshotStore extends CollectionStore {
+  /** `get` returns a paged string as a plain one, and this its head. */
+  getAny(key: Uint8Array): Entry | undefined
+}
+
+/** A store that only reads. The source has the system space as `systemDatabase`. */
+export function collectionsIn(source: Source, database: number): SnapshotStore {
+  const strings = new WholeStrings()
+  let units = 0
+  const refuse = (): never => {
+    throw new TypeError('The collections of a snapshot cannot be changed.')
+  }
+  return {
+    spaceName: '',
+    thresholds: defaultThresholds,
+    get nowMs() {
+      return source.nowMs
+    },
+    // Each reader yields when it sees this, so the next slice begins here.
+    get isSliceOver() {
+      const isOver = units >= sliceUnits
+      if (isOver) units = 0
+      return isOver
+    },
+    spend: (more) => {
+      units += more
+    },
+    get: (key, wantsValue = true) => {
+      const entry = source.get(database, key, wantsValue)
+      return entry && wantsValue ? strings.of(source, key, entry) : entry
+    },
+    getAny: (key) => source.get(database, key, true),
+    getSubEntry: (key, wantsValue) => source.get(systemDatabase, key, wantsValue)?.value,
+    pageSubEntries: (range, limits) => source.page(systemDatabase, range, limits),
+    forget: () => {
+      source.forget()
+      strings.forget()
+    },
+    random: refuse,
+    randomBytes: refuse,
+    requireFormat: refuse,
+    putHead: refuse,
+    delHead: refuse,
+    putSubEntry: refuse,
+    delSubEntry: refuse,
+    deleteSubEntries: refuse,
+    flush: refuse
+  }
+}
+
+/** Runs the steps, and lets the event loop continue between their slices. */
+export async function inTurns<Result>(steps: Steps<Result>): Promise<Result> {
+  for (let step = steps.next(); ; step = steps.next()) {
+    if (step.done === true) return step.value
+    await (step.value instanceof CacheMiss ? step.value.fetch() : (step.value ?? setImmediate()))
+  }
+}

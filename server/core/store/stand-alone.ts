@@ -1,0 +1,189 @@
+// DatabaseStore: a store on a database in this process, without a cluster. It is always the leader, in term 1.
+//
+// Writes that arrive within one turn of the event loop are executed as one batch, with one record of the write-ahead
+// log. The batch is executed as soon as the event loop has read all sockets of the turn, so writes hardly wait for it.
+
+import type { ArchiveOptions, Database, Stats } from '../../../lib/index.ts'
+import { open } from '../../../lib/index.ts'
+import type { Spans } from '../../../lib/internal/base.ts'
+import { turn } from '../../base/net/turn.ts'
+import { ChangeLog } from './change-log.ts'
+import type { Changes } from './changes.ts'
+import { DatabaseWrites } from './database-writes.ts'
+import { type Databases, spaceNames } from './databases.ts'
+import { writeDecision } from './decisions.ts'
+import type { StoreIndexes } from './indexes/store-indexes.ts'
+import { LibraryWrites } from './library-writes.ts'
+import { DecisionQueue } from './queue.ts'
+import { PinnedDatabase, readEntries, readValues } from './reading.ts'
+import type {
+  Decision,
+  Entry,
+  Key,
+  Pinned,
+  Reads,
+  Store,
+  StoreOperation,
+  StoreStatus,
+  SystemRecords,
+  WriteObserver,
+  WriteOptions
+} from './store.ts'
+import type { Watches } from './watches.ts'
+
+export interface DatabaseStoreOptions {
+  /** The size of the block cache. The rest of the memory budget keeps its default. */
+  readonly cacheBytes?: number | undefined
+  /** The whole memory budget, in place of `cacheBytes`. */
+  readonly memoryBytes?: number
+  readonly clock?: () => number
+  readonly durability?: 'interval' | 'sync' | 'os'
+  readonly compression?: 'none' | 'lz4' | 'zstd'
+  readonly diskReserveBytes?: number | undefined
+  readonly historyBytes?: number
+  readonly logExpiries?: boolean
+  readonly archive?: ArchiveOptions
+  /** The number of threads for reads from disk. */
+  readonly readThreads?: number
+}
+
+// The engine's default memory budget without its block cache: memtables, pinned indexes and filters.
+const memoryBesideCacheBytes = 192 * 2 ** 20
+
+export class DatabaseStore implements Store {
+  readonly database: Database<Buffer, Buffer>
+  readonly records: SystemRecords
+  readonly changes: Changes
+  readonly changeLog: ChangeLog
+  readonly databases: Databases
+  readonly indexes: StoreIndexes
+  readonly watches: Watches
+  readonly writeObservers: Set<WriteObserver>
+  readonly cluster = undefined
+  readonly library: LibraryWrites | undefined
+  readonly reads: Reads
+  readonly #queue: DecisionQueue
+
+  private constructor(database: Database<Buffer, Buffer>, isAlwaysSynced: boolean, library?: LibraryWrites) {
+    this.database = database
+    this.library = library
+    if (library === undefined) database.skipUnbuiltIndexes()
+    this.records = recordsOf(database)
+    const writes = new DatabaseWrites(database, library)
+    this.changes = writes.changes
+    this.watches = writes.watches
+    this.databases = writes.databases
+    this.indexes = writes.indexes
+    this.reads = readsOf(this.databases)
+    this.writeObservers = new Set([this.watches])
+    const { history, dispatcher } = database
+    this.changeLog = new ChangeLog({
+      history,
+      dispatcher,
+      databases: this.databases,
+      refresh: () => history.context.writer.drain()
+    })
+    this.#queue = new DecisionQueue(writes, {
+      atEnd: (call) => turn.atEnd(call),
+      isAlwaysSynced,
+      observers: this.writeObservers
+    })
+    database.pauseOrphanGcWhile(() => this.#queue.isLocked)
+    database.leaveExpiredFieldsIn(spaceNames)
+  }
+
+  static async open(path: string, options: DatabaseStoreOptions = {}): Promise<DatabaseStore> {
+    const { cacheBytes, diskReserveBytes, ...others } = options
+    const memory =
+      cacheBytes === undefined ? {} : { blockCacheBytes: cacheBytes, memoryBytes: cacheBytes + memoryBesideCacheBytes }
+    const limits = diskReserveBytes === undefined ? {} : { limits: { diskReserveBytes } }
+    return new DatabaseStore(
+      await open(path, { keyEncoding: 'buffer', valueEncoding: 'buffer', ...memory, ...limits, ...others }),
+      options.durability === 'sync'
+    )
+  }
+
+  /** A store on a database that its program goes on using, and closes itself. */
+  static sharing(database: unknown): DatabaseStore {
+    const library = new LibraryWrites(database)
+    const { handle } = library
+    try {
+      return new DatabaseStore(handle.database, handle.isAlwaysSynced, library)
+    } catch (error) {
+      handle.end()
+      throw error
+    }
+  }
+
+  readsAt(): Reads {
+    return this.reads
+  }
+
+  getMany(keys: readonly Key[]): Promise<readonly (Uint8Array | undefined)[]> {
+    return readValues(this.reads, keys)
+  }
+
+  get isLocked(): boolean {
+    return this.#queue.isLocked
+  }
+
+  putZeroCopy(puts: Spans): Promise<void> {
+    return this.#queue.putZeroCopy(puts)
+  }
+
+  discard(bytes: Uint8Array): void {
+    this.database.discard(bytes)
+  }
+
+  getEntries(keys: readonly Key[], database = 0): Promise<readonly (Entry | undefined)[]> {
+    return readEntries(this.reads, keys, database)
+  }
+
+  write(operations: readonly StoreOperation[], { sync = false }: WriteOptions = {}): Promise<void> {
+    return this.#queue.decide(writeDecision(operations), sync)
+  }
+
+  decide<Result>(decision: Decision<Result>, { sync = false }: WriteOptions = {}): Promise<Result> {
+    return this.#queue.decide(decision, sync)
+  }
+
+  pin(database = 0): Pinned {
+    return new PinnedDatabase(this.reads, database)
+  }
+
+  status(): StoreStatus {
+    return { role: 'LEADER', term: 1, commitIndex: this.database.stats().log.lastIndex }
+  }
+
+  engineStats(): Stats {
+    return this.database.stats()
+  }
+
+  async close(): Promise<void> {
+    await this.#queue.idle()
+    if (this.library === undefined) await this.database.close()
+    else this.library.handle.end()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+}
+
+const readsOf = (databases: Databases): Reads => ({
+  isCurrent: true,
+  barrier: () => undefined,
+  getRespEncoded: (keys, respOutput) => databases.spaceOf(0).getRespEncoded(keys, respOutput),
+  latest: (isShortOnly) => databases.source(false, isShortOnly === true ? 'short' : 'bounded'),
+  snapshot: () => databases.source(true, 'bounded'),
+  pin: async () => databases.source(true),
+  recover: async () => false
+})
+
+function recordsOf({ system }: Database<Buffer, Buffer>): SystemRecords {
+  return {
+    list: (prefix) => system.iterator({ gte: prefix, lt: `${prefix}\u{10ffff}` }).all(),
+    put: (key, value) => system.put(key, value, { sync: true }),
+    del: (key) => system.del(key, { sync: true })
+  }
+}

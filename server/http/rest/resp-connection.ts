@@ -1,0 +1,100 @@
+// RespConnection: sends the commands of a request to this server or to another shard, and reads replies on demand.
+import type { Duplex } from 'node:stream'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { ReplyError, ReplyParser, type ReplyValue } from '../../base/protocol/resp-replies.ts'
+import { pieceBytes, type Share, Slices } from './limits.ts'
+import type { Words } from './request.ts'
+
+/** A chunk of short items takes about a millisecond for so many bytes. */
+const parsedBytesMax = 8 * 2 ** 10
+
+export class RespConnection {
+  readonly #socket: Duplex
+  readonly #parser = new ReplyParser({ depthMax: 128 })
+  readonly #chunks: Buffer[] = []
+  #wake = (): void => {}
+
+  constructor(socket: Duplex) {
+    this.#socket = socket
+    socket.on('data', (chunk: Buffer) => {
+      for (let at = 0; at < chunk.length; at += parsedBytesMax)
+        this.#chunks.push(chunk.subarray(at, at + parsedBytesMax))
+      socket.pause()
+      this.#wake()
+    })
+    socket.on('error', () => {})
+    socket.on('end', () => this.close())
+    socket.on('close', () => this.#wake())
+  }
+
+  get isOpen(): boolean {
+    return !this.#socket.destroyed
+  }
+
+  /** Returns a reply for each command, also if the connection closes. */
+  async ask(commands: readonly Words[], share: Share): Promise<ReplyValue[]> {
+    await this.send(commands)
+    const replies: ReplyValue[] = []
+    while (replies.length < commands.length) {
+      const some = await this.read(share)
+      if (some.length === 0) break
+      replies.push(...some)
+    }
+    if (replies.length === commands.length) return replies
+    const lost = new ReplyError('OUTCOME_UNKNOWN the server gave no reply, so the command may or may not have run')
+    return commands.map((_, i) => (i < replies.length ? (replies[i] as ReplyValue) : lost))
+  }
+
+  async send(commands: readonly Words[]): Promise<void> {
+    const slices = new Slices()
+    let text = ''
+    const flush = (): void => {
+      this.#socket.write(text, 'latin1')
+      text = ''
+    }
+    for (const words of commands) {
+      text += `*${words.length}\r\n`
+      for (const word of words) {
+        text += `$${word.length}\r\n`
+        if (word.length > pieceBytes) {
+          flush()
+          this.#socket.write(word)
+        } else text += word.toString('latin1')
+        text += '\r\n'
+        if (!slices.endsWith(word.length)) continue
+        flush()
+        await nextTurn()
+      }
+    }
+    if (text !== '') flush()
+  }
+
+  /** Waits for the next replies. There are none if the connection has closed. Throws above the limits of `share`. */
+  async read(share: Share): Promise<readonly ReplyValue[]> {
+    for (;;) {
+      while (this.#chunks.length === 0 && this.isOpen) await new Promise<void>((resolve) => (this.#wake = resolve))
+      const chunk = this.#chunks.shift()
+      if (chunk === undefined) return []
+      if (this.#chunks.length === 0) this.#socket.resume()
+      const { valueCount } = this.#parser
+      const replies = this.#parse(chunk)
+      share.take(chunk.length, this.#parser.valueCount - valueCount)
+      if (chunk.length === parsedBytesMax) await nextTurn()
+      if (replies.length > 0) return replies
+    }
+  }
+
+  close(): void {
+    this.#socket.destroy()
+  }
+
+  #parse(chunk: Buffer): readonly ReplyValue[] {
+    try {
+      return this.#parser.push(chunk)
+    } catch {
+      // A script can nest its reply deeper than the parser allows.
+      this.close()
+      return []
+    }
+  }
+}

@@ -1,0 +1,103 @@
+// The documents of RedisJSON in RESTORE and in each kind of import.
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { atOnce } from '../../../../lib/base/source.ts'
+import { checksumOf } from '../../../../server/base/rdb/checksum.ts'
+import { differenceOf } from '../../../../server/cli/import/redis/follow/compare-keys.ts'
+import { requestsOfCommand } from '../../../../server/cli/import/redis/follow/requests.ts'
+import { decodeDump } from '../../../../server/core/commands/keys/dump-format.ts'
+import { campaign, seedOf } from '../../../support/campaign.ts'
+import { drawsOf, randomOf } from '../../../support/random.mjs'
+import { directoryOf, dumpOf, logOf, partsOf, rdbOf, records } from '../../cli/support/aof.ts'
+import { run } from '../../cli/support/in-process.ts'
+import { startServer } from '../../cli/support/local-server.ts'
+import { connectTo } from '../../support/ask.ts'
+import { hex } from '../../support/rdb-values.ts'
+
+const field = (bytes: Buffer): string => `05 80${bytes.length.toString(16).padStart(8, '0')} ${bytes.toString('hex')}`
+const text = (given: string): string => field(Buffer.from(given))
+const valueIn = (version: number, fields: string): Buffer => hex(`8145e25238df912c0${version} ${fields} 00`)
+const cbor = (digits: string): Buffer => valueIn(4, field(hex(digits)))
+
+function payloadOf(value: Buffer): Buffer {
+  const bytes = Buffer.concat([hex('07'), value, hex('0e00')])
+  return Buffer.concat([bytes, atOnce(checksumOf(bytes))])
+}
+
+const restored = (value: Buffer) => atOnce(decodeDump(payloadOf(value)))
+
+const nodes = `0201 0210 05c001 0208 0281${'ff'.repeat(8)} 0204 04000000000000f03f 0202 ${text('é"')}`
+const valid: [string, Buffer][] = [
+  ['{"a":[null,true,-1,1.0,"é\\""]}', valueIn(0, `0220 0201 024080 ${text('a')} 024040 0205 ${nodes}`)],
+  ['[2]', valueIn(2, `${text('[2]')} 0201 ${text('index')} ${text('field')}`)],
+  ['{"n":1.0}', valueIn(3, text('{"n":1.0}'))],
+  ['7', valueIn(3, '05c007')],
+  [
+    '{"a":[false,true,null,-1000,18446744073709551615,"ü\\n"]}',
+    cbor(`a1 6161 86 f4 f5 f6 3903e7 1b${'ff'.repeat(8)} 63c3bc0a`)
+  ],
+  ['[-4.0,65504.0,5.960464477539063e-8,100000.0,1.1]', cbor('85 f9c400 f97bff f90001 fa47c35000 fb3ff199999999999a')],
+  [
+    '[[255,1],[-2],[1.5],[1.5],[-1.5]]',
+    cbor('85 d840 42ff01 d84d 42feff d854 42003e d855 440000c03f da00010000 42c0bf')
+  ]
+]
+
+test.each(valid)('RESTORE reads %s', (json, value) => expect(String(restored(value))).toBe(json))
+
+test.each([
+  [valueIn(3, text('{')), /^Bad data format$/],
+  [cbor('a1 01 01'), /^Bad data format$/],
+  [cbor(`9b${'ff'.repeat(8)}`), /^Bad data format$/],
+  [cbor('81'.repeat(50_000)), /more than 128 levels/],
+  [valueIn(5, ''), /the encoding 5 of RedisJSON/]
+])('RESTORE refuses %#', (value, message) =>
+  expect(restored(value)).toMatchObject({ message: expect.stringMatching(message) })
+)
+
+test('a damaged value is refused, or is JSON', () => {
+  const { below, oneOf } = drawsOf(randomOf(seedOf('RedisJSON values')))
+  for (let left = campaign('RedisJSON values', { short: 2_000, long: 50_000 }); left > 0; left--) {
+    const value = Buffer.from(oneOf(valid)[1])
+    value[8 + below(value.length - 8)] = below(256)
+    const result = restored(value)
+    if (Buffer.isBuffer(result)) expect(JSON.parse(String(result))).toBeDefined()
+    else expect(result).toMatchObject({ kind: 'error' })
+  }
+})
+
+const document = Buffer.concat([records.expiry(4e12), hex('07 0164'), valueIn(3, text('{"n":1.0}'))])
+const indexData = hex(`f7 81${Buffer.from('ft_index0AAA', 'base64url').toString('hex', 0, 8)} 0202 0200 00`)
+const log = logOf('FT._CREATEIFNX d ON JSON SCHEMA $.n NUMERIC', 'JSON.NUMINCRBY d $.n 1')
+
+test.each([
+  ['an RDB file', { 'dump.rdb': rdbOf(indexData, document) }, 'dump.rdb', '1.0'],
+  ['an append-only file', partsOf(rdbOf(document), log), '', '2.0']
+])('the import of %s takes the documents, and says that it leaves out the indexes', async (_, files, name, number) => {
+  await using server = await startServer()
+  const { code, stdout, stderr } = await run(['import', join(directoryOf(files), name), '--port', String(server.port)])
+  expect([code, stdout + stderr]).toEqual([0, expect.stringContaining('run their FT.CREATE again')])
+  const ask = await connectTo({ port: server.port })
+  expect([await ask('JSON.GET d n'), await ask('PEXPIRETIME d')]).toEqual([`$3 ${number}`, ':4000000000000'])
+})
+
+test('the JSON commands of a file get the prefix before their keys', async () => {
+  await using server = await startServer()
+  const file = join(directoryOf({ commands: 'JSON.MSET a $ 1 b $ []\nJSON.ARRAPPEND b $ 2\n' }), 'commands')
+  await run(['import', file, '--format', 'redis', '--prefix', 'p:', '--port', String(server.port)])
+  expect(await (await connectTo({ port: server.port }))('MGET p:a p:b')).toBe('*2 $1 1 $3 [2]')
+})
+
+test('--follow passes on the JSON commands, and compares documents by their meaning', () => {
+  const counts = ['JSON.SET', 'FT._DROPINDEXIFX', '_FT.CREATE'].map(
+    (name) => requestsOfCommand({ name, args: [] }, 12).length
+  )
+  expect(counts).toEqual([1, 0, 0])
+  const source = ['ReJSON-RL', -1, payloadOf(valueIn(3, text('{"b":[0.3],"a":100.0}')))]
+  const targets = ['{"a":1e2,"b":[0.30000001192092896]}', '{"a":100,"b":[0.31]}', 'text']
+  expect(targets.map((json) => differenceOf(source, ['string', -1, dumpOf(json)], 0))).toEqual([
+    undefined,
+    'value',
+    'value'
+  ])
+})

@@ -1,0 +1,24 @@
+// The patches of the mutants fit the sources. test/long/ has the tests that hunt for the mutants.
+import { expect, test } from 'vitest'
+import { mixedMutants, readMixedSources } from '../../../lib/support/mixed/mutants.ts'
+import { mutants, mutate, readSources } from './support/mutants.ts'
+import { productionMutants, readProductionSources } from './support/production-mutants.ts'
+import { shardMutants } from './support/shard-mutants.ts'
+
+test.each([
+  ['the core', mutants, readSources],
+  ['production code', productionMutants, readProductionSources],
+  ['moves', shardMutants, readProductionSources],
+  ['the library', mixedMutants, readMixedSources]
+])('every patch of %s fits its source', (_, all, read) => {
+  const sources = read()
+  for (const mutant of all) expect(mutate(sources, mutant)).not.toEqual(sources)
+})
+
+test('a mutant whose patch does not fit the source is an error', () => {
+  const sources = readSources()
+  const edits = [{ file: 'server/cluster/raft/log.ts', find: 'nothing reads like this', replace: '' }]
+  expect(() => mutate(sources, { name: 'stale', edits })).toThrow(/finds 0 times/)
+  const twice = [{ file: 'server/cluster/raft/log.ts', find: 'return', replace: '' }]
+  expect(() => mutate(sources, { name: 'vague', edits: twice })).toThrow(/must find 1 times/)
+})

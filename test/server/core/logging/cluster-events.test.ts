@@ -1,0 +1,63 @@
+import { expect, test } from 'vitest'
+import { type ClusterEvent, ClusterEvents } from '../../../../server/base/topology/events.ts'
+import type { ClusterMember, PeerProgress } from '../../../../server/base/topology/view.ts'
+
+type Phase = readonly [ms: number, term: number, leader: string, connected: string]
+
+/** The events that member 1 of three reports in these phases. */
+function eventsOf(phases: readonly Phase[], electionTimeoutMs = 500): ClusterEvent[] {
+  const reported: ClusterEvent[] = []
+  const view = { term: 0, members: [] as ClusterMember[], peers: [] as PeerProgress[] }
+  let nowMs = 0
+  const events = new ClusterEvents(view, {
+    nowMs: () => nowMs,
+    electionTimeoutMs,
+    onEvent: (one) => reported.push(one)
+  })
+  const address = { host: '', port: 0, tls: false }
+  for (const [ms, term, leader, connected] of phases) {
+    view.term = term
+    view.members = [...'123'].map((id) => ({ id, name: id, ...address, role: id === leader ? 'leader' : 'follower' }))
+    view.peers = [...'23'].map((id) => ({ id, isConnected: connected.includes(id), matchIndex: undefined }))
+    for (const endMs = nowMs + ms; nowMs < endMs; nowMs += 100) events.update()
+  }
+  return reported
+}
+
+const healthy: Phase = [1_000, 1, '2', '23']
+
+test('a member that waits for its peers has lost nothing', () => {
+  expect(eventsOf([[29_000, 0, '', ''], healthy])).toEqual([{ kind: 'elected', leader: '2', term: 1 }])
+})
+
+test('peers that stay unreachable after the start are reported once, but not as a loss', () => {
+  expect(eventsOf([[60_000, 0, '', ''], healthy])).toEqual([
+    { kind: 'peer-unreachable', peer: '2' },
+    { kind: 'peer-unreachable', peer: '3' },
+    { kind: 'peer-back', peer: '2', afterMs: 60_000 },
+    { kind: 'peer-back', peer: '3', afterMs: 60_000 },
+    { kind: 'elected', leader: '2', term: 1 }
+  ])
+})
+
+test('a failover is one lost peer and one election', () => {
+  expect(eventsOf([healthy, [1_000, 1, '', '3'], [60_000, 2, '1', '3']]).slice(1)).toEqual([
+    { kind: 'peer-lost', peer: '2' },
+    { kind: 'elected', leader: '1', term: 2 }
+  ])
+})
+
+test('a long isolation is reported when it begins and when it ends', () => {
+  expect(eventsOf([healthy, [60_000, 1, '', ''], healthy]).slice(1)).toEqual([
+    { kind: 'peer-lost', peer: '2' },
+    { kind: 'peer-lost', peer: '3' },
+    { kind: 'quorum-lost', unreachable: ['2', '3'] },
+    { kind: 'peer-back', peer: '2', afterMs: 60_000 },
+    { kind: 'peer-back', peer: '3', afterMs: 60_000 },
+    { kind: 'quorum-back', afterMs: 60_000 }
+  ])
+})
+
+test('a longer election timeout gives an election more time', () => {
+  expect(eventsOf([healthy, [7_000, 1, '', '23']], 2_000).slice(1)).toEqual([])
+})

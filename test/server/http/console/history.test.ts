@@ -1,0 +1,74 @@
+// Tests the figures and the history of a server's overview, in virtual time.
+import { expect, onTestFinished, test } from 'vitest'
+import { Wire } from '../../../../server/cli/connection/wire.ts'
+import { History } from '../../../../server/core/services/statistics/history.ts'
+import { startServer } from '../../cli/support/local-server.ts'
+import { serveConsole } from './support/console.ts'
+import { Ticks } from './support/ticks.ts'
+
+async function started(options: Parameters<typeof startServer>[0] = {}) {
+  const ticks = new Ticks()
+  const local = await startServer({ clock: ticks, ...options })
+  const http = await serveConsole(local)
+  const wire = await Wire.connect({ host: '127.0.0.1', port: local.port })
+  onTestFinished(async () => {
+    for (const part of [wire, http, local]) await part[Symbol.asyncDispose]()
+  })
+  const call = async (name: string, fields: object = {}, more: Record<string, string> = {}) => {
+    const init = {
+      method: 'POST',
+      headers: { 'content-type': 'application/json', ...more },
+      body: JSON.stringify(fields)
+    }
+    return JSON.parse(await (await fetch(`http://127.0.0.1:${http.address.port}/console/${name}`, init)).text())
+  }
+  return { ticks, wire, call, local }
+}
+
+test('the server records each step while no page is open, also across CONFIG RESETSTAT', async () => {
+  const { ticks, wire, call } = await started()
+  ticks.pass(1)
+  await wire.call('SET', 'a', 1)
+  await Promise.all(['a', 'a', 'a', 'b'].map((key) => wire.call('GET', key)))
+  ticks.pass(10)
+  await wire.call('CONFIG', 'RESETSTAT')
+  await wire.call('GET', 'b')
+  ticks.pass(5)
+  const { series, times } = await call('history')
+  expect(series).toMatchObject({ requests: [null, 1, 0, 0.4], hitPercent: [null, 75, null, 0], clients: [1, 1, 1, 1] })
+  expect(series.p99Micros.map(Boolean)).toEqual([false, true, false, true])
+  expect(Math.min(...series.residentBytes, ...series.usedBytes)).toBeGreaterThan(2 ** 20)
+  expect(await call('history', { after: String(times[2]) })).toMatchObject({ isWhole: false, times: [times[3]] })
+  expect(await call('state')).toMatchObject({ historyMs: times[3], figures: { hits: 0, misses: 1 }, faults: [] })
+})
+
+test('the number of keys follows the writes, and needs the right to count them', async () => {
+  const { ticks, wire, call } = await started()
+  await wire.call('MSET', ...Array.from({ length: 1_500 }, (_, i) => [`key:${i}`, i]).flat())
+  await Promise.all([wire.call('SELECT', 2), wire.call('HSET', 'h', 'a', 1, 'b', 2)])
+  const keyCount = async () => {
+    ticks.pass(5)
+    return (await call('state')).keyCount
+  }
+  await expect.poll(keyCount, { interval: 1, timeout: 60_000 }).toEqual({ keys: 1_501, isExact: true, spaces: 2 })
+  ticks.pass(5)
+  expect((await call('history')).series.keys.at(-1)).toBe(1_501)
+  const remote = { 'x-forwarded-for': '192.0.2.1' }
+  expect(await call('state', {}, remote)).not.toHaveProperty('keyCount')
+  expect((await call('history', {}, remote)).series).not.toHaveProperty('keys')
+})
+
+test('the state has the reasons for which the server is not ready', async () => {
+  const { call } = await started({ stalls: { reason: 'a sync has waited for 5 s' } })
+  expect((await call('state')).faults).toEqual(['a sync has waited for 5 s'])
+})
+
+test('a history keeps one hour, in order also when the clock is set back', () => {
+  const history = new History()
+  for (let atMs = 0; atMs <= 7_200_000; atMs += 1_000) if (history.isDue(atMs)) history.add(atMs, { a: atMs / 3 })
+  const { times, series } = history.columns(Number.NaN)
+  expect([times.length, times[0], series['a']?.[1]]).toEqual([721, 3_600_000, 1_201_666.67])
+  expect(history.isDue(3_607_000)).toBe(true)
+  history.add(3_607_000, { a: undefined })
+  expect(history.columns(7_200_000)).toMatchObject({ isWhole: true, times: [3_600_000, 3_605_000, 3_607_000] })
+})

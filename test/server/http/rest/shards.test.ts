@@ -1,0 +1,88 @@
+// How requests over HTTP deal with shards that refuse them or stay silent.
+import { once } from 'node:events'
+import { type AddressInfo, createServer, type Socket } from 'node:net'
+import { expect, test, vi } from 'vitest'
+import { ReplyError, type ReplyValue } from '../../../../server/base/protocol/resp-replies.ts'
+import type { ShardMember } from '../../../../server/base/topology/shards/map.ts'
+import { commands as table } from '../../../../server/core/commands/table.ts'
+import { Share } from '../../../../server/http/rest/limits.ts'
+import type { Ask } from '../../../../server/http/rest/runner.ts'
+import { type Borrower, MemberPool } from '../../../../server/http/rest/shards/member-pool.ts'
+import { ShardRouter } from '../../../../server/http/rest/shards/router.ts'
+import { atEnd } from '../../../support/cleanup.ts'
+import { commands } from './support.ts'
+
+const wordsOf = (...lines: string[]) => commands(...lines).map((words) => words.map((word) => Buffer.from(word)))
+const borrower = (): Borrower => ({
+  credentials: undefined,
+  share: new Share({ usedBytes: 0, bytesMax: () => 2 ** 20, refusal: '' }, 2 ** 20, ''),
+  signal: new AbortController().signal
+})
+
+/** Each attempt gets the next of these lists of replies, and takes six seconds. */
+function routerWith(...replies: ReplyValue[][]) {
+  const sent: string[][] = []
+  const ask: Ask = async (asked) => replies[sent.push(asked.map((words) => words.join(' '))) - 1] ?? []
+  const server = { commands: table, monotonicMs: () => 6_000 * sent.length } as never
+  const [map, pool] = [{ shards: [], ranges: [] } as never, new MemberPool(() => undefined)]
+  return { sent, router: new ShardRouter(server, map, { ask, takesWrites: true }, pool, borrower()) }
+}
+
+const moved = new ReplyError('MOVED 15495 127.0.0.1:1')
+const notRun = { code: 'TRYAGAIN', message: expect.stringContaining('has not run') }
+
+test('reads that have overtaken a refused write are repeated with it', async () => {
+  const { router, sent } = routerWith([0, moved, 0, 7], [1, 1])
+  expect(await router.pipeline(wordsOf('EXISTS a', 'INCR a', 'STRLEN a', 'STRLEN b'))).toEqual([0, 1, 1, 7])
+  expect(sent[1]).toEqual(['INCR a', 'STRLEN a'])
+})
+
+test.each(['INCR a', 'EVAL x 1 a', 'EVAL_RO x 1 a', 'SPUBLISH a x'])(
+  '%s is not repeated or overtaken',
+  async (line) => {
+    const { router } = routerWith([moved, 1])
+    expect(await router.pipeline(wordsOf('DEL a', line))).toMatchObject([notRun, 1])
+  }
+)
+
+test('a command waits for an election', async () => {
+  const { router } = routerWith([new ReplyError('CLUSTERDOWN the leader is not known')], [1])
+  expect(await router.pipeline(wordsOf('INCR a'))).toEqual([1])
+})
+
+test('the retries end without a redirection', async () => {
+  const { router } = routerWith([moved], [moved], [moved])
+  expect(await router.transaction(wordsOf('INCR a'))).toMatchObject(notRun)
+})
+
+test('a command waits as long as its member answers probes', async () => {
+  const listener = createServer().listen(0, '127.0.0.1')
+  await once(listener, 'listening')
+  const pool = new MemberPool(() => undefined)
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  atEnd(() => {
+    pool.close()
+    listener.close()
+    vi.useRealTimers()
+  })
+  const nextPing = async (): Promise<Socket> => {
+    const [socket] = await once(listener, 'connection')
+    await once(socket, 'data')
+    return socket
+  }
+  const member = { host: '127.0.0.1', port: (listener.address() as AddressInfo).port } as ShardMember
+  const replies = pool.use(member, borrower(), (ask) => ask(wordsOf('BLPOP a 0')))
+  const blocked = await nextPing()
+  blocked.write('+PONG\r\n')
+  await once(blocked, 'data')
+  expect(vi.getTimerCount()).toBe(1)
+  vi.advanceTimersToNextTimer()
+  const answered = await nextPing()
+  answered.write('-NOAUTH Authentication required.\r\n')
+  await once(answered, 'close')
+  vi.advanceTimersToNextTimer()
+  await nextPing()
+  expect(blocked.readableEnded).toBe(false)
+  vi.advanceTimersToNextTimer()
+  expect(await replies).toMatchObject([{ code: 'OUTCOME_UNKNOWN' }])
+})
