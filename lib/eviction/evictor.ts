@@ -11,13 +11,12 @@ import { noop } from '../base/empty.ts'
 import { toVarveError } from '../base/errors.ts'
 import { mixed } from '../base/hash.ts'
 import { keepAliveTimers, timers } from '../base/timers.ts'
+import type { SizedEntry, TextRange } from './entries.ts'
 import { FileBound } from './file-bound.ts'
-import { Hand } from './hand.ts'
-import { RecentWrites } from './recent-writes.ts'
-import { isDecidable, Sample, type SampledCollection, type TextRange } from './sample.ts'
-import { Survey } from './survey.ts'
-import type { EvictionBound, EvictionContext, EvictorOptions, SizedEntry, Victim } from './types.ts'
-import { Usage } from './usage.ts'
+import { Usage } from './recency.ts'
+import { isDecidable, Sample, type SampledCollection, Survey } from './size-estimate.ts'
+import type { EvictionBound, EvictionContext, EvictorOptions, Victim } from './types.ts'
+import { Hand, RecentWrites } from './victims.ts'
 
 /** The size of the sample of a full cache. The standard error of the estimate is then 1.1 %. */
 const sampleSize = 8_192

@@ -6,9 +6,9 @@ import { idBytes } from '../collections/structures/head.ts'
 import { allOwners, allSubEntries } from '../collections/structures/sub-entries.ts'
 import type { RecordMeter } from '../engine/write/observer.ts'
 import { namePrefix, systemSpace } from '../engine/write/spaces/space-records.ts'
+import { RecordCursor } from './entries.ts'
 import { Evictor, type Registry } from './evictor.ts'
-import { RecordCursor } from './record-cursor.ts'
-import { nameOf, type Sample, type SampledCollection } from './sample.ts'
+import { nameOf, type Sample, type SampledCollection } from './size-estimate.ts'
 import type { EvictionContext, EvictorOptions } from './types.ts'
 
 const sliceOperations = 1_000

@@ -68,29 +68,6 @@ export interface EvictorOptions extends EvictionBound {
   readonly random?: () => number
 }
 
-/** What decides when a key is evicted. */
-export interface Rankable {
-  readonly hash: number
-  readonly sequence: number
-  /** The expiry of the key itself, or Infinity. A hash may expire earlier, with its last field. */
-  readonly keyExpiresAt: number
-  /** Infinity if the entry does not expire. */
-  readonly expiresAt: number
-}
-
-/** An entry without its value. Its key is the part of `source` from `keyStart` to before `keyEnd`. */
-export interface SizedEntry extends Rankable {
-  readonly space: number
-  readonly source: Buffer
-  readonly keyStart: number
-  readonly keyEnd: number
-  readonly bytes: number
-  /** The id in a head with sub-entries, as latin1 text. */
-  readonly collectionId: string | undefined
-  /** Whether it is a hash in which fields expire. Only `readPage` sets this. */
-  readonly hasTimer?: boolean
-}
-
 /** The spaces with `maxBytes`, as each open mode offers them. */
 export interface CacheBounds {
   /** Infinity removes the bound. */

@@ -2,8 +2,7 @@
 import { expect, test } from 'vitest'
 import { encodedKeyHash } from '../../../lib/base/hash.ts'
 import { evictorOf } from '../../../lib/database/evictor-of.ts'
-import { Marks } from '../../../lib/eviction/marks.ts'
-import { Timeline } from '../../../lib/eviction/timeline.ts'
+import { Marks, Timeline } from '../../../lib/eviction/recency.ts'
 import type { EvictorOptions } from '../../../lib/eviction/types.ts'
 import { keyAt, keysFrom, opened, putAll } from '../support/caches.ts'
 

@@ -3,18 +3,17 @@
 // least a fifth of the bytes, in whatever order the keys were written.
 
 import { noop } from '../base/empty.ts'
-import { keyOf, pageEntries, readPage } from './entries.ts'
-import type { RecentWrites } from './recent-writes.ts'
-import type { Sample, SampledKey } from './sample.ts'
-import type { EvictionBound, EvictionContext, Rankable, SizedEntry, Victim } from './types.ts'
-import type { Usage } from './usage.ts'
+import { keyOf, pageEntries, type Rankable, readPage, type SizedEntry } from './entries.ts'
+import type { Usage } from './recency.ts'
+import type { Sample, SampledKey } from './size-estimate.ts'
+import type { EvictionBound, EvictionContext, Victim } from './types.ts'
 
 const candidateShare = 0.2
 /** The quantile is taken from this many keys of the sample, until this share of the bytes has been evicted. */
 const probes = { count: 256, share: 1 / 32 } as const
 const victimsMax = 256
 
-export interface HandContext extends EvictionBound {
+interface HandContext extends EvictionBound {
   readonly database: EvictionContext
   /** The names of the spaces by their ids. */
   readonly spaces: ReadonlyMap<number, string>
@@ -169,5 +168,37 @@ export class Hand {
     const evictable = Float64Array.from(ranks.filter(Number.isFinite)).sort()
     const wanted = Math.max(candidateShare * evictable.length, (1 - maxBytes / sample.bytes) * ranks.length - 1)
     return evictable[Math.floor(wanted)] ?? Number.MAX_VALUE
+  }
+}
+
+const slotMask = 0x7fff
+const stampMask = 0xff
+
+/**
+ * Proves for most victims that their key was not written since the hand read it, which spares the host a lookup in the
+ * tables. Each read of the hand begins an epoch, and a write stamps the slot of its hash with the epoch.
+ */
+export class RecentWrites {
+  readonly #stamps = new Uint8Array(slotMask + 1)
+  #epoch = 0
+  /** Up to this epoch, any key may have changed. */
+  #unknownEpoch = 0
+
+  beginEpoch(): number {
+    return ++this.#epoch
+  }
+
+  note(hash: number): void {
+    this.#stamps[hash & slotMask] = this.#epoch
+  }
+
+  noteAll(): void {
+    this.#unknownEpoch = this.#epoch
+  }
+
+  /** False also if it is not certain. A stamp that has wrapped around can only look too young. */
+  isUnwrittenSince(epoch: number, hash: number): boolean {
+    const age = (this.#epoch - (this.#stamps[hash & slotMask] as number)) & stampMask
+    return epoch > this.#unknownEpoch && age > this.#epoch - epoch
   }
 }

@@ -9,9 +9,8 @@ import type { Cancel } from '../base/clock.ts'
 import type { EvictionPolicy } from '../base/eviction-policies.ts'
 import { mixed } from '../base/hash.ts'
 import { unwritten } from '../engine/write/workspace/workspace.ts'
-import { Marks, noMark } from './marks.ts'
-import { Timeline } from './timeline.ts'
-import type { EvictionClock, Rankable } from './types.ts'
+import type { Rankable } from './entries.ts'
+import type { EvictionClock } from './types.ts'
 
 const tickMsMax = 500
 const givenFlag = 1 << 23
@@ -174,3 +173,161 @@ const minuteOf = (timeMs: number): number => Math.floor(timeMs / minuteMs)
 /** A counter falls by one in each minute without a use. */
 const decayed = (mark: number, nowMs: number): number =>
   Math.max(0, (mark & counter.most) - ((minuteOf(nowMs) - (mark >>> 8)) & minuteMask))
+
+const bucketSlots = 4
+const segmentBits = 12
+const segmentSlots = bucketSlots << segmentBits
+const markBits = 24
+const markMask = (1 << markBits) - 1
+const segmentsMax = 1 << (markBits - segmentBits)
+
+const noMark = -1
+
+/** Never 0, which is an empty slot. */
+const tagOf = (hash: number): number => hash >>> markBits || 1
+const bucketOf = (hash: number): number => (hash * bucketSlots) & (segmentSlots - 1)
+
+/**
+ * A lossy map from the hash of a key to a mark of 24 bits, in 4 bytes. The low bits of a hash choose a bucket of four
+ * slots, and its high byte tells the keys of a bucket apart. A full bucket loses its least valuable mark.
+ *
+ * The table consists of segments. It doubles by listing each segment twice, and `grow` later copies one at a time.
+ */
+export class Marks {
+  readonly #worthOf: (mark: number) => number
+  readonly #segments = [new Int32Array(segmentSlots)]
+  /** The segments from here on share their memory with earlier ones. */
+  #sharedFrom = 1
+
+  constructor(worthOf: (mark: number) => number) {
+    this.#worthOf = worthOf
+  }
+
+  get(hash: number): number {
+    const segment = this.#segmentOf(hash)
+    const at = find(segment, hash)
+    return at < 0 ? noMark : (segment[at] as number) & markMask
+  }
+
+  set(hash: number, mark: number): void {
+    const segment = this.#segmentOf(hash)
+    const at = find(segment, hash)
+    segment[at < 0 ? this.#cheapest(segment, bucketOf(hash)) : at] = (tagOf(hash) << markBits) | mark
+  }
+
+  delete(hash: number): void {
+    const segment = this.#segmentOf(hash)
+    const at = find(segment, hash)
+    if (at >= 0) segment[at] = 0
+  }
+
+  /** Takes a short step towards a slot for each key. */
+  grow(keys: number): void {
+    const segments = this.#segments
+    if (this.#sharedFrom < segments.length) {
+      segments[this.#sharedFrom] = (segments[this.#sharedFrom] as Int32Array).slice()
+      this.#sharedFrom++
+    } else if (keys > segments.length * segmentSlots && segments.length < segmentsMax) segments.push(...segments)
+  }
+
+  #segmentOf(hash: number): Int32Array {
+    return this.#segments[(hash >>> segmentBits) & (this.#segments.length - 1)] as Int32Array
+  }
+
+  #cheapest(segment: Int32Array, bucket: number): number {
+    let cheapest = bucket
+    let least = Number.POSITIVE_INFINITY
+    for (let at = bucket; at < bucket + bucketSlots; at++) {
+      if (segment[at] === 0) return at
+      const worth = this.#worthOf((segment[at] as number) & markMask)
+      if (worth >= least) continue
+      least = worth
+      cheapest = at
+    }
+    return cheapest
+  }
+}
+
+function find(segment: Int32Array, hash: number): number {
+  const bucket = bucketOf(hash)
+  const tag = tagOf(hash)
+  for (let at = bucket; at < bucket + bucketSlots; at++) if ((segment[at] as number) >>> markBits === tag) return at
+  return -1
+}
+
+const pointsMax = 4_096
+/** The distance between two kept ticks, as a share of their age. */
+const precision = 1 / 128
+const prehistoryMs = 100 * 86_400_000
+
+/**
+ * Puts reads and writes into one order. It counts ticks, and remembers the sequence and the time at which they began. A
+ * read is recorded with its tick, and the tick of a write follows from its sequence.
+ *
+ * Tick 0 stands for everything before the timeline was created. Old ticks are thinned out, and interpolated.
+ */
+export class Timeline {
+  /** The present tick, and when it began. */
+  tick = 1
+  tickMs: number
+  #ticks = [0, 1]
+  #sequences: number[]
+  #timesMs: number[]
+
+  constructor(sequence: number, nowMs: number) {
+    this.#sequences = [0, sequence]
+    this.#timesMs = [nowMs - prehistoryMs, nowMs]
+    this.tickMs = nowMs
+  }
+
+  /** The new tick has the writes after `sequence`. */
+  advance(sequence: number, nowMs: number): void {
+    this.#ticks.push(++this.tick)
+    this.#sequences.push(Math.max(sequence, this.#sequences.at(-1) as number))
+    this.#timesMs.push(nowMs)
+    this.tickMs = nowMs
+    if (this.#ticks.length >= pointsMax) this.#thin()
+  }
+
+  /** It has a fraction, so that later writes have greater results. */
+  tickOfWrite(sequence: number): number {
+    return interpolated(this.#sequences, this.#ticks, sequence - 0.5)
+  }
+
+  tickAt(timeMs: number): number {
+    return interpolated(this.#timesMs, this.#ticks, timeMs)
+  }
+
+  /** When the tick began, or else the timeline. */
+  timeOf(tick: number): number {
+    return interpolated(this.#ticks, this.#timesMs, Math.max(1, Math.floor(tick)))
+  }
+
+  #thin(): void {
+    let last = 0
+    const kept = this.#ticks.map((tick) => {
+      if (tick > 1 && tick - last < (this.tick - tick) * precision) return false
+      last = tick
+      return true
+    })
+    const isKept = (_: number, at: number): boolean => kept[at] === true
+    this.#ticks = this.#ticks.filter(isKept)
+    this.#sequences = this.#sequences.filter(isKept)
+    this.#timesMs = this.#timesMs.filter(isKept)
+  }
+}
+
+/** Both lists ascend. Beyond the last point, the result rises by less than 1. */
+function interpolated(from: readonly number[], to: readonly number[], value: number): number {
+  let low = 0
+  for (let high = from.length; high - low > 1; ) {
+    const middle = (low + high) >>> 1
+    if ((from[middle] as number) <= value) low = middle
+    else high = middle
+  }
+  const offset = value - (from[low] as number)
+  const base = to[low] as number
+  if (offset <= 0) return base
+  if (low === from.length - 1) return base + offset / (offset + 1_024)
+  return base + (((to[low + 1] as number) - base) * offset) / ((from[low + 1] as number) - (from[low] as number))
+}
