@@ -10,11 +10,45 @@
 
 import native from '#native'
 import { noop } from '../../base/empty.ts'
+import { limits, type Settings } from '../../options/options.ts'
 import { LeveledPicker } from '../compaction/leveled.ts'
+import type { Scheduler } from '../compaction/scheduler.ts'
+import type { Log } from '../log/log.ts'
+import type { Health } from '../tree/health.ts'
+import type { Installer } from '../tree/installer.ts'
+import type { LsmTree } from '../tree/lsm-tree.ts'
+import {
+  isValueFile,
+  keyLevelsOf,
+  overlaps,
+  type TableFile,
+  type Version,
+  type VersionEdit,
+  valueLevel
+} from '../tree/version.ts'
 import type { Writer } from '../write/writer.ts'
-import type { LoadContext } from './context.ts'
-import type { LoadedTables } from './loaded-tables.ts'
-import { meetsLevel0, placementOf } from './placement.ts'
+
+export interface InstallContext {
+  readonly engine: native.Engine
+  readonly settings: Settings
+  readonly tree: LsmTree
+  readonly log: Log
+  readonly health: Health
+  readonly installer: Installer
+  readonly scheduler: Scheduler
+  readonly writer: Writer
+  /** Freezes the memtable unless it is empty. */
+  rotate(): void
+}
+
+export interface InstallableTables {
+  /** Tables and value files. */
+  readonly files: readonly TableFile[]
+  readonly sequenceFirst: number
+  readonly sequenceLast: number
+  isInstalled: boolean
+  open(): Promise<void>
+}
 
 const attemptsMax = 3
 /** Records that only advance the time bypass the write queue. They must not reach the index of the restart. */
@@ -53,8 +87,8 @@ class Hold {
 
 /** Sets `tables.isInstalled` if it succeeds. `isAllowed` is asked for the last time when no write can come between. */
 export async function installTables(
-  context: LoadContext,
-  tables: LoadedTables,
+  context: InstallContext,
+  tables: InstallableTables,
   isAllowed: () => boolean
 ): Promise<void> {
   const { tree, scheduler, log, health, settings } = context
@@ -73,13 +107,17 @@ export async function installTables(
   if (tables.isInstalled) await log.dropAll(tree.version.flushed.index)
 }
 
-async function flush(context: LoadContext): Promise<void> {
+async function flush(context: InstallContext): Promise<void> {
   await context.writer.whenFree(() => context.rotate())
   const [newest] = context.tree.frozen
   if (newest !== undefined) await context.scheduler.drainFlushes(newest.upTo.index)
 }
 
-async function attemptInstall(context: LoadContext, tables: LoadedTables, isAllowed: () => boolean): Promise<void> {
+async function attemptInstall(
+  context: InstallContext,
+  tables: InstallableTables,
+  isAllowed: () => boolean
+): Promise<void> {
   const { engine, tree, log, writer, installer } = context
   await log.prepare()
   let hold = new Hold(writer)
@@ -117,4 +155,33 @@ async function attemptInstall(context: LoadContext, tables: LoadedTables, isAllo
     log.keepsNext = false
     hold.release()
   }
+}
+
+const meets = (tables: readonly TableFile[], { keyFirst, keyLast }: TableFile): boolean =>
+  tables.some((table) => overlaps(table, keyFirst, keyLast))
+
+const meetsLevel0 = ({ levels }: Version, files: readonly TableFile[]): boolean =>
+  files.some((file) => meets(levels[0] ?? [], file))
+
+/**
+ * Chooses the levels of loaded tables. A table goes as deep as it can while all older entries of its keys stay below
+ * it. Tables of level 0 that are in the way move down by the same rule. Undefined if level 0 would slow writers down.
+ * REQUIRES: the files are disjoint, and no compaction is running.
+ */
+function placementOf(version: Version, files: readonly TableFile[]): VersionEdit | undefined {
+  const levels = keyLevelsOf(version).map((tables) => [...tables])
+  const levelOf = (table: TableFile): number => {
+    const met = levels.findIndex((tables) => meets(tables, table))
+    return met < 0 ? levels.length - 1 : Math.max(0, met - 1)
+  }
+  const oldestFirst = meetsLevel0(version, files) ? (levels[0]?.splice(0).reverse() ?? []) : []
+  const moved = oldestFirst.flatMap((table) => {
+    const level = levelOf(table)
+    levels[level]?.push(table)
+    return level === 0 ? [] : [{ level, table }]
+  })
+  const loaded = files.map((table) => ({ level: isValueFile(table) ? valueLevel : levelOf(table), table }))
+  const added = loaded.filter(({ level }) => level === 0).length
+  if (added > 0 && added + (levels[0]?.length ?? 0) >= limits.level0Slow) return undefined
+  return { add: [...moved, ...loaded], remove: moved.map(({ table }) => ({ level: 0, number: table.number })) }
 }

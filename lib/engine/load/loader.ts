@@ -3,8 +3,7 @@
 
 import type { Batch } from '../../bytes/batch.ts'
 import type { KnownSpace } from '../write/spaces/spaces.ts'
-import { type LoadContext, mayBypassLog } from './context.ts'
-import { TableLoad } from './table-load.ts'
+import { type LoadContext, mayBypassLog, TableLoad } from './table-load.ts'
 
 /** Each call has to settle before the next one. */
 export class Loader {

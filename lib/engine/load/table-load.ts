@@ -1,15 +1,44 @@
-// TableLoad: takes in much data without the log and the memtable. Batches are sorted in runs (sorted-runs.ts), merged
-// into tables (loaded-tables.ts), and enter the tree atomically (install.ts). Until then no read sees them.
+// TableLoad: takes in much data without the log and the memtable. Batches are sorted in runs (SortedRuns), merged into
+// tables (LoadedTables), and enter the tree atomically (install.ts). Until then no read sees them.
 //
 // Each call has to settle before the next one. Closing the database discards the load.
 
+import native from '#native'
 import { onAbort } from '../../base/abort.ts'
+import { assert } from '../../base/assert.ts'
 import { noop } from '../../base/empty.ts'
-import type { Batch } from '../../bytes/batch.ts'
-import { type LoadContext, mayBypassLog } from './context.ts'
-import { installTables } from './install.ts'
-import { LoadedTables } from './loaded-tables.ts'
-import { SortedRuns } from './sorted-runs.ts'
+import { Batch } from '../../bytes/batch.ts'
+import { frameStartBytes } from '../../bytes/frame.ts'
+import { join, loadName, tableName } from '../../disk/files.ts'
+import type { Disk } from '../../disk/fs.ts'
+import { outcome } from '../../disk/jobs.ts'
+import { flushFacts } from '../compaction/flusher.ts'
+import type { Layout } from '../compaction/layout.ts'
+import { formatOf } from '../tree/manifest.ts'
+import { type NewFile, writtenTables } from '../tree/new-files.ts'
+import type { TableFile } from '../tree/version.ts'
+import type { Spaces } from '../write/spaces/spaces.ts'
+import { type InstallableTables, type InstallContext, installTables } from './install.ts'
+
+export interface LoadContext extends InstallContext {
+  readonly directory: string
+  readonly environment: { readonly random: (bytes: number) => Uint8Array }
+  readonly recovered: { readonly disk: Disk; readonly manifest: object | undefined }
+  readonly layout: Layout
+  readonly spaces: Spaces
+  /** Closing the database aborts `closing`, and waits for `copies`. */
+  readonly closing: AbortController
+  readonly copies: Set<Promise<unknown>>
+  readonly isClosed: boolean
+  nextNumber(): number
+  checkNotClosed(): void
+}
+
+/** Whether this thread may write tables, and no feed, archive, member, process, server or waiter needs the log. */
+export function mayBypassLog({ recovered, settings, log, writer, health, isClosed }: LoadContext): boolean {
+  const isWritable = recovered.manifest !== undefined && !isClosed && (writer.failure ?? health.refusal) === undefined
+  return isWritable && settings.archive === undefined && !log.hasReaders && !writer.observers.wantsPuts
+}
 
 /** Limits the memory of a merge. With default options, a load reaches it at about 7 GB. */
 const mergeBytesMax = 32 << 20
@@ -119,5 +148,214 @@ export class TableLoad {
     copies.add(closed)
     this.#closed = closed
     return closed
+  }
+}
+
+const runBytesMax = 64 << 20
+const batchHeaderBytes = 8
+
+/**
+ * Collects batches, and lets a thread sort each run of them into a temporary file (native/core/load/sorter.h). One
+ * buffer is filled while the other one is sorted.
+ */
+class SortedRuns {
+  readonly sorter: native.Sorter
+  readonly runBytes: number
+  /** Of all batches that were added. */
+  readonly added = { operations: 0, bytes: 0 }
+  /** Of the runs in the file. */
+  sizes: native.SorterSizes = { blocks: 0, entries: 0, memoryBytes: 0, valueBytesMax: 0 }
+  readonly #context: LoadContext
+  readonly #path: string
+  #filling = Buffer.allocUnsafeSlow(0)
+  #filledBytes = 0
+  #other = Buffer.allocUnsafeSlow(0)
+  #sorting: Promise<void> | undefined
+  /** The last block of each run. */
+  readonly #lastBlocks = new Set<number>()
+  #mayHaveHeads = false
+
+  constructor(context: LoadContext) {
+    this.#context = context
+    this.#path = join(context.directory, loadName(context.nextNumber()))
+    this.sorter = native.createSorter(context.engine, this.#path)
+    this.runBytes = Math.min(context.settings.memtableBytes, runBytesMax)
+  }
+
+  /** Copies the operations. Returns whether they complete a run, which `sortRun` should take. */
+  add(batch: Batch): boolean {
+    batch.endBatch()
+    const { frame, payloadBytes, operations } = batch
+    const neededBytes = this.#filledBytes + payloadBytes
+    if (neededBytes > this.#filling.length) {
+      // The first batch gets no more than it needs, because it may be the only one.
+      const grown = Buffer.allocUnsafeSlow(
+        this.added.bytes === 0 ? neededBytes : neededBytes + Math.ceil(this.runBytes * 1.25)
+      )
+      this.#filling.copy(grown, 0, 0, this.#filledBytes)
+      this.#filling = grown
+    }
+    this.#filledBytes += frame.copy(this.#filling, this.#filledBytes, frameStartBytes, frameStartBytes + payloadBytes)
+    this.#mayHaveHeads ||= batch.mayHaveHeads
+    this.added.operations += operations
+    this.added.bytes += payloadBytes
+    return this.#filledBytes >= this.runBytes
+  }
+
+  /** Resolves when a thread has taken the run. Rejects if the run before it has failed. */
+  async sortRun(): Promise<void> {
+    await this.#sorting
+    const filled = this.#filling
+    const job = native.sortRun(this.#context.engine, this.sorter, filled.subarray(0, this.#filledBytes))
+    this.#sorting = outcome(job).then((sizes) => {
+      this.sizes = sizes
+      this.#lastBlocks.add(sizes.blocks - 1)
+    })
+    this.#sorting.catch(noop)
+    this.#filling = this.#other
+    this.#filledBytes = 0
+    this.#other = filled
+  }
+
+  /** Resolves when all operations are in the file. No more may be added. */
+  async finish(): Promise<void> {
+    await this.sortRun()
+    await this.#sorting
+    this.#freeBuffers()
+  }
+
+  /**
+   * Yields all operations in begun batches. Those on the same key keep their order. Sorting separates the head of a
+   * collection from its sub-entries, which have to be stored with it. So with collections, each run is one batch.
+   */
+  async *batches(): AsyncGenerator<Batch, void> {
+    await this.#sorting
+    for (let block = 0, batch = new Batch(); block < this.sizes.blocks; block++) {
+      addFirstBatch(batch, await outcome(native.readRunBlock(this.#context.engine, this.sorter, block)))
+      if (this.#mayHaveHeads && !this.#lastBlocks.has(block)) continue
+      yield batch
+      batch = new Batch()
+    }
+    for (let at = 0; at < this.#filledBytes; ) {
+      const batch = new Batch()
+      at += addFirstBatch(batch, this.#filling.subarray(at))
+      yield batch
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#sorting?.catch(noop)
+    this.#freeBuffers()
+    // The file is closed first, so that the thread that removes it frees its pages, and not the event loop.
+    native.release(this.sorter)
+    // A file that cannot be removed here is removed at the next open.
+    if (this.#sorting !== undefined) await this.#context.recovered.disk.unlink(this.#path).catch(noop)
+  }
+
+  #freeBuffers(): void {
+    for (const { buffer, length } of [this.#filling, this.#other]) if (length > 0) native.freeBuffer(buffer)
+    this.#filling = this.#other = Buffer.allocUnsafeSlow(0)
+  }
+}
+
+/** Copies the operations of the first batch of a payload, and returns the offset of the next. */
+function addFirstBatch(target: Batch, payload: Buffer): number {
+  const [end, count] = [batchHeaderBytes + payload.readUInt32LE(0), payload.readUInt32LE(4)]
+  target.addEncoded({ encoded: payload.subarray(batchHeaderBytes, end), count, growingPuts: count })
+  return end
+}
+
+/** The sequences that are left for other writes: this many, and one for each loaded byte. */
+const sequencesAheadMin = 2 ** 24
+
+/**
+ * Merges sorted runs into disjoint tables, and owns their files until they are installed.
+ *
+ * The entries have to be newer than the writes that are made during the merge. So their sequences lie ahead of the log,
+ * which skips to them later. Each table has one sequence, which also identifies its value file.
+ */
+class LoadedTables implements InstallableTables {
+  readonly files: TableFile[] = []
+  readonly sequenceFirst: number
+  /** The number of different keys. */
+  keys = 0
+  isInstalled = false
+  readonly #context: LoadContext
+  readonly #runs: SortedRuns
+  #partitions = 0
+  #nextPartition = 0
+  #entriesRead = 0
+
+  constructor(context: LoadContext, runs: SortedRuns) {
+    this.#context = context
+    this.#runs = runs
+    this.sequenceFirst = native.visibleSequence(context.engine) + sequencesAheadMin + runs.added.bytes
+  }
+
+  /** That of the last table. A repair without a manifest would report any further one as a lost write. */
+  get sequenceLast(): number {
+    return this.sequenceFirst + Math.max(0, this.#partitions - 1)
+  }
+
+  /** Writes two tables at a time. `check` throws to end the work. */
+  async write(check: () => void): Promise<void> {
+    const { engine, settings } = this.#context
+    await this.#runs.finish()
+    this.#partitions = await outcome(native.divideRuns(engine, this.#runs.sorter, settings.tableBytes))
+    const lanes = [true, false].map(async (usesFlushLane) => {
+      try {
+        while (this.#nextPartition < this.#partitions) {
+          check()
+          await this.#writePartition(this.#nextPartition++, usesFlushLane)
+        }
+      } finally {
+        this.#nextPartition = this.#partitions
+      }
+    })
+    await Promise.allSettled(lanes)
+    await Promise.all(lanes)
+    assert(this.#entriesRead === this.#runs.sizes.entries, 'a load has not merged all of its entries')
+  }
+
+  async #writePartition(partition: number, usesFlushLane: boolean): Promise<void> {
+    const { engine, layout } = this.#context
+    const { sorter, sizes } = this.#runs
+    const [table, bytesMin, output] = [layout.lastingOptions(), layout.largeValueBytes, this.#newFile()]
+    const separates = bytesMin > 0 && sizes.valueBytesMax >= bytesMin
+    const values = separates ? { bytesMin, output: this.#newFile(), table } : undefined
+    const source = { sorter, partition, sequence: this.sequenceFirst + partition, usesFlushLane }
+    const result = await outcome(native.loadJob(engine, { ...source, output, table, values, facts: flushFacts([]) }))
+    this.files.push(...writtenTables(values === undefined ? [output] : [output, values.output], result))
+    this.#entriesRead += result.entriesIn
+    this.keys += result.entriesOut
+  }
+
+  // The name is temporary, because a repair without a manifest takes each table for a part of the database.
+  #newFile(): NewFile {
+    const { directory, environment } = this.#context
+    const number = this.#context.nextNumber()
+    return { number, path: join(directory, loadName(number)), id: environment.random(16) }
+  }
+
+  /** Gives the files their final names and opens them, so that only the edit is left to do. */
+  async open(): Promise<void> {
+    const { directory, recovered, tree, installer } = this.#context
+    await installer.resumeAfterFullDisk(formatOf(this.files))
+    for (const file of this.files) {
+      await recovered.disk.rename(join(directory, loadName(file.number)), join(directory, tableName(file.number)))
+      await tree.open(file)
+    }
+    await recovered.disk.syncDirectory(directory)
+  }
+
+  /** Removes the files, unless the manifest names them or may name them. */
+  async close(): Promise<void> {
+    const { directory, recovered, tree, installer } = this.#context
+    if (this.isInstalled || installer.failure !== undefined) return
+    for (const { number } of this.files) {
+      tree.forget(number)
+      for (const name of [loadName(number), tableName(number)])
+        await recovered.disk.unlink(join(directory, name)).catch(noop)
+    }
   }
 }

@@ -4,8 +4,7 @@
 // duplicate has to be recorded. In both cases the build begins again with ordinary writes.
 
 import { VarveError } from '../../base/errors.ts'
-import { mayBypassLog } from '../../engine/load/context.ts'
-import { TableLoad } from '../../engine/load/table-load.ts'
+import { mayBypassLog, TableLoad } from '../../engine/load/table-load.ts'
 import { buildStateIn } from '../model/catalog.ts'
 import type { BuildState } from '../model/records.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
