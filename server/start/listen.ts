@@ -4,8 +4,10 @@ import { invalid, messageOf } from '../../lib/internal/base.ts'
 import type { ServerConfig } from '../base/config/config.ts'
 import { version } from '../base/config/version.ts'
 import type { Address } from '../base/net/connection.ts'
+import { isLoopback } from '../base/net/loopback.ts'
 import type { TlsOptions } from '../base/net/tls.ts'
 import { shardNameOf } from '../base/topology/shards/figures.ts'
+import type { ClusterMember } from '../base/topology/view.ts'
 import type { Log } from '../core/logging/log.ts'
 import { scriptLogger } from '../core/logging/script-messages.ts'
 import { slowCommandLogger } from '../core/logging/slow-commands.ts'
@@ -13,7 +15,6 @@ import type { AdminServer, RestRoute } from '../http/admin-server.ts'
 import type { ConsoleApi } from '../http/console/api.ts'
 import type { MetricSources } from '../http/metrics/all.ts'
 import type { RestApi } from '../http/rest/api.ts'
-import { clusterPortsOf } from './cluster-port.ts'
 import { codeOf, failure } from './errors.ts'
 import type { Server, ServerOptions } from './server.ts'
 import type { ServedStore } from './store.ts'
@@ -219,4 +220,22 @@ export function listenFault(
     default:
       return undefined
   }
+}
+
+const clusterPortOffset = 10_000
+
+/**
+ * Returns the ports that a member tries, in order, for clients of Redis Cluster; 0 is any free port. Clients are sent
+ * to this port, so there is a default only where no firewall or port mapping can be in the way. The default avoids the
+ * ports of members that may be down at the moment.
+ */
+export function clusterPortsOf(
+  { server, cluster, peers }: ServerConfig,
+  members: readonly Pick<ClusterMember, 'port'>[]
+): readonly number[] {
+  if (server.clusterPort !== undefined) return [server.clusterPort]
+  const { host, port } = server.advertise ?? server
+  if (cluster.writes === 'reject' || !isLoopback(server.host) || !isLoopback(host) || port !== server.port) return []
+  const usual = port + clusterPortOffset < 2 ** 16 ? port + clusterPortOffset : port - clusterPortOffset
+  return port === 0 || [...members, ...peers].some((other) => other.port === usual) ? [0] : [usual, 0]
 }

@@ -2,25 +2,26 @@
 // opens first and closes last, so probes are answered during a long recovery, an election and the shutdown.
 
 import { resolve } from 'node:path'
+import type { Database } from '../../lib/index.ts'
 import { isUrl } from '../../lib/internal/base.ts'
 import { checkNoOtherStore } from '../../lib/internal/tools.ts'
-import type { ServerConfig } from '../base/config/config.ts'
+import type { Peer, ServerConfig } from '../base/config/config.ts'
+import { endpointText } from '../base/net/addresses.ts'
 import type { Address } from '../base/net/connection.ts'
+import { type ClusterView, leaderOf, memberOf, ownOf } from '../base/topology/view.ts'
 import type { Sharding } from '../cluster/shards/sharding.ts'
 import type { Users } from '../core/auth/users.ts'
 import { type BackupOutcome, type BackupSource, Backups } from '../core/backup/backups.ts'
 import { answerRequests } from '../core/backup/checkpoint-requests.ts'
 import { logEngineEvents } from '../core/logging/engine-events.ts'
 import type { Log } from '../core/logging/log.ts'
+import { StallWatch } from '../core/store/stall-watch.ts'
 import type { AdminServer } from '../http/admin-server.ts'
 import type { ConsoleApi } from '../http/console/api.ts'
 import type { RestApi } from '../http/rest/api.ts'
 import { codeOf, failure, rejectable, untilAborted } from './errors.ts'
-import { drainAtRemoval } from './leaving.ts'
 import { listen, listenHttp, openConsole, openRest, type SettingNames } from './listen.ts'
 import type { Server, ServerOptions } from './server.ts'
-import { type WatchedStalls, watchStalls } from './stalls.ts'
-import { logWaiting, waitingReason } from './starting.ts'
 import { openServedStore, type ServedStore, type StoreContext } from './store.ts'
 import { openUsers } from './users.ts'
 import { protectDataDirectory, reportDataDirectory, watchCertificates } from './warnings.ts'
@@ -194,5 +195,69 @@ function openBackups(
     everyMs,
     onEnd,
     onWarning: (sentence) => log.warn({ event: 'backup-conflict' }, sentence)
+  })
+}
+
+/**
+ * Says what a starting server waits for, for the log and /readyz. `view` is undefined until the data directory is open
+ * and belongs to a cluster.
+ */
+function waitingReason(peers: readonly Peer[], view: ClusterView | undefined, restoredShare = 1): string {
+  if (restoredShare < 1) return `The server is restoring its archive: ${Math.floor(100 * restoredShare)} %.`
+  const addresses = peers.map(endpointText).join(', ')
+  if (view === undefined) {
+    return `The server is opening its data directory${peers.length === 0 ? '' : ` and waiting for its peers at ${addresses}`}.`
+  }
+  const leader = leaderOf(view)
+  if (leader !== undefined) return `This member is catching up with the leader, member ${leader.name}.`
+  const absent = view.peers
+    .filter(({ isConnected }) => !isConnected)
+    .map(({ id }) => `member ${memberOf(view, id)?.name ?? id}`)
+  return [
+    'This member is waiting for a majority of the members to elect a leader.',
+    ...(absent.length === 0 ? [] : [`It has no connection to ${absent.join(' and ')}.`]),
+    ...(peers.length === 0 ? [] : [`Its peers are configured at ${addresses}.`])
+  ].join(' ')
+}
+
+/** Logs the reason after a second and whenever it has changed, until the returned function is called. */
+function logWaiting(reasonOf: () => string, log: Log): () => void {
+  let logged = ''
+  const timer = setInterval(() => {
+    const reason = reasonOf()
+    if (reason !== logged) log.info(reason)
+    logged = reason
+  }, 1_000).unref()
+  return () => clearInterval(timer)
+}
+
+interface WatchedStalls extends Pick<StallWatch, 'reason'> {
+  /** Has to be called before the database is closed. */
+  stop(): void
+}
+
+/** Watches the disk of a server, and logs when it stalls and when it answers again. */
+function watchStalls(database: Pick<Database, 'stats'>, log: Log): WatchedStalls {
+  const watch = new StallWatch((why) => {
+    if (why === undefined) log.info({ event: 'disk-back' }, 'the disk answers again')
+    else log.error({ event: 'disk-stalled', why }, 'the disk has stalled: check the device and the log of the kernel')
+  })
+  const timer = setInterval(() => watch.update(database.stats()), 1_000).unref()
+  return {
+    get reason() {
+      return watch.reason
+    },
+    stop: () => clearInterval(timer)
+  }
+}
+
+/** Stops serving clients when the removal of this member begins, while the cluster still answers its requests. */
+function drainAtRemoval(server: Server, log: Log): void {
+  const view = server.cluster?.view
+  const stop = view?.onChange(() => {
+    if (ownOf(view).standing !== 'leaving') return
+    stop?.()
+    log.info('this member is being removed: its clients move to the others')
+    void server.drain().then(() => server.stop())
   })
 }

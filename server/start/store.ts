@@ -2,17 +2,17 @@
 
 import type { Database } from '../../lib/index.ts'
 import { invalid, messageOf, VarveError } from '../../lib/internal/base.ts'
-import type { ServerConfig } from '../base/config/config.ts'
+import type { LogLevel, ServerConfig } from '../base/config/config.ts'
 import type { Effective } from '../base/config/load.ts'
 import { storedOptionsOf } from '../base/config/stored-options.ts'
-import type { ClusterEvents } from '../base/topology/events.ts'
+import { type ClusterEvent, ClusterEvents } from '../base/topology/events.ts'
+import type { ClusterView } from '../base/topology/view.ts'
 import type { ClusterNode, NodeOptions } from '../cluster/member/node.ts'
 import { refuseRestoredSet, refuseShard, refuseShardAt, refuseUnassigned } from '../cluster/shards/copies/directory.ts'
 import { groupPlace } from '../cluster/shards/copies/folders.ts'
 import type { Log } from '../core/logging/log.ts'
 import type { Store, SystemRecords } from '../core/store/store.ts'
 import { type ArchiveContext, archiveOptionsOf, restoreMissing, uploadRest } from './archive.ts'
-import { logClusterEvents } from './cluster-events.ts'
 import { codeOf, failure, rejectable } from './errors.ts'
 import { modeOf } from './mode.ts'
 
@@ -213,4 +213,37 @@ async function nodeOptions(
     },
     onFailure
   }
+}
+
+const eventPollMs = 100
+
+const eventLines: Readonly<Record<ClusterEvent['kind'], readonly [LogLevel, string]>> = {
+  elected: ['info', 'a leader was elected'],
+  'peer-lost': ['warn', 'the connection to a member is lost'],
+  'peer-unreachable': ['warn', 'a member cannot be reached: start it, or check its log and the network'],
+  'peer-back': ['info', 'a member is connected again'],
+  'quorum-lost': ['error', 'the quorum is lost: start the missing members, or repair the network'],
+  'quorum-back': ['info', 'the quorum is restored'],
+  drained: ['info', 'a member is drained and can be stopped'],
+  undrained: ['info', 'the drain of a member has ended']
+}
+
+/** Writes the events of a cluster to the log of a member. */
+function logClusterEvents(
+  view: ClusterView,
+  electionTimeoutMs: number,
+  log: Log
+): { readonly events: ClusterEvents; readonly stop: () => void } {
+  const onEvent = ({ kind, ...details }: ClusterEvent): void => {
+    const [level, message] = eventLines[kind]
+    log[level]({ event: kind, ...details }, message)
+  }
+  const events = new ClusterEvents(view, { nowMs: () => performance.now(), electionTimeoutMs, onEvent })
+  const unsubscribe = view.onChange(() => events.update())
+  const timer = setInterval(() => events.update(), eventPollMs).unref()
+  const stop = (): void => {
+    unsubscribe()
+    clearInterval(timer)
+  }
+  return { events, stop }
 }

@@ -1,7 +1,7 @@
 // The two client ports of a member with the default settings: one forwards, the other redirects.
 import { describe, expect, test } from 'vitest'
 import { parseConfig } from '../../../../server/base/config/load.ts'
-import { clusterPortsOf } from '../../../../server/start/cluster-port.ts'
+import { clusterPortsOf } from '../../../../server/start/listen.ts'
 import { expectReply, peerAt } from '../../support/ask.ts'
 import { type RawClient, respOf } from '../../support/raw-client.ts'
 import { clientOf, served } from '../../support/served.ts'
