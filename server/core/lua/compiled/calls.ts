@@ -5,7 +5,6 @@
 // remember where they were. To make the outermost call again resumes the run, and repeats that of the library function.
 import type { LibraryFunction, Reference } from '../stack.ts'
 import { burn, fuel, giveUp } from './fuel.ts'
-import { indexOf, noLoad, registerOf, sourceOf, sources } from './loads.ts'
 import type { ValueStack } from './value-stack.ts'
 import type { Value } from './values.ts'
 
@@ -15,6 +14,25 @@ export const returned = -1
 export const suspended = -2
 /** As a number of results: all that the function returns. */
 export const all = -1
+
+/** `outer` has the registers of the function that contains this one, and `child` makes a closure of an inner one. */
+const sources = { register: 1, constant: 2, outer: 3, global: 4, child: 5 } as const
+
+/** Stands for an instruction that is no load. */
+export const noLoad = 0
+
+/**
+ * Encodes a *load*: an instruction that only copies a value into a register, as most do. `execute` runs a load itself,
+ * which is several times faster than to call a step.
+ *
+ *   bits 0 to 2: the source     bits 3 to 10: the register     from bit 11 on: the index in the source
+ */
+export const loadOf = (register: number, source: keyof typeof sources, index: number): number =>
+  sources[source] | (register << 3) | (index << 11)
+
+const sourceOf = (load: number): number => load & 7
+const registerOf = (load: number): number => (load >> 3) & 0xff
+const indexOf = (load: number): number => load >> 11
 
 /** Below Lua's limit of 200 nested calls through C. Tail calls count too. */
 const depthMax = 100

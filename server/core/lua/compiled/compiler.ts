@@ -1,11 +1,10 @@
-// Compiles the bytecode of a script to closures and loads (loads.ts). No source text is generated. An instruction
+// Compiles the bytecode of a script to closures and loads (calls.ts). No source text is generated. An instruction
 // outside of the subset gives a run up only if the run reaches it. `r` is the array of registers.
 import type { Scalar } from '../stack.ts'
 import { type Instruction, type Operation, type Prototype, prototypeOf } from './bytecode.ts'
-import { all, type Code, call, type Frame, returned, type Step, suspended } from './calls.ts'
+import { all, type Code, call, type Frame, loadOf, noLoad, returned, type Step, suspended } from './calls.ts'
 import type { Environment } from './environment.ts'
 import { burn, giveUp } from './fuel.ts'
-import { loadOf, noLoad } from './loads.ts'
 import { areEqual, concat, index, isLess, keyOf, lengthOf, modulo, power, tableOf } from './operators.ts'
 import { Table } from './table.ts'
 import { Bytes, isTrue, numberOf, textOf, type Value, valuesOf, withoutNaN } from './values.ts'

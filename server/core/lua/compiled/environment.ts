@@ -1,23 +1,25 @@
 // Environment: the globals of compiled scripts, and the state of their libraries during a run. It has the part of
 // ../prelude.ts that is in the subset.
+
+import { bytesOfDigits, bytesOfText } from '../../../base/protocol/number-text.ts'
 import { ok, type Reply } from '../../../base/protocol/reply.ts'
 import type { Host, HostRequest, Invocation } from '../host.ts'
 import { bit } from '../libraries/bit.ts'
 import { Cjson } from '../libraries/cjson.ts'
 import { cmsgpack } from '../libraries/cmsgpack.ts'
-import { RedisLibrary } from '../libraries/redis.ts'
+import { RedisLibrary, type WordReader } from '../libraries/redis.ts'
 import { format, os, Random, tonumber } from '../libraries/standard.ts'
 import { struct } from '../libraries/struct.ts'
 import { ResultReader } from '../replies.ts'
-import type { Library, Scalar } from '../stack.ts'
+import type { Library, Scalar, Stack } from '../stack.ts'
+import { argumentText } from '../words.ts'
 import { base, math, string, table } from './builtins.ts'
 import { Builtin, Closure, type Code, call, Frame, pcall } from './calls.ts'
-import { burnBytes } from './fuel.ts'
+import { burn, burnBytes } from './fuel.ts'
 import { Namespace } from './operators.ts'
 import { Table } from './table.ts'
 import { ValueStack } from './value-stack.ts'
 import { Bytes, type Value } from './values.ts'
-import { ValueWords } from './words.ts'
 
 /** The places of KEYS and ARGV among the globals. */
 const places = { keys: 0, args: 1 }
@@ -119,5 +121,42 @@ export class Environment {
     this.#redis.reset()
     this.globals[places.keys] = this.globals[places.args] = undefined
     this.#stack.clear()
+  }
+}
+
+const keptCount = 256
+/** A loop copies this many bytes faster than a native call does. */
+const shortBytes = 32
+
+/**
+ * Converts the arguments of `redis.call` to buffers. A string that has a buffer passes it on, and the buffers of recent
+ * numbers are shared.
+ */
+class ValueWords implements WordReader {
+  /** Recent numbers, and the word for each of them. */
+  readonly #numbers = new Float64Array(keptCount).fill(Number.NaN)
+  readonly #digits: Buffer[] = new Array<Buffer>(keptCount).fill(Buffer.alloc(0))
+
+  at(_stack: Stack, slot: Value): Buffer | undefined {
+    if (slot instanceof Bytes) {
+      burnBytes(slot.length)
+      return slot.buffer
+    }
+    if (typeof slot === 'number') return this.#digitsOf(slot)
+    if (typeof slot !== 'string') return undefined
+    burnBytes(512 + slot.length)
+    return slot.length > shortBytes ? Buffer.from(slot, 'latin1') : bytesOfText(slot)
+  }
+
+  #digitsOf(number: number): Buffer {
+    const place = number & (keptCount - 1)
+    burn(2)
+    if (!Object.is(this.#numbers[place], number)) {
+      burn(Number.isSafeInteger(number) ? 20 : 200)
+      this.#numbers[place] = number
+      this.#digits[place] =
+        number > 0 && Number.isSafeInteger(number) ? bytesOfDigits(number) : bytesOfText(argumentText(number))
+    }
+    return this.#digits[place] as Buffer
   }
 }
