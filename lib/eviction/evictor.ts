@@ -14,7 +14,7 @@ import { keepAliveTimers, timers } from '../base/timers.ts'
 import type { SizedEntry, TextRange } from './entries.ts'
 import { FileBound } from './file-bound.ts'
 import { Usage } from './recency.ts'
-import { isDecidable, Sample, type SampledCollection, Survey } from './size-estimate.ts'
+import { InitialScan, isDecidable, Sample, type SampledCollection } from './size-estimate.ts'
 import type { EvictionBound, EvictionContext, EvictorOptions, Victim } from './types.ts'
 import { Hand, RecentWrites } from './victims.ts'
 
@@ -22,8 +22,8 @@ import { Hand, RecentWrites } from './victims.ts'
 const sampleSize = 8_192
 /** Shares of the bound: the ceiling above it, what is evicted below it, and the writes of one tick. */
 const shares = { slack: 1 / 16, undershoot: 1 / 256, tick: 1 / 512 } as const
-/** During a survey, writers may add this share of what it has found. */
-const surveyShare = 1 / 8
+/** During a initial scan, writers may add this share of what it has found. */
+const scanShare = 1 / 8
 /** After two ends of a lap, the hand has passed every key. */
 const fruitlessLaps = { takesAll: 2, givesUp: 3 } as const
 /** The deleted ranges of a record are applied to the sample together, up to this number. */
@@ -51,19 +51,19 @@ export class Evictor {
   indexSpaces: readonly number[] = []
   evictedKeys = 0
   sample!: Sample
-  survey!: Survey
+  scan!: InitialScan
   #hand!: Hand
   readonly #context: EvictionContext
   readonly #registry: Registry
   readonly #files: FileBound
   readonly #writes = new RecentWrites()
   readonly #closing = new WakeSignal()
-  readonly #relieved = new WakeSignal()
+  readonly #caughtUp = new WakeSignal()
   #bound: EvictionBound
   #ceiling = 0
-  /** Until the first survey of the sample ends: the estimate before it, and the bytes that were put since. */
+  /** Until the first initial scan of the sample ends: the estimate before it, and the bytes that were put since. */
   #start: { readonly bytes: number; putBytes: number } | undefined
-  readonly #record = { putBytes: 0, hasVolatile: false, needsSurvey: false }
+  readonly #record = { putBytes: 0, hasVolatile: false, needsRescan: false }
   readonly #ranges: TextRange[] = []
   #tickBytes = 0
   /** Whether an evictable key was written since the hand began to take all keys. */
@@ -77,7 +77,7 @@ export class Evictor {
   /** Resolves when no thread reads for the evictor. */
   #reading: Promise<void> = Promise.resolve()
   #pause: Promise<unknown> | undefined
-  #relief: Promise<void> | undefined
+  #writersWait: Promise<void> | undefined
 
   /** `restart` has to follow. */
   constructor(context: EvictionContext, registry: Registry, options: EvictorOptions) {
@@ -93,7 +93,7 @@ export class Evictor {
       const { bytes, hasCollections } = this.sample
       return { bytes: Math.max(bytes / (1 + shares.slack), this.maxBytes), spaces: this.#countedSpaces, hasCollections }
     }
-    this.#files = new FileBound(context, data, () => this.#relieve())
+    this.#files = new FileBound(context, data, () => this.#wakeWriters())
     context.scheduler.spaceLimits.add(this.#files)
   }
 
@@ -112,22 +112,22 @@ export class Evictor {
     return this.#hasGivenUp && this.liveBytes > this.maxBytes
   }
 
-  /** Whether writers should wait for `relief`. */
+  /** Whether writers should wait for `whenCaughtUp`. */
   get isBehind(): boolean {
     const isOver =
       this.#start === undefined
         ? this.sample.bytes > this.#ceiling
-        : this.#start.putBytes > shares.slack * this.maxBytes + surveyShare * this.sample.bytes
+        : this.#start.putBytes > shares.slack * this.maxBytes + scanShare * this.sample.bytes
     return ((isOver && this.#running !== undefined) || this.#files.isBehind) && this.#mayEvict
   }
 
   /** Resolves when the evictor is no longer behind, or after a second. */
-  relief(): Promise<void> {
+  whenCaughtUp(): Promise<void> {
     if (!this.isBehind) return Promise.resolve()
-    this.#relief ??= sleep(this.options.clock ?? keepAliveTimers, delayMsMax, this.#relieved).then(() => {
-      this.#relief = undefined
+    this.#writersWait ??= sleep(this.options.clock ?? keepAliveTimers, delayMsMax, this.#caughtUp).then(() => {
+      this.#writersWait = undefined
     })
-    return this.#relief
+    return this.#writersWait
   }
 
   /**
@@ -138,7 +138,7 @@ export class Evictor {
     const { engine, time } = this.#context
     if (this.#isClosed || this.#registry.sequence !== native.visibleSequence(engine)) return () => false
     const nowMs = time.now()
-    return ({ epoch, hash, expiresAt }) => expiresAt > nowMs && this.#writes.isUnwrittenSince(epoch, hash)
+    return ({ pageNumber, hash, expiresAt }) => expiresAt > nowMs && this.#writes.isUnwrittenSince(pageNumber, hash)
   }
 
   configure({ maxBytes, policy }: EvictionBound): void {
@@ -153,7 +153,7 @@ export class Evictor {
   /** Lets the entries of these indexes count towards the bound. REQUIRES: an index that is left out again was erased. */
   countIndexes(ids: readonly number[]): void {
     if (this.#isClosed || this.#registry.isReading) return
-    for (const id of ids) if (!this.indexSpaces.includes(id)) this.survey.addSpace(id)
+    for (const id of ids) if (!this.indexSpaces.includes(id)) this.scan.addSpace(id)
     this.#registry.linkIndexes(this, ids)
     this.indexSpaces = ids
     this.#work()
@@ -165,7 +165,7 @@ export class Evictor {
     this.#hasGivenUp = false
     this.#ceiling = this.#highestCeiling
     this.#work()
-    this.#relieve()
+    this.#wakeWriters()
   }
 
   /** Resolves when nothing is left to do, or a step has failed. */
@@ -180,7 +180,7 @@ export class Evictor {
     this.#hand.close()
     this.#context.scheduler.spaceLimits.delete(this.#files)
     this.#closing.wake()
-    this.#relieved.wake()
+    this.#caughtUp.wake()
     this.#registry.remove(this, this.#reading)
   }
 
@@ -192,10 +192,10 @@ export class Evictor {
     this.#isSampleStale = false
     this.#start = { bytes: knownBytes, putBytes: 0 }
     this.sample = new Sample(Number.isFinite(this.maxBytes) ? Math.ceil(this.maxBytes / sampleSize) : 1)
-    this.survey = new Survey(this.#context, this.sample)
+    this.scan = new InitialScan(this.#context, this.sample)
     this.#hand = this.#newHand()
     this.#hasGivenUp = false
-    for (const id of this.#countedSpaces) this.survey.addSpace(id)
+    for (const id of this.#countedSpaces) this.scan.addSpace(id)
     this.#work()
   }
 
@@ -206,9 +206,9 @@ export class Evictor {
       this.#writes.note(entry.hash)
       this.usage.notePut(entry)
     }
-    this.survey.noteWritten(entry)
+    this.scan.noteWritten(entry)
     const collection = this.sample.put(entry)
-    if (collection !== undefined && this.survey.hasSpaces) this.survey.addCollection(collection)
+    if (collection !== undefined && this.scan.hasSpaces) this.scan.addCollection(collection)
     this.#limitSample()
     return collection
   }
@@ -224,25 +224,25 @@ export class Evictor {
       this.#writes.note(entry.hash)
       this.usage.noteDelete(entry.hash)
     }
-    this.survey.noteWritten(entry)
+    this.scan.noteWritten(entry)
     this.sample.delete(entry)
   }
 
   noteDeleteRange(range: TextRange): void {
     this.#writes.noteAll()
-    this.#record.needsSurvey ||= !isDecidable(range)
-    this.survey.noteDeleted(range)
+    this.#record.needsRescan ||= !isDecidable(range)
+    this.scan.noteDeleted(range)
     if (this.#ranges.push(range) >= rangesMax) this.sample.deleteRanges(this.#ranges.splice(0))
   }
 
   /** Returns whether the record has put entries into the spaces. */
   endRecord(sequence: number): boolean {
-    const { putBytes, hasVolatile, needsSurvey } = this.#record
+    const { putBytes, hasVolatile, needsRescan } = this.#record
     this.#record.putBytes = 0
-    this.#record.hasVolatile = this.#record.needsSurvey = false
+    this.#record.hasVolatile = this.#record.needsRescan = false
     if (this.#isClosed) return false
     if (this.#ranges.length > 0) this.sample.deleteRanges(this.#ranges.splice(0))
-    this.#isSampleStale ||= needsSurvey
+    this.#isSampleStale ||= needsRescan
     if (this.#start !== undefined) this.#start.putBytes += putBytes
     if (putBytes > this.maxBytes) this.#hand.dropCandidates()
     if (hasVolatile || (putBytes > 0 && this.#bound.policy.startsWith('allkeys-'))) {
@@ -280,7 +280,7 @@ export class Evictor {
 
   /** After the bound was lowered, too few entries may be left in the sample. */
   get #isSampleCoarse(): boolean {
-    return this.sample.unit > 3 * Math.ceil(Math.max(this.maxBytes, this.sample.bytes) / sampleSize)
+    return this.sample.threshold > 3 * Math.ceil(Math.max(this.maxBytes, this.sample.bytes) / sampleSize)
   }
 
   #newHand(): Hand {
@@ -305,8 +305,8 @@ export class Evictor {
     if (sample.size > 2 * sampleSize) sample.thin(sample.bytes / (2 * sampleSize))
   }
 
-  #relieve(): void {
-    if (this.#relief !== undefined && !this.isBehind) this.#relieved.wake()
+  #wakeWriters(): void {
+    if (this.#writersWait !== undefined && !this.isBehind) this.#caughtUp.wake()
   }
 
   get #mustEvict(): boolean {
@@ -316,7 +316,7 @@ export class Evictor {
   get #hasWork(): boolean {
     if (this.#isClosed || this.#pause !== undefined) return false
     return (
-      this.#start !== undefined || !this.survey.isDone || this.#isSampleCoarse || this.#isSampleStale || this.#mustEvict
+      this.#start !== undefined || !this.scan.isDone || this.#isSampleCoarse || this.#isSampleStale || this.#mustEvict
     )
   }
 
@@ -329,7 +329,7 @@ export class Evictor {
     try {
       while (this.#hasWork) {
         await this.#step()
-        this.#relieve()
+        this.#wakeWriters()
         await this.#context.turn.spend(16)
       }
     } catch (error) {
@@ -337,7 +337,7 @@ export class Evictor {
       if (!this.#isClosed) this.#context.emit('background-error', { what: 'eviction', error: toVarveError(error) })
     } finally {
       this.#running = undefined
-      this.#relieve()
+      this.#wakeWriters()
     }
   }
 
@@ -350,8 +350,8 @@ export class Evictor {
   }
 
   async #step(): Promise<void> {
-    if (!this.survey.isDone) {
-      const reading = this.survey.step()
+    if (!this.scan.isDone) {
+      const reading = this.scan.step()
       this.#track(reading.catch(noop))
       await reading
     }
@@ -359,7 +359,7 @@ export class Evictor {
     this.#limitSample()
     this.#expire()
     this.usage.grow(this.sample.keys)
-    if (this.#start !== undefined && this.survey.isDone) {
+    if (this.#start !== undefined && this.scan.isDone) {
       this.#start = undefined
       this.#ceiling = this.#highestCeiling
       this.#files.refresh()

@@ -173,14 +173,14 @@ export class Evictors implements RecordMeter, Registry {
     }
   }
 
-  // The name of a new space may follow its first entries, so the space is surveyed.
+  // The name of a new space may follow its first entries, so the space is scanned.
   #noteName(name: string, record: Buffer): void {
     const id = Number(/"id":(\d+)/.exec(record.toString())?.[1])
     for (const evictor of this.#all) {
       if (Number.isNaN(id) || evictor.spaces.has(id) || !evictor.options.spaces.includes(name)) continue
       this.#link(evictor, name, id)
       this.#concern(evictor)
-      evictor.survey.addSpace(id)
+      evictor.scan.addSpace(id)
     }
   }
 
@@ -197,21 +197,21 @@ export class Evictors implements RecordMeter, Registry {
   }
 
   #endRecord(sequence: number): void {
-    if (this.#heads.size + this.#owners.size > 0) this.#surveyArrivals()
+    if (this.#heads.size + this.#owners.size > 0) this.#scanArrivals()
     this.#delay = undefined
     this.sequence = sequence
     for (let evictor = this.#concerned.pop(); evictor !== undefined; evictor = this.#concerned.pop()) {
       const hasPuts = evictor.endRecord(sequence)
-      if (hasPuts && evictor.options.delaysPuts === true && evictor.isBehind) this.#delay = evictor.relief()
+      if (hasPuts && evictor.options.delaysPuts === true && evictor.isBehind) this.#delay = evictor.whenCaughtUp()
     }
   }
 
   /** A collection has earlier sub-entries if it was built without a head, or if only its head and owner are new. */
-  #surveyArrivals(): void {
+  #scanArrivals(): void {
     for (const [id, heads] of this.#heads) {
       if (!this.#headless.delete(id) && !this.#owners.has(id)) continue
       for (const { evictor, sample, collection } of heads)
-        if (sample === evictor.sample) evictor.survey.addCollection(collection)
+        if (sample === evictor.sample) evictor.scan.addCollection(collection)
     }
     this.#heads.clear()
     this.#owners.clear()
@@ -224,11 +224,11 @@ const idIn = ({ source, keyStart, keyEnd }: RecordCursor): string =>
 
 function noteSubEntry({ evictor, sample, collection }: WrittenHead, cursor: RecordCursor): void {
   if (cursor.type === 'deleteRange') {
-    evictor.survey.noteDeleted(cursor.range)
+    evictor.scan.noteDeleted(cursor.range)
     sample.deleteSubEntries(collection, cursor.range)
     return
   }
-  evictor.survey.noteWritten(cursor)
+  evictor.scan.noteWritten(cursor)
   if (cursor.type === 'put') evictor.notePutSubEntry(collection, cursor)
   else sample.deleteSubEntry(collection, nameOf(cursor))
 }

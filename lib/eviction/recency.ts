@@ -23,7 +23,7 @@ export class Usage {
   readonly #clock: EvictionClock
   readonly #random: () => number
   readonly #lastSequence: () => number
-  readonly #timeline: Timeline
+  readonly #history: TickHistory
   #marks = this.#newMarks()
   #countsUses = false
   #hasGivenTimes = false
@@ -35,21 +35,21 @@ export class Usage {
     this.#clock = clock
     this.#random = random
     this.#lastSequence = lastSequence
-    this.#timeline = new Timeline(lastSequence(), clock.monotonicMs())
+    this.#history = new TickHistory(lastSequence(), clock.monotonicMs())
   }
 
   /** Records a read of the key with this `keyHash`. */
   touch(hash: number): void {
     if (!this.#isTickOpen) this.beginTick(this.#lastSequence())
     if (this.#countsUses) this.#count(hash, counter.first + 1)
-    else this.#marks.set(hash, this.#timeline.tick & timeMask)
+    else this.#marks.set(hash, this.#history.tick & timeMask)
   }
 
   /** `sequence`: that of the key's entry. */
   idleMs(hash: number, sequence: number): number {
     if (sequence === unwritten) return 0
     const mark = this.#countsUses ? noMark : this.#marks.get(hash)
-    const usedMs = mark >= givenFlag ? this.#givenMs(mark) : this.#timeline.timeOf(this.#lastTick(mark, sequence))
+    const usedMs = mark >= givenFlag ? this.#givenMs(mark) : this.#history.timeOf(this.#lastTick(mark, sequence))
     return Math.max(0, this.#clock.monotonicMs() - usedMs)
   }
 
@@ -114,7 +114,7 @@ export class Usage {
 
   /** Later uses count as more recent than the writes up to `sequence`. */
   beginTick(sequence: number): void {
-    this.#timeline.advance(sequence, this.#clock.monotonicMs())
+    this.#history.advance(sequence, this.#clock.monotonicMs())
     this.#isTickOpen = true
     this.#cancelTimer ??= this.#clock.after(tickMsMax, () => {
       this.#cancelTimer = undefined
@@ -129,18 +129,18 @@ export class Usage {
   }
 
   #newMarks(): Marks {
-    return new Marks((mark) => (this.#countsUses ? decayed(mark, this.#timeline.tickMs) : this.#tickOf(mark)))
+    return new Marks((mark) => (this.#countsUses ? decayed(mark, this.#history.tickMs) : this.#tickOf(mark)))
   }
 
   #lastTick(mark: number, sequence: number): number {
     if (mark >= givenFlag) return this.#tickOf(mark)
-    const written = this.#timeline.tickOfWrite(sequence)
+    const written = this.#history.tickOfWrite(sequence)
     return mark === noMark ? written : Math.max(written, this.#tickOf(mark))
   }
 
   #tickOf(mark: number): number {
-    const { tick } = this.#timeline
-    return mark >= givenFlag ? this.#timeline.tickAt(this.#givenMs(mark)) : tick - ((tick - mark) & timeMask)
+    const { tick } = this.#history
+    return mark >= givenFlag ? this.#history.tickAt(this.#givenMs(mark)) : tick - ((tick - mark) & timeMask)
   }
 
   #givenMs(mark: number): number {
@@ -152,19 +152,19 @@ export class Usage {
     const mark = this.#countsUses ? this.#marks.get(hash) : noMark
     if (mark !== noMark) return decayed(mark, nowMs)
     if (sequence === unwritten) return counter.first
-    const writtenMs = this.#timeline.timeOf(this.#timeline.tickOfWrite(sequence))
+    const writtenMs = this.#history.timeOf(this.#history.tickOfWrite(sequence))
     return Math.max(0, counter.first - (minuteOf(nowMs) - minuteOf(writtenMs)))
   }
 
   #count(hash: number, withoutMark: number): void {
     const mark = this.#marks.get(hash)
-    const count = mark === noMark ? withoutMark : decayed(mark, this.#timeline.tickMs)
+    const count = mark === noMark ? withoutMark : decayed(mark, this.#history.tickMs)
     const rises = mark !== noMark && this.#random() * ((count - counter.first) * counter.logFactor + 1) < 1
     this.#setCounter(hash, rises ? count + 1 : count)
   }
 
   #setCounter(hash: number, count: number): void {
-    this.#marks.set(hash, ((minuteOf(this.#timeline.tickMs) & minuteMask) << 8) | Math.min(count, counter.most))
+    this.#marks.set(hash, ((minuteOf(this.#history.tickMs) & minuteMask) << 8) | Math.min(count, counter.most))
   }
 }
 
@@ -264,9 +264,9 @@ const prehistoryMs = 100 * 86_400_000
  * Puts reads and writes into one order. It counts ticks, and remembers the sequence and the time at which they began. A
  * read is recorded with its tick, and the tick of a write follows from its sequence.
  *
- * Tick 0 stands for everything before the timeline was created. Old ticks are thinned out, and interpolated.
+ * Tick 0 stands for everything before the history was created. Old ticks are thinned out, and interpolated.
  */
-export class Timeline {
+export class TickHistory {
   /** The present tick, and when it began. */
   tick = 1
   tickMs: number
@@ -298,7 +298,7 @@ export class Timeline {
     return interpolated(this.#timesMs, this.#ticks, timeMs)
   }
 
-  /** When the tick began, or else the timeline. */
+  /** When the tick began, or else the history. */
   timeOf(tick: number): number {
     return interpolated(this.#ticks, this.#timesMs, Math.max(1, Math.floor(tick)))
   }

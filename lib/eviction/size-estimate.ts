@@ -1,8 +1,8 @@
 // Sample: estimates the live bytes of some spaces from a few thousand of their entries (threshold sampling).
 //
 // The hash of a key gives it a fixed number between 0 and 1. An entry is in the sample if its size is at least that
-// share of the *unit*, and it then stands for a unit, or for its own size if that is more. So a write finds out what it
-// replaces without reading, errors do not add up, and the sum is exact if no entry is smaller than the unit.
+// share of the *threshold*, and it then stands for a threshold, or for its own size if that is more. So a write finds out what it
+// replaces without reading, errors do not add up, and the sum is exact if no entry is smaller than the threshold.
 //
 // Sub-entries are sampled alike. The head of their collection is kept with them, so that they leave when it does.
 
@@ -32,7 +32,7 @@ export interface SampledCollection {
   /** The estimate for all its sub-entries. */
   bytes: number
   head: SampledKey | undefined
-  /** new: it has only what the present record or page has shown. queued: it waits for the survey. */
+  /** new: it has only what the present record or page has shown. queued: it waits for the initial scan. */
   state: 'new' | 'queued' | 'complete'
 }
 
@@ -65,7 +65,7 @@ export class Sample {
   keys = 0
   /** The number of entries that are kept. */
   size = 0
-  #unit: number
+  #threshold: number
   readonly #spaces = new Map<number, Map<string, SampledKey>>()
   readonly #collections = new Map<string, SampledCollection>()
   /** The collections whose head has changed since `settle`. */
@@ -74,13 +74,13 @@ export class Sample {
   readonly #filter = new Uint16Array(filterMask + 1)
   #nextExpiryMs = Number.POSITIVE_INFINITY
 
-  /** `unit` is a whole number, so that the sums have no rounding errors. */
-  constructor(unit: number) {
-    this.#unit = unit
+  /** `threshold` is a whole number, so that the sums have no rounding errors. */
+  constructor(threshold: number) {
+    this.#threshold = threshold
   }
 
-  get unit(): number {
-    return this.#unit
+  get threshold(): number {
+    return this.#threshold
   }
 
   get hasCollections(): boolean {
@@ -145,7 +145,7 @@ export class Sample {
     for (const name of collection.subEntries.keys()) if (isIn(range, name)) this.deleteSubEntry(collection, name)
   }
 
-  /** The survey has read its sub-entries. */
+  /** The initial scan has read its sub-entries. */
   complete(collection: SampledCollection): void {
     collection.state = 'complete'
     if (collection.head !== undefined) this.#changed.add(collection)
@@ -176,11 +176,11 @@ export class Sample {
     this.#nextExpiryMs = Math.max(nextMs, nowMs + expiryPauseMs)
   }
 
-  /** Doubles the unit until it has at least this size. Each doubling drops about half of the smaller entries. */
-  thin(unitMin: number): void {
-    if (this.#unit >= unitMin) return
+  /** Doubles the threshold until it has at least this size. Each doubling drops about half of the smaller entries. */
+  thin(thresholdMin: number): void {
+    if (this.#threshold >= thresholdMin) return
     this.forEach((key) => void this.#count(key, -1))
-    while (this.#unit < unitMin) this.#unit *= 2
+    while (this.#threshold < thresholdMin) this.#threshold *= 2
     this.forEach((key) => {
       this.#count(key, 1)
       if (key.collection === undefined && this.weightOfKey(key) === 0) this.#remove(key)
@@ -219,8 +219,8 @@ export class Sample {
 
   // The hash is mixed again, because the marks of sampled keys must not collide more often than others.
   #weightOf(hash: number, bytes: number): number {
-    if (bytes >= this.#unit) return bytes
-    return (mixed(hash + 1) >>> 0) * this.#unit < bytes * 2 ** 32 ? this.#unit : 0
+    if (bytes >= this.#threshold) return bytes
+    return (mixed(hash + 1) >>> 0) * this.#threshold < bytes * 2 ** 32 ? this.#threshold : 0
   }
 
   #collection(id: string): SampledCollection {
@@ -258,7 +258,7 @@ const collectionsAtOnce = 8
  * Adds the entries to a sample that it has not seen being written: those of a whole space, or the sub-entries of a
  * collection. Writes go on meanwhile, and what they have changed since a page was read is left out of that page.
  */
-export class Survey {
+export class InitialScan {
   readonly #context: EvictionContext
   readonly #sample: Sample
   /** What is left to read, each with the start of its next page. */

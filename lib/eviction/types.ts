@@ -37,7 +37,7 @@ export interface Victim {
   readonly hasSubEntries: boolean
   /** These three serve `Evictor.unchangedTest`. */
   readonly hash: number
-  readonly epoch: number
+  readonly pageNumber: number
   readonly expiresAt: number
 }
 
@@ -54,14 +54,14 @@ export interface EvictorOptions extends EvictionBound {
   readonly spaces: readonly string[]
   /**
    * Deletes the keys that still have their sequences, with their sub-entries. Resolves to their number once the deletes
-   * are applied. It must not wait for `relief`. The host reports its own errors, after which the evictor pauses.
+   * are applied. It must not wait for `whenCaughtUp`. The host reports its own errors, after which the evictor pauses.
    */
   remove(victims: readonly Victim[]): Promise<number>
   /** While this is false no key is chosen, and no writer waits. Call `wake` when it has become true. */
   mayEvict?(): boolean
   /** Whether the key may be chosen. */
   accepts?(key: Buffer): boolean
-  /** true: the writer of the database lets puts wait for `relief`. Otherwise the host has to. */
+  /** true: the writer of the database lets puts wait for `whenCaughtUp`. Otherwise the host has to. */
   readonly delaysPuts?: boolean
   readonly clock?: EvictionClock
   /** Returns a number from 0 to below 1. */

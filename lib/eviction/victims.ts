@@ -31,9 +31,9 @@ interface Candidate {
   readonly mark: number
 }
 
-interface Stretch {
+interface NumberedPage {
   readonly entries: readonly SizedEntry[]
-  readonly epoch: number
+  readonly pageNumber: number
   readonly endsLap: boolean
 }
 
@@ -48,10 +48,10 @@ export class Hand {
   readonly #context: HandContext
   /** The next victim is last. */
   #candidates: Candidate[] = []
-  #epoch = 0
+  #pageNumber = 0
   #isClosed = false
   /** The next keys, which are read while the candidates are evicted. */
-  #ahead: Promise<Stretch> | undefined
+  #ahead: Promise<NumberedPage> | undefined
   #probes: SampledKey[] = []
   #probesLeftBytes = 0
   /** The bytes that an eviction frees for each byte of its key, with the index entries. */
@@ -75,7 +75,16 @@ export class Hand {
       const bytes = sample.bytesOf(entry) * this.#freedPerByte
       const hasSubEntries = entry.collectionId !== undefined || entry.hasTimer === true
       const { sequence, hash, expiresAt } = entry
-      victims.push({ space, key: keyOf(entry), sequence, bytes, hasSubEntries, hash, epoch: this.#epoch, expiresAt })
+      victims.push({
+        space,
+        key: keyOf(entry),
+        sequence,
+        bytes,
+        hasSubEntries,
+        hash,
+        pageNumber: this.#pageNumber,
+        expiresAt
+      })
       this.#probesLeftBytes -= bytes
       left -= bytes
     }
@@ -92,12 +101,12 @@ export class Hand {
     const { sample, usage, accepts } = this.#context
     const reading = this.#ahead ?? this.#read()
     this.#ahead = undefined
-    const { entries, epoch, endsLap } = await reading
+    const { entries, pageNumber, endsLap } = await reading
     if (this.#isClosed) return
     if (endsLap) this.laps++
     else this.#ahead = this.#read()
     if (endsLap || this.#probesLeftBytes <= 0) this.#chooseProbes()
-    this.#epoch = epoch
+    this.#pageNumber = pageNumber
     const rankOf = this.#ranking()
     const rankMax = takesAll ? Number.MAX_VALUE : this.#rankMax(rankOf)
     const found: Candidate[] = []
@@ -114,27 +123,27 @@ export class Hand {
     this.#isClosed = true
   }
 
-  #read(): Promise<Stretch> {
-    const reading = this.#nextStretch()
+  #read(): Promise<NumberedPage> {
+    const reading = this.#nextPage()
     this.#context.track(reading.catch(noop))
     return reading
   }
 
   /** Small spaces are read together, so that their keys are evicted in the order of their ranks. */
-  async #nextStretch(): Promise<Stretch> {
-    const epoch = this.#context.writes.beginEpoch()
+  async #nextPage(): Promise<NumberedPage> {
+    const pageNumber = this.#context.writes.beginPage()
     const ids = [...this.#context.spaces.keys()]
     let entries: readonly SizedEntry[] = []
     while (this.#spaceIndex < ids.length) {
-      if (entries.length >= pageEntries) return { entries, epoch, endsLap: false }
+      if (entries.length >= pageEntries) return { entries, pageNumber, endsLap: false }
       const page = await readPage(this.#context.database, ids[this.#spaceIndex] as number, this.#start, null)
       entries = entries.concat(page.entries)
       this.#start = page.next
-      if (page.next !== null) return { entries, epoch, endsLap: false }
+      if (page.next !== null) return { entries, pageNumber, endsLap: false }
       this.#spaceIndex++
     }
     this.#spaceIndex = 0
-    return { entries, epoch, endsLap: true }
+    return { entries, pageNumber, endsLap: true }
   }
 
   // A key that exceeds the bound by itself goes first, or all others would go in vain.
@@ -175,30 +184,31 @@ const slotMask = 0x7fff
 const stampMask = 0xff
 
 /**
- * Proves for most victims that their key was not written since the hand read it, which spares the host a lookup in the
- * tables. Each read of the hand begins an epoch, and a write stamps the slot of its hash with the epoch.
+ * A filter that proves for most victims that their key was not written since the hand read it, which spares the host a
+ * lookup in the tables. The pages that the hand reads are numbered, and a write stamps the slot of its hash with the
+ * number of the latest page.
  */
 export class RecentWrites {
   readonly #stamps = new Uint8Array(slotMask + 1)
-  #epoch = 0
-  /** Up to this epoch, any key may have changed. */
-  #unknownEpoch = 0
+  #pageNumber = 0
+  /** The number of the last page in which any key may have changed, whatever the stamps say. */
+  #unknownUpTo = 0
 
-  beginEpoch(): number {
-    return ++this.#epoch
+  beginPage(): number {
+    return ++this.#pageNumber
   }
 
   note(hash: number): void {
-    this.#stamps[hash & slotMask] = this.#epoch
+    this.#stamps[hash & slotMask] = this.#pageNumber
   }
 
   noteAll(): void {
-    this.#unknownEpoch = this.#epoch
+    this.#unknownUpTo = this.#pageNumber
   }
 
   /** False also if it is not certain. A stamp that has wrapped around can only look too young. */
-  isUnwrittenSince(epoch: number, hash: number): boolean {
-    const age = (this.#epoch - (this.#stamps[hash & slotMask] as number)) & stampMask
-    return epoch > this.#unknownEpoch && age > this.#epoch - epoch
+  isUnwrittenSince(pageNumber: number, hash: number): boolean {
+    const age = (this.#pageNumber - (this.#stamps[hash & slotMask] as number)) & stampMask
+    return pageNumber > this.#unknownUpTo && age > this.#pageNumber - pageNumber
   }
 }

@@ -204,7 +204,7 @@ describe('a space with maxBytes', () => {
     expect((await settledStats(db)).liveBytes).toBe(70_000)
   })
 
-  test('estimates many small entries within 4 %, after a load and with writes during the survey', async () => {
+  test('estimates many small entries within 4 %, after a load and with writes during the initial scan', async () => {
     const db = await opened()
     const cache = db.space('cache', { maxBytes: 2_000_000 })
     await cache.load(keysFrom(0, 30_000).map((key) => [key, valueFor(100)] as const))

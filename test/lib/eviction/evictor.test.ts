@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { encodedKeyHash } from '../../../lib/base/hash.ts'
 import { evictorOf } from '../../../lib/database/evictor-of.ts'
-import { Marks, Timeline } from '../../../lib/eviction/recency.ts'
+import { Marks, TickHistory } from '../../../lib/eviction/recency.ts'
 import type { EvictorOptions } from '../../../lib/eviction/types.ts'
 import { keyAt, keysFrom, opened, putAll } from '../support/caches.ts'
 
@@ -175,9 +175,9 @@ test('marks outlast the growth of their table', () => {
   expect(hashes.filter((hash, at) => marks.get(hash) === at).length).toBeGreaterThan(40_000)
 })
 
-test('a thinned timeline places a write within 1 % of its age', () => {
-  const timeline = new Timeline(0, 0)
-  for (let tick = 2; tick <= 50_000; tick++) timeline.advance(tick ** 2, tick)
+test('a thinned tick history places a write within 1 % of its age', () => {
+  const history = new TickHistory(0, 0)
+  for (let tick = 2; tick <= 50_000; tick++) history.advance(tick ** 2, tick)
   for (const tick of [10, 20_000, 49_000, 49_990])
-    expect(Math.abs(timeline.tickOfWrite(tick ** 2 + 1) - tick)).toBeLessThan((50_000 - tick) / 100)
+    expect(Math.abs(history.tickOfWrite(tick ** 2 + 1) - tick)).toBeLessThan((50_000 - tick) / 100)
 })

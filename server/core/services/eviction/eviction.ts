@@ -99,7 +99,7 @@ export class Eviction {
    * reply, so this slows writers without changing the order of their writes.
    */
   backpressure(): Promise<void> | undefined {
-    return this.evictor.isBehind ? this.evictor.relief() : undefined
+    return this.evictor.isBehind ? this.evictor.whenCaughtUp() : undefined
   }
 
   /** Has to be called about once a second. */
