@@ -4,7 +4,7 @@
 // imports for JavaScript.
 // short.wasm, for the main thread, also gets:
 //
-//   fuel    Each iteration of a loop uses one unit, and the module traps when none is left. Lua's own hook cannot bound
+//   fuel    Each iteration of a loop lowers it by 1, and the module traps when none is left. Lua's own hook cannot bound
 //           the time of a script: it is not called inside library functions, where one pattern match can take hours.
 //   cards   Each store sets the byte at `heapBytes + (address >> cardBits)`, so that the sandbox can undo just the
 //           memory that a script has changed.
@@ -92,9 +92,9 @@ class Reader {
   }
 }
 
-/** fuel -= units; if (fuel < 0) unreachable */
-const burn = (units) => [
-  ...[0x23, globals.fuel, ...units, 0x6b, 0x24, globals.fuel],
+/** fuel -= amount; if (fuel < 0) unreachable */
+const burn = (amount) => [
+  ...[0x23, globals.fuel, ...amount, 0x6b, 0x24, globals.fuel],
   ...when([0x23, globals.fuel, ...constant(0), 0x48], [0x00])
 ]
 

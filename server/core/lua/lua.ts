@@ -165,17 +165,17 @@ export class Lua {
 
   /** Returns the compiler's error, if there is one. */
   #compile(user: string, script: Script): Reply | undefined {
-    const unit = script.library ?? script
-    if (unit.bytecode !== undefined) return undefined
+    const chunk = script.library ?? script
+    if (chunk.bytecode !== undefined) return undefined
     // Compiling and loading take about 100 ns for each byte.
-    this.work += 50 + unit.source.length / 10
-    return this.#keep(unit, this.#interpreterOf(user).compile(codeOf(unit), unit.isLibrary))
+    this.work += 50 + chunk.source.length / 10
+    return this.#keep(chunk, this.#interpreterOf(user).compile(codeOf(chunk), chunk.isLibrary))
   }
 
   *#compileOn(thread: LuaThread, user: string, script: Script): Steps<Reply | undefined> {
-    const unit = script.library ?? script
-    if (unit.bytecode !== undefined) return undefined
-    return this.#keep(unit, yield* thread.compiling(user, codeOf(unit), unit.isLibrary))
+    const chunk = script.library ?? script
+    if (chunk.bytecode !== undefined) return undefined
+    return this.#keep(chunk, yield* thread.compiling(user, codeOf(chunk), chunk.isLibrary))
   }
 
   #keep(script: Script, compiled: Compiled): Reply | undefined {

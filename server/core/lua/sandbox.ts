@@ -50,12 +50,12 @@ export class Sandbox {
   readonly c: CApi
   readonly bytes: Buffer
   readonly words: Int32Array
-  /** The memory in units of 8 bytes. */
+  /** The memory as numbers of 8 bytes. */
   readonly doubles: Float64Array
   readonly heapBytes: number
   /** Whether the module counts fuel and marks cards. */
   readonly isShort: boolean
-  /** The fuel for work that JavaScript does for the script. One unit stands for about 10 ns. */
+  /** The fuel for work that JavaScript does for the script. A microsecond of work burns about 100. */
   #fuel = Number.POSITIVE_INFINITY
   readonly #cardBits: number
   readonly #scratch: number
@@ -92,10 +92,10 @@ export class Sandbox {
   }
 
   /** WebAssembly and JavaScript each get this much. Without an argument, the fuel is enough for any internal work. */
-  refuel(units = 2 ** 30): void {
+  refuel(amount = 2 ** 30): void {
     if (!this.isShort) return
-    this.c.fuel.value = units
-    this.#fuel = units
+    this.c.fuel.value = amount
+    this.#fuel = amount
   }
 
   /** The fuel that is left to WebAssembly and JavaScript together. */
@@ -103,8 +103,8 @@ export class Sandbox {
     return this.c.fuel.value + this.#fuel
   }
 
-  burn(units: number): void {
-    this.#fuel -= units
+  burn(amount: number): void {
+    this.#fuel -= amount
     if (this.#fuel < 0) throw new Exhausted()
   }
 

@@ -49,8 +49,8 @@ export interface Stack {
   string(index: number): string
   eachArgument<T>(read: (index: number) => T): T[]
 
-  /** One unit of fuel stands for about 10 ns. */
-  burn(units: number): void
+  /** Uses up this amount of fuel. A microsecond of work burns about 100. */
+  burn(amount: number): void
   /** Accounts for the time and memory of one value with this many bytes. Every loop over values has to call it. */
   charge(bytes?: number): void
   /** Makes room for this many values. A function has room for 20 from the start. */

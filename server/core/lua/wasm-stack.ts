@@ -130,8 +130,8 @@ export class WasmStack implements Stack {
     return results
   }
 
-  burn(units: number): void {
-    this.sandbox.burn(units)
+  burn(amount: number): void {
+    this.sandbox.burn(amount)
   }
 
   charge(bytes = 0, bytesPerFuel = 4): void {

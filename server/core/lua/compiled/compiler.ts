@@ -16,7 +16,7 @@ interface Upvalue {
 }
 
 /** The function that is being compiled. */
-interface Unit {
+interface FunctionState {
   readonly prototype: Prototype
   readonly constants: readonly Value[]
   readonly upvalues: readonly Upvalue[]
@@ -28,7 +28,7 @@ interface Unit {
 }
 
 /** Returns a step or a load. */
-type Translation = (instruction: Instruction, unit: Unit) => Step | number
+type Translation = (instruction: Instruction, state: FunctionState) => Step | number
 
 /** From this number on, an operand names a constant instead of a register. */
 const firstConstant = 256
@@ -38,19 +38,23 @@ const itemsPerGroup = 50
 export const compile = (bytecode: string, environment: Environment): Code =>
   codeOf(prototypeOf(bytecode), [], { environment, strings: new Map() })
 
-function codeOf(prototype: Prototype, upvalues: Upvalue[], script: Pick<Unit, 'environment' | 'strings'>): Code {
+function codeOf(
+  prototype: Prototype,
+  upvalues: Upvalue[],
+  script: Pick<FunctionState, 'environment' | 'strings'>
+): Code {
   const { environment, strings } = script
   const { code, parameterCount, isVararg, registerCount, needsArg } = prototype
   const constants = valuesOf(prototype.constants.map((constant) => sharedValue(constant, strings)))
-  const unit: Unit = { prototype, constants, upvalues, children: [], environment, strings }
+  const state: FunctionState = { prototype, constants, upvalues, children: [], environment, strings }
   const isSupported = !needsArg && !code.some(({ operation, c }) => operation === 'setList' && c === 0)
-  const translated = isSupported ? code.map((each) => translations[each.operation](each, unit)) : [giveUp]
+  const translated = isSupported ? code.map((each) => translations[each.operation](each, state)) : [giveUp]
   return {
     loads: Int32Array.from(translated, (each) => (typeof each === 'number' ? each : noLoad)),
     steps: translated.map((each) => (typeof each === 'number' ? undefined : each)),
     constants,
     globals: environment.globals,
-    children: unit.children,
+    children: state.children,
     upvalueCount: upvalues.length,
     parameterCount,
     isVararg,
@@ -66,14 +70,14 @@ function sharedValue(constant: Scalar, strings: Map<string, Bytes>): Value {
   return strings.get(constant)
 }
 
-const constantOf = (operand: number, { constants }: Unit): Value =>
+const constantOf = (operand: number, { constants }: FunctionState): Value =>
   operand < firstConstant ? undefined : constants[operand - firstConstant]
 
 const read = (r: readonly Value[], operand: number, constant: Value): Value =>
   operand < firstConstant ? r[operand] : constant
 
 /** A jump follows each test, and the test takes it itself. */
-const targetOfTest = ({ next }: Instruction, { prototype }: Unit): number =>
+const targetOfTest = ({ next }: Instruction, { prototype }: FunctionState): number =>
   (prototype.code[next] as Instruction).target
 
 function outerRegisters(frame: Frame, distance: number): Value[] {
@@ -96,8 +100,8 @@ const unary =
 
 const arithmetic =
   (operator: (left: number, right: number) => number): Translation =>
-  ({ a, b, c, next }, unit) => {
-    const [left, right] = [constantOf(b, unit), constantOf(c, unit)]
+  ({ a, b, c, next }, state) => {
+    const [left, right] = [constantOf(b, state), constantOf(c, state)]
     return (r) => {
       r[a] = withoutNaN(operator(numberOf(read(r, b, left)), numberOf(read(r, c, right))))
       return next
@@ -106,9 +110,9 @@ const arithmetic =
 
 const comparison =
   (holds: (left: Value, right: Value) => boolean): Translation =>
-  (instruction, unit) => {
+  (instruction, state) => {
     const { a, b, c, next } = instruction
-    const [left, right, target] = [constantOf(b, unit), constantOf(c, unit), targetOfTest(instruction, unit)]
+    const [left, right, target] = [constantOf(b, state), constantOf(c, state), targetOfTest(instruction, state)]
     return (r) => (holds(read(r, b, left), read(r, c, right)) === (a !== 0) ? target : next + 1)
   }
 
@@ -162,14 +166,15 @@ const translations: Readonly<Record<Operation, Translation>> = {
     }
   },
   // Each upvalue is described by an instruction after this one, which would copy it.
-  closure: ({ a, bx, next }, unit) => {
-    const child = unit.prototype.children[bx] as Prototype
+  closure: ({ a, bx, next }, state) => {
+    const child = state.prototype.children[bx] as Prototype
     const end = next + child.upvalueCount
-    const upvalues = unit.prototype.code.slice(next, end).map(({ operation, b }) => {
-      const { distance, register } = operation === 'move' ? { distance: 0, register: b } : (unit.upvalues[b] as Upvalue)
+    const upvalues = state.prototype.code.slice(next, end).map(({ operation, b }) => {
+      const { distance, register } =
+        operation === 'move' ? { distance: 0, register: b } : (state.upvalues[b] as Upvalue)
       return { distance: distance + 1, register }
     })
-    return loadOf(a, 'child', unit.children.push(codeOf(child, upvalues, unit)) - 1)
+    return loadOf(a, 'child', state.children.push(codeOf(child, upvalues, state)) - 1)
   },
   // A block ends whose variables a closure uses. They would have to move out of their registers.
   close: () => giveUp,
@@ -192,8 +197,8 @@ const translations: Readonly<Record<Operation, Translation>> = {
       for (let i = 0; i < count; i++) table.array[start + i] = r[a + 1 + i]
       return next
     },
-  getTable: ({ a, b, c, next }, unit) => {
-    const [key, { strings }] = [constantOf(c, unit), unit.environment]
+  getTable: ({ a, b, c, next }, state) => {
+    const [key, { strings }] = [constantOf(c, state), state.environment]
     if (typeof key === 'number' && key >= 1 && (key | 0) === key)
       return (r) => {
         const object = r[b]
@@ -206,8 +211,8 @@ const translations: Readonly<Record<Operation, Translation>> = {
       return next
     }
   },
-  self: ({ a, b, c, next }, unit) => {
-    const [key, { strings }] = [constantOf(c, unit), unit.environment]
+  self: ({ a, b, c, next }, state) => {
+    const [key, { strings }] = [constantOf(c, state), state.environment]
     return (r) => {
       const object = r[b]
       r[a + 1] = object
@@ -215,8 +220,8 @@ const translations: Readonly<Record<Operation, Translation>> = {
       return next
     }
   },
-  setTable: ({ a, b, c, next }, unit) => {
-    const [key, value] = [constantOf(b, unit), constantOf(c, unit)]
+  setTable: ({ a, b, c, next }, state) => {
+    const [key, value] = [constantOf(b, state), constantOf(c, state)]
     return (r) => {
       tableOf(r[a]).set(keyOf(read(r, b, key)), read(r, c, value))
       return next
@@ -242,14 +247,14 @@ const translations: Readonly<Record<Operation, Translation>> = {
   equal: comparison(areEqual),
   less: comparison(isLess),
   lessOrEqual: comparison((left, right) => !isLess(right, left)),
-  test: (instruction, unit) => {
+  test: (instruction, state) => {
     const { a, c, next } = instruction
-    const target = targetOfTest(instruction, unit)
+    const target = targetOfTest(instruction, state)
     return (r) => (isTrue(r[a]) === (c !== 0) ? target : next + 1)
   },
-  testSet: (instruction, unit) => {
+  testSet: (instruction, state) => {
     const { a, b, c, next } = instruction
-    const target = targetOfTest(instruction, unit)
+    const target = targetOfTest(instruction, state)
     return (r) => {
       if (isTrue(r[b]) !== (c !== 0)) return next + 1
       r[a] = r[b]
@@ -280,9 +285,9 @@ const translations: Readonly<Record<Operation, Translation>> = {
       return target
     },
   // Those of a generic loop hold the iterator, its two arguments and the variables.
-  iterate: (instruction, unit) => {
+  iterate: (instruction, state) => {
     const { a, c, next } = instruction
-    const target = targetOfTest(instruction, unit)
+    const target = targetOfTest(instruction, state)
     return (r, frame) => {
       for (let i = a; i < a + 3; i++) r[i + 3] = r[i]
       if (!call(frame, a + 3, 2, c)) return suspended
@@ -294,7 +299,7 @@ const translations: Readonly<Record<Operation, Translation>> = {
 
   call: calling,
   // An instruction follows that returns all results.
-  tailCall: (instruction, unit) => calling({ ...instruction, c: 0 }, unit),
+  tailCall: (instruction, state) => calling({ ...instruction, c: 0 }, state),
   return:
     ({ a, b }) =>
     (_, frame) => {

@@ -1,6 +1,9 @@
 // The fuel of the compiled run, and the way to give a run up. Runs are never nested, and one that is resumed refuels, so all share one tank.
 
-/** A unit stands for about 10 ns, or for 32 bytes of strings. Tables and frames take up to about 64 bytes for a unit. */
+/**
+ * The fuel of a short run. An amount of 1 pays for about 10 ns, for 32 bytes of strings, or for up to about 64 bytes of
+ * tables and frames.
+ */
 export const fuelMax = 390_000
 
 export const fuel = { left: 0 }
@@ -12,14 +15,14 @@ export function giveUp(): never {
   throw outsideSubset
 }
 
-/** REQUIRES: `units` is an integer and not negative. */
-export function burn(units: number): void {
-  fuel.left -= units
+/** REQUIRES: `amount` is an integer and not negative. */
+export function burn(amount: number): void {
+  fuel.left -= amount
   if (fuel.left < 0) giveUp()
 }
 
 /** For any amount that is not negative. The rest of the fuel stays a small integer, with which V8 is faster. */
-export const burnAny = (units: number): void => (units > fuelMax ? giveUp() : burn(units | 0))
+export const burnAny = (amount: number): void => (amount > fuelMax ? giveUp() : burn(amount | 0))
 
 /** For bytes of an existing string that are copied or compared natively. */
 export const burnBytes = (count: number): void => burn(2 + (count >>> 5))

@@ -114,8 +114,8 @@ export class ValueStack implements Stack {
     return results
   }
 
-  burn(units: number): void {
-    burnAny(units)
+  burn(amount: number): void {
+    burnAny(amount)
   }
 
   charge(bytes = 0): void {
