@@ -13,18 +13,19 @@ import { attempt } from '../disk/fs.ts'
 import { outcome } from '../disk/jobs.ts'
 import type { EvictionContext } from './types.ts'
 
-/** About what a table needs for an entry besides its key and value. */
+/** The approximate bytes that a table needs for an entry besides its key and value. */
 const entryOverheadBytes = 16
 export const pageEntries = 2_048
+/** The count of numbers that `native.listEntries` returns for each entry. */
 const factsPerEntry = 5
 
-/** What decides when a key is evicted. */
+/** The properties of a key from which a policy computes its rank. */
 export interface Rankable {
   readonly hash: number
   readonly sequence: number
-  /** The expiry of the key itself, or Infinity. A hash may expire earlier, with its last field. */
+  /** The time at which the key itself expires, or Infinity. */
   readonly keyExpiresAt: number
-  /** Infinity if the entry does not expire. */
+  /** The time at which the entry expires, or Infinity. For a hash, that may be earlier, when its last field expires. */
   readonly expiresAt: number
 }
 
@@ -34,8 +35,9 @@ export interface SizedEntry extends Rankable {
   readonly source: Buffer
   readonly keyStart: number
   readonly keyEnd: number
+  /** The size of the key and the value, plus `entryOverheadBytes`. */
   readonly bytes: number
-  /** The id in a head with sub-entries, as latin1 text. */
+  /** The id of the collection as latin1 text, if the entry is a head with sub-entries. */
   readonly collectionId: string | undefined
   /** Whether it is a hash in which fields expire. Only `readPage` sets this. */
   readonly hasTimer?: boolean
@@ -51,11 +53,11 @@ export interface TextRange {
 
 interface EntryPage {
   readonly entries: readonly SizedEntry[]
-  /** Where the next page starts; null after the last one. */
+  /** The key at which the next page starts; null after the last page. */
   readonly next: Uint8Array | null
 }
 
-/** `headBytes` is 0 for a plain value. */
+/** Returns the id in the head at `start`, if it has sub-entries. `headBytes` is 0 for a plain value. */
 function collectionIdAt(source: Buffer, start: number, headBytes: number): string | undefined {
   const isLarge = headBytes >= nextPageAt && ((source[start + 1] as number) & headFlags.large) !== 0
   return isLarge ? source.latin1Slice(start + idAt, start + nextPageAt) : undefined
@@ -69,7 +71,7 @@ function keyExpiryAt(source: Buffer, start: number, headBytes: number, expiresAt
   return trailerOf({ value: viewOf(source, start, start + headBytes), isTyped: true })?.keyMs ?? expiresAt
 }
 
-/** The page shows the state at the time of the call. */
+/** Reads up to `pageEntries` entries of a space, as they are at the time of the call. */
 export async function readPage(
   { engine, time }: EvictionContext,
   space: number,
@@ -115,7 +117,7 @@ export class RecordCursor implements SizedEntry {
   space = 0
   keyStart = 0
   keyEnd = 0
-  /** Set by `hashKey`. */
+  /** The hash of the key. It is valid only after `hashKey`, which most operations do not need. */
   hash = 0
   bytes = 0
   sequence: number
@@ -126,7 +128,7 @@ export class RecordCursor implements SizedEntry {
   #at = 0
   #batchEnd = 0
 
-  /** REQUIRES: the engine has accepted the payload. */
+  /** REQUIRES: the engine has accepted the payload, because the cursor does not check it. */
   constructor(payload: Buffer, sequenceBefore: number) {
     this.source = payload
     this.sequence = sequenceBefore
@@ -169,6 +171,7 @@ export class RecordCursor implements SizedEntry {
     return this.source.subarray(this.#valueStart, this.#at)
   }
 
+  /** The deleted range, if the type is `deleteRange`. */
   get range(): TextRange {
     const { space, source, sequence } = this
     const end = splitKey(this.value)

@@ -1,5 +1,6 @@
 // Evictor: keeps the live bytes of some spaces within one bound (docs/internals/eviction.md). It works only after
-// writes, in steps: it completes the estimate, advances the hand, or lets its host remove victims.
+// writes, in steps. A step completes the estimate (size-estimate.ts), searches for victims (victims.ts), or lets the
+// host remove them.
 //
 // Writers wait while the live bytes exceed the *ceiling*, which is a little above the bound. A cache that starts far
 // above its bound has a higher ceiling, which falls by half of what is evicted, so writes go on while it shrinks.
@@ -18,27 +19,39 @@ import { InitialScan, isDecidable, Sample, type SampledCollection } from './size
 import type { EvictionBound, EvictionContext, EvictorOptions, Victim } from './types.ts'
 import { Hand, RecentWrites } from './victims.ts'
 
-/** The size of the sample of a full cache. The standard error of the estimate is then 1.1 %. */
+/** The number of entries in the sample of a full cache. The standard error of the estimate is then 1.1 %. */
 const sampleSize = 8_192
-/** Shares of the bound: the ceiling above it, what is evicted below it, and the writes of one tick. */
-const shares = { slack: 1 / 16, undershoot: 1 / 256, tick: 1 / 512 } as const
-/** During a initial scan, writers may add this share of what it has found. */
+/** Sizes, as shares of the bound. */
+const shares = {
+  /** The distance from the bound up to the lowest ceiling. */
+  slack: 1 / 16,
+  /** The distance from the bound down to the size at which eviction stops. */
+  undershoot: 1 / 256,
+  /** The written bytes after which a new tick begins (recency.ts). */
+  tick: 1 / 512
+} as const
+/** The bytes that writers may put during the initial scan besides the slack, as a share of the estimate so far. */
 const scanShare = 1 / 8
-/** After two ends of a lap, the hand has passed every key. */
+/**
+ * The numbers of laps without an eviction after which the hand takes every evictable key, and after which the evictor
+ * gives up. The first lap may be partial, so only after two has the hand passed every key.
+ */
 const fruitlessLaps = { takesAll: 2, givesUp: 3 } as const
-/** The deleted ranges of a record are applied to the sample together, up to this number. */
+/** The largest number of deleted ranges that are collected from a record, and applied to the sample together. */
 const rangesMax = 1_000
+/** The longest time for which `whenCaughtUp` lets a writer wait. */
 const delayMsMax = 1_000
 const backoff = { firstMs: 100, mostMs: 5_000 } as const
 
 /** What an evictor needs of Evictors. */
 export interface Registry {
-  /** Whether a record is read in part. The collections of the sample must stay until its end. */
+  /** True while a record has been read only in part. The sample must keep its collections until the record ends. */
   readonly isReading: boolean
   /** The last sequence of the last record that was read. */
   readonly sequence: number
-  /** Passes it the operations on these spaces, in place of those on its present `indexSpaces`. */
+  /** Sends the operations on these spaces to the evictor, in place of those on its present `indexSpaces`. */
   linkIndexes(evictor: Evictor, ids: readonly number[]): void
+  /** Forgets a closed evictor. `ended` resolves when no thread reads for it. */
   remove(evictor: Evictor, ended: Promise<unknown>): void
 }
 
@@ -47,7 +60,7 @@ export class Evictor {
   readonly options: EvictorOptions
   /** The names of the spaces by their ids. */
   readonly spaces = new Map<number, string>()
-  /** The ids of the indexes whose entries count. They leave with their documents. */
+  /** The ids of the indexes whose entries count towards the bound. These entries are deleted with their documents. */
   indexSpaces: readonly number[] = []
   evictedKeys = 0
   sample!: Sample
@@ -60,26 +73,32 @@ export class Evictor {
   readonly #closing = new WakeSignal()
   readonly #caughtUp = new WakeSignal()
   #bound: EvictionBound
+  /** The estimate above which writers wait. */
   #ceiling = 0
-  /** Until the first initial scan of the sample ends: the estimate before it, and the bytes that were put since. */
+  /** The estimate from before `restart`, and the bytes that were put since; undefined after the initial scan. */
   #start: { readonly bytes: number; putBytes: number } | undefined
+  /** What the record that is being read has done to the spaces so far. */
   readonly #record = { putBytes: 0, hasVolatile: false, needsRescan: false }
   readonly #ranges: TextRange[] = []
+  /** The bytes that were put since `endRecord` last began a tick. */
   #tickBytes = 0
   /** Whether an evictable key was written since the hand began to take all keys. */
   #hasNewKeys = false
-  /** Whether the sample may have keys that a range with very long bounds has deleted. */
+  /** True if the sample may still have deleted keys, because a range had bounds that were too long to compare. */
   #isSampleStale = false
+  /** True if the hand has found no evictable key. The search stops until one is written, or `wake` is called. */
   #hasGivenUp = false
   #failures = 0
   #isClosed = false
   #running: Promise<void> | undefined
-  /** Resolves when no thread reads for the evictor. */
+  /** A promise that resolves when no thread reads for the evictor. */
   #reading: Promise<void> = Promise.resolve()
+  /** The wait after a failure, during which no step runs. */
   #pause: Promise<unknown> | undefined
+  /** The promise that all waiting writers share. */
   #writersWait: Promise<void> | undefined
 
-  /** `restart` has to follow. */
+  /** The evictor has no sample yet, so the caller has to call `restart` next. */
   constructor(context: EvictionContext, registry: Registry, options: EvictorOptions) {
     this.#context = context
     this.#registry = registry
@@ -101,7 +120,7 @@ export class Evictor {
     return this.#bound.maxBytes
   }
 
-  /** The estimate. It is too low until the keys that were stored before have been read. */
+  /** The estimated size of the live entries. It is too low until the initial scan has ended. */
   get liveBytes(): number {
     if (!this.#isClosed) this.#expire()
     return Math.max(this.sample.bytes, this.#start?.bytes ?? 0)
@@ -112,7 +131,7 @@ export class Evictor {
     return this.#hasGivenUp && this.liveBytes > this.maxBytes
   }
 
-  /** Whether writers should wait for `whenCaughtUp`. */
+  /** Whether writers should wait for `whenCaughtUp`, because eviction or compaction does not keep up with them. */
   get isBehind(): boolean {
     const isOver =
       this.#start === undefined
@@ -131,8 +150,8 @@ export class Evictor {
   }
 
   /**
-   * Returns a test that holds until the next applied write. If it is true, the applied entry of the key is certainly
-   * the victim. Otherwise the host has to look the key up.
+   * Returns a test of whether a victim is certainly still the applied entry of its key. If the test returns false, the
+   * host has to look the key up. The test is valid until the next write is applied.
    */
   unchangedTest(): (victim: Victim) => boolean {
     const { engine, time } = this.#context
@@ -150,7 +169,10 @@ export class Evictor {
     this.wake()
   }
 
-  /** Lets the entries of these indexes count towards the bound. REQUIRES: an index that is left out again was erased. */
+  /**
+   * Sets the indexes whose entries count towards the bound.
+   * REQUIRES: the entries of an index that counted before, and is not in `ids`, have been erased.
+   */
   countIndexes(ids: readonly number[]): void {
     if (this.#isClosed || this.#registry.isReading) return
     for (const id of ids) if (!this.indexSpaces.includes(id)) this.scan.addSpace(id)
@@ -159,7 +181,7 @@ export class Evictor {
     this.#work()
   }
 
-  /** Has to be called when `mayEvict` or `accepts` allow more than before. */
+  /** Resumes eviction. The host has to call it when `mayEvict` or `accepts` allow more than before. */
   wake(): void {
     if (this.#running === undefined || this.#hasGivenUp) this.#hand.laps = 0
     this.#hasGivenUp = false
@@ -186,7 +208,7 @@ export class Evictor {
 
   // Evictors calls the following methods.
 
-  /** Estimates anew from the stored keys. `knownBytes` is reported meanwhile. */
+  /** Discards the sample and begins an initial scan. Until that ends, `liveBytes` is at least `knownBytes`. */
   restart(knownBytes: number): void {
     this.#writes.noteAll()
     this.#isSampleStale = false
@@ -199,6 +221,7 @@ export class Evictor {
     this.#work()
   }
 
+  /** Notes a put of a key. Returns its collection in the sample, if the entry is a head with sub-entries. */
   notePut(entry: SizedEntry): SampledCollection | undefined {
     this.#record.putBytes += entry.bytes
     if (this.#isKey(entry)) {
@@ -235,7 +258,7 @@ export class Evictor {
     if (this.#ranges.push(range) >= rangesMax) this.sample.deleteRanges(this.#ranges.splice(0))
   }
 
-  /** Returns whether the record has put entries into the spaces. */
+  /** Applies what was noted of a record, and starts work if there is any. Returns whether the record had puts. */
   endRecord(sequence: number): boolean {
     const { putBytes, hasVolatile, needsRescan } = this.#record
     this.#record.putBytes = 0
@@ -262,6 +285,7 @@ export class Evictor {
     return putBytes > 0
   }
 
+  /** Whether the entry can become a victim, which an entry of an index cannot. */
   #isKey({ space }: SizedEntry): boolean {
     return this.indexSpaces.length === 0 || this.spaces.has(space)
   }
@@ -278,7 +302,7 @@ export class Evictor {
     return Math.max(this.sample.bytes, this.maxBytes) + shares.slack * this.maxBytes
   }
 
-  /** After the bound was lowered, too few entries may be left in the sample. */
+  /** Whether the sample has too few entries for a good estimate, which happens after the bound was lowered. */
   get #isSampleCoarse(): boolean {
     return this.sample.threshold > 3 * Math.ceil(Math.max(this.maxBytes, this.sample.bytes) / sampleSize)
   }
@@ -320,7 +344,7 @@ export class Evictor {
     )
   }
 
-  // The steps begin in a microtask, because the caller may be in the middle of a write.
+  /** Starts the steps if there is work. They begin in a microtask, because the caller may be within a write. */
   #work(): void {
     if (this.#running === undefined && this.#hasWork) this.#running = Promise.resolve().then(() => this.#run())
   }
@@ -375,7 +399,7 @@ export class Evictor {
 
   async #evict(): Promise<void> {
     const hand = this.#hand
-    // One step leaves half of the bytes, so that a sample that has become too coarse is replaced in time.
+    // One step evicts at most half of the bytes, so that a sample that has become too coarse is replaced in time.
     const targetBytes = Math.max((1 - shares.undershoot) * this.maxBytes, this.sample.bytes / 2)
     const victims = hand.take(this.sample.bytes - targetBytes)
     if (victims.length === 0) return this.#search(hand)
@@ -393,7 +417,7 @@ export class Evictor {
     if (!takesAll) this.#hasNewKeys = hand.hasFound = false
     if (hand.laps < fruitlessLaps.givesUp) await hand.advance(takesAll)
     else if (this.#hasNewKeys) hand.laps = fruitlessLaps.takesAll - 1
-    // The candidates were in use, or the host has refused them. That may pass without a write.
+    // The candidates were in use, or the host has refused them. That can change without a write, so try again later.
     else if (hand.hasFound) this.#pauseAfterFailure()
     else this.#hasGivenUp = true
   }

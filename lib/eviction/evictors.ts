@@ -13,6 +13,7 @@ import type { EvictionContext, EvictorOptions } from './types.ts'
 
 const sliceOperations = 1_000
 
+/** A head that the present record has put. `sample` shows whether the evictor has restarted since. */
 interface WrittenHead {
   readonly evictor: Evictor
   readonly sample: Sample
@@ -24,14 +25,19 @@ export class Evictors implements RecordMeter, Registry {
   readonly #context: EvictionContext
   readonly #all = new Set<Evictor>()
   readonly #bySpace = new Map<number, Evictor[]>()
-  /** The ids of collections that have got an owner but no head yet. They are being built over several records. */
+  /** The ids of collections that have an owner but no head yet, because they are being built over several records. */
   readonly #headless = new Set<string>()
+  /** A promise that resolves when no thread reads for a removed evictor. */
   #ended: Promise<unknown> = Promise.resolve()
+  /** The steps that read the rest of the present record. */
   #rest: Steps<void> | undefined
+  /** What the writers of the last record have to wait for, if an evictor is behind. */
   #delay: Promise<void> | undefined
-  // What the present record has written. The keys are the ids of collections.
+  /** The evictors whose spaces the present record has changed. */
   readonly #concerned: Evictor[] = []
+  /** The heads that the present record has put, by the ids of their collections. */
   readonly #heads = new Map<string, WrittenHead[]>()
+  /** The ids of the collections whose owner the present record has put, until a sub-entry of theirs is seen. */
   readonly #owners = new Set<string>()
 
   constructor(context: EvictionContext) {
@@ -130,7 +136,7 @@ export class Evictors implements RecordMeter, Registry {
     this.#endRecord(cursor.sequence)
   }
 
-  /** Reads a slice, and returns whether there may be more. */
+  /** Reads a slice of the first pass, and returns whether there may be more. */
   #readKeys(cursor: RecordCursor): boolean {
     for (let left = sliceOperations; left > 0; left--) {
       if (!cursor.next()) return false
@@ -173,7 +179,7 @@ export class Evictors implements RecordMeter, Registry {
     }
   }
 
-  // The name of a new space may follow its first entries, so the space is scanned.
+  /** Links a new space to the evictors that name it. It is scanned, because its first entries may precede its name. */
   #noteName(name: string, record: Buffer): void {
     const id = Number(/"id":(\d+)/.exec(record.toString())?.[1])
     for (const evictor of this.#all) {
@@ -184,6 +190,7 @@ export class Evictors implements RecordMeter, Registry {
     }
   }
 
+  /** Reads a slice of the second pass, and returns whether there may be more. */
   #readSubEntries(cursor: RecordCursor): boolean {
     for (let left = sliceOperations; left > 0; left--) {
       if (!cursor.next()) return false
@@ -206,7 +213,10 @@ export class Evictors implements RecordMeter, Registry {
     }
   }
 
-  /** A collection has earlier sub-entries if it was built without a head, or if only its head and owner are new. */
+  /**
+   * Queues a scan of the collections whose sub-entries were written before the record with their head. That is so if a
+   * collection was built without a head, or if the record has only its head and its owner.
+   */
   #scanArrivals(): void {
     for (const [id, heads] of this.#heads) {
       if (!this.#headless.delete(id) && !this.#owners.has(id)) continue
@@ -218,7 +228,7 @@ export class Evictors implements RecordMeter, Registry {
   }
 }
 
-/** The id in the key of a sub-entry or an owner. */
+/** Returns the id of the collection in the key of a sub-entry or an owner. */
 const idIn = ({ source, keyStart, keyEnd }: RecordCursor): string =>
   source.latin1Slice(keyStart + 1, Math.min(keyEnd, keyStart + 1 + idBytes))
 

@@ -15,18 +15,37 @@ import { systemSpace } from '../engine/write/spaces/space-records.ts'
 import { limits } from '../options/options.ts'
 import type { EvictionContext } from './types.ts'
 
-/** Compactions begin when the cache's files, with a copy of the upper levels, exceed this multiple of the bound. */
+/** The multiple of the bound above which the cache's files, with a copy of the upper levels, are compacted. */
 const compactsFrom = 1.55
 /** Limits as multiples of the *scale*, which is the bound plus the files of other spaces. */
-const most = { files: 1.95, level0: 0.4, merge: 0.45, overlap: 0.35, piece: 0.25, memtable: 0.16, table: 0.1 } as const
-/** A smaller scale would cause too many flushes and files. */
+const most = {
+  /** All files, with the memtables and the expected output of a compaction. Above this, writers wait. */
+  files: 1.95,
+  /** The tables of level 0 that no compaction has taken, with the memtables. Above this, writers wait. */
+  level0: 0.4,
+  /** The output of a merge that is acceptable however large the files are. */
+  merge: 0.45,
+  /** The tables of the next level that the merge of one table reads. Above this, the table is cut first. */
+  overlap: 0.35,
+  /** The output that is expected while level 0 is not being compacted. */
+  piece: 0.25,
+  /** The bytes that are put into a memtable before it is flushed. */
+  memtable: 0.16,
+  /** One output table. */
+  table: 0.1
+} as const
+/** The least size that the bound counts as in the scale. A smaller one would cause too many flushes and files. */
 const scaleBytesMin = 16 << 20
-/** A compaction also rewrites other spaces. Garbage below this share of their size is not worth that. */
+/**
+ * The least garbage that is worth a compaction, as a share of the other spaces' files, which it rewrites too. A cache
+ * below this share of all files also leaves ordinary compactions to the database's picker.
+ */
 const otherShare = 0.1
-/** A table may be impossible to cut, so it is merged after this many attempts. */
+/** The most cuts in a row. After them the table is merged as it is, because it may be impossible to cut. */
 const cutsMax = 4
 const garbageBytesMin = 32 << 10
 
+/** What the evictor knows about the live data of the cache. */
 interface BoundedData {
   /** The bound, or the live bytes if they are more. */
   readonly bytes: number
@@ -36,27 +55,32 @@ interface BoundedData {
 
 interface Sizes {
   readonly scale: number
+  /** The size of all files of the database. */
   readonly all: number
+  /** The part of `all` that belongs to the cache. */
   readonly own: number
-  /** The tables above the last level. */
+  /** The size of the tables above the last level. */
   readonly upper: number
+  /** Whether the cache's files exceed `compactsFrom`, and have enough garbage for a compaction. */
   readonly isExcessive: boolean
 }
 
 export class FileBound implements SpaceLimit {
   readonly #context: EvictionContext
-  /** Undefined while the size is unknown or has no bound. */
+  /** Returns the live data; undefined while its size is unknown, or if it has no bound. */
   readonly #data: () => BoundedData | undefined
   readonly #onProgress: () => void
   readonly #picker: LeveledPicker
   #viewNumber = -1
+  /** The number of cuts (`halved`) that were picked in a row. */
   #cuts = 0
   #putBytes = 0
   #memtable: native.Memtable | undefined
-  /** The size that compactions could not reduce, for example because of a snapshot. */
+  /** The size of the cache's files when no compaction could reduce it, for example because of a snapshot. */
   #irreducibleBytes = 0
-  /** How much may still be put before writers have to wait, and before the memtable is flushed. */
+  /** The bytes that may still be put before writers have to wait. */
   #roomBytes = Number.POSITIVE_INFINITY
+  /** The bytes that may still be put before the memtable is flushed. */
   #memtableRoomBytes = Number.POSITIVE_INFINITY
 
   constructor(context: EvictionContext, data: () => BoundedData | undefined, onProgress: () => void) {
@@ -77,11 +101,11 @@ export class FileBound implements SpaceLimit {
     this.#memtableRoomBytes -= bytes
     if (this.#memtableRoomBytes >= 0) return
     this.#memtableRoomBytes = Number.POSITIVE_INFINITY
-    // The caller is in the middle of a write.
+    // The flush begins in a microtask, because the caller is in the middle of a write.
     void Promise.resolve().then(() => this.#context.flushSoon())
   }
 
-  /** The bound or the estimate has changed without a write. */
+  /** Measures the files again, after the bound or the estimate has changed without a write. */
   refresh(): void {
     this.#memtable = undefined
     if (this.#measure()?.isExcessive === true) this.#context.scheduler.wake()
@@ -90,7 +114,7 @@ export class FileBound implements SpaceLimit {
   pick(timeMs: number, oldestSnapshot: number, spaceBytes: number): Compaction | undefined {
     const { tree, settings } = this.#context
     const sizes = this.#measure()
-    // By then the scheduler has started the compaction, if there is one.
+    // When the microtask runs, the scheduler has started the picked compaction, and the next write measures again.
     void Promise.resolve().then(() => {
       this.#viewNumber = -1
       this.#onProgress()
@@ -116,7 +140,11 @@ export class FileBound implements SpaceLimit {
     return { ...shaped, outputBytesMax, isUrgent: isExcessive || this.#roomBytes < most.memtable * scale }
   }
 
-  // The levels below level 0 are emptied first, because its merge would copy them, unless it is due and they are small.
+  /**
+   * Picks a compaction that moves tables towards the last level. It empties the levels between level 0 and the last one
+   * first, because a merge of level 0 would copy their tables. Level 0 goes first only if it has enough tables for a
+   * compaction, and all upper levels together are small.
+   */
   #deepen({ scale, upper }: Sizes, spaceBytes: number): Compaction | undefined {
     const { version, busy } = this.#context.tree
     const deeper = { ...version, levels: version.levels.with(0, []) }
@@ -125,7 +153,10 @@ export class FileBound implements SpaceLimit {
     return this.#picker.deepen(takesLevel0 ? version : deeper, busy, spaceBytes)
   }
 
-  // The sub-entries of all spaces lie together. They count as far as they can plausibly be those of the cache.
+  /**
+   * Estimates the bytes of the cache in the files. The sub-entries of all spaces share one range of keys, so that range
+   * counts only up to the size that the cache's own sub-entries can plausibly have.
+   */
   #ownBytes({ bytes, spaces, hasCollections }: BoundedData): number {
     const { tree } = this.#context
     const spans = [...spaces].map((id) => storedKey(id, noBytes)).map((start) => ({ start, end: spaceEnd(start) }))
@@ -136,6 +167,7 @@ export class FileBound implements SpaceLimit {
     return keyBytes + Math.min(fileBytesOf(tree, [span]), plausible)
   }
 
+  /** Computes the sizes of the files, and from them the room that is left for writers. */
   #measure(): Sizes | undefined {
     const { tree } = this.#context
     const data = this.#data()
@@ -174,8 +206,8 @@ function fileBytesOf(tree: LsmTree, spans: readonly { start: Buffer; end: Buffer
 }
 
 /**
- * A merge ends an output at a table boundary of the next level once that output has half of `outputBytesMax`. With this
- * multiple of its expected size as the limit, an output ends at the intended boundary.
+ * The ratio of `outputBytesMax` to the expected size of an output. A merge ends an output at a table boundary of the
+ * next level once it has half of `outputBytesMax`, so with this ratio it ends at the intended boundary.
  */
 const headroom = 1.6
 const splitOutputsMax = 16
@@ -184,7 +216,7 @@ const splitBytesMin = 16 << 10
 const plainBytesOf = (tables: readonly TableFile[]): number =>
   tables.reduce((sum, table) => sum + (table.plainBytes ?? table.fileBytes), 0)
 
-/** If the compaction splits level 0, each output should overlap one whole table below it. */
+/** If the compaction splits level 0, this sizes its outputs so that each overlaps one whole table below it. */
 function aligned(picked: Compaction, { levels }: Version): Compaction {
   const below = levels[picked.outputLevel + 1] ?? []
   if (picked.outputBytesMax === undefined || picked.inputs[0]?.level !== 0 || below.length === 0) return picked
@@ -194,8 +226,9 @@ function aligned(picked: Compaction, { levels }: Version): Compaction {
 }
 
 /**
- * With ascending keys, one table has the tombstones of the oldest keys and the first new ones, and so spans all others.
- * If a merge of one table would read more than `bytesMax` below it, this returns a compaction that cuts it in two.
+ * Returns a compaction that cuts the picked table in two, if its merge would read more than `bytesMax` of the next
+ * level. That happens with ascending keys: one table has the tombstones of the oldest keys and the first new keys, and
+ * so spans all other tables.
  */
 function halved({ inputs, reason }: Compaction, tree: LsmTree, bytesMax: number): Compaction | undefined {
   const [upper, lower] = inputs

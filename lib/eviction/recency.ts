@@ -1,8 +1,9 @@
-// Usage: how recently or how often keys were used, approximately and only in memory. A key without a mark was last used
-// when it was written. The bits of a mark are:
+// Records how recently or how often keys were used, approximately and only in memory. Usage keeps a *mark* of 24 bits
+// for a used key, in the table Marks. A key without a mark was last used when it was written. Recency is measured in
+// *ticks*, which TickHistory converts from and to sequences and times. The bits of a mark are:
 //
 //   recency            0 · tick of the last read (23)
-//   given idle time    1 · second of the last use (23)
+//   given idle time    1 · second of the last use (23), from `setIdle`
 //   frequency          minute of the last use (16) · logarithmic counter (8), with the defaults of Redis
 
 import type { Cancel } from '../base/clock.ts'
@@ -25,9 +26,14 @@ export class Usage {
   readonly #lastSequence: () => number
   readonly #history: TickHistory
   #marks = this.#newMarks()
+  /** True under an LFU policy, where marks hold frequencies. */
   #countsUses = false
+  /** True if a mark may hold an idle time from `setIdle`. A put then has to remove the mark of its key. */
   #hasGivenTimes = false
-  /** If false, the next use begins a tick. So a read does not ask the clock, and an idle cache has no timer. */
+  /**
+   * Whether uses still belong to the present tick. A timer clears it, and the next use begins a new tick. So most reads
+   * do not ask the clock, and an idle cache has no timer.
+   */
   #isTickOpen = false
   #cancelTimer: Cancel | undefined
 
@@ -45,7 +51,7 @@ export class Usage {
     else this.#marks.set(hash, this.#history.tick & timeMask)
   }
 
-  /** `sequence`: that of the key's entry. */
+  /** Returns the time since the key was last read or written. `sequence` is that of the key's entry. */
   idleMs(hash: number, sequence: number): number {
     if (sequence === unwritten) return 0
     const mark = this.#countsUses ? noMark : this.#marks.get(hash)
@@ -53,11 +59,12 @@ export class Usage {
     return Math.max(0, this.#clock.monotonicMs() - usedMs)
   }
 
+  /** Returns the logarithmic counter of the key's uses. `sequence` is that of the key's entry. */
   frequency(hash: number, sequence: number): number {
     return this.#frequencyAt(this.#clock.monotonicMs(), hash, sequence)
   }
 
-  /** Has no effect under a policy that counts uses. */
+  /** Sets the time since the key was last used. It has no effect under an LFU policy. */
   setIdle(hash: number, idleMs: number): void {
     if (this.#countsUses) return
     this.#hasGivenTimes = true
@@ -65,19 +72,22 @@ export class Usage {
     this.#marks.set(hash, givenFlag | (second & timeMask))
   }
 
-  /** Only has an effect under a policy that counts uses. */
+  /** Sets the counter of the key's uses. It has an effect only under an LFU policy. */
   setFrequency(hash: number, frequency: number): void {
     if (!this.#countsUses) return
     this.beginTick(this.#lastSequence())
     this.#setCounter(hash, frequency)
   }
 
-  /** It changes if the key is read in a later tick, or its counter rises. */
+  /** Returns the mark of the key. The mark changes when the key is read in a later tick, or when its counter rises. */
   markOf(hash: number): number {
     return this.#marks.get(hash)
   }
 
-  /** Keys of a lower rank are evicted first. Ranks are comparable only until the next read or write. */
+  /**
+   * Returns the function that ranks keys under the policy. Keys of a lower rank are evicted first. Ranks are comparable
+   * only until the next read or write.
+   */
   ranking(policy: EvictionPolicy): (key: Rankable) => number {
     if (policy === 'volatile-ttl') return ({ keyExpiresAt }) => keyExpiresAt
     if (policy.endsWith('-lru')) return ({ hash, sequence }) => this.#lastTick(this.#marks.get(hash), sequence)
@@ -89,7 +99,7 @@ export class Usage {
     return ({ hash }) => mixed(hash ^ salt)
   }
 
-  /** A change between recency and frequency loses the marks. */
+  /** Makes the marks record what the policy needs. A change between recency and frequency discards all marks. */
   setPolicy(policy: EvictionPolicy): void {
     if (policy.endsWith('-lfu') === this.#countsUses) return
     this.#countsUses = !this.#countsUses
@@ -107,12 +117,12 @@ export class Usage {
     if (this.#countsUses) this.#marks.delete(hash)
   }
 
-  /** @see Marks.grow */
+  /** Lets the table of marks grow towards this number of keys. */
   grow(keys: number): void {
     this.#marks.grow(keys)
   }
 
-  /** Later uses count as more recent than the writes up to `sequence`. */
+  /** Begins a new tick, so that later uses count as more recent than the writes up to `sequence`. */
   beginTick(sequence: number): void {
     this.#history.advance(sequence, this.#clock.monotonicMs())
     this.#isTickOpen = true
@@ -122,7 +132,7 @@ export class Usage {
     })
   }
 
-  /** Later reads use neither the clock nor the database. */
+  /** Stops the timer. The tick stays open, so that later reads use neither the clock nor the database. */
   close(): void {
     this.#cancelTimer?.()
     this.#isTickOpen = true
@@ -156,6 +166,7 @@ export class Usage {
     return Math.max(0, counter.first - (minuteOf(nowMs) - minuteOf(writtenMs)))
   }
 
+  /** Counts a use. A higher counter is less likely to rise. A key without a mark starts at `withoutMark`. */
   #count(hash: number, withoutMark: number): void {
     const mark = this.#marks.get(hash)
     const count = mark === noMark ? withoutMark : decayed(mark, this.#history.tickMs)
@@ -170,7 +181,7 @@ export class Usage {
 
 const minuteOf = (timeMs: number): number => Math.floor(timeMs / minuteMs)
 
-/** A counter falls by one in each minute without a use. */
+/** Returns the counter of a mark, less one for each minute since the last use. */
 const decayed = (mark: number, nowMs: number): number =>
   Math.max(0, (mark & counter.most) - ((minuteOf(nowMs) - (mark >>> 8)) & minuteMask))
 
@@ -183,7 +194,7 @@ const segmentsMax = 1 << (markBits - segmentBits)
 
 const noMark = -1
 
-/** Never 0, which is an empty slot. */
+/** Returns the byte that tells the keys of a bucket apart. It is never 0, because 0 is an empty slot. */
 const tagOf = (hash: number): number => hash >>> markBits || 1
 const bucketOf = (hash: number): number => (hash * bucketSlots) & (segmentSlots - 1)
 
@@ -196,7 +207,7 @@ const bucketOf = (hash: number): number => (hash * bucketSlots) & (segmentSlots 
 export class Marks {
   readonly #worthOf: (mark: number) => number
   readonly #segments = [new Int32Array(segmentSlots)]
-  /** The segments from here on share their memory with earlier ones. */
+  /** The index of the first segment that still shares its memory with an earlier one. */
   #sharedFrom = 1
 
   constructor(worthOf: (mark: number) => number) {
@@ -221,7 +232,7 @@ export class Marks {
     if (at >= 0) segment[at] = 0
   }
 
-  /** Takes a short step towards a slot for each key. */
+  /** Takes one short step towards a slot for each key: it copies a shared segment, or doubles the list of segments. */
   grow(keys: number): void {
     const segments = this.#segments
     if (this.#sharedFrom < segments.length) {
@@ -234,6 +245,7 @@ export class Marks {
     return this.#segments[(hash >>> segmentBits) & (this.#segments.length - 1)] as Int32Array
   }
 
+  /** Returns the slot for a new mark: an empty one, or else that with the least valuable mark of the bucket. */
   #cheapest(segment: Int32Array, bucket: number): number {
     let cheapest = bucket
     let least = Number.POSITIVE_INFINITY
@@ -255,9 +267,11 @@ function find(segment: Int32Array, hash: number): number {
   return -1
 }
 
+/** The number of kept ticks at which the history is thinned out. */
 const pointsMax = 4_096
-/** The distance between two kept ticks, as a share of their age. */
+/** The distance between two ticks that thinning keeps, as a share of their age. */
 const precision = 1 / 128
+/** The assumed length of tick 0. */
 const prehistoryMs = 100 * 86_400_000
 
 /**
@@ -267,8 +281,9 @@ const prehistoryMs = 100 * 86_400_000
  * Tick 0 stands for everything before the history was created. Old ticks are thinned out, and interpolated.
  */
 export class TickHistory {
-  /** The present tick, and when it began. */
+  /** The present tick. */
   tick = 1
+  /** The time at which the present tick began. */
   tickMs: number
   #ticks = [0, 1]
   #sequences: number[]
@@ -280,7 +295,7 @@ export class TickHistory {
     this.tickMs = nowMs
   }
 
-  /** The new tick has the writes after `sequence`. */
+  /** Begins the next tick, to which the writes after `sequence` belong. */
   advance(sequence: number, nowMs: number): void {
     this.#ticks.push(++this.tick)
     this.#sequences.push(Math.max(sequence, this.#sequences.at(-1) as number))
@@ -289,7 +304,7 @@ export class TickHistory {
     if (this.#ticks.length >= pointsMax) this.#thin()
   }
 
-  /** It has a fraction, so that later writes have greater results. */
+  /** Returns the tick of the write with this sequence. The result has a fraction, which orders the writes of a tick. */
   tickOfWrite(sequence: number): number {
     return interpolated(this.#sequences, this.#ticks, sequence - 0.5)
   }
@@ -298,7 +313,7 @@ export class TickHistory {
     return interpolated(this.#timesMs, this.#ticks, timeMs)
   }
 
-  /** When the tick began, or else the history. */
+  /** Returns the time at which the tick began. For tick 0, that is the time at which the history was created. */
   timeOf(tick: number): number {
     return interpolated(this.#ticks, this.#timesMs, Math.max(1, Math.floor(tick)))
   }
@@ -317,7 +332,7 @@ export class TickHistory {
   }
 }
 
-/** Both lists ascend. Beyond the last point, the result rises by less than 1. */
+/** Interpolates from one ascending list to another. Beyond the last point, the result rises by less than 1. */
 function interpolated(from: readonly number[], to: readonly number[], value: number): number {
   let low = 0
   for (let high = from.length; high - low > 1; ) {

@@ -1,8 +1,10 @@
-// Sample: estimates the live bytes of some spaces from a few thousand of their entries (threshold sampling).
+// Estimates the live bytes of some spaces from a few thousand of their entries (threshold sampling). Writes update the
+// Sample, and the InitialScan adds the entries that were stored before.
 //
 // The hash of a key gives it a fixed number between 0 and 1. An entry is in the sample if its size is at least that
-// share of the *threshold*, and it then stands for a threshold, or for its own size if that is more. So a write finds out what it
-// replaces without reading, errors do not add up, and the sum is exact if no entry is smaller than the threshold.
+// share of the *threshold*. Its *weight* in the estimate is then the threshold, or its own size if that is more. So a
+// write finds out what it replaces without reading, errors do not add up, and the sum is exact if no entry is smaller
+// than the threshold.
 //
 // Sub-entries are sampled alike. The head of their collection is kept with them, so that they leave when it does.
 
@@ -13,14 +15,17 @@ import { systemSpace } from '../engine/write/spaces/space-records.ts'
 import { type Rankable, readPage, type SizedEntry, type TextRange } from './entries.ts'
 import type { EvictionContext } from './types.ts'
 
-/** Of a longer key only this many bytes are kept, and its hash. */
+/** The longest key that the sample keeps whole. Of a longer key it keeps this many bytes and the hash. */
 const nameBytesMax = 256
 const filterMask = 0xffff
+/** The largest number of deleted ranges that are each compared with all keys. For more, the keys are sorted first. */
 const unsortedRangesMax = 12
+/** The shortest time between two searches for expired keys, because each visits the whole sample. */
 const expiryPauseMs = 20
 
 export interface SampledKey extends Rankable {
   readonly space: number
+  /** The key as text, from `nameOf`. */
   readonly name: string
   readonly bytes: number
   readonly collection: SampledCollection | undefined
@@ -29,21 +34,29 @@ export interface SampledKey extends Rankable {
 export interface SampledCollection {
   readonly id: string
   readonly subEntries: Map<string, Pick<SizedEntry, 'hash' | 'bytes'>>
-  /** The estimate for all its sub-entries. */
+  /** The estimated size of all its sub-entries. */
   bytes: number
+  /** The key that has the collection; undefined once that key was deleted or overwritten. */
   head: SampledKey | undefined
-  /** new: it has only what the present record or page has shown. queued: it waits for the initial scan. */
+  /**
+   * How many of its sub-entries the sample has seen.
+   *
+   * - new: only those of the present record or page.
+   * - queued: not all, until the initial scan has read them.
+   * - complete: all.
+   */
   state: 'new' | 'queued' | 'complete'
 }
 
 const isIn = ({ gte, lt }: TextRange, name: string): boolean => name >= gte && (lt === undefined || name < lt)
 
+/** Returns the text under which the sample keeps the key of an entry. */
 export const nameOf = ({ source, keyStart, keyEnd, hash }: SizedEntry): string =>
   keyEnd - keyStart <= nameBytesMax
     ? source.latin1Slice(keyStart, keyEnd)
     : source.latin1Slice(keyStart, keyStart + nameBytesMax) + hash
 
-/** Whether the kept parts of keys suffice to tell which ones are in the range. */
+/** Whether the bounds of the range are short enough to tell from the name of any key if it is in the range. */
 export const isDecidable = ({ gte, lt = '' }: TextRange): boolean => Math.max(gte.length, lt.length) <= nameBytesMax
 
 /** Removes the names of the range from the list, and returns them. */
@@ -60,21 +73,22 @@ function takeRange(sorted: string[], range: TextRange): string[] {
 }
 
 export class Sample {
-  /** The estimates. */
+  /** The estimated size of all live entries. */
   bytes = 0
+  /** The estimated number of keys. */
   keys = 0
-  /** The number of entries that are kept. */
+  /** The number of keys and sub-entries that the sample holds. */
   size = 0
   #threshold: number
   readonly #spaces = new Map<number, Map<string, SampledKey>>()
   readonly #collections = new Map<string, SampledCollection>()
   /** The collections whose head has changed since `settle`. */
   readonly #changed = new Set<SampledCollection>()
-  /** Counts the kept keys by the low bits of their hashes, which spares most writes a lookup. */
+  /** The number of sampled keys for each value of the low bits of a hash. A count of 0 spares most writes a lookup. */
   readonly #filter = new Uint16Array(filterMask + 1)
   #nextExpiryMs = Number.POSITIVE_INFINITY
 
-  /** `threshold` is a whole number, so that the sums have no rounding errors. */
+  /** `threshold` is a whole number of bytes, so that the sums have no rounding errors. */
   constructor(threshold: number) {
     this.#threshold = threshold
   }
@@ -87,7 +101,7 @@ export class Sample {
     return this.#collections.size > 0
   }
 
-  /** Returns the collection of a head with sub-entries. */
+  /** Replaces the entry of a key. Returns its collection, if the entry is a head with sub-entries. */
   put(entry: SizedEntry): SampledCollection | undefined {
     this.delete(entry)
     const { space, hash, bytes, sequence, keyExpiresAt, expiresAt, collectionId } = entry
@@ -108,7 +122,7 @@ export class Sample {
     if (key !== undefined) this.#remove(key)
   }
 
-  /** Removes the keys that were written before a range over them. Many ranges share one sort of the keys. */
+  /** Removes each key that a later range has deleted. Many ranges share one sort of the keys. */
   deleteRanges(ranges: readonly TextRange[]): void {
     for (const [space, keys] of this.#spaces) {
       const own = ranges.filter((range) => range.space === space)
@@ -145,13 +159,16 @@ export class Sample {
     for (const name of collection.subEntries.keys()) if (isIn(range, name)) this.deleteSubEntry(collection, name)
   }
 
-  /** The initial scan has read its sub-entries. */
+  /** Notes that the initial scan has read all sub-entries of the collection. */
   complete(collection: SampledCollection): void {
     collection.state = 'complete'
     if (collection.head !== undefined) this.#changed.add(collection)
   }
 
-  /** Drops the collections that have lost their head, or add nothing. Within a record, a head may get another key. */
+  /**
+   * Drops the collections that have lost their head, or have no weight. This waits for the end of a record, because
+   * within one a head may move to another key.
+   */
   settle(): void {
     if (this.#changed.size === 0) return
     for (const collection of this.#changed) {
@@ -176,7 +193,7 @@ export class Sample {
     this.#nextExpiryMs = Math.max(nextMs, nowMs + expiryPauseMs)
   }
 
-  /** Doubles the threshold until it has at least this size. Each doubling drops about half of the smaller entries. */
+  /** Doubles the threshold until it reaches `thresholdMin`. Each doubling drops about half of the smaller entries. */
   thin(thresholdMin: number): void {
     if (this.#threshold >= thresholdMin) return
     this.forEach((key) => void this.#count(key, -1))
@@ -199,7 +216,7 @@ export class Sample {
     for (const keys of this.#spaces.values()) for (const key of keys.values()) visit(key)
   }
 
-  /** The estimate for all spaces but these. */
+  /** Returns the estimated size of all spaces but these. */
   bytesOutside(spaces: ReadonlyMap<number, unknown>): number {
     let bytes = 0
     for (const [space, keys] of this.#spaces)
@@ -207,17 +224,20 @@ export class Sample {
     return bytes
   }
 
-  /** The bytes that the key stands for, with its sub-entries. */
+  /** Returns the bytes that the key and its sub-entries add to the estimate. */
   weightOfKey({ hash, bytes, collection }: SampledKey): number {
     return collection === undefined ? this.#weightOf(hash, bytes) : this.#weightOf(hash, bytes) + collection.bytes
   }
 
-  /** The size of any entry, with the estimate for its sub-entries. */
+  /** Returns the size of an entry plus the estimate for its sub-entries. The entry need not be in the sample. */
   bytesOf({ bytes, collectionId }: SizedEntry): number {
     return collectionId === undefined ? bytes : bytes + (this.#collections.get(collectionId)?.bytes ?? 0)
   }
 
-  // The hash is mixed again, because the marks of sampled keys must not collide more often than others.
+  /**
+   * Returns the weight of an entry, or 0 if it is not sampled. The hash is mixed again, or the marks of sampled keys
+   * (recency.ts) would collide more often than those of others.
+   */
   #weightOf(hash: number, bytes: number): number {
     if (bytes >= this.#threshold) return bytes
     return (mixed(hash + 1) >>> 0) * this.#threshold < bytes * 2 ** 32 ? this.#threshold : 0
@@ -251,21 +271,26 @@ export class Sample {
   }
 }
 
-/** Most collections have one short page, so several are read at once. */
+/** The number of collections that a step of the scan reads together. Most collections have only one short page. */
 const collectionsAtOnce = 8
 
 /**
- * Adds the entries to a sample that it has not seen being written: those of a whole space, or the sub-entries of a
- * collection. Writes go on meanwhile, and what they have changed since a page was read is left out of that page.
+ * Adds the stored entries to a sample that has not seen them being written: those of a whole space, or the sub-entries
+ * of a collection. Writes go on meanwhile. The scan skips the entries of a page that have changed since it was read,
+ * because the sample has their newer state.
  */
 export class InitialScan {
   readonly #context: EvictionContext
   readonly #sample: Sample
-  /** What is left to read, each with the start of its next page. */
+  /** The spaces that are left to read, each with the start of its next page. `#collections` is alike. */
   readonly #spaces = new Map<number, Uint8Array | null>()
   readonly #collections = new Map<SampledCollection, Uint8Array | null>()
-  /** The number of collections that precede the next page of a space. Later ones must not starve it. */
+  /**
+   * The number of collections to finish before the next page of a space. Those that are queued later do not count, so
+   * that they cannot starve the space.
+   */
   #collectionsFirst = 0
+  /** The writes since the running step began. A key is noted as its hash XOR its space. */
   #written: { readonly keys: Set<number>; readonly ranges: TextRange[] } | undefined
 
   constructor(context: EvictionContext, sample: Sample) {
@@ -299,7 +324,7 @@ export class InitialScan {
     this.#written?.ranges.push(range)
   }
 
-  /** Reads a few pages. REQUIRES: it is not done, and no other step is running. */
+  /** Reads a page of a space, or of several collections. REQUIRES: `isDone` is false, and no other step is running. */
   async step(): Promise<void> {
     this.#written = { keys: new Set(), ranges: [] }
     const [space] = this.#spaces

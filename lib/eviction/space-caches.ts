@@ -21,12 +21,12 @@ type SpaceCachesContext = EvictionContext & CollectionsContext & { addEvictor(op
 
 interface Removal {
   readonly keys: number
-  /** Unlike the promise of the write, it waits neither for a sync nor for backpressure. */
+  /** A promise that resolves when the deletes are applied. It waits neither for a sync nor for backpressure. */
   readonly applied: Promise<unknown>
 }
 
 const closeMsMax = 1_000
-/** The sub-entries of so many collections are deleted in about a millisecond. */
+/** The number of victims in one decision, if any has sub-entries. Their deletion takes about a millisecond. */
 const collectionsAtOnce = 8
 
 export class SpaceCaches implements CacheBounds {
@@ -69,7 +69,7 @@ export class SpaceCaches implements CacheBounds {
     }))
   }
 
-  /** Lets eviction go on for a moment, or short processes would never evict. */
+  /** Waits up to `closeMsMax` for the evictors to finish. Otherwise a short-lived process would never evict. */
   async close(): Promise<void> {
     const { writer } = this.#context
     await writer.drain()?.catch(noop)
@@ -132,6 +132,7 @@ export class SpaceCaches implements CacheBounds {
     return { keys: unchanged.length, applied: Promise.race([written, writer.drain()]) }
   }
 
+  /** Returns the victims whose keys still have their sequences. */
   #unchanged(space: KnownSpace, victims: readonly Victim[], tier: Tier): Victim[] | CacheMiss {
     const { checker } = this.#context.decisions
     const missed: KeyCheck[] = []
@@ -148,6 +149,7 @@ export class SpaceCaches implements CacheBounds {
     return new CacheMiss(() => Promise.all(missed.map((check) => checker.fetch(check))).then(noop))
   }
 
+  /** Returns a workspace with the writes that delete the sub-entries of these victims. */
   #withoutSubEntries(space: KnownSpace, heads: readonly Victim[], tier: Tier): Workspace | CacheMiss {
     const workspace = new Workspace(
       sourceOf(this.#context, undefined, tier === tiers.mayBlock ? 'blocking' : undefined)

@@ -1,4 +1,4 @@
-// What `db.stats()` reports of caches.
+// What `db.stats()` reports of caches. It is apart from types.ts, which the public declarations must not import.
 
 /** The statistics of a space with `maxBytes`. */
 export interface CacheStats {

@@ -26,23 +26,26 @@ export interface EvictionContext {
   flushSoon(): unknown
 }
 
+/** A key that the evictor has chosen for removal. */
 export interface Victim {
   /** The name of its space. */
   readonly space: string
   readonly key: Buffer
+  /** The sequence of the chosen entry. If the key has another one, it was written since, and has to stay. */
   readonly sequence: number
-  /** An estimate, with the sub-entries. */
+  /** The estimated bytes that its removal frees, with its sub-entries and index entries. */
   readonly bytes: number
-  /** True of a large collection, a paged string, and a hash with a timer. */
+  /** Whether the entry has sub-entries, as a large collection, a paged string and a hash with a timer do. */
   readonly hasSubEntries: boolean
-  /** These three serve `Evictor.unchangedTest`. */
+  /** The `keyHash` of the key. Only `Evictor.unchangedTest` reads this field and the next two. */
   readonly hash: number
+  /** The number of the page in which the hand has read the entry (victims.ts). */
   readonly pageNumber: number
   readonly expiresAt: number
 }
 
 export interface EvictionBound {
-  /** With Infinity only the use of keys is recorded. */
+  /** The bound on the live bytes. With Infinity nothing is evicted, but the use of keys is still recorded. */
   readonly maxBytes: number
   readonly policy: EvictionPolicy
 }
@@ -53,15 +56,19 @@ export interface EvictorOptions extends EvictionBound {
   /** The names of the spaces that share the bound; '' is the default space. They need not exist yet. */
   readonly spaces: readonly string[]
   /**
-   * Deletes the keys that still have their sequences, with their sub-entries. Resolves to their number once the deletes
-   * are applied. It must not wait for `whenCaughtUp`. The host reports its own errors, after which the evictor pauses.
+   * Deletes the victims whose keys still have their sequences, with their sub-entries. Resolves to their number once
+   * the deletes are applied. It must not wait for `Evictor.whenCaughtUp`. If it fails, the host reports the error, and
+   * the evictor pauses.
    */
   remove(victims: readonly Victim[]): Promise<number>
-  /** While this is false no key is chosen, and no writer waits. Call `wake` when it has become true. */
+  /**
+   * Whether eviction is allowed at present. While it is not, no key is chosen and no writer waits. The host has to call
+   * `Evictor.wake` when it is allowed again.
+   */
   mayEvict?(): boolean
-  /** Whether the key may be chosen. */
+  /** Whether the key may become a victim. */
   accepts?(key: Buffer): boolean
-  /** true: the writer of the database lets puts wait for `whenCaughtUp`. Otherwise the host has to. */
+  /** Whether the database's writer makes puts wait for `Evictor.whenCaughtUp`. If not, the host has to do that. */
   readonly delaysPuts?: boolean
   readonly clock?: EvictionClock
   /** Returns a number from 0 to below 1. */
@@ -70,9 +77,9 @@ export interface EvictorOptions extends EvictionBound {
 
 /** The spaces with `maxBytes`, as each open mode offers them. */
 export interface CacheBounds {
-  /** Infinity removes the bound. */
+  /** Sets or changes the bound of a space. Infinity removes it. */
   setBound(space: KnownSpace, maxBytes: number): void
-  /** A drop of the space has begun. */
+  /** Notes that a space is being dropped. Its bound ends when `dropped` resolves. */
   noteDrop(name: string, dropped: Promise<void>): void
   stats(): CacheStats[]
   close(): Promise<void>

@@ -1,6 +1,6 @@
-// Hand: finds victims. Like the hand of the CLOCK algorithm it circles over the keys, and collects as *candidates*
-// those that rank among the lowest fifth of the bytes. The sample tells up to which rank that is. So a lap frees at
-// least a fifth of the bytes, in whatever order the keys were written.
+// Finds victims. Like the hand of the CLOCK algorithm, the Hand circles over the keys. It collects as *candidates*
+// those that rank among the lowest fifth of the bytes, and the sample tells up to which rank that is. So a *lap* over
+// all keys frees at least a fifth of the bytes, in whatever order the keys were written.
 
 import { noop } from '../base/empty.ts'
 import { keyOf, pageEntries, type Rankable, readPage, type SizedEntry } from './entries.ts'
@@ -8,8 +8,12 @@ import type { Usage } from './recency.ts'
 import type { Sample, SampledKey } from './size-estimate.ts'
 import type { EvictionBound, EvictionContext, Victim } from './types.ts'
 
+/** The share of the evictable bytes that become candidates, unless the excess over the bound is larger. */
 const candidateShare = 0.2
-/** The quantile is taken from this many keys of the sample, until this share of the bytes has been evicted. */
+/**
+ * *Probes* are the sampled keys from which the highest rank of a candidate is computed. About `count` of them are
+ * chosen, and they are replaced when `share` of the bytes has been evicted.
+ */
 const probes = { count: 256, share: 1 / 32 } as const
 const victimsMax = 256
 
@@ -20,7 +24,7 @@ interface HandContext extends EvictionBound {
   readonly sample: Sample
   readonly usage: Usage
   readonly writes: RecentWrites
-  /** Makes closing wait for a read. */
+  /** Registers a read on a thread, so that the database waits for it before it closes. */
   readonly track: (reading: Promise<unknown>) => void
   readonly accepts: ((key: Buffer) => boolean) | undefined
 }
@@ -28,33 +32,37 @@ interface HandContext extends EvictionBound {
 interface Candidate {
   readonly entry: SizedEntry
   readonly rank: number
+  /** The mark of the key when it was found. A different mark later means that the key was used since. */
   readonly mark: number
 }
 
+/** The entries that the hand reads at once, with their number from `RecentWrites.beginPage`. */
 interface NumberedPage {
   readonly entries: readonly SizedEntry[]
   readonly pageNumber: number
   readonly endsLap: boolean
 }
 
-/** Infinity: the policy never evicts the key. */
+/** Returns the rank of a key of this size; Infinity if the policy never evicts the key. */
 type Ranking = (key: Rankable, bytes: number) => number
 
 export class Hand {
-  /** How often it has passed the last key since the evictor reset this. */
+  /** The number of times that the hand has passed the last key since the evictor reset this field. */
   laps = 0
-  /** Whether it has found a candidate since the evictor reset this. */
+  /** Whether the hand has found a candidate since the evictor reset this field. */
   hasFound = false
   readonly #context: HandContext
-  /** The next victim is last. */
+  /** The candidates by falling rank, so the next victim is the last one. */
   #candidates: Candidate[] = []
+  /** The number of the page from which the candidates come. */
   #pageNumber = 0
   #isClosed = false
-  /** The next keys, which are read while the candidates are evicted. */
+  /** The next page, which is read while the candidates are evicted. */
   #ahead: Promise<NumberedPage> | undefined
   #probes: SampledKey[] = []
+  /** The bytes that may still be evicted before new probes are chosen. */
   #probesLeftBytes = 0
-  /** The bytes that an eviction frees for each byte of its key, with the index entries. */
+  /** The average bytes that an eviction frees for each byte of its victim. Index entries raise it above 1. */
   #freedPerByte = 1
   #spaceIndex = 0
   #start: Uint8Array | null = null
@@ -63,7 +71,7 @@ export class Hand {
     this.#context = context
   }
 
-  /** Returns candidates of about this size, without those that were read since they were found. */
+  /** Returns victims that free about `wantedBytes`. Under LRU and LFU, it skips candidates that were read meanwhile. */
   take(wantedBytes: number): Victim[] {
     const { spaces, sample, usage, policy } = this.#context
     const sparesRead = policy.endsWith('-lru') || policy.endsWith('-lfu')
@@ -129,7 +137,7 @@ export class Hand {
     return reading
   }
 
-  /** Small spaces are read together, so that their keys are evicted in the order of their ranks. */
+  /** Reads the next page. Small spaces share one, so that their keys are evicted in the order of their ranks. */
   async #nextPage(): Promise<NumberedPage> {
     const pageNumber = this.#context.writes.beginPage()
     const ids = [...this.#context.spaces.keys()]
@@ -146,7 +154,10 @@ export class Hand {
     return { entries, pageNumber, endsLap: true }
   }
 
-  // A key that exceeds the bound by itself goes first, or all others would go in vain.
+  /**
+   * Returns the ranking of the policy, except that a key larger than the bound ranks lowest. Otherwise all other keys
+   * could be evicted before it, and the bound would still be exceeded.
+   */
   #ranking(): Ranking {
     const { usage, policy, maxBytes } = this.#context
     const [rankOf, takesLasting] = [usage.ranking(policy), policy.startsWith('allkeys-')]
@@ -156,7 +167,7 @@ export class Hand {
     }
   }
 
-  /** Each probe stands for the same number of bytes. */
+  /** Chooses the probes so that each stands for the same number of bytes. A large key may be chosen several times. */
   #chooseProbes(): void {
     const { sample, spaces } = this.#context
     const keyBytes = sample.bytes - sample.bytesOutside(spaces)
@@ -171,6 +182,7 @@ export class Hand {
     })
   }
 
+  /** Returns the highest rank that a candidate may have. */
   #rankMax(rankOf: Ranking): number {
     const { sample, maxBytes } = this.#context
     const ranks = this.#probes.map((key) => rankOf(key, key.bytes + (key.collection?.bytes ?? 0)))
@@ -202,11 +214,15 @@ export class RecentWrites {
     this.#stamps[hash & slotMask] = this.#pageNumber
   }
 
+  /** Notes that any key may have been written. */
   noteAll(): void {
     this.#unknownUpTo = this.#pageNumber
   }
 
-  /** False also if it is not certain. A stamp that has wrapped around can only look too young. */
+  /**
+   * Returns true only if the key was certainly not written since that page was begun. A stamp has 8 bits. One that has
+   * wrapped around can only look too recent, which is safe.
+   */
   isUnwrittenSince(pageNumber: number, hash: number): boolean {
     const age = (this.#pageNumber - (this.#stamps[hash & slotMask] as number)) & stampMask
     return pageNumber > this.#unknownUpTo && age > this.#pageNumber - pageNumber
