@@ -28,6 +28,7 @@ import {
 } from '../tree/version.ts'
 import type { Writer } from '../write/writer.ts'
 
+/** What an installation needs of its database. */
 export interface InstallContext {
   readonly engine: native.Engine
   readonly settings: Settings
@@ -41,25 +42,32 @@ export interface InstallContext {
   rotate(): void
 }
 
+/** The output of a load: disjoint tables that are on disk, but not yet in the tree. */
 export interface InstallableTables {
-  /** Tables and value files. */
+  /** The tables and their value files. */
   readonly files: readonly TableFile[]
+  /** The sequence of the first table. The installation fails if the log has reached it. */
   readonly sequenceFirst: number
+  /** The sequence of the last table, after which the log restarts. */
   readonly sequenceLast: number
   isInstalled: boolean
+  /** Gives the files their final names and opens them, so that only the edit is left to do. */
   open(): Promise<void>
 }
 
 const attemptsMax = 3
-/** Records that only advance the time bypass the write queue. They must not reach the index of the restart. */
+/**
+ * The number of log indexes that the restart skips. Records that only advance the time bypass the write queue, so they
+ * are still written during the hold, and must not reach the index of the restart.
+ */
 const indexesAhead = 2 ** 16
 
-/** Keeps later calls in the write queue. */
+/** A barrier in the write queue. Later writes wait behind it until it is released, or a synchronous read ends it. */
 class Hold {
-  /** Resolves when all earlier writes are applied. */
+  /** A promise that resolves when all earlier writes are applied. */
   readonly reached: Promise<void>
   isOver = false
-  /** Is called before the next write, also if a synchronous read ends the hold. */
+  /** A function that runs if a synchronous read ends the hold, before the next write is applied. */
   beforeEnd: () => void = noop
   #resume: () => void = noop
 
@@ -85,14 +93,17 @@ class Hold {
   }
 }
 
-/** Sets `tables.isInstalled` if it succeeds. `isAllowed` is asked for the last time when no write can come between. */
+/**
+ * Installs the tables, and sets `tables.isInstalled` if that succeeds. `isAllowed` can refuse the installation. Its
+ * last call comes when no write can be applied between that call and the edit.
+ */
 export async function installTables(
   context: InstallContext,
   tables: InstallableTables,
   isAllowed: () => boolean
 ): Promise<void> {
   const { tree, scheduler, log, health, settings } = context
-  // These two steps keep the hold short, and level 0 small.
+  // An early flush keeps the hold short, and a compaction keeps level 0 small.
   await flush(context)
   await scheduler.runExclusive(() => {
     if (!meetsLevel0(tree.version, tables.files)) return undefined
@@ -113,6 +124,7 @@ async function flush(context: InstallContext): Promise<void> {
   if (newest !== undefined) await context.scheduler.drainFlushes(newest.upTo.index)
 }
 
+/** Makes one attempt. It installs nothing if a write gets past the hold, or if the tables have no place. */
 async function attemptInstall(
   context: InstallContext,
   tables: InstallableTables,
@@ -164,8 +176,9 @@ const meetsLevel0 = ({ levels }: Version, files: readonly TableFile[]): boolean 
   files.some((file) => meets(levels[0] ?? [], file))
 
 /**
- * Chooses the levels of loaded tables. A table goes as deep as it can while all older entries of its keys stay below
- * it. Tables of level 0 that are in the way move down by the same rule. Undefined if level 0 would slow writers down.
+ * Returns the edit that adds the files. Each table goes to the deepest level at which all older entries of its keys
+ * stay below it. If a file overlaps level 0, the tables of that level first move down by the same rule. Returns
+ * undefined if level 0 would get so many tables that writers are slowed down.
  * REQUIRES: the files are disjoint, and no compaction is running.
  */
 function placementOf(version: Version, files: readonly TableFile[]): VersionEdit | undefined {

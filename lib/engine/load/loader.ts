@@ -5,29 +5,29 @@ import type { Batch } from '../../bytes/batch.ts'
 import type { KnownSpace } from '../write/spaces/spaces.ts'
 import { type LoadContext, mayBypassLog, TableLoad } from './table-load.ts'
 
-/** Each call has to settle before the next one. */
+/** REQUIRES: each call has settled before the next one is made. */
 export class Loader {
   readonly #context: LoadContext
   readonly #check: (() => void) | undefined
   #load: TableLoad | undefined
   /** The spaces of the batches in `#load`. */
   readonly #spaces = new Set<KnownSpace>()
-  /** Why batches were lost. Later ones are refused, because they may continue a collection of the lost ones. */
+  /** The error that has lost batches. Later batches are refused, because they may continue a collection of those. */
   #failure: unknown
 
-  /** `check` throws to end the work. */
+  /** `check` is called between the steps of a load, and cancels it by throwing. */
   constructor(context: LoadContext, check?: () => void) {
     this.#context = context
     this.#check = check
   }
 
-  /** Whether `add` would keep a batch for these spaces, instead of writing it. */
+  /** Whether `add` would keep a batch for these spaces for a load of tables, instead of writing it to the log. */
   keeps(spaces: readonly KnownSpace[]): boolean {
     return this.#takeTables(spaces) && mayBypassLog(this.#context)
   }
 
   /**
-   * Takes a begun batch of puts and deletes. Reads may not see them before `flush`. Resolves to whether the batch was
+   * Adds a begun batch of puts and deletes, which reads may not see before `flush`. Resolves to true if the batch was
    * copied, so that the caller may use it again.
    */
   async add(batch: Batch, spaces: readonly KnownSpace[]): Promise<boolean> {
@@ -43,14 +43,14 @@ export class Loader {
     return true
   }
 
-  /** Writes any batch in the ordinary way, after the earlier ones. */
+  /** Writes a batch with any operations through the log, after it has stored the earlier batches. */
   async write(batch: Batch, spaces: readonly KnownSpace[]): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure
     if (this.#load !== undefined) await this.flush()
     await this.#write(spaces, batch)
   }
 
-  /** Resolves when all batches are stored. */
+  /** Stores the batches that `add` has kept: as tables if possible, and otherwise through the log. */
   async flush(): Promise<void> {
     const [load, spaces] = [this.#load, [...this.#spaces]]
     if (load === undefined) return
@@ -77,6 +77,7 @@ export class Loader {
     await load?.close()
   }
 
+  /** Whether all spaces can take loaded tables. One that is dropped, is a cache, or has or builds an index cannot. */
   #takeTables(spaces: readonly KnownSpace[]): boolean {
     const { meter } = this.#context.writer.observers
     return spaces.every(
@@ -85,6 +86,7 @@ export class Loader {
     )
   }
 
+  /** Writes the names of the spaces that are new, and the batch if there is one. */
   #write(spaces: readonly KnownSpace[], batch?: Batch): Promise<void> {
     return this.#context.spaces.write((_, into) => spaces.forEach(into), false, batch)
   }

@@ -20,46 +20,53 @@ import type { TableFile } from '../tree/version.ts'
 import type { Spaces } from '../write/spaces/spaces.ts'
 import { type InstallableTables, type InstallContext, installTables } from './install.ts'
 
+/** What a bulk load needs of its database. */
 export interface LoadContext extends InstallContext {
   readonly directory: string
   readonly environment: { readonly random: (bytes: number) => Uint8Array }
   readonly recovered: { readonly disk: Disk; readonly manifest: object | undefined }
   readonly layout: Layout
   readonly spaces: Spaces
-  /** Closing the database aborts `closing`, and waits for `copies`. */
+  /** The controller that the database aborts when it begins to close. */
   readonly closing: AbortController
+  /** The work that the database waits for before it closes. */
   readonly copies: Set<Promise<unknown>>
   readonly isClosed: boolean
   nextNumber(): number
   checkNotClosed(): void
 }
 
-/** Whether this thread may write tables, and no feed, archive, member, process, server or waiter needs the log. */
+/**
+ * Whether a load may bypass the log: this thread may write tables, and no feed, archive, member, process, server or
+ * waiting call needs to see the writes.
+ */
 export function mayBypassLog({ recovered, settings, log, writer, health, isClosed }: LoadContext): boolean {
   const isWritable = recovered.manifest !== undefined && !isClosed && (writer.failure ?? health.refusal) === undefined
   return isWritable && settings.archive === undefined && !log.hasReaders && !writer.observers.wantsPuts
 }
 
-/** Limits the memory of a merge. With default options, a load reaches it at about 7 GB. */
+/** The memory for the merge at which a load is full. With default options, a load reaches it at about 7 GB. */
 const mergeBytesMax = 32 << 20
-/** The disk has to keep room for this many runs besides the tables. */
+/** The free space that a load leaves on the disk besides that for its tables, as a number of runs. */
 const spareRuns = 8
 
-/** The last installation of each database. They take turns, because each skips the sequences that another would use. */
+/** The latest installation of each database. They run in turn, because each skips sequences that another would use. */
 const installations = new WeakMap<LoadContext, Promise<unknown>>()
 
 export class TableLoad {
-  /** Memory or disk have no room for another run, so nothing more should be added. */
+  /** True if the memory or the disk has no room for another run. The caller should then add nothing more. */
   isFull = false
   readonly #context: LoadContext
   readonly #runs: SortedRuns
   readonly #check: () => void
   readonly #unwatch: () => void
+  /** True if the disk has no room for the tables, so that the operations have to go through the log. */
   #lacksDisk = false
+  /** The latest work that was started, for which `close` waits. */
   #running: Promise<unknown> = Promise.resolve()
   #closed: Promise<void> | undefined
 
-  /** `check` throws to end the work. REQUIRES: `mayBypassLog`. */
+  /** `check` is called between the steps of the load, and cancels it by throwing. REQUIRES: `mayBypassLog`. */
   constructor(context: LoadContext, check: () => void = noop) {
     this.#context = context
     this.#runs = new SortedRuns(context)
@@ -70,12 +77,12 @@ export class TableLoad {
     this.#unwatch = onAbort(context.closing.signal, () => void this.close())
   }
 
-  /** Whether it is less than a run, for which ordinary writes are cheaper. */
+  /** Whether the load has less than one run. Writes through the log are cheaper for so little data. */
   get isSmall(): boolean {
     return this.#runs.added.bytes < this.#runs.runBytes
   }
 
-  /** Copies the puts and deletes of the batch before it returns. The last operation on a key counts. */
+  /** Adds the puts and deletes of the batch, which are copied before the call returns. The last one of a key wins. */
   add(batch: Batch): Promise<void> | undefined {
     this.#check()
     return this.#runs.add(batch) ? this.#track(this.#endRun()) : undefined
@@ -93,8 +100,9 @@ export class TableLoad {
   }
 
   /**
-   * Resolves to true when the entries are visible and on disk, or to false if they have to be written in the ordinary
-   * way. `isAllowed` may refuse up to the last moment. It is told whether a key is known to have been added twice.
+   * Merges the runs and installs the tables. Resolves to true when the entries are visible and on disk, or to false if
+   * the caller has to write `batches` through the log. `isAllowed` is called several times, and can refuse until just
+   * before the edit. Its argument is true once the merge has found a key that was added twice.
    */
   install(isAllowed: (hasDuplicates: boolean) => boolean): Promise<boolean> {
     this.#check()
@@ -120,7 +128,7 @@ export class TableLoad {
     }
   }
 
-  /** Yields the operations for ordinary writes. */
+  /** Yields the added operations, so that the caller can write them through the log. */
   async *batches(): AsyncGenerator<Batch, void> {
     for (const batches = this.#runs.batches(); ; ) {
       this.#check()
@@ -160,10 +168,11 @@ const batchHeaderBytes = 8
  */
 class SortedRuns {
   readonly sorter: native.Sorter
+  /** The size at which a run is complete. */
   readonly runBytes: number
-  /** Of all batches that were added. */
+  /** The totals of all batches that were added. */
   readonly added = { operations: 0, bytes: 0 }
-  /** Of the runs in the file. */
+  /** The totals of the runs that are in the file. */
   sizes: native.SorterSizes = { blocks: 0, entries: 0, memoryBytes: 0, valueBytesMax: 0 }
   readonly #context: LoadContext
   readonly #path: string
@@ -171,7 +180,7 @@ class SortedRuns {
   #filledBytes = 0
   #other = Buffer.allocUnsafeSlow(0)
   #sorting: Promise<void> | undefined
-  /** The last block of each run. */
+  /** The index of the last block of each run in the file. */
   readonly #lastBlocks = new Set<number>()
   #mayHaveHeads = false
 
@@ -182,7 +191,7 @@ class SortedRuns {
     this.runBytes = Math.min(context.settings.memtableBytes, runBytesMax)
   }
 
-  /** Copies the operations. Returns whether they complete a run, which `sortRun` should take. */
+  /** Copies the operations of the batch. Returns true if they complete a run, which the caller passes to `sortRun`. */
   add(batch: Batch): boolean {
     batch.endBatch()
     const { frame, payloadBytes, operations } = batch
@@ -202,7 +211,7 @@ class SortedRuns {
     return this.#filledBytes >= this.runBytes
   }
 
-  /** Resolves when a thread has taken the run. Rejects if the run before it has failed. */
+  /** Hands the filled buffer to a thread, and does not wait for its sort. Rejects if the run before it has failed. */
   async sortRun(): Promise<void> {
     await this.#sorting
     const filled = this.#filling
@@ -217,7 +226,7 @@ class SortedRuns {
     this.#other = filled
   }
 
-  /** Resolves when all operations are in the file. No more may be added. */
+  /** Sorts the last run, and resolves when all operations are in the file. Nothing may be added afterwards. */
   async finish(): Promise<void> {
     await this.sortRun()
     await this.#sorting
@@ -225,8 +234,8 @@ class SortedRuns {
   }
 
   /**
-   * Yields all operations in begun batches. Those on the same key keep their order. Sorting separates the head of a
-   * collection from its sub-entries, which have to be stored with it. So with collections, each run is one batch.
+   * Yields all operations in begun batches. Operations on the same key keep their order. If there may be collections,
+   * each run is one batch, because sorting separates a head from its sub-entries, and they have to be stored together.
    */
   async *batches(): AsyncGenerator<Batch, void> {
     await this.#sorting
@@ -265,7 +274,7 @@ function addFirstBatch(target: Batch, payload: Buffer): number {
   return end
 }
 
-/** The sequences that are left for other writes: this many, and one for each loaded byte. */
+/** The least number of sequences that are left free for writes during the merge. Each loaded byte adds one more. */
 const sequencesAheadMin = 2 ** 24
 
 /**
@@ -277,7 +286,7 @@ const sequencesAheadMin = 2 ** 24
 class LoadedTables implements InstallableTables {
   readonly files: TableFile[] = []
   readonly sequenceFirst: number
-  /** The number of different keys. */
+  /** The number of different keys in the tables. */
   keys = 0
   isInstalled = false
   readonly #context: LoadContext
@@ -292,12 +301,15 @@ class LoadedTables implements InstallableTables {
     this.sequenceFirst = native.visibleSequence(context.engine) + sequencesAheadMin + runs.added.bytes
   }
 
-  /** That of the last table. A repair without a manifest would report any further one as a lost write. */
+  /**
+   * The sequence of the last table. The log must restart right after it, because a repair without a manifest reports a
+   * gap between the tables and the log as lost writes.
+   */
   get sequenceLast(): number {
     return this.sequenceFirst + Math.max(0, this.#partitions - 1)
   }
 
-  /** Writes two tables at a time. `check` throws to end the work. */
+  /** Merges the runs into tables, on two threads. `check` is called before each table, and cancels by throwing. */
   async write(check: () => void): Promise<void> {
     const { engine, settings } = this.#context
     await this.#runs.finish()
@@ -330,14 +342,13 @@ class LoadedTables implements InstallableTables {
     this.keys += result.entriesOut
   }
 
-  // The name is temporary, because a repair without a manifest takes each table for a part of the database.
+  /** Names a new file. The name is temporary, because a repair without a manifest takes every table as live data. */
   #newFile(): NewFile {
     const { directory, environment } = this.#context
     const number = this.#context.nextNumber()
     return { number, path: join(directory, loadName(number)), id: environment.random(16) }
   }
 
-  /** Gives the files their final names and opens them, so that only the edit is left to do. */
   async open(): Promise<void> {
     const { directory, recovered, tree, installer } = this.#context
     await installer.resumeAfterFullDisk(formatOf(this.files))
