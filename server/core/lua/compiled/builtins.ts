@@ -8,7 +8,7 @@ import { isTrue, plain, textOf, withoutNaN } from './values.ts'
 
 type Implementation = LibraryFunction<ValueStack>
 
-/** In the order of `types`. */
+/** The results of Lua's `type`, in the order of `types` in ../stack.ts. */
 const typeNames = ['nil', 'boolean', 'userdata', 'number', 'string', 'table', 'function']
 
 const next: Implementation = (stack) => {
@@ -104,7 +104,7 @@ const unary =
   (stack) =>
     stack.keep(withoutNaN(operation(stack.number(1))))
 
-/** Of equal numbers, such as 0 and -0, the first one wins. */
+/** Returns `math.max` for the sign 1, and `math.min` for -1. Of equal numbers, such as 0 and -0, the first one wins. */
 const extreme =
   (sign: number): Implementation =>
   (stack) => {
@@ -127,14 +127,14 @@ export const math: Library<ValueStack> = {
   pow: (stack) => [power(stack.number(1), stack.number(2))]
 }
 
-/** A negative position counts from the end. */
+/** Converts a position in a string to one that counts from its start. A negative position counts from the end. */
 const positionIn = (text: string, position: number): number =>
   position < 0 ? Math.max(0, text.length + position + 1) : position
 
 const part = (text: string, first: number, last: number): string =>
   text.slice(Math.max(1, positionIn(text, first)) - 1, positionIn(text, last))
 
-/** C changes the case of ASCII letters only. */
+/** Returns the text if it is ASCII, and otherwise gives up, because C changes the case of ASCII letters only. */
 const asciiOf = (text: string): string => (/[\x80-\xff]/.test(text) ? giveUp() : text)
 
 export const string: Library<ValueStack> = {

@@ -8,7 +8,7 @@
 //   constant  = 0 / 1 byte / 3 double / 4 string
 import { type Scalar, types } from '../stack.ts'
 
-/** In the order of their codes. */
+/** The operations of Lua's virtual machine, in the order of their opcodes. */
 const operations = [
   ...['move', 'loadConstant', 'loadBoolean', 'loadNil', 'getUpvalue', 'getGlobal', 'getTable', 'setGlobal'],
   ...['setUpvalue', 'setTable', 'newTable', 'self', 'add', 'subtract', 'multiply', 'divide', 'modulo', 'power'],
@@ -18,25 +18,26 @@ const operations = [
 
 export type Operation = (typeof operations)[number]
 
-/** The operands have the names that they have in lopcodes.h of Lua. */
+/** A decoded instruction. Its operands have the names that they have in lopcodes.h of Lua. */
 export interface Instruction {
   readonly operation: Operation
   readonly a: number
   readonly b: number
   readonly c: number
-  /** `b` and `c` as one number. */
+  /** The bits of `b` and `c`, read as one operand. */
   readonly bx: number
   /** The position of the following instruction. */
   readonly next: number
-  /** The position to which it leads, if it is a jump. */
+  /** The position to which the instruction leads, if it is a jump. */
   readonly target: number
 }
 
+/** A function as the bytecode describes it. */
 export interface Prototype {
   readonly upvalueCount: number
   readonly parameterCount: number
   readonly isVararg: boolean
-  /** The function expects its further arguments in the table `arg`, as in Lua 5.0. */
+  /** Whether the function expects its further arguments in the table `arg`, as in Lua 5.0. */
   readonly needsArg: boolean
   readonly registerCount: number
   readonly code: readonly Instruction[]
@@ -109,7 +110,7 @@ class Reader {
     return this.#bytes.readUInt8(this.#skip(1))
   }
 
-  /** Returns the position of the skipped bytes. */
+  /** Skips bytes, and returns the position of the first one. */
   #skip(length: number): number {
     this.#at += length
     return this.#at - length

@@ -1,8 +1,8 @@
 // The functions of a compiled script, and their calls. Each call has registers of its own, and a closure keeps those of
-// the call that has made it. So an upvalue is a register of an outer frame, whose place the compiler knows.
+// the call that has created it. So an upvalue is a register of an outer frame, whose place the compiler knows.
 //
 // A library function may *suspend* the run. All calls then return without an effect on the registers, and their frames
-// remember where they were. To make the outermost call again resumes the run, and repeats that of the library function.
+// remember where they were. Repeating the outermost call resumes the run, which calls the library function again.
 import type { LibraryFunction, Reference } from '../stack.ts'
 import { burn, fuel, giveUp } from './fuel.ts'
 import type { ValueStack } from './value-stack.ts'
@@ -12,13 +12,16 @@ import type { Value } from './values.ts'
 export type Step = (registers: Value[], frame: Frame) => number
 export const returned = -1
 export const suspended = -2
-/** As a number of results: all that the function returns. */
+/** The number of wanted results that stands for all results of the function. */
 export const all = -1
 
-/** `outer` has the registers of the function that contains this one, and `child` makes a closure of an inner one. */
+/**
+ * The places from which a load takes its value. `outer` is the registers of the function that contains this one, and
+ * `child` creates a closure of an inner function.
+ */
 const sources = { register: 1, constant: 2, outer: 3, global: 4, child: 5 } as const
 
-/** Stands for an instruction that is no load. */
+/** The entry of `Code.loads` for an instruction that is a step. */
 export const noLoad = 0
 
 /**
@@ -34,11 +37,12 @@ const sourceOf = (load: number): number => load & 7
 const registerOf = (load: number): number => (load >> 3) & 0xff
 const indexOf = (load: number): number => load >> 11
 
-/** Below Lua's limit of 200 nested calls through C. Tail calls count too. */
+/** The largest depth of calls, tail calls included. It stays below Lua's limit of 200 nested calls through C. */
 const depthMax = 100
 
+/** A compiled function. */
 export interface Code {
-  /** An instruction has either a load or a step at its position. */
+  /** The loads by their positions. Each instruction has either a load here or a step in `steps`. */
   readonly loads: Int32Array
   readonly steps: readonly (Step | undefined)[]
   readonly constants: readonly Value[]
@@ -47,7 +51,7 @@ export interface Code {
   readonly upvalueCount: number
   readonly parameterCount: number
   readonly isVararg: boolean
-  /** Registers that are all nil. To copy them is the fastest way to get new ones. */
+  /** The registers of a new frame, all nil. Copying this array is the fastest way to create them. */
   readonly blank: readonly Value[]
 }
 
@@ -74,11 +78,15 @@ export class Builtin implements Reference {
   }
 }
 
-/** `pcall` is the only builtin that calls a function, so `call` runs it. Errors give the run up, so it always succeeds. */
+/**
+ * A placeholder for Lua's `pcall`. `call` implements it, because it is the only builtin that calls a function. It
+ * always returns true, because an error gives the run up.
+ */
 export const pcall = new Builtin(giveUp)
 
 const none: readonly Value[] = []
 
+/** The state of one call of a function. */
 export class Frame {
   readonly registers: Value[]
   readonly stack: ValueStack
@@ -90,8 +98,9 @@ export class Frame {
   first = 0
   /** The register after the last result, or after the last of a variable number of values. */
   top = 0
-  /** While it is suspended: the position of its call, and the frame of the function that it has called. */
+  /** The position of the running step, at which a suspended frame resumes. */
   position = 0
+  /** The frame of the function that this one has called, while the run is suspended in it. */
   inner: Frame | undefined
 
   constructor(registers: Value[], stack: ValueStack, outer?: Frame, depth = 0) {
@@ -101,7 +110,7 @@ export class Frame {
     this.depth = depth
   }
 
-  /** Copies values to the registers from `to` on, and adds nils up to the wanted number. */
+  /** Copies `values` from `start` to before `end` into the registers from `to` on. Nils pad them to `wanted` values. */
   receive(to: number, wanted: number, values: readonly Value[], start: number, end: number): void {
     const { registers } = this
     const count = wanted === all ? end - start : wanted
@@ -112,8 +121,8 @@ export class Frame {
 }
 
 /**
- * Calls the function in the register `at` with the `count` registers after it. The results replace them. Returns false if
- * the run is suspended.
+ * Calls the function in the register `at`, with the `count` registers after it as arguments. The results replace the
+ * function and its arguments. Returns false if the run is suspended.
  */
 export function call(frame: Frame, at: number, count: number, wanted: number): boolean {
   const callee = frame.registers[at]
@@ -124,7 +133,7 @@ export function call(frame: Frame, at: number, count: number, wanted: number): b
     if (frame.inner !== undefined) return false
     frame.receive(at, wanted, inner.registers, inner.first, inner.top)
   } else if (callee === pcall && count > 0) {
-    // A chain of them would have no limit of depth.
+    // `pcall(pcall, …)` recurses without a new frame, so `depthMax` would not limit it.
     if (frame.registers[at + 1] === pcall) giveUp()
     if (!call(frame, at + 1, count - 1, wanted === all ? all : Math.max(0, wanted - 1))) return false
     frame.registers[at] = true
@@ -153,6 +162,7 @@ function frameFor({ code, outer }: Closure, caller: Frame, start: number, count:
   return frame
 }
 
+/** Runs a function from the position of its frame. Returns true when it has returned, or false if it is suspended. */
 function execute({ loads, steps, constants, globals, children }: Code, frame: Frame): boolean {
   const { registers } = frame
   const outer = frame.outer?.registers ?? registers

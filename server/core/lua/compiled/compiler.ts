@@ -9,13 +9,13 @@ import { areEqual, concat, index, isLess, keyOf, lengthOf, modulo, power, tableO
 import { Table } from './table.ts'
 import { Bytes, isTrue, numberOf, textOf, type Value, valuesOf, withoutNaN } from './values.ts'
 
-/** The register of an outer function: 1 is the function that contains this one. */
+/** The place of an upvalue: a register of an outer function. At distance 1 is the function that contains this one. */
 interface Upvalue {
   readonly distance: number
   readonly register: number
 }
 
-/** The function that is being compiled. */
+/** The state of the function that is being compiled. */
 interface FunctionState {
   readonly prototype: Prototype
   readonly constants: readonly Value[]
@@ -23,16 +23,16 @@ interface FunctionState {
   /** The inner functions that are compiled so far. */
   readonly children: Code[]
   readonly environment: Environment
-  /** All functions of a script share their strings, so that the host gets one buffer for each. */
+  /** The string constants of the whole script. Its functions share them, so that the host gets one buffer for each. */
   readonly strings: Map<string, Bytes>
 }
 
-/** Returns a step or a load. */
+/** Translates one instruction, and returns a step or a load. */
 type Translation = (instruction: Instruction, state: FunctionState) => Step | number
 
-/** From this number on, an operand names a constant instead of a register. */
+/** The lowest operand that names a constant. Lower operands name registers. */
 const firstConstant = 256
-/** A constructor stores its items in groups of this size. */
+/** The number of items of a table constructor that one `setList` stores. */
 const itemsPerGroup = 50
 
 export const compile = (bytecode: string, environment: Environment): Code =>
@@ -62,6 +62,7 @@ function codeOf(
   }
 }
 
+/** Converts a constant of the bytecode to a value. Equal strings become the same object. */
 function sharedValue(constant: Scalar, strings: Map<string, Bytes>): Value {
   // V8 stores an integer without a box only if it was computed as one.
   if (typeof constant === 'number') return Object.is(constant | 0, constant) ? constant | 0 : constant
@@ -76,7 +77,7 @@ const constantOf = (operand: number, { constants }: FunctionState): Value =>
 const read = (r: readonly Value[], operand: number, constant: Value): Value =>
   operand < firstConstant ? r[operand] : constant
 
-/** A jump follows each test, and the test takes it itself. */
+/** Returns the target of the jump that follows each test. The step of the test goes there directly. */
 const targetOfTest = ({ next }: Instruction, { prototype }: FunctionState): number =>
   (prototype.code[next] as Instruction).target
 
@@ -87,7 +88,7 @@ function outerRegisters(frame: Frame, distance: number): Value[] {
   return outer.registers
 }
 
-/** The size of a new table is a floating-point number of 8 bits. */
+/** Decodes a size in `newTable`, which Lua stores as a floating-point number of 8 bits. */
 const sizeOf = (byte: number): number => (byte < 8 ? byte : ((byte & 7) + 8) * 2 ** ((byte >> 3) - 1))
 
 const unary =
@@ -116,7 +117,7 @@ const comparison =
     return (r) => (holds(read(r, b, left), read(r, c, right)) === (a !== 0) ? target : next + 1)
   }
 
-/** The operands count one more than there are values, and 0 stands for a variable number. */
+/** Translates a call. `b` is the number of arguments plus 1, and `c` that of results plus 1; 0 is a variable number. */
 const calling: Translation =
   ({ a, b, c, next }) =>
   (_, frame) =>
@@ -165,7 +166,7 @@ const translations: Readonly<Record<Operation, Translation>> = {
       return next
     }
   },
-  // Each upvalue is described by an instruction after this one, which would copy it.
+  // One instruction for each upvalue follows this one. It is not executed, but names the variable to capture.
   closure: ({ a, bx, next }, state) => {
     const child = state.prototype.children[bx] as Prototype
     const end = next + child.upvalueCount
@@ -176,7 +177,8 @@ const translations: Readonly<Record<Operation, Translation>> = {
     })
     return loadOf(a, 'child', state.children.push(codeOf(child, upvalues, state)) - 1)
   },
-  // A block ends whose variables a closure uses. They would have to move out of their registers.
+  // This ends a block whose variables a closure uses. It is not supported, because upvalues never leave their
+  // registers.
   close: () => giveUp,
 
   newTable: ({ a, b, c, next }) => {
@@ -284,7 +286,7 @@ const translations: Readonly<Record<Operation, Translation>> = {
       r[a] = r[a + 3] = counter
       return target
     },
-  // Those of a generic loop hold the iterator, its two arguments and the variables.
+  // From `a` on, the registers of a generic loop hold the iterator, its two arguments and the variables.
   iterate: (instruction, state) => {
     const { a, c, next } = instruction
     const target = targetOfTest(instruction, state)
@@ -298,7 +300,7 @@ const translations: Readonly<Record<Operation, Translation>> = {
   },
 
   call: calling,
-  // An instruction follows that returns all results.
+  // A tail call runs as an ordinary call, because the next instruction returns all of its results.
   tailCall: (instruction, state) => calling({ ...instruction, c: 0 }, state),
   return:
     ({ a, b }) =>

@@ -41,7 +41,7 @@ function listOf(words: readonly Buffer[]): Table {
 }
 
 export class Environment {
-  /** The names of the globals, and their values in the same order. */
+  /** The names of the globals, in the order of their values in `globals`. */
   readonly names = ['KEYS', 'ARGV']
   readonly globals: Value[] = [undefined, undefined]
   readonly strings = namespaceOf({ ...string, format })
@@ -70,7 +70,10 @@ export class Environment {
     }
   }
 
-  /** Throws `outsideSubset`, and what `host` throws. REQUIRES: the code was compiled for this environment. */
+  /**
+   * Runs a script to its end. Throws `outsideSubset`, and passes on what `host` throws.
+   * REQUIRES: the code was compiled for this environment.
+   */
   run(code: Code, invocation: Invocation, host: Host): Reply {
     try {
       const frame = this.#begin(code, invocation, host)
@@ -81,7 +84,10 @@ export class Environment {
     }
   }
 
-  /** `run` that yields its requests, each to be answered with its reply. No other run may begin until it has ended. */
+  /**
+   * Runs a script like `run`, but yields each request and is resumed with its reply.
+   * REQUIRES: no other run begins in this environment until this one has ended.
+   */
   *runInSteps(code: Code, invocation: Invocation): Generator<HostRequest, Reply, Reply | undefined> {
     const stack = this.#stack
     let request: HostRequest | undefined
@@ -103,7 +109,7 @@ export class Environment {
     }
   }
 
-  /** Returns a frame whose first register is the script. */
+  /** Resets the libraries, sets KEYS and ARGV, and returns a frame whose first register holds the script. */
   #begin(code: Code, { keys, args }: Invocation, host: Host): Frame {
     this.#redis.reset(host)
     this.#cjson.reset()
@@ -125,7 +131,7 @@ export class Environment {
 }
 
 const keptCount = 256
-/** A loop copies this many bytes faster than a native call does. */
+/** The length up to which a loop copies a string faster than a native call does. */
 const shortBytes = 32
 
 /**
@@ -133,7 +139,7 @@ const shortBytes = 32
  * numbers are shared.
  */
 class ValueWords implements WordReader {
-  /** Recent numbers, and the word for each of them. */
+  /** The recent numbers. `#digits` has the buffer of each at the same index. */
   readonly #numbers = new Float64Array(keptCount).fill(Number.NaN)
   readonly #digits: Buffer[] = new Array<Buffer>(keptCount).fill(Buffer.alloc(0))
 

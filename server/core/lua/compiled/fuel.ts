@@ -1,31 +1,34 @@
-// The fuel of the compiled run, and the way to give a run up. Runs are never nested, and one that is resumed refuels, so all share one tank.
+// The fuel of the compiled run, and the way to give a run up. All runs share one counter of fuel, because runs are
+// never nested, and a run that is resumed sets the counter again.
 
 /**
- * The fuel of a short run. An amount of 1 pays for about 10 ns, for 32 bytes of strings, or for up to about 64 bytes of
- * tables and frames.
+ * The fuel of a short run. An amount of 1 pays for about 10 ns, 32 bytes of strings, or 64 bytes of tables or frames.
  */
 export const fuelMax = 390_000
 
 export const fuel = { left: 0 }
 
-/** One instance serves all runs, because a stack trace takes longer than most of them. */
+/** The error that gives a run up. All runs share it, because to capture a stack trace takes longer than most runs. */
 export const outsideSubset = new Error('The script needs WebAssembly.')
 
 export function giveUp(): never {
   throw outsideSubset
 }
 
-/** REQUIRES: `amount` is an integer and not negative. */
+/** Uses up fuel, and gives the run up if too little is left. REQUIRES: `amount` is an integer and not negative. */
 export function burn(amount: number): void {
   fuel.left -= amount
   if (fuel.left < 0) giveUp()
 }
 
-/** For any amount that is not negative. The rest of the fuel stays a small integer, with which V8 is faster. */
+/**
+ * Burns an amount that may be huge or have a fraction, but is not negative. It keeps `fuel.left` a small integer, with
+ * which V8 is faster.
+ */
 export const burnAny = (amount: number): void => (amount > fuelMax ? giveUp() : burn(amount | 0))
 
-/** For bytes of an existing string that are copied or compared natively. */
+/** Burns the fuel for a native copy or comparison of this many bytes of an existing string. */
 export const burnBytes = (count: number): void => burn(2 + (count >>> 5))
 
-/** For bytes that a loop or a regular expression reads. */
+/** Burns the fuel for a loop or a regular expression that reads this many bytes. */
 export const burnScan = (count: number): void => burn(1 + (count >>> 2))

@@ -1,4 +1,4 @@
-// HotScripts: decides which runs use the compiled form of their script, and makes them.
+// HotScripts: decides which runs use the compiled form of their script, and executes those runs.
 import { ok, type Reply } from '../../../base/protocol/reply.ts'
 import type { Script } from '../cache.ts'
 import { GivenUp, type Host, type HostRequest, type Invocation } from '../host.ts'
@@ -7,50 +7,60 @@ import { compile } from './compiler.ts'
 import { Environment } from './environment.ts'
 import { fuel, fuelMax, outsideSubset } from './fuel.ts'
 
-/** To compile this much bytecode takes a few milliseconds. */
+/** The size of the largest bytecode that is compiled. Its compilation takes a few milliseconds. */
 const bytecodeBytesMax = 64 * 2 ** 10
-/** Closures take up to 20 times the memory of their bytecode. Beyond this sum, all scripts begin anew. */
+/**
+ * The total size of compiled bytecode at which all compiled code and all histories are dropped. Closures take up to 20
+ * times the memory of their bytecode.
+ */
 const totalBytesMax = 2 * 2 ** 20
-/** After a run is given up, so many use WebAssembly. Those of other clients may come before its repetition. */
+/**
+ * The number of runs of a script that use WebAssembly after a compiled run was given up. The repetition of that run has
+ * to be among them, and runs of other clients may come before it.
+ */
 const pauseRuns = 16
-/** A run that is given up loses about as much time as this many compiled runs gain. */
+/** The cost of a run that is given up, as the number of compiled runs that save the same time. */
 const lossRuns = 20
-/** A script that has lost so much stays in WebAssembly. */
+/** The loss at which a script stays in WebAssembly. */
 const lossMax = 4 * lossRuns
 /** The fuel of all steps of a long run. It bounds the memory that the run takes on the heap of Node.js to about 200 MB. */
 const longFuelMax = 8 * fuelMax
 
+/** What is known about the earlier runs of a script. */
 interface History {
-  /** The number of runs that WebAssembly makes before the next compiled one. */
+  /** The number of runs that use WebAssembly before the next compiled one. */
   waits: number
+  /** The time that given-up runs have lost. Each adds `lossRuns`, and each successful compiled run subtracts 1. */
   loss: number
+  /** The script, compiled for the environment of short runs. */
   code: Code | undefined
-  /** The same for the environment of long runs. */
+  /** The script, compiled for the environment of long runs. */
   longCode: Code | undefined
-  /** Its last long run was given up, so the next one is its repetition. */
+  /** True if the last long run was given up after a request. The next one repeats it, and has to use WebAssembly. */
   isLongGivenUp: boolean
 }
 
 const givenUp = new GivenUp()
 
 export class HotScripts {
-  /** The work of the last call of `run`, in about microseconds. */
+  /** The estimated work of the last call of `run`, in microseconds. */
   work = 0
   readonly #firstRun: number
   #environment: Environment | undefined
-  /** Short runs are made between the steps of a long one. */
+  /** The environment of long runs. They need their own, because short runs execute between their steps. */
   #longEnvironment: Environment | undefined
   #histories = new WeakMap<Script, History>()
   #totalBytes = 0
 
-  /** The run of a script with the number `firstRun` is its first compiled one; 0 means never. */
+  /** `firstRun` is the number of a script's first compiled run, counted from 1. With 0, no script is compiled. */
   constructor(firstRun: number) {
     this.#firstRun = firstRun
   }
 
   /**
-   * Returns undefined if WebAssembly has to make this run. Throws `GivenUp` if that shows only after a request to the
-   * host, and what `host` throws. REQUIRES: the script has its bytecode.
+   * Runs the compiled form of a script. Returns undefined if the caller has to use WebAssembly instead. Throws
+   * `GivenUp` if that turns out only after a request to the host, and passes on what `host` throws.
+   * REQUIRES: the script has its bytecode.
    */
   run(invocation: Invocation, host: Host): Reply | undefined {
     this.work = 0
@@ -76,8 +86,9 @@ export class HotScripts {
   }
 
   /**
-   * `run` for a long script, which yields its requests. Each step has the fuel of a short run. It spares the two switches
-   * of threads that each request of the worker thread takes. REQUIRES: no other long run is in progress.
+   * Runs a long script like `run`, but yields its requests. Each step between two requests has the fuel of a short run.
+   * The script stays on the main thread, which saves the two thread switches that a request of the worker thread takes.
+   * REQUIRES: no other long run is in progress.
    */
   *runLong(invocation: Invocation): Generator<HostRequest, Reply | undefined, Reply | undefined> {
     const known = this.#histories.get(invocation.script)
@@ -111,6 +122,7 @@ export class HotScripts {
     }
   }
 
+  /** Records that a run was given up, and throws `GivenUp` if it has made requests. Any other error is thrown again. */
   #giveUp(error: unknown, history: History, hasAsked: boolean): undefined {
     // A RangeError means that the stack of JavaScript is full.
     if (error !== outsideSubset && !(error instanceof RangeError)) throw error
@@ -120,7 +132,7 @@ export class HotScripts {
     return undefined
   }
 
-  /** Counts a run. Returns undefined if WebAssembly has to make it. */
+  /** Counts a run of the script, and returns its history; undefined if this run has to use WebAssembly. */
   #historyIfHot(script: Script): History | undefined {
     if (this.#firstRun === 0 || script.isLibrary === true || script.library !== undefined) return undefined
     const history = this.#historyOf(script)

@@ -5,7 +5,7 @@ import { burnAny, burnBytes, burnScan, giveUp } from './fuel.ts'
 import { type Key, Table } from './table.ts'
 import { Bytes, plain, textOf, type Value } from './values.ts'
 
-/** A library, such as `redis`. It has only the members of the subset, so a script can do nothing but read those. */
+/** A library, such as `redis`. It has only the members of the subset, so any use but reading one gives the run up. */
 export class Namespace implements Reference {
   readonly type = 'userdata'
   readonly members: ReadonlyMap<Value, Value>
@@ -15,9 +15,9 @@ export class Namespace implements Reference {
   }
 }
 
-/** A loop compares so many bytes faster than they become a text. */
+/** The length up to which a loop compares two buffers faster than they are converted to strings. */
 const comparedBytesMax = 16
-/** A concatenation up to this length is most often a key for the host, so it gets a buffer at once. */
+/** The length up to which a concatenation gets a buffer at once, because it is most often a key for the host. */
 const keyBytesMax = 80
 
 const isString = (value: Value): value is string | Bytes => value instanceof Bytes || typeof value === 'string'
@@ -29,7 +29,7 @@ export function keyOf(value: Value): Key {
   return typeof key === 'string' || typeof key === 'number' ? key : giveUp()
 }
 
-/** `object[key]`. `strings` is the library `string`, which has the methods of strings. */
+/** Returns `object[key]`. `strings` is the library `string`, which has the methods of strings. */
 export function index(object: Value, key: Value, strings: Namespace): Value {
   const name = plain(key)
   if (object instanceof Table)
@@ -91,7 +91,7 @@ function joined(parts: readonly Value[], first: number, last: number, length: nu
 
 export const modulo = (left: number, right: number): number => left - Math.floor(left / right) * right
 
-/** Only for exact results, because V8 and the C library may round the others differently. */
+/** Returns `base ^ exponent` if that is exact. Otherwise it gives up, because V8 and C may round differently. */
 export function power(base: number, exponent: number): number {
   if (!Number.isInteger(base) || !Number.isInteger(exponent) || exponent < 0) giveUp()
   burnAny(exponent)

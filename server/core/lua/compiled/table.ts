@@ -11,7 +11,7 @@ import type { Value } from './values.ts'
 
 export type Key = string | number
 
-/** It stays in its chain when its value becomes nil. */
+/** An entry of the hash table. It stays in its chain when its value becomes nil. */
 interface Node {
   readonly key: Key
   readonly hash: number
@@ -20,7 +20,7 @@ interface Node {
   next: number
 }
 
-/** The array holds no key above 2 to this power. */
+/** The base-2 logarithm of the largest key that the array may hold. */
 const arrayBitsMax = 26
 const double = new Float64Array(1)
 const halves = new Int32Array(double.buffer)
@@ -49,10 +49,10 @@ const noNodes = new Array<Node | undefined>(0)
 
 export class Table implements Reference {
   readonly type = 'table'
-  /** Its length is the size that Lua has allocated, so it may end with nils. */
+  /** The values of the keys 1 to n. Its length is the size that Lua would allocate, so it may end with nils. */
   readonly array: Value[]
   #nodes = noNodes
-  /** No place from here on is free. */
+  /** The place below which the search for a free node continues. No place from here on is free. */
   #free = 0
 
   constructor(arraySize: number, nodeCount: number) {
@@ -75,7 +75,7 @@ export class Table implements Reference {
     }
   }
 
-  /** The operator `#`: an index whose value is not nil and is followed by nil. */
+  /** The result of the operator `#`: an index whose value is not nil and is followed by nil, or 0. */
   get length(): number {
     let low = 0
     let high = this.array.length
@@ -95,14 +95,14 @@ export class Table implements Reference {
     if (size > this.array.length) this.#resize(size, this.#nodes.length)
   }
 
-  /** The position of a key in the order of `next`, in which the nodes follow the array. */
+  /** Returns the position of a key in the order of Lua's `next`, in which the nodes follow the array. */
   positionOf(key: Key): number {
     if (this.#isInArray(key)) return (key as number) - 1
     const place = this.#find(key, hashOf(key))
     return place < 0 ? giveUp() : this.array.length + place
   }
 
-  /** The first later position that has a value, or -1. */
+  /** Returns the first later position that has a value, or -1. */
   positionAfter(position: number): number {
     for (let at = position + 1, end = this.array.length + this.#nodes.length; at < end; at++) {
       burn(1)
@@ -132,7 +132,7 @@ export class Table implements Reference {
     return typeof key === 'string' ? hash & mask : (hash >>> 0) % (mask | 1)
   }
 
-  /** The place of a key, or -1. */
+  /** Returns the place of a key's node, or -1. */
   #find(key: Key, hash: number): number {
     let place = this.#nodes.length === 0 ? -1 : this.#mainPlace(key, hash)
     for (let node = this.#nodeAt(place); node !== undefined; node = this.#nodeAt(place)) {
@@ -143,7 +143,7 @@ export class Table implements Reference {
     return -1
   }
 
-  /** REQUIRES: the table does not have the key. */
+  /** Adds an entry, and resizes the table if it has no room. REQUIRES: the table does not have the key. */
   #add(node: Node): void {
     burn(4)
     if (this.#isInArray(node.key)) this.array[(node.key as number) - 1] = node.value
@@ -153,7 +153,7 @@ export class Table implements Reference {
     }
   }
 
-  /** Returns false if no place is free. */
+  /** Puts a node into the hash table, and into the chain of its main place. Returns false if no place is free. */
   #link(node: Node): boolean {
     const nodes = this.#nodes
     const main = this.#mainPlace(node.key, node.hash)
@@ -184,7 +184,7 @@ export class Table implements Reference {
     return true
   }
 
-  /** Chooses the largest array that is more than half full with the present keys and a new one. */
+  /** Resizes both parts for the present keys and a new one. The array gets the largest size that is over half full. */
   #rehash(added: Key): void {
     const { array } = this
     burn(10 + array.length + this.#nodes.length)

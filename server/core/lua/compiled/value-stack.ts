@@ -7,7 +7,7 @@ import { keyOf, Namespace } from './operators.ts'
 import { Table } from './table.ts'
 import { asNumber, Bytes, numberOf, plain, textOf, type Value, withoutNaN } from './values.ts'
 
-/** Lua raises an error at about twice this size. */
+/** The number of values on the stack above which the run is given up. Lua raises an error at about twice as many. */
 const sizeMax = 4_000
 
 export class ValueStack implements Stack {
@@ -16,12 +16,12 @@ export class ValueStack implements Stack {
   /** The values that the function has pushed, up to `top`. */
   pushed: Value[] = []
   top = 0
-  /** The running function suspends the run (calls.ts). Its results do not count. */
+  /** True if the running function suspends the run (calls.ts). Its results are then ignored. */
   isSuspended = false
   #registers: readonly Value[] = []
   #base = 0
 
-  /** The arguments are the `count` registers after `base`. */
+  /** Begins a call whose arguments are the `count` registers after `base`. */
   begin(registers: readonly Value[], base: number, count: number): void {
     this.#registers = registers
     this.#base = base
@@ -30,7 +30,7 @@ export class ValueStack implements Stack {
     this.reserve(0)
   }
 
-  /** Lets go of the values of a run. */
+  /** Drops the references to the values of a run, so that they can be garbage-collected. */
   clear(): void {
     this.pushed = [undefined]
     this.begin(this.pushed, 0, 0)
@@ -82,7 +82,7 @@ export class ValueStack implements Stack {
     return this.slot(index) !== undefined
   }
 
-  /** An argument that must exist, and may be nil. */
+  /** Returns an argument of any type, even nil. It gives up if the argument is missing. */
   any(index: number): Value {
     return index > this.count ? giveUp() : this.slot(index)
   }
@@ -91,7 +91,7 @@ export class ValueStack implements Stack {
     return numberOf(this.slot(index))
   }
 
-  /** An argument as C converts it to an `int`. The bound leaves room to add two of them without an overflow. */
+  /** Returns an argument as C converts it to an `int`. It gives up from 2 ** 30 on, so that no sum of two overflows. */
   integer(index: number, fallback?: number): number {
     if (fallback !== undefined && !this.has(index)) return fallback
     const value = this.number(index)
@@ -138,7 +138,7 @@ export class ValueStack implements Stack {
     this.keep(typeof value === 'number' ? withoutNaN(value) : value)
   }
 
-  /** Returns their number. */
+  /** Pushes the values, and returns their number. */
   pushAll(values: readonly Scalar[]): number {
     for (const value of values) this.push(value)
     return values.length
@@ -185,7 +185,7 @@ export class ValueStack implements Stack {
     this.top--
   }
 
-  /** The arguments take no room here. */
+  /** Does nothing, because the arguments stay in the caller's registers and take no room here. */
   dropArguments(): void {}
 
   formatted(directive: string, value: number | string): string {

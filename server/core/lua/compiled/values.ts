@@ -27,7 +27,10 @@ export class Bytes {
 
 export type Value = Scalar | Bytes | Reference
 
-/** A copy with the representation that V8 gives to registers, so that the code that reads them meets only one. */
+/**
+ * Copies the items into an array with the elements kind that V8 gives to registers. The code that reads such arrays
+ * then sees only one kind, and stays fast.
+ */
 export function valuesOf(items: Iterable<Value>): Value[] {
   const values: Value[] = [undefined]
   values.pop()
@@ -37,12 +40,12 @@ export function valuesOf(items: Iterable<Value>): Value[] {
 
 export const isTrue = (value: Value): boolean => value !== undefined && value !== false
 
-/** Replaces `Bytes` by its text. */
+/** Returns the text of `Bytes`, and any other value as it is. */
 export const plain = (value: Value): Scalar | Reference => (value instanceof Bytes ? value.text : value)
 
 export const withoutNaN = (value: number): number => (Number.isNaN(value) ? giveUp() : value)
 
-/** A string, or a number as a string. */
+/** Converts a string or a number to a plain string. Any other value gives the run up. */
 export function textOf(value: Value): string {
   if (typeof value === 'string') return value
   if (value instanceof Bytes) return value.text
@@ -52,10 +55,13 @@ export function textOf(value: Value): string {
 }
 
 const decimal = /^[-+]?(?:\d{1,30}(?:\.\d{0,30})?|\.\d{1,30})(?:[eE][-+]?\d{1,2})?$/
-/** Matches at least all other texts that `strtod` of C accepts. */
+/** A pattern for the texts beyond `decimal` that `strtod` of C may accept. They give the run up. */
 const unusual = /^\s*[-+]?(?:0x|inf|nan|[\d.][-+\d.e]*\s*(?:$|\0))/i
 
-/** Undefined unless the bytes are up to 15 digits. Most numbers in arguments and replies are, and so need no text. */
+/**
+ * Parses up to 15 decimal digits, and returns undefined for other bytes. Most numbers in arguments and replies have
+ * this form, and so need no conversion to a string.
+ */
 function valueOfDigits(bytes: Buffer): number | undefined {
   if (bytes.length === 0 || bytes.length > 15) return undefined
   burn(4)
@@ -68,7 +74,7 @@ function valueOfDigits(bytes: Buffer): number | undefined {
   return number
 }
 
-/** A number, or a string as a number. Undefined if Lua cannot convert the value. */
+/** Converts a number or a string to a number. Returns undefined if Lua cannot convert the value. */
 export function asNumber(value: Value): number | undefined {
   if (typeof value === 'number') return value
   const digits = value instanceof Bytes ? valueOfDigits(value.buffer) : undefined
