@@ -16,16 +16,14 @@ import type { EvictionContext } from './types.ts'
 /** The approximate bytes that a table needs for an entry besides its key and value. */
 const entryOverheadBytes = 16
 export const pageEntries = 2_048
-/** The count of numbers that `native.listEntries` returns for each entry. */
 const factsPerEntry = 5
 
-/** The properties of a key from which a policy computes its rank. */
 export interface Rankable {
   readonly hash: number
   readonly sequence: number
   /** The time at which the key itself expires, or Infinity. */
   readonly keyExpiresAt: number
-  /** The time at which the entry expires, or Infinity. For a hash, that may be earlier, when its last field expires. */
+  /** The time at which the entry expires, or Infinity. A hash expires before its key if all of its fields do. */
   readonly expiresAt: number
 }
 
@@ -35,7 +33,6 @@ export interface SizedEntry extends Rankable {
   readonly source: Buffer
   readonly keyStart: number
   readonly keyEnd: number
-  /** The size of the key and the value, plus `entryOverheadBytes`. */
   readonly bytes: number
   /** The id of the collection as latin1 text, if the entry is a head with sub-entries. */
   readonly collectionId: string | undefined
@@ -57,7 +54,7 @@ interface EntryPage {
   readonly next: Uint8Array | null
 }
 
-/** Returns the id in the head at `start`, if it has sub-entries. `headBytes` is 0 for a plain value. */
+/** `headBytes` is 0 for a plain value, here and in the next two functions. */
 function collectionIdAt(source: Buffer, start: number, headBytes: number): string | undefined {
   const isLarge = headBytes >= nextPageAt && ((source[start + 1] as number) & headFlags.large) !== 0
   return isLarge ? source.latin1Slice(start + idAt, start + nextPageAt) : undefined
@@ -107,10 +104,7 @@ export async function readPage(
 
 export const keyOf = ({ source, keyStart, keyEnd }: SizedEntry): Buffer => viewOf(source, keyStart, keyEnd)
 
-/**
- * Moves over the operations of a log record (bytes/batch.ts). It sees every write of a database that has a cache, so
- * unlike `operationsOf` it creates no objects.
- */
+/** Moves over the operations of a log record. It sees every write, so unlike `operationsOf` it creates no objects. */
 export class RecordCursor implements SizedEntry {
   readonly source: Buffer
   type: 'put' | 'del' | 'deleteRange' = 'put'

@@ -21,29 +21,19 @@ import { Hand, RecentWrites } from './victims.ts'
 
 /** The number of entries in the sample of a full cache. The standard error of the estimate is then 1.1 %. */
 const sampleSize = 8_192
-/** Sizes, as shares of the bound. */
-const shares = {
-  /** The distance from the bound up to the lowest ceiling. */
-  slack: 1 / 16,
-  /** The distance from the bound down to the size at which eviction stops. */
-  undershoot: 1 / 256,
-  /** The written bytes after which a new tick begins (recency.ts). */
-  tick: 1 / 512
-} as const
+/**
+ * Shares of the bound. The lowest ceiling is `slack` above the bound, and eviction stops `undershoot` below it. A new
+ * tick (recency.ts) begins when `tick` has been written.
+ */
+const shares = { slack: 1 / 16, undershoot: 1 / 256, tick: 1 / 512 } as const
 /** The bytes that writers may put during the initial scan besides the slack, as a share of the estimate so far. */
 const scanShare = 1 / 8
-/**
- * The numbers of laps without an eviction after which the hand takes every evictable key, and after which the evictor
- * gives up. The first lap may be partial, so only after two has the hand passed every key.
- */
+/** The limits on laps without an eviction. The first lap may be partial, so only two laps pass every key. */
 const fruitlessLaps = { takesAll: 2, givesUp: 3 } as const
-/** The largest number of deleted ranges that are collected from a record, and applied to the sample together. */
 const rangesMax = 1_000
-/** The longest time for which `whenCaughtUp` lets a writer wait. */
 const delayMsMax = 1_000
 const backoff = { firstMs: 100, mostMs: 5_000 } as const
 
-/** What an evictor needs of Evictors. */
 export interface Registry {
   /** True while a record has been read only in part. The sample must keep its collections until the record ends. */
   readonly isReading: boolean
@@ -73,14 +63,11 @@ export class Evictor {
   readonly #closing = new WakeSignal()
   readonly #caughtUp = new WakeSignal()
   #bound: EvictionBound
-  /** The estimate above which writers wait. */
   #ceiling = 0
-  /** The estimate from before `restart`, and the bytes that were put since; undefined after the initial scan. */
+  /** During the initial scan: the estimate from before `restart`, and the bytes that were put since. */
   #start: { readonly bytes: number; putBytes: number } | undefined
-  /** What the record that is being read has done to the spaces so far. */
   readonly #record = { putBytes: 0, hasVolatile: false, needsRescan: false }
   readonly #ranges: TextRange[] = []
-  /** The bytes that were put since `endRecord` last began a tick. */
   #tickBytes = 0
   /** Whether an evictable key was written since the hand began to take all keys. */
   #hasNewKeys = false
@@ -93,12 +80,10 @@ export class Evictor {
   #running: Promise<void> | undefined
   /** A promise that resolves when no thread reads for the evictor. */
   #reading: Promise<void> = Promise.resolve()
-  /** The wait after a failure, during which no step runs. */
   #pause: Promise<unknown> | undefined
-  /** The promise that all waiting writers share. */
   #writersWait: Promise<void> | undefined
 
-  /** The evictor has no sample yet, so the caller has to call `restart` next. */
+  /** REQUIRES: the caller calls `restart` next, which creates the sample. */
   constructor(context: EvictionContext, registry: Registry, options: EvictorOptions) {
     this.#context = context
     this.#registry = registry
@@ -149,10 +134,7 @@ export class Evictor {
     return this.#writersWait
   }
 
-  /**
-   * Returns a test of whether a victim is certainly still the applied entry of its key. If the test returns false, the
-   * host has to look the key up. The test is valid until the next write is applied.
-   */
+  /** Returns a test that passes only if a victim is unchanged. It is valid until the next write is applied. */
   unchangedTest(): (victim: Victim) => boolean {
     const { engine, time } = this.#context
     if (this.#isClosed || this.#registry.sequence !== native.visibleSequence(engine)) return () => false
@@ -169,10 +151,7 @@ export class Evictor {
     this.wake()
   }
 
-  /**
-   * Sets the indexes whose entries count towards the bound.
-   * REQUIRES: the entries of an index that counted before, and is not in `ids`, have been erased.
-   */
+  /** Sets the indexes that count towards the bound. REQUIRES: an index that stops counting has been erased. */
   countIndexes(ids: readonly number[]): void {
     if (this.#isClosed || this.#registry.isReading) return
     for (const id of ids) if (!this.indexSpaces.includes(id)) this.scan.addSpace(id)
@@ -221,7 +200,6 @@ export class Evictor {
     this.#work()
   }
 
-  /** Notes a put of a key. Returns its collection in the sample, if the entry is a head with sub-entries. */
   notePut(entry: SizedEntry): SampledCollection | undefined {
     this.#record.putBytes += entry.bytes
     if (this.#isKey(entry)) {

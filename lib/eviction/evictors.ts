@@ -27,13 +27,10 @@ export class Evictors implements RecordMeter, Registry {
   readonly #bySpace = new Map<number, Evictor[]>()
   /** The ids of collections that have an owner but no head yet, because they are being built over several records. */
   readonly #headless = new Set<string>()
-  /** A promise that resolves when no thread reads for a removed evictor. */
   #ended: Promise<unknown> = Promise.resolve()
-  /** The steps that read the rest of the present record. */
   #rest: Steps<void> | undefined
   /** What the writers of the last record have to wait for, if an evictor is behind. */
   #delay: Promise<void> | undefined
-  /** The evictors whose spaces the present record has changed. */
   readonly #concerned: Evictor[] = []
   /** The heads that the present record has put, by the ids of their collections. */
   readonly #heads = new Map<string, WrittenHead[]>()
@@ -190,7 +187,6 @@ export class Evictors implements RecordMeter, Registry {
     }
   }
 
-  /** Reads a slice of the second pass, and returns whether there may be more. */
   #readSubEntries(cursor: RecordCursor): boolean {
     for (let left = sliceOperations; left > 0; left--) {
       if (!cursor.next()) return false
@@ -228,7 +224,6 @@ export class Evictors implements RecordMeter, Registry {
   }
 }
 
-/** Returns the id of the collection in the key of a sub-entry or an owner. */
 const idIn = ({ source, keyStart, keyEnd }: RecordCursor): string =>
   source.latin1Slice(keyStart + 1, Math.min(keyEnd, keyStart + 1 + idBytes))
 

@@ -17,35 +17,23 @@ import type { EvictionContext } from './types.ts'
 
 /** The multiple of the bound above which the cache's files, with a copy of the upper levels, are compacted. */
 const compactsFrom = 1.55
-/** Limits as multiples of the *scale*, which is the bound plus the files of other spaces. */
-const most = {
-  /** All files, with the memtables and the expected output of a compaction. Above this, writers wait. */
-  files: 1.95,
-  /** The tables of level 0 that no compaction has taken, with the memtables. Above this, writers wait. */
-  level0: 0.4,
-  /** The output of a merge that is acceptable however large the files are. */
-  merge: 0.45,
-  /** The tables of the next level that the merge of one table reads. Above this, the table is cut first. */
-  overlap: 0.35,
-  /** The output that is expected while level 0 is not being compacted. */
-  piece: 0.25,
-  /** The bytes that are put into a memtable before it is flushed. */
-  memtable: 0.16,
-  /** One output table. */
-  table: 0.1
-} as const
-/** The least size that the bound counts as in the scale. A smaller one would cause too many flushes and files. */
-const scaleBytesMin = 16 << 20
 /**
- * The least garbage that is worth a compaction, as a share of the other spaces' files, which it rewrites too. A cache
- * below this share of all files also leaves ordinary compactions to the database's picker.
+ * Limits as multiples of the *scale*, which is the bound plus the files of other spaces.
+ * - files: all files, with the memtables and the expected output of a compaction. Above this, writers wait.
+ * - level0: the tables of level 0 that no compaction has taken, with the memtables. Above this, writers wait.
+ * - merge: the output of a merge that is acceptable however large the files are.
+ * - overlap: the tables of the next level that the merge of one table reads. Above this, the table is cut first.
+ * - piece: the output that is expected while level 0 is not being compacted.
  */
+const most = { files: 1.95, level0: 0.4, merge: 0.45, overlap: 0.35, piece: 0.25, memtable: 0.16, table: 0.1 } as const
+/** The scale uses this size in place of a smaller bound, which would cause too many flushes and files. */
+const scaleBytesMin = 16 << 20
+/** A compaction also rewrites other spaces. Garbage below this share of their size is not worth that. */
 const otherShare = 0.1
 /** The most cuts in a row. After them the table is merged as it is, because it may be impossible to cut. */
 const cutsMax = 4
 const garbageBytesMin = 32 << 10
 
-/** What the evictor knows about the live data of the cache. */
 interface BoundedData {
   /** The bound, or the live bytes if they are more. */
   readonly bytes: number
@@ -55,13 +43,11 @@ interface BoundedData {
 
 interface Sizes {
   readonly scale: number
-  /** The size of all files of the database. */
   readonly all: number
   /** The part of `all` that belongs to the cache. */
   readonly own: number
   /** The size of the tables above the last level. */
   readonly upper: number
-  /** Whether the cache's files exceed `compactsFrom`, and have enough garbage for a compaction. */
   readonly isExcessive: boolean
 }
 
@@ -72,7 +58,6 @@ export class FileBound implements SpaceLimit {
   readonly #onProgress: () => void
   readonly #picker: LeveledPicker
   #viewNumber = -1
-  /** The number of cuts (`halved`) that were picked in a row. */
   #cuts = 0
   #putBytes = 0
   #memtable: native.Memtable | undefined
@@ -80,7 +65,6 @@ export class FileBound implements SpaceLimit {
   #irreducibleBytes = 0
   /** The bytes that may still be put before writers have to wait. */
   #roomBytes = Number.POSITIVE_INFINITY
-  /** The bytes that may still be put before the memtable is flushed. */
   #memtableRoomBytes = Number.POSITIVE_INFINITY
 
   constructor(context: EvictionContext, data: () => BoundedData | undefined, onProgress: () => void) {
@@ -153,10 +137,7 @@ export class FileBound implements SpaceLimit {
     return this.#picker.deepen(takesLevel0 ? version : deeper, busy, spaceBytes)
   }
 
-  /**
-   * Estimates the bytes of the cache in the files. The sub-entries of all spaces share one range of keys, so that range
-   * counts only up to the size that the cache's own sub-entries can plausibly have.
-   */
+  /** Estimates the cache's part of the files. All spaces share the range of sub-entries, so its size is capped. */
   #ownBytes({ bytes, spaces, hasCollections }: BoundedData): number {
     const { tree } = this.#context
     const spans = [...spaces].map((id) => storedKey(id, noBytes)).map((start) => ({ start, end: spaceEnd(start) }))
@@ -167,7 +148,6 @@ export class FileBound implements SpaceLimit {
     return keyBytes + Math.min(fileBytesOf(tree, [span]), plausible)
   }
 
-  /** Computes the sizes of the files, and from them the room that is left for writers. */
   #measure(): Sizes | undefined {
     const { tree } = this.#context
     const data = this.#data()

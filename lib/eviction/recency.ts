@@ -26,7 +26,6 @@ export class Usage {
   readonly #lastSequence: () => number
   readonly #history: TickHistory
   #marks = this.#newMarks()
-  /** True under an LFU policy, where marks hold frequencies. */
   #countsUses = false
   /** True if a mark may hold an idle time from `setIdle`. A put then has to remove the mark of its key. */
   #hasGivenTimes = false
@@ -84,10 +83,7 @@ export class Usage {
     return this.#marks.get(hash)
   }
 
-  /**
-   * Returns the function that ranks keys under the policy. Keys of a lower rank are evicted first. Ranks are comparable
-   * only until the next read or write.
-   */
+  /** Returns the policy's ranking: lower ranks are evicted first. They are comparable until the next read or write. */
   ranking(policy: EvictionPolicy): (key: Rankable) => number {
     if (policy === 'volatile-ttl') return ({ keyExpiresAt }) => keyExpiresAt
     if (policy.endsWith('-lru')) return ({ hash, sequence }) => this.#lastTick(this.#marks.get(hash), sequence)
@@ -117,7 +113,6 @@ export class Usage {
     if (this.#countsUses) this.#marks.delete(hash)
   }
 
-  /** Lets the table of marks grow towards this number of keys. */
   grow(keys: number): void {
     this.#marks.grow(keys)
   }
@@ -166,7 +161,6 @@ export class Usage {
     return Math.max(0, counter.first - (minuteOf(nowMs) - minuteOf(writtenMs)))
   }
 
-  /** Counts a use. A higher counter is less likely to rise. A key without a mark starts at `withoutMark`. */
   #count(hash: number, withoutMark: number): void {
     const mark = this.#marks.get(hash)
     const count = mark === noMark ? withoutMark : decayed(mark, this.#history.tickMs)
@@ -181,7 +175,7 @@ export class Usage {
 
 const minuteOf = (timeMs: number): number => Math.floor(timeMs / minuteMs)
 
-/** Returns the counter of a mark, less one for each minute since the last use. */
+/** Returns the counter of a mark. It falls by one for each minute since the last use. */
 const decayed = (mark: number, nowMs: number): number =>
   Math.max(0, (mark & counter.most) - ((minuteOf(nowMs) - (mark >>> 8)) & minuteMask))
 
@@ -245,7 +239,6 @@ export class Marks {
     return this.#segments[(hash >>> segmentBits) & (this.#segments.length - 1)] as Int32Array
   }
 
-  /** Returns the slot for a new mark: an empty one, or else that with the least valuable mark of the bucket. */
   #cheapest(segment: Int32Array, bucket: number): number {
     let cheapest = bucket
     let least = Number.POSITIVE_INFINITY
@@ -267,7 +260,6 @@ function find(segment: Int32Array, hash: number): number {
   return -1
 }
 
-/** The number of kept ticks at which the history is thinned out. */
 const pointsMax = 4_096
 /** The distance between two ticks that thinning keeps, as a share of their age. */
 const precision = 1 / 128
@@ -281,7 +273,6 @@ const prehistoryMs = 100 * 86_400_000
  * Tick 0 stands for everything before the history was created. Old ticks are thinned out, and interpolated.
  */
 export class TickHistory {
-  /** The present tick. */
   tick = 1
   /** The time at which the present tick began. */
   tickMs: number

@@ -18,14 +18,12 @@ import type { EvictionContext } from './types.ts'
 /** The longest key that the sample keeps whole. Of a longer key it keeps this many bytes and the hash. */
 const nameBytesMax = 256
 const filterMask = 0xffff
-/** The largest number of deleted ranges that are each compared with all keys. For more, the keys are sorted first. */
 const unsortedRangesMax = 12
 /** The shortest time between two searches for expired keys, because each visits the whole sample. */
 const expiryPauseMs = 20
 
 export interface SampledKey extends Rankable {
   readonly space: number
-  /** The key as text, from `nameOf`. */
   readonly name: string
   readonly bytes: number
   readonly collection: SampledCollection | undefined
@@ -39,27 +37,22 @@ export interface SampledCollection {
   /** The key that has the collection; undefined once that key was deleted or overwritten. */
   head: SampledKey | undefined
   /**
-   * How many of its sub-entries the sample has seen.
-   *
-   * - new: only those of the present record or page.
-   * - queued: not all, until the initial scan has read them.
-   * - complete: all.
+   * The sub-entries that the sample has seen. new: only those of the present record or page. queued: not all, until the
+   * initial scan has read them. complete: all.
    */
   state: 'new' | 'queued' | 'complete'
 }
 
 const isIn = ({ gte, lt }: TextRange, name: string): boolean => name >= gte && (lt === undefined || name < lt)
 
-/** Returns the text under which the sample keeps the key of an entry. */
 export const nameOf = ({ source, keyStart, keyEnd, hash }: SizedEntry): string =>
   keyEnd - keyStart <= nameBytesMax
     ? source.latin1Slice(keyStart, keyEnd)
     : source.latin1Slice(keyStart, keyStart + nameBytesMax) + hash
 
-/** Whether the bounds of the range are short enough to tell from the name of any key if it is in the range. */
+/** Whether the range can be compared with names, which have only the first `nameBytesMax` bytes of a key. */
 export const isDecidable = ({ gte, lt = '' }: TextRange): boolean => Math.max(gte.length, lt.length) <= nameBytesMax
 
-/** Removes the names of the range from the list, and returns them. */
 function takeRange(sorted: string[], range: TextRange): string[] {
   let start = 0
   for (let high = sorted.length; start < high; ) {
@@ -73,16 +66,13 @@ function takeRange(sorted: string[], range: TextRange): string[] {
 }
 
 export class Sample {
-  /** The estimated size of all live entries. */
   bytes = 0
-  /** The estimated number of keys. */
   keys = 0
   /** The number of keys and sub-entries that the sample holds. */
   size = 0
   #threshold: number
   readonly #spaces = new Map<number, Map<string, SampledKey>>()
   readonly #collections = new Map<string, SampledCollection>()
-  /** The collections whose head has changed since `settle`. */
   readonly #changed = new Set<SampledCollection>()
   /** The number of sampled keys for each value of the low bits of a hash. A count of 0 spares most writes a lookup. */
   readonly #filter = new Uint16Array(filterMask + 1)
@@ -159,16 +149,12 @@ export class Sample {
     for (const name of collection.subEntries.keys()) if (isIn(range, name)) this.deleteSubEntry(collection, name)
   }
 
-  /** Notes that the initial scan has read all sub-entries of the collection. */
   complete(collection: SampledCollection): void {
     collection.state = 'complete'
     if (collection.head !== undefined) this.#changed.add(collection)
   }
 
-  /**
-   * Drops the collections that have lost their head, or have no weight. This waits for the end of a record, because
-   * within one a head may move to another key.
-   */
+  /** Drops the collections without a head or a weight. It runs between records, because within one a head may move. */
   settle(): void {
     if (this.#changed.size === 0) return
     for (const collection of this.#changed) {
@@ -216,7 +202,6 @@ export class Sample {
     for (const keys of this.#spaces.values()) for (const key of keys.values()) visit(key)
   }
 
-  /** Returns the estimated size of all spaces but these. */
   bytesOutside(spaces: ReadonlyMap<number, unknown>): number {
     let bytes = 0
     for (const [space, keys] of this.#spaces)
@@ -224,7 +209,6 @@ export class Sample {
     return bytes
   }
 
-  /** Returns the bytes that the key and its sub-entries add to the estimate. */
   weightOfKey({ hash, bytes, collection }: SampledKey): number {
     return collection === undefined ? this.#weightOf(hash, bytes) : this.#weightOf(hash, bytes) + collection.bytes
   }
@@ -234,10 +218,7 @@ export class Sample {
     return collectionId === undefined ? bytes : bytes + (this.#collections.get(collectionId)?.bytes ?? 0)
   }
 
-  /**
-   * Returns the weight of an entry, or 0 if it is not sampled. The hash is mixed again, or the marks of sampled keys
-   * (recency.ts) would collide more often than those of others.
-   */
+  /** Returns 0 if the entry is not sampled. The hash is mixed again, or the marks of sampled keys would collide. */
   #weightOf(hash: number, bytes: number): number {
     if (bytes >= this.#threshold) return bytes
     return (mixed(hash + 1) >>> 0) * this.#threshold < bytes * 2 ** 32 ? this.#threshold : 0
@@ -285,10 +266,7 @@ export class InitialScan {
   /** The spaces that are left to read, each with the start of its next page. `#collections` is alike. */
   readonly #spaces = new Map<number, Uint8Array | null>()
   readonly #collections = new Map<SampledCollection, Uint8Array | null>()
-  /**
-   * The number of collections to finish before the next page of a space. Those that are queued later do not count, so
-   * that they cannot starve the space.
-   */
+  /** The number of collections to read before the next page of a space, so that later ones cannot starve the space. */
   #collectionsFirst = 0
   /** The writes since the running step began. A key is noted as its hash XOR its space. */
   #written: { readonly keys: Set<number>; readonly ranges: TextRange[] } | undefined

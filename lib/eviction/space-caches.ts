@@ -132,7 +132,6 @@ export class SpaceCaches implements CacheBounds {
     return { keys: unchanged.length, applied: Promise.race([written, writer.drain()]) }
   }
 
-  /** Returns the victims whose keys still have their sequences. */
   #unchanged(space: KnownSpace, victims: readonly Victim[], tier: Tier): Victim[] | CacheMiss {
     const { checker } = this.#context.decisions
     const missed: KeyCheck[] = []
@@ -149,7 +148,6 @@ export class SpaceCaches implements CacheBounds {
     return new CacheMiss(() => Promise.all(missed.map((check) => checker.fetch(check))).then(noop))
   }
 
-  /** Returns a workspace with the writes that delete the sub-entries of these victims. */
   #withoutSubEntries(space: KnownSpace, heads: readonly Victim[], tier: Tier): Workspace | CacheMiss {
     const workspace = new Workspace(
       sourceOf(this.#context, undefined, tier === tiers.mayBlock ? 'blocking' : undefined)

@@ -37,9 +37,8 @@ export interface Victim {
   readonly bytes: number
   /** Whether the entry has sub-entries, as a large collection, a paged string and a hash with a timer do. */
   readonly hasSubEntries: boolean
-  /** The `keyHash` of the key. Only `Evictor.unchangedTest` reads this field and the next two. */
+  /** The `keyHash` of the key. This field and the next two are for `Evictor.unchangedTest`. */
   readonly hash: number
-  /** The number of the page in which the hand has read the entry (victims.ts). */
   readonly pageNumber: number
   readonly expiresAt: number
 }
@@ -57,16 +56,11 @@ export interface EvictorOptions extends EvictionBound {
   readonly spaces: readonly string[]
   /**
    * Deletes the victims whose keys still have their sequences, with their sub-entries. Resolves to their number once
-   * the deletes are applied. It must not wait for `Evictor.whenCaughtUp`. If it fails, the host reports the error, and
-   * the evictor pauses.
+   * the deletes are applied. It must not wait for `whenCaughtUp`. The host reports a failure, and the evictor pauses.
    */
   remove(victims: readonly Victim[]): Promise<number>
-  /**
-   * Whether eviction is allowed at present. While it is not, no key is chosen and no writer waits. The host has to call
-   * `Evictor.wake` when it is allowed again.
-   */
+  /** Whether eviction is allowed. If not, no writer waits either. The host calls `Evictor.wake` when it is again. */
   mayEvict?(): boolean
-  /** Whether the key may become a victim. */
   accepts?(key: Buffer): boolean
   /** Whether the database's writer makes puts wait for `Evictor.whenCaughtUp`. If not, the host has to do that. */
   readonly delaysPuts?: boolean
@@ -77,7 +71,7 @@ export interface EvictorOptions extends EvictionBound {
 
 /** The spaces with `maxBytes`, as each open mode offers them. */
 export interface CacheBounds {
-  /** Sets or changes the bound of a space. Infinity removes it. */
+  /** Infinity removes the bound. */
   setBound(space: KnownSpace, maxBytes: number): void
   /** Notes that a space is being dropped. Its bound ends when `dropped` resolves. */
   noteDrop(name: string, dropped: Promise<void>): void

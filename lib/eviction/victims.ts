@@ -10,16 +10,12 @@ import type { EvictionBound, EvictionContext, Victim } from './types.ts'
 
 /** The share of the evictable bytes that become candidates, unless the excess over the bound is larger. */
 const candidateShare = 0.2
-/**
- * *Probes* are the sampled keys from which the highest rank of a candidate is computed. About `count` of them are
- * chosen, and they are replaced when `share` of the bytes has been evicted.
- */
+/** *Probes* are `count` sampled keys that decide the highest rank, until `share` of the bytes has been evicted. */
 const probes = { count: 256, share: 1 / 32 } as const
 const victimsMax = 256
 
 interface HandContext extends EvictionBound {
   readonly database: EvictionContext
-  /** The names of the spaces by their ids. */
   readonly spaces: ReadonlyMap<number, string>
   readonly sample: Sample
   readonly usage: Usage
@@ -36,7 +32,6 @@ interface Candidate {
   readonly mark: number
 }
 
-/** The entries that the hand reads at once, with their number from `RecentWrites.beginPage`. */
 interface NumberedPage {
   readonly entries: readonly SizedEntry[]
   readonly pageNumber: number
@@ -54,13 +49,11 @@ export class Hand {
   readonly #context: HandContext
   /** The candidates by falling rank, so the next victim is the last one. */
   #candidates: Candidate[] = []
-  /** The number of the page from which the candidates come. */
   #pageNumber = 0
   #isClosed = false
   /** The next page, which is read while the candidates are evicted. */
   #ahead: Promise<NumberedPage> | undefined
   #probes: SampledKey[] = []
-  /** The bytes that may still be evicted before new probes are chosen. */
   #probesLeftBytes = 0
   /** The average bytes that an eviction frees for each byte of its victim. Index entries raise it above 1. */
   #freedPerByte = 1
@@ -75,6 +68,7 @@ export class Hand {
   take(wantedBytes: number): Victim[] {
     const { spaces, sample, usage, policy } = this.#context
     const sparesRead = policy.endsWith('-lru') || policy.endsWith('-lfu')
+    const pageNumber = this.#pageNumber
     const victims: Victim[] = []
     for (let left = wantedBytes; left > 0 && victims.length < victimsMax && this.#candidates.length > 0; ) {
       const { entry, mark } = this.#candidates.pop() as Candidate
@@ -83,16 +77,7 @@ export class Hand {
       const bytes = sample.bytesOf(entry) * this.#freedPerByte
       const hasSubEntries = entry.collectionId !== undefined || entry.hasTimer === true
       const { sequence, hash, expiresAt } = entry
-      victims.push({
-        space,
-        key: keyOf(entry),
-        sequence,
-        bytes,
-        hasSubEntries,
-        hash,
-        pageNumber: this.#pageNumber,
-        expiresAt
-      })
+      victims.push({ space, key: keyOf(entry), sequence, bytes, hasSubEntries, hash, pageNumber, expiresAt })
       this.#probesLeftBytes -= bytes
       left -= bytes
     }
@@ -154,10 +139,7 @@ export class Hand {
     return { entries, pageNumber, endsLap: true }
   }
 
-  /**
-   * Returns the ranking of the policy, except that a key larger than the bound ranks lowest. Otherwise all other keys
-   * could be evicted before it, and the bound would still be exceeded.
-   */
+  /** Ranks by the policy, but puts a key larger than the bound first, because evicting all others would not suffice. */
   #ranking(): Ranking {
     const { usage, policy, maxBytes } = this.#context
     const [rankOf, takesLasting] = [usage.ranking(policy), policy.startsWith('allkeys-')]
@@ -182,7 +164,6 @@ export class Hand {
     })
   }
 
-  /** Returns the highest rank that a candidate may have. */
   #rankMax(rankOf: Ranking): number {
     const { sample, maxBytes } = this.#context
     const ranks = this.#probes.map((key) => rankOf(key, key.bytes + (key.collection?.bytes ?? 0)))
@@ -214,15 +195,11 @@ export class RecentWrites {
     this.#stamps[hash & slotMask] = this.#pageNumber
   }
 
-  /** Notes that any key may have been written. */
   noteAll(): void {
     this.#unknownUpTo = this.#pageNumber
   }
 
-  /**
-   * Returns true only if the key was certainly not written since that page was begun. A stamp has 8 bits. One that has
-   * wrapped around can only look too recent, which is safe.
-   */
+  /** Returns false if in doubt. A stamp of 8 bits that has wrapped around can only look too recent, which is safe. */
   isUnwrittenSince(pageNumber: number, hash: number): boolean {
     const age = (this.#pageNumber - (this.#stamps[hash & slotMask] as number)) & stampMask
     return pageNumber > this.#unknownUpTo && age > this.#pageNumber - pageNumber
