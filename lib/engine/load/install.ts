@@ -28,7 +28,6 @@ import {
 } from '../tree/version.ts'
 import type { Writer } from '../write/writer.ts'
 
-/** What an installation needs of its database. */
 export interface InstallContext {
   readonly engine: native.Engine
   readonly settings: Settings
@@ -48,7 +47,6 @@ export interface InstallableTables {
   readonly files: readonly TableFile[]
   /** The sequence of the first table. The installation fails if the log has reached it. */
   readonly sequenceFirst: number
-  /** The sequence of the last table, after which the log restarts. */
   readonly sequenceLast: number
   isInstalled: boolean
   /** Gives the files their final names and opens them, so that only the edit is left to do. */
@@ -56,10 +54,7 @@ export interface InstallableTables {
 }
 
 const attemptsMax = 3
-/**
- * The number of log indexes that the restart skips. Records that only advance the time bypass the write queue, so they
- * are still written during the hold, and must not reach the index of the restart.
- */
+/** The log indexes that the restart leaves for records that only advance the time, because those pass the hold. */
 const indexesAhead = 2 ** 16
 
 /** A barrier in the write queue. Later writes wait behind it until it is released, or a synchronous read ends it. */
@@ -93,10 +88,7 @@ class Hold {
   }
 }
 
-/**
- * Installs the tables, and sets `tables.isInstalled` if that succeeds. `isAllowed` can refuse the installation. Its
- * last call comes when no write can be applied between that call and the edit.
- */
+/** Sets `tables.isInstalled` on success. No write comes between the last call of `isAllowed` and the edit. */
 export async function installTables(
   context: InstallContext,
   tables: InstallableTables,

@@ -10,9 +10,8 @@ export class Loader {
   readonly #context: LoadContext
   readonly #check: (() => void) | undefined
   #load: TableLoad | undefined
-  /** The spaces of the batches in `#load`. */
   readonly #spaces = new Set<KnownSpace>()
-  /** The error that has lost batches. Later batches are refused, because they may continue a collection of those. */
+  /** The error by which batches were lost. Later ones are refused, because they may continue a lost collection. */
   #failure: unknown
 
   /** `check` is called between the steps of a load, and cancels it by throwing. */
@@ -21,7 +20,7 @@ export class Loader {
     this.#check = check
   }
 
-  /** Whether `add` would keep a batch for these spaces for a load of tables, instead of writing it to the log. */
+  /** Whether `add` would keep a batch for these spaces, instead of writing it to the log. */
   keeps(spaces: readonly KnownSpace[]): boolean {
     return this.#takeTables(spaces) && mayBypassLog(this.#context)
   }
@@ -50,7 +49,6 @@ export class Loader {
     await this.#write(spaces, batch)
   }
 
-  /** Stores the batches that `add` has kept: as tables if possible, and otherwise through the log. */
   async flush(): Promise<void> {
     const [load, spaces] = [this.#load, [...this.#spaces]]
     if (load === undefined) return
@@ -69,7 +67,6 @@ export class Loader {
     }
   }
 
-  /** Drops the batches that are not stored yet. */
   async discard(): Promise<void> {
     const load = this.#load
     this.#load = undefined
@@ -77,7 +74,6 @@ export class Loader {
     await load?.close()
   }
 
-  /** Whether all spaces can take loaded tables. One that is dropped, is a cache, or has or builds an index cannot. */
   #takeTables(spaces: readonly KnownSpace[]): boolean {
     const { meter } = this.#context.writer.observers
     return spaces.every(

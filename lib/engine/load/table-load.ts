@@ -20,32 +20,27 @@ import type { TableFile } from '../tree/version.ts'
 import type { Spaces } from '../write/spaces/spaces.ts'
 import { type InstallableTables, type InstallContext, installTables } from './install.ts'
 
-/** What a bulk load needs of its database. */
 export interface LoadContext extends InstallContext {
   readonly directory: string
   readonly environment: { readonly random: (bytes: number) => Uint8Array }
   readonly recovered: { readonly disk: Disk; readonly manifest: object | undefined }
   readonly layout: Layout
   readonly spaces: Spaces
-  /** The controller that the database aborts when it begins to close. */
+  /** When the database closes, it aborts `closing`, and waits for the work in `copies`. */
   readonly closing: AbortController
-  /** The work that the database waits for before it closes. */
   readonly copies: Set<Promise<unknown>>
   readonly isClosed: boolean
   nextNumber(): number
   checkNotClosed(): void
 }
 
-/**
- * Whether a load may bypass the log: this thread may write tables, and no feed, archive, member, process, server or
- * waiting call needs to see the writes.
- */
+/** Whether this thread may write tables, and no feed, archive, member, process, server or waiter needs the log. */
 export function mayBypassLog({ recovered, settings, log, writer, health, isClosed }: LoadContext): boolean {
   const isWritable = recovered.manifest !== undefined && !isClosed && (writer.failure ?? health.refusal) === undefined
   return isWritable && settings.archive === undefined && !log.hasReaders && !writer.observers.wantsPuts
 }
 
-/** The memory for the merge at which a load is full. With default options, a load reaches it at about 7 GB. */
+/** The most memory that the merge may need. With default options, a load reaches it at about 7 GB. */
 const mergeBytesMax = 32 << 20
 /** The free space that a load leaves on the disk besides that for its tables, as a number of runs. */
 const spareRuns = 8
@@ -62,7 +57,6 @@ export class TableLoad {
   readonly #unwatch: () => void
   /** True if the disk has no room for the tables, so that the operations have to go through the log. */
   #lacksDisk = false
-  /** The latest work that was started, for which `close` waits. */
   #running: Promise<unknown> = Promise.resolve()
   #closed: Promise<void> | undefined
 
@@ -128,7 +122,6 @@ export class TableLoad {
     }
   }
 
-  /** Yields the added operations, so that the caller can write them through the log. */
   async *batches(): AsyncGenerator<Batch, void> {
     for (const batches = this.#runs.batches(); ; ) {
       this.#check()
@@ -168,9 +161,7 @@ const batchHeaderBytes = 8
  */
 class SortedRuns {
   readonly sorter: native.Sorter
-  /** The size at which a run is complete. */
   readonly runBytes: number
-  /** The totals of all batches that were added. */
   readonly added = { operations: 0, bytes: 0 }
   /** The totals of the runs that are in the file. */
   sizes: native.SorterSizes = { blocks: 0, entries: 0, memoryBytes: 0, valueBytesMax: 0 }
@@ -286,7 +277,6 @@ const sequencesAheadMin = 2 ** 24
 class LoadedTables implements InstallableTables {
   readonly files: TableFile[] = []
   readonly sequenceFirst: number
-  /** The number of different keys in the tables. */
   keys = 0
   isInstalled = false
   readonly #context: LoadContext
@@ -301,10 +291,7 @@ class LoadedTables implements InstallableTables {
     this.sequenceFirst = native.visibleSequence(context.engine) + sequencesAheadMin + runs.added.bytes
   }
 
-  /**
-   * The sequence of the last table. The log must restart right after it, because a repair without a manifest reports a
-   * gap between the tables and the log as lost writes.
-   */
+  /** The log restarts right after this sequence, because a repair without a manifest reports a gap as lost writes. */
   get sequenceLast(): number {
     return this.sequenceFirst + Math.max(0, this.#partitions - 1)
   }
