@@ -198,10 +198,7 @@ function openBackups(
   })
 }
 
-/**
- * Says what a starting server waits for, for the log and /readyz. `view` is undefined until the data directory is open
- * and belongs to a cluster.
- */
+/** Says what a starting server waits for. `view` is undefined until the data directory of a member is open. */
 function waitingReason(peers: readonly Peer[], view: ClusterView | undefined, restoredShare = 1): string {
   if (restoredShare < 1) return `The server is restoring its archive: ${Math.floor(100 * restoredShare)} %.`
   const addresses = peers.map(endpointText).join(', ')
@@ -236,7 +233,6 @@ interface WatchedStalls extends Pick<StallWatch, 'reason'> {
   stop(): void
 }
 
-/** Watches the disk of a server, and logs when it stalls and when it answers again. */
 function watchStalls(database: Pick<Database, 'stats'>, log: Log): WatchedStalls {
   const watch = new StallWatch((why) => {
     if (why === undefined) log.info({ event: 'disk-back' }, 'the disk answers again')

@@ -228,7 +228,6 @@ const eventLines: Readonly<Record<ClusterEvent['kind'], readonly [LogLevel, stri
   undrained: ['info', 'the drain of a member has ended']
 }
 
-/** Writes the events of a cluster to the log of a member. */
 function logClusterEvents(
   view: ClusterView,
   electionTimeoutMs: number,

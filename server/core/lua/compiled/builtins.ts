@@ -127,7 +127,7 @@ export const math: Library<ValueStack> = {
   pow: (stack) => [power(stack.number(1), stack.number(2))]
 }
 
-/** Converts a position in a string to one that counts from its start. A negative position counts from the end. */
+/** A negative position counts from the end. */
 const positionIn = (text: string, position: number): number =>
   position < 0 ? Math.max(0, text.length + position + 1) : position
 

@@ -32,7 +32,6 @@ export interface Instruction {
   readonly target: number
 }
 
-/** A function as the bytecode describes it. */
 export interface Prototype {
   readonly upvalueCount: number
   readonly parameterCount: number
@@ -110,7 +109,6 @@ class Reader {
     return this.#bytes.readUInt8(this.#skip(1))
   }
 
-  /** Skips bytes, and returns the position of the first one. */
   #skip(length: number): number {
     this.#at += length
     return this.#at - length

@@ -15,18 +15,14 @@ export const suspended = -2
 /** The number of wanted results that stands for all results of the function. */
 export const all = -1
 
-/**
- * The places from which a load takes its value. `outer` is the registers of the function that contains this one, and
- * `child` creates a closure of an inner function.
- */
+/** The sources of a load. `outer` is the containing function's registers, and `child` creates a closure. */
 const sources = { register: 1, constant: 2, outer: 3, global: 4, child: 5 } as const
 
-/** The entry of `Code.loads` for an instruction that is a step. */
 export const noLoad = 0
 
 /**
  * Encodes a *load*: an instruction that only copies a value into a register, as most do. `execute` runs a load itself,
- * which is several times faster than to call a step.
+ * which is several times faster than calling a step.
  *
  *   bits 0 to 2: the source     bits 3 to 10: the register     from bit 11 on: the index in the source
  */
@@ -40,7 +36,6 @@ const indexOf = (load: number): number => load >> 11
 /** The largest depth of calls, tail calls included. It stays below Lua's limit of 200 nested calls through C. */
 const depthMax = 100
 
-/** A compiled function. */
 export interface Code {
   /** The loads by their positions. Each instruction has either a load here or a step in `steps`. */
   readonly loads: Int32Array
@@ -78,15 +73,11 @@ export class Builtin implements Reference {
   }
 }
 
-/**
- * A placeholder for Lua's `pcall`. `call` implements it, because it is the only builtin that calls a function. It
- * always returns true, because an error gives the run up.
- */
+/** A placeholder that `call` implements, since it calls a function. It never fails, because errors give the run up. */
 export const pcall = new Builtin(giveUp)
 
 const none: readonly Value[] = []
 
-/** The state of one call of a function. */
 export class Frame {
   readonly registers: Value[]
   readonly stack: ValueStack

@@ -9,13 +9,12 @@ import { areEqual, concat, index, isLess, keyOf, lengthOf, modulo, power, tableO
 import { Table } from './table.ts'
 import { Bytes, isTrue, numberOf, textOf, type Value, valuesOf, withoutNaN } from './values.ts'
 
-/** The place of an upvalue: a register of an outer function. At distance 1 is the function that contains this one. */
+/** The place of an upvalue: a register of an outer function. Distance 1 means the function that contains this one. */
 interface Upvalue {
   readonly distance: number
   readonly register: number
 }
 
-/** The state of the function that is being compiled. */
 interface FunctionState {
   readonly prototype: Prototype
   readonly constants: readonly Value[]
@@ -62,7 +61,6 @@ function codeOf(
   }
 }
 
-/** Converts a constant of the bytecode to a value. Equal strings become the same object. */
 function sharedValue(constant: Scalar, strings: Map<string, Bytes>): Value {
   // V8 stores an integer without a box only if it was computed as one.
   if (typeof constant === 'number') return Object.is(constant | 0, constant) ? constant | 0 : constant
@@ -177,8 +175,7 @@ const translations: Readonly<Record<Operation, Translation>> = {
     })
     return loadOf(a, 'child', state.children.push(codeOf(child, upvalues, state)) - 1)
   },
-  // This ends a block whose variables a closure uses. It is not supported, because upvalues never leave their
-  // registers.
+  // This ends a block whose variables a closure uses. It gives up, because upvalues cannot leave their registers.
   close: () => giveUp,
 
   newTable: ({ a, b, c, next }) => {

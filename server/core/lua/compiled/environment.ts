@@ -70,10 +70,7 @@ export class Environment {
     }
   }
 
-  /**
-   * Runs a script to its end. Throws `outsideSubset`, and passes on what `host` throws.
-   * REQUIRES: the code was compiled for this environment.
-   */
+  /** Throws `outsideSubset`, and what `host` throws. REQUIRES: the code was compiled for this environment. */
   run(code: Code, invocation: Invocation, host: Host): Reply {
     try {
       const frame = this.#begin(code, invocation, host)
@@ -84,10 +81,7 @@ export class Environment {
     }
   }
 
-  /**
-   * Runs a script like `run`, but yields each request and is resumed with its reply.
-   * REQUIRES: no other run begins in this environment until this one has ended.
-   */
+  /** Runs like `run`, but yields each request for its reply. REQUIRES: no other run begins here until it has ended. */
   *runInSteps(code: Code, invocation: Invocation): Generator<HostRequest, Reply, Reply | undefined> {
     const stack = this.#stack
     let request: HostRequest | undefined
@@ -109,7 +103,7 @@ export class Environment {
     }
   }
 
-  /** Resets the libraries, sets KEYS and ARGV, and returns a frame whose first register holds the script. */
+  /** Returns a frame whose first register holds the script. */
   #begin(code: Code, { keys, args }: Invocation, host: Host): Frame {
     this.#redis.reset(host)
     this.#cjson.reset()
@@ -134,10 +128,7 @@ const keptCount = 256
 /** The length up to which a loop copies a string faster than a native call does. */
 const shortBytes = 32
 
-/**
- * Converts the arguments of `redis.call` to buffers. A string that has a buffer passes it on, and the buffers of recent
- * numbers are shared.
- */
+/** Converts the arguments of `redis.call` to buffers. It reuses those of strings and of recent numbers. */
 class ValueWords implements WordReader {
   /** The recent numbers. `#digits` has the buffer of each at the same index. */
   readonly #numbers = new Float64Array(keptCount).fill(Number.NaN)

@@ -9,15 +9,9 @@ import { fuel, fuelMax, outsideSubset } from './fuel.ts'
 
 /** The size of the largest bytecode that is compiled. Its compilation takes a few milliseconds. */
 const bytecodeBytesMax = 64 * 2 ** 10
-/**
- * The total size of compiled bytecode at which all compiled code and all histories are dropped. Closures take up to 20
- * times the memory of their bytecode.
- */
+/** The total bytecode above which all compiled code is dropped. Closures take up to 20 times its memory. */
 const totalBytesMax = 2 * 2 ** 20
-/**
- * The number of runs of a script that use WebAssembly after a compiled run was given up. The repetition of that run has
- * to be among them, and runs of other clients may come before it.
- */
+/** The runs that use WebAssembly after one was given up. Runs of other clients may come before its repetition. */
 const pauseRuns = 16
 /** The cost of a run that is given up, as the number of compiled runs that save the same time. */
 const lossRuns = 20
@@ -26,15 +20,12 @@ const lossMax = 4 * lossRuns
 /** The fuel of all steps of a long run. It bounds the memory that the run takes on the heap of Node.js to about 200 MB. */
 const longFuelMax = 8 * fuelMax
 
-/** What is known about the earlier runs of a script. */
 interface History {
   /** The number of runs that use WebAssembly before the next compiled one. */
   waits: number
   /** The time that given-up runs have lost. Each adds `lossRuns`, and each successful compiled run subtracts 1. */
   loss: number
-  /** The script, compiled for the environment of short runs. */
   code: Code | undefined
-  /** The script, compiled for the environment of long runs. */
   longCode: Code | undefined
   /** True if the last long run was given up after a request. The next one repeats it, and has to use WebAssembly. */
   isLongGivenUp: boolean
@@ -122,7 +113,6 @@ export class HotScripts {
     }
   }
 
-  /** Records that a run was given up, and throws `GivenUp` if it has made requests. Any other error is thrown again. */
   #giveUp(error: unknown, history: History, hasAsked: boolean): undefined {
     // A RangeError means that the stack of JavaScript is full.
     if (error !== outsideSubset && !(error instanceof RangeError)) throw error
@@ -132,7 +122,7 @@ export class HotScripts {
     return undefined
   }
 
-  /** Counts a run of the script, and returns its history; undefined if this run has to use WebAssembly. */
+  /** Counts a run. Returns undefined if it has to use WebAssembly. */
   #historyIfHot(script: Script): History | undefined {
     if (this.#firstRun === 0 || script.isLibrary === true || script.library !== undefined) return undefined
     const history = this.#historyOf(script)

@@ -5,7 +5,7 @@ import { burnAny, burnBytes, burnScan, giveUp } from './fuel.ts'
 import { type Key, Table } from './table.ts'
 import { Bytes, plain, textOf, type Value } from './values.ts'
 
-/** A library, such as `redis`. It has only the members of the subset, so any use but reading one gives the run up. */
+/** A library, such as `redis`. It has only the members of the subset, and a script can only read them. */
 export class Namespace implements Reference {
   readonly type = 'userdata'
   readonly members: ReadonlyMap<Value, Value>

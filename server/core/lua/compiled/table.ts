@@ -52,7 +52,7 @@ export class Table implements Reference {
   /** The values of the keys 1 to n. Its length is the size that Lua would allocate, so it may end with nils. */
   readonly array: Value[]
   #nodes = noNodes
-  /** The place below which the search for a free node continues. No place from here on is free. */
+  /** No place from this one on is free, so the search for a free node continues below it. */
   #free = 0
 
   constructor(arraySize: number, nodeCount: number) {
@@ -132,7 +132,6 @@ export class Table implements Reference {
     return typeof key === 'string' ? hash & mask : (hash >>> 0) % (mask | 1)
   }
 
-  /** Returns the place of a key's node, or -1. */
   #find(key: Key, hash: number): number {
     let place = this.#nodes.length === 0 ? -1 : this.#mainPlace(key, hash)
     for (let node = this.#nodeAt(place); node !== undefined; node = this.#nodeAt(place)) {
@@ -143,7 +142,7 @@ export class Table implements Reference {
     return -1
   }
 
-  /** Adds an entry, and resizes the table if it has no room. REQUIRES: the table does not have the key. */
+  /** REQUIRES: the table does not have the key. */
   #add(node: Node): void {
     burn(4)
     if (this.#isInArray(node.key)) this.array[(node.key as number) - 1] = node.value

@@ -82,7 +82,6 @@ export class ValueStack implements Stack {
     return this.slot(index) !== undefined
   }
 
-  /** Returns an argument of any type, even nil. It gives up if the argument is missing. */
   any(index: number): Value {
     return index > this.count ? giveUp() : this.slot(index)
   }
@@ -138,7 +137,6 @@ export class ValueStack implements Stack {
     this.keep(typeof value === 'number' ? withoutNaN(value) : value)
   }
 
-  /** Pushes the values, and returns their number. */
   pushAll(values: readonly Scalar[]): number {
     for (const value of values) this.push(value)
     return values.length

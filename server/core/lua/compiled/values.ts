@@ -27,10 +27,7 @@ export class Bytes {
 
 export type Value = Scalar | Bytes | Reference
 
-/**
- * Copies the items into an array with the elements kind that V8 gives to registers. The code that reads such arrays
- * then sees only one kind, and stays fast.
- */
+/** Copies the items into an array with the V8 elements kind of registers, so that reads stay monomorphic. */
 export function valuesOf(items: Iterable<Value>): Value[] {
   const values: Value[] = [undefined]
   values.pop()
@@ -40,12 +37,10 @@ export function valuesOf(items: Iterable<Value>): Value[] {
 
 export const isTrue = (value: Value): boolean => value !== undefined && value !== false
 
-/** Returns the text of `Bytes`, and any other value as it is. */
 export const plain = (value: Value): Scalar | Reference => (value instanceof Bytes ? value.text : value)
 
 export const withoutNaN = (value: number): number => (Number.isNaN(value) ? giveUp() : value)
 
-/** Converts a string or a number to a plain string. Any other value gives the run up. */
 export function textOf(value: Value): string {
   if (typeof value === 'string') return value
   if (value instanceof Bytes) return value.text
@@ -58,10 +53,7 @@ const decimal = /^[-+]?(?:\d{1,30}(?:\.\d{0,30})?|\.\d{1,30})(?:[eE][-+]?\d{1,2}
 /** A pattern for the texts beyond `decimal` that `strtod` of C may accept. They give the run up. */
 const unusual = /^\s*[-+]?(?:0x|inf|nan|[\d.][-+\d.e]*\s*(?:$|\0))/i
 
-/**
- * Parses up to 15 decimal digits, and returns undefined for other bytes. Most numbers in arguments and replies have
- * this form, and so need no conversion to a string.
- */
+/** Parses up to 15 digits without a string, or returns undefined. That covers most numbers in arguments and replies. */
 function valueOfDigits(bytes: Buffer): number | undefined {
   if (bytes.length === 0 || bytes.length > 15) return undefined
   burn(4)
