@@ -10,6 +10,7 @@ import { keyBytesMax } from '../base/keys.ts'
 import { freedBytesMin } from '../base/memory.ts'
 import { putFlags } from '../base/source.ts'
 import type { Spans } from '../base/spans.ts'
+import { addSpare, spareOrNew } from './buffer.ts'
 import { isWellFormed } from './codec.ts'
 import { frameEndBytes, frameStartBytes } from './frame.ts'
 import {
@@ -23,7 +24,6 @@ import {
   kindTombstone,
   writeVarint
 } from './operations.ts'
-import { addSpare, spareOrNew } from './spare-buffers.ts'
 
 const batchHeaderBytes = 8
 const batchBytesMax = 2 ** 30

@@ -45,7 +45,6 @@ import {
   type VarveLevelOptions
 } from './options.ts'
 import { isPlain, PlainIterator } from './plain-iterator.ts'
-import { propertyOf } from './properties.ts'
 import { SharedDatabase } from './shared-database.ts'
 
 export type { VarveLevelOptions } from './options.ts'
@@ -426,3 +425,20 @@ function namesNoEncoding(options: unknown): boolean {
   if (typeof options !== 'object' || options === null) return options === undefined
   return !('keyEncoding' in options || 'valueEncoding' in options)
 }
+
+/** The value of a property of LevelDB for `getProperty`, taken from the statistics of varve. */
+function propertyOf(database: Pick<Database, 'stats' | 'describe'>, property: string): string {
+  const level = /^leveldb\.num-files-at-level(\d+)$/.exec(property)?.[1]
+  if (level !== undefined) return String(database.stats().levels[Number(level)]?.tables ?? '')
+  if (property === 'leveldb.sstables') return database.describe()
+  if (property === 'leveldb.approximate-memory-usage') {
+    const { memtableBytes, pinnedBytes, cacheBytes } = database.stats().memory
+    return String(memtableBytes + pinnedBytes + cacheBytes)
+  }
+  if (property !== 'leveldb.stats') return ''
+  const rows = database.stats().levels.map(({ tables, bytes }, at) => row(at, tables, (bytes / 2 ** 20).toFixed(0)))
+  return ['Compactions\n', row('Level', 'Files', 'Size(MB)'), `${'-'.repeat(27)}\n`, ...rows].join('')
+}
+
+const row = (...cells: readonly (string | number)[]): string =>
+  `${cells.map((cell) => String(cell).padStart(9)).join('')}\n`

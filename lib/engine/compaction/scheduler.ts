@@ -10,12 +10,12 @@ import { toVarveError, VarveError } from '../../base/errors.ts'
 import { timers } from '../../base/timers.ts'
 import { isFull, isPermanent } from '../../disk/fs.ts'
 import { Alarm } from '../tree/alarm.ts'
+import type { LsmTree } from '../tree/lsm-tree.ts'
 import { Pacing } from '../tree/pacing.ts'
 import { bytesOf } from '../tree/version.ts'
 import { Flusher, type FlusherContext } from './flusher.ts'
 import { type Compaction, outputBytesOf, type Picker } from './picker.ts'
 import { CompactionRunner, type CompactionRunnerContext } from './runner.ts'
-import { WriterGate } from './writer-gate.ts'
 
 export interface SchedulerContext extends CompactionRunnerContext, FlusherContext {
   readonly picker: Picker
@@ -326,5 +326,40 @@ export class Scheduler {
     this.#compactions.close()
     await this.#flushing
     await this.#compacting
+  }
+}
+
+/** Lets writers wait while flushes and compactions do not keep up. */
+class WriterGate {
+  readonly #tree: LsmTree
+  #waiting: (() => void)[] = []
+  #isDisabled = false
+
+  constructor(tree: LsmTree) {
+    this.#tree = tree
+  }
+
+  /** Resolves when writers may continue. */
+  pass(): Promise<void> {
+    if (this.#isDisabled || this.#tree.pressure() < 2) return Promise.resolve()
+    return new Promise((resolve) => this.#waiting.push(resolve))
+  }
+
+  /** Lets the waiting writers continue if the pressure is low enough. */
+  update(): void {
+    if (this.#isDisabled || this.#tree.pressure() < 2) this.release()
+  }
+
+  /** Lets the waiting writers continue, whatever the pressure. Later writers may have to wait again. */
+  release(): void {
+    const waiting = this.#waiting
+    this.#waiting = []
+    for (const resolve of waiting) resolve()
+  }
+
+  /** No writer has to wait from here on. */
+  disable(): void {
+    this.#isDisabled = true
+    this.release()
   }
 }

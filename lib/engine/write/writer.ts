@@ -17,8 +17,7 @@ import { VarveError } from '../../base/errors.ts'
 import type { Spans } from '../../base/spans.ts'
 import { Batch } from '../../bytes/batch.ts'
 import { limits } from '../../options/options.ts'
-import { Completion } from './completion.ts'
-import type { Deriving } from './derived.ts'
+import { Completion, type Deriving } from './derived.ts'
 import { durablePart, newGroup, type WriteGroup } from './group.ts'
 import { GroupWriter, type GroupWriterContext } from './group-writer.ts'
 import type { WriteObservers } from './observer.ts'
@@ -147,7 +146,7 @@ export class Writer {
   }
 
   /**
-   * `batch` in a database with indexes: it adds the changes of the index entries (completion.ts). `each` returns the
+   * `batch` in a database with indexes: it adds the changes of the index entries (derived.ts). `each` returns the
    * indexed spaces that it has written into.
    */
   derivedBatch(

@@ -4,6 +4,8 @@ import type { Cancel } from '../../base/clock.ts'
 import { noBytes, noop } from '../../base/empty.ts'
 import { VarveError } from '../../base/errors.ts'
 import { Batch } from '../../bytes/batch.ts'
+import { operationsOf } from '../../bytes/batch-reader.ts'
+import { textOfKey } from '../../bytes/codec.ts'
 import { frameStartBytes } from '../../bytes/frame.ts'
 import { limits } from '../../options/options.ts'
 import {
@@ -18,7 +20,6 @@ import {
   type Answer as SourceAnswer,
   type SourceCall
 } from './messages.ts'
-import { WaitingReads } from './waiting-reads.ts'
 
 /** Takes the messages of a link to the owner. */
 export interface Carrier {
@@ -269,5 +270,42 @@ export class Link {
     this.#rejectQuestions(this.#refusal)
     await this.drain()
     if (this.#later.size > 0) await new Promise<void>((resolve) => (this.#whenNoneLater = resolve))
+  }
+}
+
+/** A longer payload waits for all reads, because a search would hold the event loop. */
+const searchedBytesMax = 32 << 10
+
+/**
+ * The keys of the reads that wait for earlier writes of their thread. A later write of such a key must not reach the
+ * owner before the read has begun, or the read would see it. Equal keys of different spaces count as one.
+ */
+class WaitingReads {
+  /** For each key, the beginning of its last read. Reads begin in the order of their calls. */
+  readonly #byKey = new Map<string, Promise<void>>()
+  #last: Promise<void> | undefined
+
+  /** REQUIRES: `begun` does not reject. */
+  add(keys: readonly (string | Uint8Array)[], begun: Promise<void>): void {
+    const texts = keys.map((key) => textOfKey(key))
+    for (const text of texts) this.#byKey.set(text, begun)
+    this.#last = begun
+    void begun.then(() => {
+      for (const text of texts) if (this.#byKey.get(text) === begun) this.#byKey.delete(text)
+    })
+  }
+
+  /** Resolves when the batches may be sent; undefined if they may be sent at once. */
+  before(payload: Uint8Array): Promise<void> | undefined {
+    if (this.#byKey.size === 0) return undefined
+    if (payload.length > searchedBytesMax) return this.#last
+    let found: Promise<void> | undefined
+    for (const operation of operationsOf(payload)) {
+      if (operation.type === 'deleteRange') return this.#last
+      const begun = this.#byKey.get(textOfKey(operation.key))
+      if (begun !== undefined && found !== undefined) return this.#last
+      found ??= begun
+    }
+    return found
   }
 }

@@ -10,7 +10,7 @@ import { Components } from '../../components/components.ts'
 import { LocalAdmin } from '../../components/local-admin.ts'
 import type { AccessRules, OpenMode } from '../../components/open-mode.ts'
 import { Disk, isNotFound } from '../../disk/fs.ts'
-import { Pins, type Point } from '../../engine/read/pins.ts'
+import { type Pin, type PinObserver, Pins, type Point } from '../../engine/read/pins.ts'
 import { Alarm } from '../../engine/tree/alarm.ts'
 import { IndexedSpace } from '../../indexes/local/indexed-space.ts'
 import type { Environment, Settings } from '../../options/options.ts'
@@ -19,7 +19,6 @@ import { type CacheCall, ownerPort, sharedName } from '../rpc/messages.ts'
 import { RemoteCaches } from '../rpc/remote-caches.ts'
 import { emptyState, remoteFactories } from '../rpc/remote-factories.ts'
 import { RemoteSource } from '../rpc/remote-source.ts'
-import { SharedPins } from './shared-pins.ts'
 
 /** The bits of `native.catchUp`. */
 const [newView, newSystem, closed] = [1, 2, 4]
@@ -219,3 +218,42 @@ const noOwner = (directory: string): VarveError =>
     `No thread of this process has ${directory} open for writing. Open it without attach first. If it is open with shared, pass shared here, too, in place of attach.`,
     { file: directory }
   )
+
+/** Shows the snapshots and iterators of an attached thread to the owner's compactions, through its port. */
+class SharedPins implements PinObserver {
+  readonly #port: native.Port
+  readonly #shared = new Set<Pin>()
+  #reserved: Point | undefined
+
+  constructor(port: native.Port) {
+    this.#port = port
+  }
+
+  /** Returns the latest point. It is pinned at once, because a compaction may begin before `add` is called. */
+  reserve(timeMs: number): Point {
+    this.dropReserved()
+    this.#reserved = native.pinLatest(this.#port, timeMs)
+    return this.#reserved
+  }
+
+  /** Releases a point that was never added, because its iterator had invalid options. */
+  dropReserved(): void {
+    if (this.#reserved !== undefined) native.unpin(this.#port, this.#reserved.sequence, this.#reserved.timeMs)
+    this.#reserved = undefined
+  }
+
+  add(pin: Pin, at: Point): void {
+    if (at === this.#reserved) this.#reserved = undefined
+    else native.pin(this.#port, at.sequence, at.timeMs)
+    this.#shared.add(pin)
+  }
+
+  delete(pin: Pin): void {
+    if (this.#shared.delete(pin)) native.unpin(this.#port, pin.sequence, pin.timeMs)
+  }
+
+  /** The port is released, and all of its pins with it. */
+  forgetPort(): void {
+    this.#shared.clear()
+  }
+}

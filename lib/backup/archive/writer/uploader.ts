@@ -10,13 +10,18 @@
 import native from '#native'
 import { VarveError } from '../../../base/errors.ts'
 import { timers } from '../../../base/timers.ts'
+import { isInHistory, pointAt } from '../../../engine/tree/lineage.ts'
+import { gather } from '../../buckets/chunks.ts'
+import { isColdClass } from '../../buckets/cold.ts'
 import { Cancellation } from '../../copies/cancellation.ts'
-import { type Chain, isDamagedOrCold, unlessDamagedOrCold } from '../log/chain.ts'
+import { type Catalogue, decodeCatalogue } from '../../copies/catalogue.ts'
+import { catalogueName } from '../../copies/repository/repository.ts'
+import { type Chain, damagedMax, isDamagedOrCold, unlessDamagedOrCold } from '../log/chain.ts'
 import { following, type Link, type LogObjectHeader, type LogSize, type Position } from '../log/log-object.ts'
 import { Audit, stampOf } from './audit.ts'
 import { FenceWait } from './fence.ts'
 import { Lag } from './lag.ts'
-import { findLostEnd } from './lost-end.ts'
+import type { LocalLog } from './local-log.ts'
 import { checkSuccessor, conflict, startOf } from './succession.ts'
 import { takenBack, Writers, type WritersContext } from './writers.ts'
 
@@ -350,4 +355,43 @@ export class Uploader {
     this.#reach(created.link)
     return true
   }
+}
+
+interface LostEnd {
+  /** The highest number that is known to be used. */
+  readonly number: number
+  readonly series: number
+  /** The last readable log object since the newest base, if there is one. */
+  readonly link?: Link
+}
+
+/**
+ * Decides whether a starting writer may continue an archive whose last log objects are missing, damaged or cold. The
+ * newest object that is still readable has to come from its own history. Resolves to undefined if nothing shows that
+ * the archive belongs to this database, or if its end is readable.
+ */
+async function findLostEnd(chain: Chain, local: LocalLog): Promise<LostEnd | undefined> {
+  const base = await chain.newestBase()
+  const listed = await gather(chain.list(base))
+  const number = listed.at(-1)?.number ?? base
+  const candidates = listed.filter(({ bytes, storageClass }) => bytes > 0 && !isColdClass(storageClass))
+  for (const one of candidates.slice(-damagedMax).reverse()) {
+    const link = (await chain.read(one.number).catch(unlessDamagedOrCold))?.link
+    if (link === undefined) continue
+    // The log object after a fence is usually the start of a successor.
+    const isOwn = link.kind !== 'seal' && link.lineage.line === local.lineage.line && (await local.has(link))
+    return isOwn && link.number < number ? { number, series: link.series, link } : undefined
+  }
+  if (base === 0 || candidates.length > damagedMax) return undefined
+  const catalogue = await readCatalogue(chain, base).catch(unlessDamagedOrCold)
+  if (catalogue?.timeline?.line !== local.lineage.line) return undefined
+  const { timeline, lineage, flushed } = catalogue
+  const point = pointAt({ line: timeline.line, sessions: lineage?.sessions ?? [] }, flushed.sequence)
+  const isOwn = flushed.index <= local.end.index && isInHistory(point, local.lineage, local.end.sequence)
+  return isOwn ? { number, series: timeline.series } : undefined
+}
+
+async function readCatalogue({ bucket, signal }: Chain, id: number): Promise<Catalogue | undefined> {
+  const bytes = await bucket.get(catalogueName(id), { signal })
+  return bytes && decodeCatalogue(bucket.urlOf(catalogueName(id)), bytes)
 }

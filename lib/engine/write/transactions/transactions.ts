@@ -1,16 +1,16 @@
 // Transactions: runs functions as transactions, and repeats them after conflicts. After three conflicts a transaction
-// runs exclusively (admission.ts).
+// runs exclusively (`Admission`).
 
 import { VarveError } from '../../../base/errors.ts'
 import { textOf } from '../../../base/key-text.ts'
 import { CacheMiss } from '../../../base/source.ts'
+import { timers } from '../../../base/timers.ts'
 import type { Batch } from '../../../bytes/batch.ts'
 import type { Snapshot } from '../../read/snapshot.ts'
 import type { Turn } from '../../read/turn.ts'
 import type { Decisions } from '../decisions.ts'
 import type { KnownSpace, Spaces } from '../spaces/spaces.ts'
 import type { Writer } from '../writer.ts'
-import { Admission } from './admission.ts'
 import { Attempt } from './attempt.ts'
 import { ReadSet } from './read-set.ts'
 
@@ -171,4 +171,50 @@ function conflict(retries: number): VarveError {
     'VARVE_CONFLICT',
     `The transaction conflicted with other writes ${retries + 1} times. Allow more retries.`
   )
+}
+
+const exclusiveMsMax = 1000
+
+/**
+ * Guarantees that a transaction succeeds even if others keep changing the entries that it reads. Transactions normally
+ * run concurrently. After too many conflicts a transaction runs exclusively: no other transaction starts or commits
+ * until it has ended.
+ *
+ * Exclusive access is limited in time, because the function of the transaction may itself wait for another transaction,
+ * which cannot start meanwhile. After the time limit the transaction continues concurrently with others, and still
+ * retries until it succeeds.
+ */
+class Admission {
+  #last: Promise<void> | undefined
+
+  /** Resolves when no transaction runs exclusively. Returns undefined if there is none at the call. */
+  wait(): Promise<void> | undefined {
+    return this.#last === undefined ? undefined : this.#whileExclusive()
+  }
+
+  async #whileExclusive(): Promise<void> {
+    while (this.#last !== undefined) await this.#last
+  }
+
+  /** Runs `work` exclusively, after the exclusive transactions that were requested before. */
+  async exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
+    const before = this.#last
+    let resolve: () => void = () => {}
+    const mine = new Promise<void>((accept) => {
+      resolve = accept
+    })
+    this.#last = mine
+    const leave = (): void => {
+      if (this.#last === mine) this.#last = undefined
+      resolve()
+    }
+    await before
+    const cancelTimer = timers.after(exclusiveMsMax, leave, true)
+    try {
+      return await work()
+    } finally {
+      cancelTimer()
+      leave()
+    }
+  }
 }
