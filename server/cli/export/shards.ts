@@ -3,12 +3,11 @@ import { isDeepStrictEqual } from 'node:util'
 import { maskOf } from '../../base/topology/shards/slot-set.ts'
 import { slotOf } from '../../base/topology/slots.ts'
 import { betweenHandovers } from '../../cli/connection/handovers.ts'
-import type { KeyRange } from '../../cli/connection/range.ts'
+import type { KeyRange, PageEntry } from '../../cli/connection/range.ts'
 import type { ShardWire } from '../../cli/connection/shards.ts'
 import type { Wire } from '../../cli/connection/wire.ts'
 import { exit, exitCodes } from '../../cli/terminal/exit.ts'
 import type { Dataset } from './dataset.ts'
-import { mergedPages } from './merge.ts'
 import type { Pages } from './sources.ts'
 
 const attemptsMax = 20
@@ -52,4 +51,31 @@ export async function withDatasetOfShards<T>(
 async function* within(source: Pages, range: KeyRange, mask: Uint8Array): ReturnType<Pages> {
   for await (const page of source({ ...range, limit: Number.POSITIVE_INFINITY }))
     yield page.filter(({ key }) => mask[slotOf(key)] === 1)
+}
+
+/** Merges the pages of several shards in ascending key order. */
+async function* mergedPages(
+  sources: readonly AsyncIterable<readonly PageEntry[]>[],
+  limit: number
+): AsyncGenerator<readonly PageEntry[]> {
+  let readers = sources.map((source) => ({ pages: source[Symbol.asyncIterator](), held: [] as PageEntry[] }))
+  for (let left = limit; left > 0; ) {
+    await Promise.all(
+      readers.map(async ({ pages, held }) => {
+        while (held.length === 0) {
+          const next = await pages.next()
+          if (next.done) return
+          held.push(...next.value)
+        }
+      })
+    )
+    readers = readers.filter(({ held }) => held.length > 0)
+    const [bound] = readers.map(({ held }) => (held.at(-1) as PageEntry).key).sort(Buffer.compare)
+    if (bound === undefined) return
+    const ready = readers.flatMap(({ held }) =>
+      held.splice(0, held.findLastIndex(({ key }) => key.compare(bound) <= 0) + 1)
+    )
+    yield ready.sort((a, b) => a.key.compare(b.key)).slice(0, left)
+    left -= ready.length
+  }
 }

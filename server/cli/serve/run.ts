@@ -1,14 +1,20 @@
-// Runs the server of `varve serve`, and adds what belongs to a process: signals, the banner and exit codes.
+// Runs the server of `varve serve`, and adds what belongs to a process: signals, flags of V8, the banner and exit codes.
 import { resolve } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import type { ServerConfig } from '../../base/config/config.ts'
+import type { KeyName } from '../../base/config/keys.ts'
+import type { Effective } from '../../base/config/load.ts'
+import { version } from '../../base/config/version.ts'
+import { endpointText } from '../../base/net/addresses.ts'
+import { CertificateFiles } from '../../base/net/certificates.ts'
 import type { Users } from '../../core/auth/users.ts'
+import type { Log, OpenLog } from '../../core/logging/log.ts'
 import { runServer } from '../../start/run.ts'
+import { seedAdmin } from '../../start/users.ts'
 import { databaseExit } from '../local/database-errors.ts'
 import { setV8Flag } from '../local/v8-flags.ts'
-import { codeOf, exit, exitCodes, messageOf } from '../terminal/exit.ts'
+import { type Address, codeOf, exit, exitCodes, messageOf } from '../terminal/exit.ts'
 import { print } from '../terminal/output.ts'
-import { printBanner } from './banner.ts'
-import { prepareMember } from './member.ts'
-import { type Reloading, reloadAtHangup } from './reload.ts'
 import { exitAtSignal, shutdownRequests, untilSignal } from './signals.ts'
 
 export async function run(configured: Omit<Reloading, 'users'>, stopExitingAtSignal: () => void): Promise<void> {
@@ -56,4 +62,133 @@ export async function run(configured: Omit<Reloading, 'users'>, stopExitingAtSig
     throw isServing ? error : databaseExit(error)
   }
   print('varve has stopped')
+}
+
+/**
+ * Prepares the process for a member of a cluster.
+ *
+ * V8 compiles a function at its first call. A follower would compile the whole path of a write when it first leads, while
+ * all clients wait for it, as in every rolling restart. These modules are therefore compiled as they are loaded.
+ */
+async function prepareMember({ server, shards }: ServerConfig): Promise<void> {
+  if (!server.hasTcp) {
+    throw exit(
+      exitCodes.usage,
+      'A member of a cluster needs its TCP port, to which other members send clients. Leave out --no-tcp or server.tcp.'
+    )
+  }
+  setV8Flag('--no-lazy')
+  try {
+    await import('../../start/server.ts')
+    await import('../../cluster/member/node.ts')
+  } finally {
+    setV8Flag('--lazy')
+  }
+  if (shards.etcd.endpoints.length > 0) prepareForMoves()
+}
+
+function prepareForMoves(): void {
+  // V8 lets a small heap grow by only 8 MB between full collections, and counts buffers against that. The buffers of a
+  // move would cause five of them a second.
+  setV8Flag('--heap-growing-percent=200')
+  // Those collections discard code that has not run for a while, which would be compiled again during the handover.
+  setV8Flag('--no-flush-bytecode')
+}
+
+interface Banner {
+  /** Undefined if there is no TCP port. */
+  readonly address: Address | undefined
+  readonly socket?: string | undefined
+  readonly dataDir: string
+  /** Undefined if the HTTP port is off. */
+  readonly http: Address | undefined
+  readonly hasConsole: boolean
+  readonly hasRest?: boolean
+  readonly isTls: boolean
+}
+
+/** Prints the addresses on which the server listens, and example commands to try. */
+function printBanner({ address, socket, dataDir, http, hasConsole, hasRest, isTls }: Banner): void {
+  const onPort = address && `${endpointText(address)}${isTls ? ' with TLS' : ''}`
+  print(`varve ${version()} listening on ${onPort ?? socket}`)
+  if (address !== undefined && socket !== undefined) print(`  socket ${socket}`)
+  print(`  data   ${dataDir}`)
+  if (http !== undefined) print(`  http   ${urlOf(http)}/readyz and ${urlOf(http)}/metrics`)
+  else if (hasConsole) print('  http   off; --http-port 9080 serves the console, health checks and metrics')
+  if (http !== undefined && hasConsole) print(`  open   ${urlOf(http)}/ in a browser for the console`)
+  if (http !== undefined && hasRest) print(`  rest   ${urlOf(http, isTls)} for @upstash/redis and @vercel/kv`)
+  const commands =
+    address === undefined
+      ? [`redis-cli -s ${socket} set hello world`, `npx varve set hello world --socket ${socket}`]
+      : exampleCommands(reachableHost(address.host), address.port, isTls)
+  for (const [index, command] of commands.entries()) {
+    print(`  ${index === 0 ? 'try' : 'or '}    ${command}`)
+  }
+  print('  stop   Ctrl-C')
+}
+
+/** Example commands that store a key on this server. */
+function exampleCommands(host: string, port: number, isTls: boolean): string[] {
+  const hasNetcat = process.platform !== 'win32' && !isTls
+  const at = host === '127.0.0.1' || host === 'localhost' ? '' : ` -h ${host}`
+  return [
+    ...(hasNetcat ? [`printf 'PUT hello world\\nGET hello\\nQUIT\\n' | nc ${host} ${port}`] : []),
+    `redis-cli${at} -p ${port}${isTls ? ' --tls' : ''} set hello world`,
+    `npx varve set hello world${at && ` --host ${host}`}${port === 9000 ? '' : ` --port ${port}`}${isTls ? ' --tls' : ''}`
+  ]
+}
+
+const reachableHost = (host: string): string => (host === '0.0.0.0' || host === '::' ? 'localhost' : host)
+const urlOf = ({ host, port }: Address, isTls = false): string =>
+  `http${isTls ? 's' : ''}://${endpointText({ host: reachableHost(host), port })}`
+
+interface Reloading {
+  /** The configuration with which the server has started. */
+  readonly effective: Effective
+  /** The configuration file, if there is one. */
+  readonly file?: string | undefined
+  readonly load: () => Promise<Effective>
+  readonly opened: OpenLog
+  /** Resolves when the server has started. */
+  readonly users: Promise<Users>
+}
+
+const reloadable: readonly KeyName[] = ['logging.level', 'auth.user', 'auth.password', 'auth.password_file']
+
+let handler = (): void => {}
+
+/**
+ * Makes SIGHUP read the configuration again and apply the log level, the certificates and the administrator. An invalid
+ * configuration changes nothing. The handler stays until the next call replaces it, because SIGHUP would otherwise
+ * interrupt the shutdown.
+ */
+function reloadAtHangup(reloading: Reloading): void {
+  if (process.platform === 'win32') return
+  const previous = handler
+  handler = () => {
+    reload(reloading).catch((error: unknown) => {
+      reloading.opened.log.error(`SIGHUP: the previous settings stay in use. ${messageOf(error)}`)
+    })
+  }
+  process.on('SIGHUP', handler).off('SIGHUP', previous)
+}
+
+async function reload({ effective, load, opened: { log, setLevel }, users }: Reloading): Promise<void> {
+  CertificateFiles.reloadAll()
+  const loaded = await load()
+  setLevel(loaded.config.logging.level)
+  warnOfFixedKeys(effective, loaded, log)
+  if (!(await seedAdmin(await users, loaded.config.auth))) {
+    log.warn('SIGHUP: only the leader can change the password of the administrator. Send SIGHUP to the leader, too.')
+  }
+  log.info('SIGHUP: the configuration was read again')
+}
+
+function warnOfFixedKeys(before: Effective, after: Effective, log: Log): void {
+  const changed = [...after.settings]
+    .filter(
+      ([name, { value }]) => !reloadable.includes(name) && !isDeepStrictEqual(value, before.settings.get(name)?.value)
+    )
+    .map(([name]) => name)
+  if (changed.length > 0) log.warn(`SIGHUP: the change of ${changed.join(', ')} takes effect at the next start.`)
 }

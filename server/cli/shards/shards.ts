@@ -8,10 +8,11 @@ import type { Joined, ShardChange } from '../../base/topology/shards/status.ts'
 import { addClientFlags, type ClientFlags, parseEndpointFlag, targetOf } from '../connection/address.ts'
 import { temporaryExit } from '../connection/retry.ts'
 import { removedNote, targetOfMember } from '../connection/shards.ts'
+import { detach, type RejoinFlags, rejoin } from '../copies/assign-slots.ts'
+import type { JsonFlag } from '../local/copying.ts'
 import { type Address, exit, exitCodes, isExit } from '../terminal/exit.ts'
 import { examples, print, printJson, say } from '../terminal/output.ts'
 import { checkSubcommand } from './check.ts'
-import { detachSubcommand, rejoinSubcommand } from './copies.ts'
 import { follow } from './follow.ts'
 import { moveText, problemsOf, rateText, shardLines, statusLines } from './report.ts'
 import { copySettings, expectClientPort, groupAt, joinCluster, persist, request, ShardedCluster } from './requests.ts'
@@ -259,3 +260,23 @@ const forkSubcommand = (): Command =>
       const forked = await askGroup(flags, 'FORK', { name })
       concludeJoin(flags, 'This group', forked, ` of ${name}. Fork the copies of the other shards with the same name.`)
     })
+
+const rejoinSubcommand = (): Command =>
+  addClientFlags(new Command('rejoin'))
+    .description('prepare the copy of a lost shard to take its place; the address is that of a running shard')
+    .argument('<dir...>', 'restored backup or checkpoint of each lost shard')
+    .option('--accept-loss', 'leave the slots empty that the shard got after the copy was made')
+    .option('--empty <name...>', 'shards of which no copy is left; each is created in one of the last directories')
+    .addHelpText(
+      'after',
+      examples('varve shards rejoin ./restored --host 10.0.1.10', 'varve shards rejoin ./new --empty c --accept-loss')
+    )
+    .action((dirs: string[], flags: RejoinFlags) => rejoin(dirs, flags))
+
+const detachSubcommand = (): Command =>
+  new Command('detach')
+    .description('turn the copy of a shard into a database without shards, with the keys of its slots')
+    .argument('<dir>', 'restored backup or checkpoint of a shard')
+    .option('--json', 'print the result as one line of JSON')
+    .addHelpText('after', examples('varve shards detach ./restored'))
+    .action((dir: string, flags: JsonFlag) => detach(dir, flags))

@@ -1,10 +1,10 @@
 // Reads all entries of LevelDB or RocksDB as bytes. A sublevel is a prefix of keys, so it needs no treatment of its own.
-import { readdirSync, readFileSync } from 'node:fs'
+import { accessSync, constants, copyFileSync, linkSync, readdirSync, readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { TemporaryDirectory } from '../../../cli/local/temporary-directory.ts'
 import { exit, exitCodes, messageOf } from '../../../cli/terminal/exit.ts'
 import type { Report } from '../report.ts'
-import { LevelCopy } from './level-copy.ts'
 import { loadPackage } from './packages.ts'
 import type { StoreEntry, StoreReader } from './reader.ts'
 
@@ -120,4 +120,58 @@ function reportFamilies(directory: string, report: Report): void {
   const newest = names.sort((a, b) => a.localeCompare(b, 'en', { numeric: true })).at(-1) as string
   const others = readFileSync(join(directory, newest), 'utf8').match(/(?<=^\[CFOptions ")(?!default").*(?="\])/gm)
   if (others !== null) report.assume(`These column families are not imported: ${others.join(', ')}.`)
+}
+
+const tablePattern = /^(\d+)\.(ldb|sst|blob)$/
+const logPattern = /^(\d+)\.log$/
+
+/**
+ * A working copy of a directory of LevelDB or RocksDB. Opening such a database rewrites its log and manifest and may
+ * compact it, so an import opens a copy. Tables never change, so the copy only links to them.
+ */
+class LevelCopy {
+  readonly #directory = new TemporaryDirectory()
+  readonly path = this.#directory.path
+
+  /** `directory` must be absolute. */
+  fill(directory: string): void {
+    const names = readdirSync(directory)
+    const firstLog = Math.min(...names.flatMap((name) => logPattern.exec(name)?.[1] ?? []).map(Number))
+    for (const name of names) {
+      const [from, to] = [join(directory, name), join(this.path, name)]
+      // A newer table may be left over from a crash. The store would reuse its name, and write through a link.
+      const isOldTable = Number(tablePattern.exec(name)?.[1]) < firstLog
+      // The shared LOCK keeps a program from changing the database meanwhile.
+      if (isOldTable || (name === 'LOCK' && isWritable(from))) linkOrCopy(from, to)
+      else if (tablePattern.test(name) || logPattern.test(name) || /^(CURRENT|MANIFEST-\d+)$/.test(name)) {
+        copyFileSync(from, to)
+      }
+    }
+  }
+
+  remove(): void {
+    this.#directory.remove()
+  }
+}
+
+function isWritable(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK)
+    return true
+  } catch {
+    return false
+  }
+}
+
+// Symbolic links need a privilege on Windows, and hard links one file system.
+function linkOrCopy(from: string, to: string): void {
+  for (const link of [symlinkSync, linkSync]) {
+    try {
+      link(from, to)
+      return
+    } catch {
+      // The next way is tried.
+    }
+  }
+  copyFileSync(from, to)
 }

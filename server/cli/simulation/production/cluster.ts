@@ -1,10 +1,13 @@
 // ProductionCluster: the nodes of a simulation of production code with their hosts and network, and the events from
 // outside.
 import type { FlushedState } from '../../../../lib/internal/member.ts'
+import { entryPayloads } from '../../../cluster/member/log/payloads.ts'
 import { type MemberList, memberListOf, ownVersion, storedOf } from '../../../cluster/member/membership/member-list.ts'
 import type { Report } from '../../../cluster/member/membership/peers.ts'
 import { emptyMembership } from '../../../cluster/raft/membership.ts'
 import type { InstallSnapshot, LogIndex, NodeId, PeerMessage, Status, Term } from '../../../cluster/raft/types.ts'
+import { ByteReader, ByteWriter } from '../../../cluster/transport/bytes.ts'
+import { MessageCodec } from '../../../cluster/transport/message-codec.ts'
 import { Network } from '../network.ts'
 import { Random } from '../random.ts'
 import type { Scheduler } from '../scheduler.ts'
@@ -16,7 +19,6 @@ import { memberInfoOf } from './peers.ts'
 import type { ProductionSettings } from './settings.ts'
 import type { ShippedVersion } from './shipping.ts'
 import type { VirtualTime } from './time.ts'
-import { sent } from './wire.ts'
 
 interface ClusterOptions {
   readonly scheduler: Scheduler
@@ -324,4 +326,18 @@ export class ProductionCluster {
     await travel()
     check()
   }
+}
+
+const codec = new MessageCodec(entryPayloads)
+
+/**
+ * Encodes a message with the codec of the transport, so that nodes do not share objects in memory. Returns a function
+ * that decodes a new copy of the message on each call.
+ */
+function sent(message: PeerMessage): () => PeerMessage {
+  const writer = new ByteWriter()
+  codec.encode(message, writer)
+  const bytes = Buffer.concat(writer.finish())
+  const { kind, from, to } = message
+  return () => codec.decode(kind, new ByteReader(Buffer.from(bytes)), { from, to })
 }

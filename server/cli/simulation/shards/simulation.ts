@@ -5,11 +5,14 @@
 //   rest       clients and the controller stop, and all moves must end
 //   outage     all machines lose power at once, and then the clients read all their keys
 //   checks     the members of a shard agree, each key is only in its shard, and the histories are linearizable
+
+import { databaseIndexes } from '../../../core/store/store.ts'
 import { Collections } from '../collections.ts'
 import { ExpiringFields } from '../expiring-fields.ts'
 import { checkVerdicts } from '../histories.ts'
 import { classOf, drawPlan, type Fault } from '../plan.ts'
 import { checkContents, digestOf, hasConverged, verifyCollectionsOf } from '../production/agreement.ts'
+import type { ProductionNode } from '../production/node.ts'
 import { VirtualTime } from '../production/time.ts'
 import { TransactionClients } from '../production/transaction-clients.ts'
 import { Queues } from '../queues.ts'
@@ -24,10 +27,11 @@ import {
 } from '../runner.ts'
 import type { Scheduler } from '../scheduler.ts'
 import { Transactions } from '../transactions.ts'
-import { ShardedCluster } from './cluster.ts'
+import { Violation } from '../violation.ts'
+import { ShardedCluster, shardIdOf } from './cluster.ts'
 import { Controller } from './controller.ts'
 import { type Hits, ShardFaults } from './faults.ts'
-import { checkPlacement } from './placement.ts'
+import type { Owners } from './owners.ts'
 import { type ShardClass, type ShardFaultKind, shardClasses, shardFaultKinds, type WorkloadName } from './plan.ts'
 import { Router } from './router.ts'
 import { Counters } from './workloads/counters.ts'
@@ -206,4 +210,23 @@ class ShardScenario implements AsyncScenario<ShardTotals, ShardFaultKind> {
     const verdicts = this.#clients.map(({ workload }) => workload.check({ stepsMax: searchStepsMax }))
     this.#counts.undecided = checkVerdicts(verdicts, true)
   }
+}
+
+/**
+ * The final check of the stored keys, after all moves have ended. It reads the databases themselves, so it also sees
+ * the keys that a server hides. Throws if a node stores a key of another shard. Returns the number of its keys.
+ */
+async function checkPlacement({ id, member, store, host }: ProductionNode, owners: Owners): Promise<number> {
+  if (member === undefined || store === undefined) throw new Error(`Node ${id} is down.`)
+  const { database } = member
+  const spaces = databaseIndexes
+    .map((index) => store.databases.nameOf(index))
+    .map((name) => (name === '' ? database : database.space<Buffer, Buffer>(name)))
+  const keys = (await host.drain(Promise.all(spaces.map((space) => space.keys({ collections: true }).all())))).flat()
+  for (const key of keys) {
+    const { shardId } = owners.rangeOf(key)
+    if (shardId !== shardIdOf(id))
+      throw new Violation('each key is in one shard', `Node ${id} stores ${key}, which belongs to shard ${shardId}.`)
+  }
+  return keys.length
 }
