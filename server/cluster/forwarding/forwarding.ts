@@ -17,8 +17,7 @@ import { PendingCalls } from '../../base/peers/pending-calls.ts'
 import { type CommandRequest, wordOf } from '../../base/protocol/description.ts'
 import { missingArray, type Reply, unknownOutcome } from '../../base/protocol/reply.ts'
 import { leaderOf, leads } from '../../base/topology/view.ts'
-import type { Forwarding } from '../../core/commands/base/caller.ts'
-import { Caller } from '../../core/commands/base/caller.ts'
+import { Caller, type Forwarding } from '../../core/commands/base/caller.ts'
 import type { AdmittedRequest } from '../../core/commands/base/command.ts'
 import { accept } from '../../core/execute/accept.ts'
 import { dispatchAll } from '../../core/execute/dispatch.ts'
@@ -35,16 +34,18 @@ import {
   type ForwardRequest,
   type ForwardResponse,
   hasLongArray,
+  hasManyArguments,
   messageBytesMaxTo,
+  packRequests,
   parseForwardRequest,
   parseForwardResponse,
   plain,
   refused,
   replyCountOf,
   shareBytesFor,
-  tooLarge
+  tooLarge,
+  unpackRequests
 } from './messages.ts'
-import { hasManyArguments, packRequests, unpackRequests } from './packed-requests.ts'
 import { AllShardsRequest, type ReceivedTotal } from './shards/all-shards.ts'
 import { ServedParts } from './shards/served-parts.ts'
 import { ClusterWaits } from './waits/cluster-waits.ts'

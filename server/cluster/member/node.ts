@@ -6,6 +6,7 @@
 // made up for. After the event loop was blocked, the messages that arrived in the meantime are thus handled before a
 // peer is considered silent.
 import { randomBytes, randomInt, randomUUID } from 'node:crypto'
+import { statfsSync } from 'node:fs'
 import type { Clock } from '../../../lib/internal/base.ts'
 import { type Member, openMember } from '../../../lib/internal/member.ts'
 import { turn } from '../../base/net/turn.ts'
@@ -18,7 +19,6 @@ import type { ShardChannel } from '../transport/shards/shard-channel.ts'
 import { Transport } from '../transport/transport.ts'
 import type { Notice } from '../transport/wiring.ts'
 import type { Plan } from './bootstrap/bootstrap.ts'
-import { freeBytesAt } from './free-bytes.ts'
 import { entryPayloads } from './log/payloads.ts'
 import { ClusterMember } from './member.ts'
 import { readAcknowledgements, readTermHistory } from './membership/acknowledgement-file.ts'
@@ -374,5 +374,18 @@ class NodeParts {
       takesLongMessages: (id) => transport.takesLongMessages(id),
       isTransferring: (id) => transport.isTransferring(id)
     })
+  }
+}
+
+/**
+ * The free space of a disk, or Infinity if the file system does not tell. The call is synchronous, because local file
+ * systems answer from memory.
+ */
+function freeBytesAt(directory: string): number {
+  try {
+    const { blocks, bavail, bsize } = statfsSync(directory)
+    return blocks === 0 ? Number.POSITIVE_INFINITY : bavail * bsize
+  } catch {
+    return Number.POSITIVE_INFINITY
   }
 }

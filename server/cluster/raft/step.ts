@@ -11,14 +11,24 @@ import {
   stepVote,
   stepVoteResponse
 } from './election.ts'
+import { totalEntryBytes, totalPayloadBytes } from './entry.ts'
 import { stepAppend, stepHeartbeat, stepSnapshot } from './follower.ts'
 import { leadTransfer, stepAppendResponse, stepHeartbeatResponse } from './leader.ts'
-import { stepPropose } from './proposals.ts'
+import { maybeLeaveJoint, stepPropose } from './proposals.ts'
 import type { Raft } from './raft.ts'
 import { stepReadIndex, stepReadIndexResponse } from './reading.ts'
 import { becomeFollower } from './roles.ts'
-import { stepStorageAppendDone, stepStorageApplyDone } from './storage.ts'
-import { type Message, none, type PeerMessage, type Propose, type ReadIndex, type StepFault } from './types.ts'
+import {
+  type LogIndex,
+  type Message,
+  none,
+  type PeerMessage,
+  type Propose,
+  type ReadIndex,
+  type StepFault,
+  type StorageAppendDone,
+  type StorageApplyDone
+} from './types.ts'
 
 /** The messages whose `term` is compared with this node's term. */
 type MessageWithTerm = Exclude<PeerMessage, Propose | ReadIndex>
@@ -110,4 +120,33 @@ export function transferLeader(raft: Raft, transferee: number): void {
   else if (raft.role === 'follower' && raft.leader !== none) {
     raft.send({ kind: 'transferLeader', to: raft.leader, from: raft.id, term: raft.term, transferee })
   }
+}
+
+/**
+ * Entries or a snapshot are durable.
+ *
+ * An acknowledgement from an earlier term is ignored for entries: they may have been replaced since, and replaced again
+ * by identical ones, through writes that are still in progress. The later term has issued a write of its own, whose
+ * acknowledgement covers the same entries.
+ */
+function stepStorageAppendDone(raft: Raft, { term, index, logTerm, snapshot }: StorageAppendDone): void {
+  const { log } = raft
+  if (index > 0 && term === raft.term) log.unstable.stableTo(index, logTerm)
+  if (snapshot === undefined) return
+  log.unstable.stableSnapshotTo(snapshot.index)
+  applied(raft, snapshot.index, 0)
+}
+
+/** The state machine has applied the entries. */
+function stepStorageApplyDone(raft: Raft, { entries }: StorageApplyDone): void {
+  const index = entries.at(-1)?.index
+  if (index === undefined) return
+  applied(raft, index, totalEntryBytes(entries))
+  // The result may be too low, because entries of earlier leaders are subtracted but were never added.
+  raft.uncommittedBytes = Math.max(0, raft.uncommittedBytes - totalPayloadBytes(entries))
+}
+
+function applied(raft: Raft, index: LogIndex, bytes: number): void {
+  raft.log.appliedTo(Math.max(index, raft.log.applied), bytes)
+  maybeLeaveJoint(raft)
 }

@@ -32,7 +32,7 @@ export interface Versions {
 const versionFeatures = [0b1, 0b11, 0b111, 0b1111]
 
 /**
- * The node answers forwarded requests above 64 MiB, and reads packed ones (server/cluster/forwarding/packed-requests.ts). The
+ * The node answers forwarded requests above 64 MiB, and reads packed ones (server/cluster/forwarding/messages.ts). The
  * lower bits are left to cluster versions.
  */
 const longMessages = 2 ** 16

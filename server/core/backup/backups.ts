@@ -1,7 +1,7 @@
 // Backups: the backups that a running server makes of its own data, on request and on a schedule. One runs at a time.
 // Requests that arrive meanwhile share the next run, so a backup always contains what was acknowledged before its request.
-import { stat, statfs } from 'node:fs/promises'
-import { dirname, sep } from 'node:path'
+import { readFile, stat, statfs } from 'node:fs/promises'
+import { dirname, join, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import {
   type Backup,
@@ -12,8 +12,8 @@ import {
   pruneBackups
 } from '../../../lib/index.ts'
 import { messageOf } from '../../../lib/internal/base.ts'
+import { replaceDataFile } from '../../base/files/replace-file.ts'
 import { BaseRequests } from './base-requests.ts'
-import { noteOwnBackups } from './own-backups.ts'
 
 /** The database of a server. */
 export interface BackupSource {
@@ -239,4 +239,26 @@ async function checkSpace({ database }: BackupSource, dir: string): Promise<void
   throw new Error(
     `The backup would fill the disk of the data. Free some space, or move backup.dir (${dir}) to another disk.`
   )
+}
+
+/**
+ * This file lists the backups that a data directory has made, so it recognizes them under a new host name. Each line
+ * has the inode number of IDENTITY, which makes the list void in a copy of the files. A disk snapshot keeps that
+ * number, but lacks the lines of the original's later backups.
+ */
+const ownBackupsFile = 'own-backups'
+
+/** Returns the backups that the directory has made at its present `location` or an earlier one, and saves that list. */
+async function noteOwnBackups(
+  directory: string,
+  listed: readonly BackupInfo[],
+  location: string | undefined
+): Promise<ReadonlySet<BackupInfo>> {
+  const { ino } = await stat(join(directory, 'IDENTITY'), { bigint: true })
+  const lineOf = ({ id, createdMs }: BackupInfo): string => `${ino} ${id} ${createdMs}`
+  const noted = new Set((await readFile(join(directory, ownBackupsFile), 'utf8').catch(() => '')).split('\n'))
+  const own = listed.filter((one) => one.location === location || noted.has(lineOf(one)))
+  // A full disk must not prevent pruning. The next backup saves the list again.
+  await replaceDataFile(directory, ownBackupsFile, own.map(lineOf).join('\n')).catch(() => undefined)
+  return new Set(own)
 }

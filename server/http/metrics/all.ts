@@ -5,13 +5,12 @@ import { CertificateFiles } from '../../base/net/certificates.ts'
 import type { ClusterEvents } from '../../base/topology/events.ts'
 import { type ClusterView, leaderOf } from '../../base/topology/view.ts'
 import type { BackupStatus } from '../../core/backup/backups.ts'
-import { type ClusterFigures, exposeCluster, exposeEvents } from './cluster.ts'
+import { type ClusterFigures, exposeCluster, exposeEvents, exposeShards } from './cluster.ts'
 import { exposeEngine } from './engine.ts'
 import { Exposition } from './exposition.ts'
 import { exposeArchive, exposeBackups, exposeCertificates } from './operations.ts'
 import type { ProcessMetrics } from './process.ts'
 import { exposeServer, type ServerFigures } from './server.ts'
-import { exposeShards } from './shards.ts'
 
 export interface MetricSources {
   /** Undefined while the server is starting. */

@@ -1,5 +1,6 @@
 // MembershipChanges: the leader proposes the steps of rules.ts, one at a time. All that remains to be done follows from
 // the member list, so the next leader continues where this one stops.
+
 import type { Member } from '../../../../lib/internal/member.ts'
 import { ChangeRefused, type InvitationRequest, type MembershipControl } from '../../../base/topology/membership.ts'
 import { StoreError } from '../../../core/store/store.ts'
@@ -9,7 +10,6 @@ import type { MemberInfo } from '../../transport/identity.ts'
 import type { Driver } from '../driver.ts'
 import type { Leadership } from '../leadership.ts'
 import { Proposals } from '../writes/proposals.ts'
-import { AddressChanges } from './address-changes.ts'
 import { changeTo, memberListOf, withAddresses } from './member-list.ts'
 import type { Peers } from './peers.ts'
 import * as rules from './rules.ts'
@@ -202,3 +202,32 @@ export class MembershipChanges implements MembershipControl {
 }
 
 const leaderChanged = (): StoreError => new StoreError('NO_LEADER', 'The leader has changed. Try again.')
+
+/**
+ * Tells the leader which new addresses of members it may record in the member list. The recorded address lets a node
+ * return without a token, so an old copy of a directory must not change it. A member has really moved once it answers a
+ * heartbeat from its new address, because an old copy takes no Raft message (acknowledgements.ts).
+ */
+class AddressChanges {
+  /** The members whose present address differs from the recorded one. */
+  readonly #changes = new Map<NodeId, { readonly address: string; hasAnswered: boolean }>()
+
+  /** A member has answered a heartbeat. */
+  answered(id: NodeId): void {
+    const change = this.#changes.get(id)
+    if (change !== undefined) change.hasAnswered = true
+  }
+
+  /** Returns the members that have moved, with their present addresses. */
+  confirmed(leader: NodeId, recorded: readonly MemberInfo[], present: readonly MemberInfo[]): MemberInfo[] {
+    const moved = present.filter(({ id, addresses }) =>
+      recorded.some((one) => one.id === id && String(one.addresses.peer) !== String(addresses.peer))
+    )
+    for (const id of this.#changes.keys()) if (!moved.some((one) => one.id === id)) this.#changes.delete(id)
+    for (const { id, addresses } of moved) {
+      const address = String(addresses.peer)
+      if (this.#changes.get(id)?.address !== address) this.#changes.set(id, { address, hasAnswered: id === leader })
+    }
+    return moved.filter(({ id }) => this.#changes.get(id)?.hasAnswered)
+  }
+}

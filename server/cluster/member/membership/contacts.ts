@@ -4,7 +4,7 @@
 //    from the log, because it would refuse a leader that it does not know. It sends discovery requests while it misses
 //    a member or a leader.
 // 2. Each member states its own addresses, so they can change without a leader. The log follows later
-//    (address-changes.ts).
+//    (changes.ts).
 // 3. A node whose own address has changed dials only its configured peers and the addresses that they confirm. A copy
 //    of a whole cluster thus leaves the original alone.
 // 4. A starting node that finds its own member running is a copy. It stops for good, because it could otherwise pass

@@ -5,6 +5,7 @@
 // tells the others every second which classes of events it wants, and the leader sends it these events.
 
 import { type Fields, fieldsOf } from '../../../../lib/internal/base.ts'
+import { typeOf } from '../../../../lib/internal/collections.ts'
 import { encodePeerMessage } from '../../../base/peers/messages.ts'
 import type { CommandDescription } from '../../../base/protocol/description.ts'
 import { type ClusterView, othersOf } from '../../../base/topology/view.ts'
@@ -15,7 +16,6 @@ import type { ObservedClient, ObservedKeyspace, Observer } from '../observers.ts
 import type { Broker, Subscriber } from '../pubsub/broker.ts'
 import type { Deliveries } from '../pubsub/deliveries.ts'
 import type { Expiries } from './expiries.ts'
-import { Overwrites } from './overwrites.ts'
 
 export interface KeyEvent {
   readonly name: string
@@ -230,4 +230,35 @@ export class Notifications implements Observer {
 function isEvent(value: unknown): value is KeyEvent {
   const { name, database, key } = (value ?? {}) as Partial<KeyEvent>
   return typeof name === 'string' && typeof database === 'number' && Buffer.isBuffer(key)
+}
+
+/** Redis sends these before `overwritten`, and `set` and the events of the STORE commands after it. */
+const movingEvents = ['rename_to', 'copy_to', 'restore']
+
+/** The value of a string may be long, so only the head of a collection is read. */
+function typeAt(db: ObservedKeyspace, key: Key): string | undefined {
+  const found = db.getAny(key, false)
+  const entry = found?.isTyped === true ? db.getAny(key, true) : found
+  return entry && typeOf(entry)
+}
+
+/**
+ * Derives the events `overwritten` and `type_changed`. A put does not tell whether it replaces a value or changes it,
+ * so the former type is kept until the command's own event tells that.
+ */
+class Overwrites {
+  readonly #lastPuts = new WeakMap<object, { db: ObservedKeyspace; key: Key; formerType: string | undefined }>()
+
+  putting(key: Key, db: ObservedKeyspace): void {
+    this.#lastPuts.set(db, { db, key, formerType: typeAt(db, key) })
+  }
+
+  /** The event of a command together with the derived ones, in their order. */
+  eventsWith(name: string, key: Key, db: object): readonly string[] {
+    const isMoving = movingEvents.includes(name)
+    const put = isMoving || name === 'set' || name.endsWith('store') ? this.#lastPuts.get(db) : undefined
+    if (put?.formerType === undefined || Buffer.compare(put.key, key) !== 0) return [name]
+    const derived = put.formerType === typeAt(put.db, key) ? ['overwritten'] : ['overwritten', 'type_changed']
+    return isMoving ? [name, ...derived] : [...derived, name]
+  }
 }

@@ -1,9 +1,9 @@
 // Session: the connection of one command line, and the replies that its page has not fetched yet.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Push, ReplyError, type ReplyValue } from '../../../base/protocol/resp-replies.ts'
+import { beginningOf } from '../../../base/protocol/printable.ts'
+import { Push, ReplyError, type ReplyValue, SetItems } from '../../../base/protocol/resp-replies.ts'
 import { terminalLines } from '../../../base/protocol/shell-replies.ts'
 import type { Connect, PageConnection } from './connection.ts'
-import { shortened } from './shortened.ts'
 
 /** A reply as redis-cli prints it, or a remark of the console. */
 type Output = { readonly text: string; readonly isError: boolean } | { readonly note: string }
@@ -160,3 +160,41 @@ export class Session {
 }
 
 const commandName = ([first]: readonly Buffer[]): string => first?.toString('latin1', 0, 32).toUpperCase() ?? ''
+
+const itemsMax = 1_000
+const bytesMax = 16 * 2 ** 10
+
+/** Shortens a reply to what the command line shows, before it is formatted. */
+function shortened(reply: ReplyValue): { readonly shown: ReplyValue; readonly isShortened: boolean } {
+  let [items, bytes, isShortened] = [itemsMax, bytesMax, false]
+
+  function first<Item>(all: Iterable<Item>, shorten: (item: Item) => Item): Item[] {
+    const kept: Item[] = []
+    for (const item of all) {
+      if (items-- <= 0 || bytes <= 0) {
+        isShortened = true
+        break
+      }
+      kept.push(shorten(item))
+    }
+    return kept
+  }
+
+  function visit(value: ReplyValue): ReplyValue {
+    if (typeof value === 'string' || Buffer.isBuffer(value)) {
+      const end = Math.max(bytes, 0)
+      bytes -= value.length
+      if (value.length <= end) return value
+      isShortened = true
+      return typeof value === 'string' ? value.slice(0, end) : beginningOf(value, end)
+    }
+    if (Array.isArray(value)) return first(value, visit)
+    if (value instanceof Push) return new Push(first(value.items, visit))
+    if (value instanceof SetItems) return new SetItems(first(value.items, visit)) as never
+    if (!(value instanceof Map)) return value
+    return new Map(first<[ReplyValue, ReplyValue]>(value, ([key, item]) => [visit(key), visit(item)]))
+  }
+
+  const shown = visit(reply)
+  return { shown, isShortened }
+}
