@@ -8,7 +8,7 @@ import { limits } from '../../options/options.ts'
 import type { Scheduler } from '../compaction/scheduler.ts'
 import type { Turn } from '../read/turn.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
-import type { WriteGroup } from './group.ts'
+import type { WriteGroup } from './pending-record.ts'
 
 export interface BackpressureContext {
   readonly tree: LsmTree

@@ -18,9 +18,9 @@ import type { Spans } from '../../base/spans.ts'
 import { Batch } from '../../bytes/batch.ts'
 import { limits } from '../../options/options.ts'
 import { Completion, type Deriving } from './derived.ts'
-import { durablePart, newGroup, type WriteGroup } from './group.ts'
-import { GroupWriter, type GroupWriterContext } from './group-writer.ts'
 import type { WriteObservers } from './observer.ts'
+import { durablePart, newGroup, type WriteGroup } from './pending-record.ts'
+import { GroupWriter, type GroupWriterContext } from './record-writer.ts'
 import { WriteQueue } from './write-queue.ts'
 
 export interface WriterContext extends GroupWriterContext {

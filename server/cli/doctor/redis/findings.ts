@@ -11,7 +11,7 @@ import type { Source } from '../../import/redis/live/source.ts'
 import { plural } from '../../local/copying.ts'
 import { sizeText } from '../../terminal/output.ts'
 import { bad, type Finding, warning, well } from '../finding.ts'
-import { type Survey, surveyOf, type Tally } from './survey.ts'
+import { type Survey, surveyOf, type Tally } from './inventory.ts'
 
 export async function serverFindings(source: Source, sampleKeys: number, isSingle = false): Promise<Finding[]> {
   const survey = await surveyOf(await nodesOf(source, isSingle), sampleKeys)

@@ -9,8 +9,8 @@ import type { ShardRecord } from '../../../base/topology/shards/record.ts'
 import { notSharded } from '../../../base/topology/shards/status.ts'
 import { dataBytesOf } from '../../../core/store/store.ts'
 import { type ControlContext, serially } from './context.ts'
+import type { Report } from './poll.ts'
 import { isAtSource, removedBy } from './progress.ts'
-import type { Report } from './survey.ts'
 
 /** The id of an attempt consists of the id of its planned move, its number and a random part. */
 function abortsOf({ ended, shardId }: ShardRecord): Report['aborts'] {

@@ -6,8 +6,8 @@ import { intersectionOf, sizeOf, slotsText, without } from '../../../base/topolo
 import { refusal, type ShardChange, type Transfer } from '../../../base/topology/shards/status.ts'
 import { slotCount } from '../../../base/topology/slots.ts'
 import { planTransfers } from './plan.ts'
+import type { Survey } from './poll.ts'
 import { epochOf, hasEnded, isAtSource, silenceOf, statusOfOperation } from './progress.ts'
-import type { Survey } from './survey.ts'
 
 const migrationsMax = 256
 

@@ -24,9 +24,9 @@ import { type ControlContext, isLeader, joinedMapOf, mapOf } from './context.ts'
 import { joinCluster } from './join.ts'
 import { controllerKey, holderIn } from './layout.ts'
 import { byName } from './plan.ts'
+import { type Survey, surveyShards } from './poll.ts'
 import { migrationsIn, statusOfOperation } from './progress.ts'
 import { Registration } from './registration.ts'
-import { type Survey, surveyShards } from './survey.ts'
 
 /** How long the release of the office may go on in the background after `close`. */
 const resignMsMax = 200

@@ -14,8 +14,8 @@ import { Rounds } from '../etcd/rounds.ts'
 import { decideChange } from './changes.ts'
 import { type ControlContext, mapOf, serially } from './context.ts'
 import { controllerKey, folderOf, ifGone, mapIn, operationIn, shardKey, type Wanted, wantedKey } from './layout.ts'
+import { ask, newestOf, type Report, type Survey, surveyShards } from './poll.ts'
 import { endOf, isAtSource, removedBy, startable, statusOfOperation } from './progress.ts'
-import { ask, newestOf, type Report, type Survey, surveyShards } from './survey.ts'
 
 export interface Office {
   readonly etcd: Etcd

@@ -9,7 +9,7 @@ import {
 import type { ShardRecord } from '../../../base/topology/shards/record.ts'
 import { sizeOf } from '../../../base/topology/shards/slot-set.ts'
 import type { Migration, MoveStatus, OperationStatus } from '../../../base/topology/shards/status.ts'
-import type { Report, Survey } from './survey.ts'
+import type { Report, Survey } from './poll.ts'
 
 /** The part of a move's time that its copy takes. The cleanup takes the rest. */
 const copyShare = 0.7

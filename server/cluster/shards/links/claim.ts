@@ -9,8 +9,8 @@ import { cleaningOutdated, outdatedAdvice, suspensionAdvice } from '../../../bas
 import type { Claim } from '../../../base/topology/shards/view.ts'
 import { memberOf } from '../../../base/topology/view.ts'
 import type { LinksContext } from './context.ts'
-import type { Inquiry } from './inquiry.ts'
 import type { LiveMap } from './live-map.ts'
+import type { Inquiry } from './map-probe.ts'
 
 const cleanupBytesPerSecond = 32 * 2 ** 20
 

@@ -14,8 +14,8 @@ import { outdatedAdvice, supersededIn, suspensionAdvice } from '../../../base/to
 import { type ClusterMember, leaderOf, leads, memberOf } from '../../../base/topology/view.ts'
 import { hostsOf } from '../../transport/address.ts'
 import type { LinksContext } from './context.ts'
-import type { Inquiry } from './inquiry.ts'
 import type { LiveMap } from './live-map.ts'
+import type { Inquiry } from './map-probe.ts'
 
 /** How long a member keeps its clients out while it waits for a leader to record what it has found. */
 export const electionMsMax = 5_000

@@ -15,10 +15,10 @@ import { claim, fork, undescribed } from './claim.ts'
 import { ShardConnections } from './connections.ts'
 import type { LinksContext } from './context.ts'
 import { Guard } from './guard.ts'
-import { Inquiry } from './inquiry.ts'
 import { found, join, left } from './join.ts'
 import { LeaderCalls } from './leader-calls.ts'
 import { LiveMap } from './live-map.ts'
+import { Inquiry } from './map-probe.ts'
 
 const tickMs = 1_000
 const suspended = { code: 'stranger', sentence: 'The group at this address is suspended. Its log says why.' } as const

@@ -43,7 +43,7 @@ export const shardMutants: readonly ShardMutant[] = [
   ofDisks(
     'accepts its disks beside their original',
     1,
-    'shards/links/inquiry',
+    'shards/links/map-probe',
     'return answer !== undefined',
     'return false'
   ),

@@ -7,8 +7,8 @@ import { sizeOf, without } from '../../../../../server/base/topology/shards/slot
 import type { ShardChange, Transfer } from '../../../../../server/base/topology/shards/status.ts'
 import { decideChange } from '../../../../../server/cluster/shards/controller/changes.ts'
 import { planTransfers } from '../../../../../server/cluster/shards/controller/plan.ts'
+import type { Report, Survey } from '../../../../../server/cluster/shards/controller/poll.ts'
 import { endOf, startable, statusOfOperation } from '../../../../../server/cluster/shards/controller/progress.ts'
-import type { Report, Survey } from '../../../../../server/cluster/shards/controller/survey.ts'
 
 /** The shards s0, s1 and so on, with these numbers of slots. */
 function mapWith(...sizes: number[]): ShardMap {

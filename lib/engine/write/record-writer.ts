@@ -18,8 +18,8 @@ import type { IdleMaintenance } from '../compaction/idle-maintenance.ts'
 import type { Log } from '../log/log.ts'
 import type { Health } from '../tree/health.ts'
 import { Backpressure, type BackpressureContext } from './backpressure.ts'
-import type { WriteGroup } from './group.ts'
 import { payloadOf, type RecordMeter, WriteObservers } from './observer.ts'
+import type { WriteGroup } from './pending-record.ts'
 
 export interface GroupWriterContext extends BackpressureContext {
   readonly engine: native.Engine
