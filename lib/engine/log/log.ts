@@ -100,7 +100,7 @@ export class Log {
     this.#options = options
     this.#recycled = new RecycledSegments(options.disk, options.segmentBytes)
     this.#buffering = new WriteBuffering(options.engine)
-    // Switching early leaves room for the group that fills the segment. Longer files are reused only in a burst.
+    // Switching early leaves room for the record that fills the segment. Longer files are reused only in a burst.
     this.#fullBytes = options.segmentBytes - (options.segmentBytes >>> 4)
     this.#bytes = native.walSizes(options.engine).activeUsedBytes
     this.#firstIndex = this.state().firstIndex
@@ -310,9 +310,9 @@ export class Log {
   async #runSyncs(): Promise<void> {
     this.#running = true
     while (this.#waiting !== undefined) {
-      const group: Waiter = this.#waiting
+      const waiter: Waiter = this.#waiting
       this.#waiting = undefined
-      this.lastSync = group.promise
+      this.lastSync = waiter.promise
       this.#syncBeganMs = timers.monotonicMs()
       this.#appended = false
       try {
@@ -324,9 +324,9 @@ export class Log {
         if (isHeld) this.#choice.end()
         this.#syncSleep.end()
         this.#buffering.noteSync()
-        group.resolve()
+        waiter.resolve()
       } catch (error) {
-        group.reject(toVarveError(error))
+        waiter.reject(toVarveError(error))
       }
     }
     this.#running = false

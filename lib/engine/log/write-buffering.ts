@@ -10,7 +10,7 @@
 import native from '#native'
 import { attempt } from '../../disk/fs.ts'
 
-/** After this many consecutive groups in which all writers wait for the disk, buffering starts. */
+/** After this many consecutive records in which all writers wait for the disk, buffering starts. */
 const streakMin = 16
 
 export class WriteBuffering {

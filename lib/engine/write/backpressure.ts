@@ -1,4 +1,4 @@
-// Backpressure: resolves the promises of written groups, and delays them while flushes and compactions do not keep up.
+// Backpressure: resolves the promises of written records, and delays them while flushes and compactions do not keep up.
 // It never blocks the event loop.
 
 import { sleep } from '../../base/clock.ts'
@@ -8,7 +8,7 @@ import { limits } from '../../options/options.ts'
 import type { Scheduler } from '../compaction/scheduler.ts'
 import type { Turn } from '../read/turn.ts'
 import type { LsmTree } from '../tree/lsm-tree.ts'
-import type { WriteGroup } from './pending-record.ts'
+import type { PendingRecord } from './pending-record.ts'
 
 export interface BackpressureContext {
   readonly tree: LsmTree
@@ -32,7 +32,7 @@ const mergeCostOf = (bytes: number, operations: number): number => Math.min(byte
 
 export class Backpressure {
   readonly #context: BackpressureContext
-  /** Makes closing wait for a delayed group. */
+  /** Makes closing wait for a delayed record. */
   readonly #track: (work: Promise<unknown>) => void
   #isStalled = false
   #stalls = 0
@@ -53,7 +53,7 @@ export class Backpressure {
     return this.#stalls
   }
 
-  /** Must be called for each written group, before `admit`. */
+  /** Must be called for each written record, before `admit`. */
   noteWritten(bytes: number, operations: number): void {
     const { tree, memtableBytes } = this.#context
     if (tree.pressure() !== 1) return
@@ -66,21 +66,21 @@ export class Backpressure {
     this.#paidUntilMs = Math.min(Math.max(this.#paidUntilMs, nowMs) + cost / bytesPerMs, nowMs + delayMsMax)
   }
 
-  /** Resolves the promise of the group's writers, at once or later. */
-  admit(group: WriteGroup): void {
-    const delay = this.#delayOf(group) ?? this.#context.turn.spend(group.weight)
-    if (delay === undefined) group.resolve()
-    else void delay.then(group.resolve)
+  /** Resolves the promise of the record's writers, at once or later. */
+  admit(record: PendingRecord): void {
+    const delay = this.#delayOf(record) ?? this.#context.turn.spend(record.weight)
+    if (delay === undefined) record.resolve()
+    else void delay.then(record.resolve)
   }
 
   /** The same for the writers that have waited for a sync. */
-  admitDurable(group: WriteGroup): void {
-    const delay = this.#delayOf(group)
-    if (delay === undefined) group.resolveDurable()
-    else void delay.then(group.resolveDurable)
+  admitDurable(record: PendingRecord): void {
+    const delay = this.#delayOf(record)
+    if (delay === undefined) record.resolveDurable()
+    else void delay.then(record.resolveDurable)
   }
 
-  #delayOf({ eviction }: WriteGroup): Promise<void> | undefined {
+  #delayOf({ eviction }: PendingRecord): Promise<void> | undefined {
     return eviction === undefined ? this.#delay() : eviction.then(() => this.#delay())
   }
 

@@ -2,10 +2,10 @@
 //
 // - The *listener* gets all operations. It is a server that shares the database with a program.
 // - The *watcher* needs only those of some keys. It wakes the calls that wait for an element of a collection.
-// - The *meter* reads whole records, and follows the size of caches. The GroupWriter or the Applier calls it.
+// - The *meter* reads whole records, and follows the size of caches. The RecordWriter or the Applier calls it.
 //
 // Operations are reported in the order of the log, once they are visible and before a decision can read them. Those of
-// a large group, which a thread writes, are reported in slices.
+// a large record, which a thread writes, are reported in slices.
 
 import type { Batch } from '../../bytes/batch.ts'
 import { type KeyFilter, type LoggedOperation, operationsOf } from '../../bytes/batch-reader.ts'
@@ -13,7 +13,7 @@ import { frameStartBytes } from '../../bytes/frame.ts'
 import type { Turn } from '../read/turn.ts'
 
 export interface WriteListener {
-  /** Groups are decoded only while this is true. */
+  /** Records are decoded only while this is true. */
   readonly isListening: boolean
   /** `isOwn`: written within `Writer.own`. It must not throw or use the database, and has to copy what it keeps. */
   written(operations: readonly LoggedOperation[], isOwn: boolean): void
@@ -57,7 +57,7 @@ export class WriteObservers {
   watcher: KeyWatcher | undefined
   meter: RecordMeter | undefined
   readonly #turn: Turn
-  /** What is left to show of the last group. */
+  /** What is left to show of the last record. */
   #rest: Rest | undefined
 
   constructor(turn: Turn) {
@@ -69,7 +69,7 @@ export class WriteObservers {
     return this.listener !== undefined || this.watcher?.wants({ mayHaveHeads: false }) === true
   }
 
-  /** Shows a group that was written on the event loop. */
+  /** Shows a record that was written on the event loop. */
   show(batch: Batch, isOwn: boolean): void {
     const watcher = this.#watcherOf(batch, isOwn)
     watcher?.written(operationsOf(payloadOf(batch), false, 0, watcher.mayWant))
@@ -78,7 +78,7 @@ export class WriteObservers {
     while (this.#rest !== undefined) this.#showSlice()
   }
 
-  /** Announces the group that a thread writes. `cancel` has to follow before its batch is freed. */
+  /** Announces the record that a thread writes. `cancel` has to follow before its batch is freed. */
   expect(batch: Batch, isOwn: boolean): void {
     this.#expect(batch, isOwn, this.#watcherOf(batch, isOwn))
   }
@@ -88,7 +88,7 @@ export class WriteObservers {
   }
 
   #expect(batch: Batch, isOwn: boolean, watcher: KeyWatcher | undefined): void {
-    // A synchronous read writes later groups before the event loop has heard that the thread is done.
+    // A synchronous read writes later records before the event loop has heard that the thread is done.
     while (this.#rest !== undefined) this.#showSlice()
     const listener = this.listener?.isListening === true ? this.listener : undefined
     if (listener !== undefined || watcher !== undefined)

@@ -1,7 +1,8 @@
-// WriteGroup: the writes of one event-loop turn, which share a record in the log, and the promises of their callers.
+// PendingRecord: a record of the log whose callers are not answered yet. It holds the promises of its writes.
 
 import { noop } from '../../base/empty.ts'
-export interface WriteGroup {
+
+export interface PendingRecord {
   /** The cost in point reads, for read/turn.ts. */
   weight: number
   readonly written: Promise<void>
@@ -19,7 +20,7 @@ export interface WriteGroup {
   rejectDurable: (error: Error) => void
 }
 
-export function newGroup(): WriteGroup {
+export function newRecord(): PendingRecord {
   let resolve: () => void = noop
   let reject: (error: Error) => void = noop
   const written = new Promise<void>((accept, refuse) => {
@@ -40,14 +41,14 @@ export function newGroup(): WriteGroup {
   }
 }
 
-export function durablePart(group: WriteGroup): Promise<void> {
-  if (group.durable !== undefined) return group.durable
-  group.durable = new Promise<void>((accept, refuse) => {
-    group.resolveDurable = accept
-    group.rejectDurable = refuse
+export function durablePart(record: PendingRecord): Promise<void> {
+  if (record.durable !== undefined) return record.durable
+  record.durable = new Promise<void>((accept, refuse) => {
+    record.resolveDurable = accept
+    record.rejectDurable = refuse
   })
   // The callers get the rejection through `durable`. If no caller uses `written`, its rejection must not be reported as
   // unhandled.
-  group.written.catch(noop)
-  return group.durable
+  record.written.catch(noop)
+  return record.durable
 }

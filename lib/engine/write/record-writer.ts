@@ -1,10 +1,10 @@
-// GroupWriter: writes a group that the Writer has submitted. One native call appends it to the write-ahead log, inserts
+// RecordWriter: writes a record that the Writer has submitted. One native call appends it to the write-ahead log, inserts
 // it into the memtable and makes it visible to reads.
 //
 // The callers are answered separately from that. Those that asked for a sync wait for it, and backpressure.ts delays
 // all of them while flushes and compactions do not keep up.
 //
-// A full disk fails only the groups that meet it. After another I/O error the content of the log is unknown, so the
+// A full disk fails only the records that meet it. After another I/O error the content of the log is unknown, so the
 // database is *poisoned*: all later writes fail with `failure`.
 
 import native from '#native'
@@ -19,9 +19,9 @@ import type { Log } from '../log/log.ts'
 import type { Health } from '../tree/health.ts'
 import { Backpressure, type BackpressureContext } from './backpressure.ts'
 import { payloadOf, type RecordMeter, WriteObservers } from './observer.ts'
-import type { WriteGroup } from './pending-record.ts'
+import type { PendingRecord } from './pending-record.ts'
 
-export interface GroupWriterContext extends BackpressureContext {
+export interface RecordWriterContext extends BackpressureContext {
   readonly engine: native.Engine
   readonly log: Log
   readonly idleMaintenance: IdleMaintenance
@@ -32,12 +32,12 @@ export interface GroupWriterContext extends BackpressureContext {
   readonly budget: { noteWritten(payloadBytes: number, operations: number): void } | undefined
 }
 
-export class GroupWriter {
-  readonly #context: GroupWriterContext
+export class RecordWriter {
+  readonly #context: RecordWriterContext
   /** Whether a thread is using the log and the memtable. */
   readonly #isThreadWriting: () => boolean
   readonly #pending = new Set<Promise<unknown>>()
-  /** Resolves when the last group that waits for a sync has got it. Syncs end in order, so it covers earlier groups. */
+  /** Resolves when the last record that waits for a sync has got it. Syncs end in order, so it covers earlier records. */
   #lastSynced: Promise<void> | undefined
   /** The record that a thread writes, until the meter has it. */
   #unmetered: { readonly payload: Uint8Array; readonly sequenceBefore: number } | undefined
@@ -49,21 +49,21 @@ export class GroupWriter {
   /** Set by each read. The event loop then has other work, so the next sync should not block it (`#writesAlone`). */
   hasRead = false
 
-  constructor(context: GroupWriterContext, isThreadWriting: () => boolean) {
+  constructor(context: RecordWriterContext, isThreadWriting: () => boolean) {
     this.#context = context
     this.#isThreadWriting = isThreadWriting
     this.backpressure = new Backpressure(context, (work) => this.track(work))
     this.observers = new WriteObservers(context.turn)
   }
 
-  /** Writes the group on the event loop, and empties the batch. */
-  write(group: WriteGroup, batch: Batch): void {
+  /** Writes the record on the event loop, and empties the batch. */
+  write(record: PendingRecord, batch: Batch): void {
     const { engine, log, clock } = this.#context
     try {
-      // The database may have been poisoned while the group was in the write queue.
+      // The database may have been poisoned while the record was in the write queue.
       if (this.failure !== undefined) throw this.failure
       const { frame, payloadBytes, operations } = batch
-      log.expect(group.isDurable)
+      log.expect(record.isDurable)
       let memtableBytes: number
       try {
         memtableBytes = native.write(engine, frame, payloadBytes, operations, clock())
@@ -71,54 +71,54 @@ export class GroupWriter {
         this.#sealFullSegment(error)
         throw error
       }
-      if (this.observers.meter !== undefined) group.eviction = this.#meter(this.observers.meter, batch)
-      this.observers.show(batch, group.isOwn)
-      this.#noteWritten(group, batch, memtableBytes)
+      if (this.observers.meter !== undefined) record.eviction = this.#meter(this.observers.meter, batch)
+      this.observers.show(batch, record.isOwn)
+      this.#noteWritten(record, batch, memtableBytes)
     } catch (error) {
-      this.#fail(group, error)
+      this.#fail(record, error)
       return
     } finally {
       batch.reset()
     }
-    this.answer(group)
+    this.answer(record)
   }
 
   /**
-   * Writes the group on a thread. Never rejects. It resolves to a function that answers the callers. The write queue
+   * Writes the record on a thread. Never rejects. It resolves to a function that answers the callers. The write queue
    * calls that after it has marked the thread as finished, so that a full memtable can be replaced.
    */
-  async writeOnThread(group: WriteGroup, batch: Batch): Promise<() => void> {
+  async writeOnThread(record: PendingRecord, batch: Batch): Promise<() => void> {
     const { engine, log, clock } = this.#context
     const { frame, payloadBytes, operations } = batch
     try {
       if (this.failure !== undefined) throw this.failure
-      log.expect(group.isDurable)
-      this.observers.expect(batch, group.isOwn)
+      log.expect(record.isDurable)
+      this.observers.expect(batch, record.isOwn)
       this.#unmetered = { payload: payloadOf(batch), sequenceBefore: native.visibleSequence(engine) }
       const memtableBytes = await outcome(native.writeJob(engine, frame, payloadBytes, operations, clock()))
       this.#meterThreadRecord()
       while (this.observers.meter?.step() === true) await this.#context.turn.spend(limits.slicedOperations)
-      group.eviction = this.observers.meter?.finish()
+      record.eviction = this.observers.meter?.finish()
       if (this.observers.isExpecting) await this.observers.showExpected()
       this.observers.cancel()
       batch.free()
       return () => {
-        this.#noteWritten(group, batch, memtableBytes)
-        this.answer(group)
+        this.#noteWritten(record, batch, memtableBytes)
+        this.answer(record)
       }
     } catch (error) {
       this.#unmetered = undefined
       this.observers.cancel()
       return () => {
         this.#sealFullSegment(error)
-        this.#fail(group, error)
+        this.#fail(record, error)
       }
     }
   }
 
   #meter(meter: RecordMeter, batch: Batch): Promise<void> | undefined {
     const sequenceBefore = native.visibleSequence(this.#context.engine) - batch.operations
-    // A synchronous read writes later groups before the event loop has heard whether the thread has succeeded.
+    // A synchronous read writes later records before the event loop has heard whether the thread has succeeded.
     if (this.#unmetered?.sequenceBefore === sequenceBefore) this.#unmetered = undefined
     this.#meterThreadRecord()
     meter.begin(payloadOf(batch), sequenceBefore)
@@ -135,8 +135,8 @@ export class GroupWriter {
     if (nativeCode(error) === 'NO_SPACE') this.#context.log.sealActive()
   }
 
-  /** Reports a written group to the counters and the background work, and freezes the memtable if it is full. */
-  #noteWritten({ durable }: WriteGroup, { payloadBytes, operations }: Batch, memtableBytes: number): void {
+  /** Reports a written record to the counters and the background work, and freezes the memtable if it is full. */
+  #noteWritten({ durable }: PendingRecord, { payloadBytes, operations }: Batch, memtableBytes: number): void {
     const { log, tree, scheduler, idleMaintenance, durability, budget } = this.#context
     idleMaintenance.noteWrite()
     scheduler.yieldTo('writes')
@@ -154,50 +154,50 @@ export class GroupWriter {
     budget?.noteWritten(payloadBytes, operations)
   }
 
-  /** Resolves the promises of a written group: after a sync for the callers that asked for one, else at once. */
-  answer(group: WriteGroup): void {
+  /** Resolves the promises of a written record: after a sync for the callers that asked for one, else at once. */
+  answer(record: PendingRecord): void {
     const { log, scheduler, health } = this.#context
     // While the log buffers records in memory until its next sync, a crash of the process would lose them. So
     // even callers that asked for no sync have to wait for one.
-    const isHeld = log.isHeld && !group.isDurable
-    if (group.durable !== undefined || isHeld) {
+    const isHeld = log.isHeld && !record.isDurable
+    if (record.durable !== undefined || isHeld) {
       scheduler.yieldTo('syncs')
-      this.#lastSynced = log.sync(this.#writesAlone(group)).then(
+      this.#lastSynced = log.sync(this.#writesAlone(record)).then(
         () => {
-          this.backpressure.admitDurable(group)
-          if (isHeld) this.backpressure.admit(group)
+          this.backpressure.admitDurable(record)
+          if (isHeld) this.backpressure.admit(record)
         },
         (error: Error) => {
           if (isFull(error)) health.noteFullDisk(error, 0)
           else this.poison(error)
           const shown = this.failure ?? error
-          group.rejectDurable(shown)
-          if (isHeld) group.reject(shown)
+          record.rejectDurable(shown)
+          if (isHeld) record.reject(shown)
         }
       )
     }
-    if (!isHeld) this.backpressure.admit(group)
+    if (!isHeld) this.backpressure.admit(record)
   }
 
   /**
    * The hint for `Log.sync`, which may sync on the event loop if that has nothing else to do: the number of operations
    * that wait, or 0 if the process has also read since the last hint.
    */
-  #writesAlone({ weight }: WriteGroup): number {
+  #writesAlone({ weight }: PendingRecord): number {
     const { hasRead } = this
     this.hasRead = false
     return hasRead ? 0 : weight
   }
 
-  #fail(group: WriteGroup, cause: unknown): void {
+  #fail(record: PendingRecord, cause: unknown): void {
     const error = toVarveError(cause)
     // A lack of file descriptors does not poison: the log could not open its file, so it has written nothing.
     const isFinal = isPermanent(error) || (nativeCode(error) === 'IO_ERROR' && !isOutOfDescriptors(error))
     if (isFinal) this.poison(error)
     if (isFull(error)) this.#context.health.noteFullDisk(error, 0)
     const shown = isFinal ? (this.failure ?? error) : error
-    group.reject(shown)
-    if (group.durable !== undefined) group.rejectDurable(shown)
+    record.reject(shown)
+    if (record.durable !== undefined) record.rejectDurable(shown)
   }
 
   /** Refuses all further writes. Returns the error to report to callers. */
@@ -217,7 +217,7 @@ export class GroupWriter {
     void work.catch(() => undefined).then(() => this.#pending.delete(work))
   }
 
-  /** Resolves when all groups have been written and answered. */
+  /** Resolves when all records have been written and answered. */
   async idle(): Promise<void> {
     for (let synced: Promise<void> | undefined; this.#pending.size > 0 || synced !== this.#lastSynced; ) {
       synced = this.#lastSynced

@@ -1,41 +1,41 @@
-// WriteQueue: the write groups that could not be applied at once, in their order. It is usually empty. It holds:
+// WriteQueue: the records that could not be applied at once, in their order. It is usually empty. It holds:
 //
-// - large groups, which a thread writes so that they do not block the event loop (`start`);
+// - large records, which a thread writes so that they do not block the event loop (`start`);
 // - deferred writes, which have to read before their operations are known (`prepare`);
-// - ordinary groups that were submitted after one of these, and must not overtake it.
+// - ordinary records that were submitted after one of these, and must not overtake it.
 //
-// The groups are written one at a time. Two kinds of work run between them: reads that were called at that point of the
+// The records are written one at a time. Two kinds of work run between them: reads that were called at that point of the
 // order (`inOrder`), and work that needs the log or the memtable while no thread uses them (`whenFree`).
 
 import type { Turn } from '../read/turn.ts'
 
-export interface QueuedGroup {
+export interface QueuedRecord {
   /** The cost of writing it on the event loop, in point reads (read/turn.ts). */
   readonly weight: number
-  /** Only for a large group: writes it on a thread. Never rejects. The returned function answers the callers. */
+  /** Only for a large record: writes it on a thread. Never rejects. The returned function answers the callers. */
   readonly start?: (() => Promise<() => void>) | undefined
-  /** Called when the group is at the front. It returns a promise while it is not ready, and is then called again. */
+  /** Called when the record is at the front. It returns a promise while it is not ready, and is then called again. */
   readonly prepare?: () => Promise<unknown> | undefined
-  /** Writes the group on the event loop. */
+  /** Writes the record on the event loop. */
   writeNow(): void
 }
 
 interface Queued {
-  readonly group: QueuedGroup
+  readonly record: QueuedRecord
   readonly resolve: () => void
-  /** The reads that were called after this group and before the next one. */
+  /** The reads that were called after this record and before the next one. */
   readonly reads: (() => void)[]
 }
 
 export class WriteQueue {
   readonly #turn: Turn
   #queue: Queued[] = []
-  /** Number of groups that are not written yet. */
+  /** Number of records that are not written yet. */
   #left = 0
   #last: Promise<void> = Promise.resolve()
   #isProcessing = false
   #isOccupied = false
-  /** The group that a thread is writing. */
+  /** The record that a thread is writing. */
   #onThread: Queued | undefined
   /** The calls of `whenFree` that wait. */
   #between: (() => void)[] = []
@@ -44,7 +44,7 @@ export class WriteQueue {
     this.#turn = turn
   }
 
-  /** Resolves when all added groups are written; undefined if there are none. */
+  /** Resolves when all added records are written; undefined if there are none. */
   get last(): Promise<void> | undefined {
     return this.#left > 0 ? this.#last : undefined
   }
@@ -58,11 +58,11 @@ export class WriteQueue {
     return !this.isWriting && !this.#isOccupied
   }
 
-  /** Resolves when the group has been written or has failed. */
-  add(group: QueuedGroup): Promise<void> {
+  /** Resolves when the record has been written or has failed. */
+  add(record: QueuedRecord): Promise<void> {
     this.#left++
     this.#last = new Promise((resolve) => {
-      this.#queue.push({ group, resolve, reads: [] })
+      this.#queue.push({ record, resolve, reads: [] })
     })
     if (!this.#isProcessing) void this.#process()
     return this.#last
@@ -71,24 +71,24 @@ export class WriteQueue {
   async #process(): Promise<void> {
     this.#isProcessing = true
     for (let next = this.#queue[0]; next !== undefined; next = this.#queue[0]) {
-      const { group } = next
-      const preparing = group.prepare?.()
+      const { record } = next
+      const preparing = record.prepare?.()
       if (preparing !== undefined) {
-        // The group stays in the queue meanwhile, so that a synchronous read can still force its write (`writeNow`).
+        // The record stays in the queue meanwhile, so that a synchronous read can still force its write (`writeNow`).
         await preparing
         continue
       }
       this.#queue.shift()
-      if (group.start !== undefined) {
+      if (record.start !== undefined) {
         this.#onThread = next
-        const end = await group.start()
+        const end = await record.start()
         this.#onThread = undefined
         this.#end(next, end)
         for (const work of this.#between.splice(0)) work()
-      } else this.#end(next, () => group.writeNow())
+      } else this.#end(next, () => record.writeNow())
       // This lets the event loop continue after much work. In any case it yields one microtask, in which the code that
-      // awaits this group continues before the next group is written.
-      await this.#turn.spend(group.start === undefined ? group.weight : 1)
+      // awaits this record continues before the next record is written.
+      await this.#turn.spend(record.start === undefined ? record.weight : 1)
     }
     this.#isProcessing = false
   }
@@ -100,20 +100,20 @@ export class WriteQueue {
     resolve()
   }
 
-  /** For a synchronous read: writes all waiting groups on the event loop. REQUIRES: the thread has finished. */
+  /** For a synchronous read: writes all waiting records on the event loop. REQUIRES: the thread has finished. */
   writeNow(): void {
-    // The thread has applied its group, but its promise has not resolved yet. Its reads precede the next group.
+    // The thread has applied its record, but its promise has not resolved yet. Its reads precede the next record.
     if (this.#onThread !== undefined) runAll(this.#onThread.reads)
     while (this.#queue.length > 0) {
       const next = this.#queue.shift() as Queued
-      this.#end(next, () => next.group.writeNow())
+      this.#end(next, () => next.record.writeNow())
     }
-    // `#last` has resolved, but the thread's group still counts in `#left`. A caller that awaits `last` in a loop would
+    // `#last` has resolved, but the thread's record still counts in `#left`. A caller that awaits `last` in a loop would
     // spin in microtasks, and the event loop would never deliver the thread's result. So `last` gets a new promise.
     if (this.isWriting) this.#last = this.whenFree(() => undefined)
   }
 
-  /** Runs `work` while no thread is writing: at once, or after the current group. */
+  /** Runs `work` while no thread is writing: at once, or after the current record. */
   whenFree<Result>(work: () => Result): Promise<Result> {
     return runFrom(this.isFree ? undefined : this.#between, work)
   }
@@ -132,7 +132,7 @@ export class WriteQueue {
     }
   }
 
-  /** Runs `read` when the groups that were added so far are written, and before any later one is. */
+  /** Runs `read` when the records that were added so far are written, and before any later one is. */
   inOrder<Result>(read: () => Result | Promise<Result>): Promise<Result> {
     return runFrom((this.#queue.at(-1) ?? this.#onThread)?.reads, read)
   }

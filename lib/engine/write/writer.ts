@@ -1,10 +1,10 @@
 // Writer: the start of the write path. It makes reads and writes take effect in the order of their calls.
 //
-// A write call only encodes its operations into a batch, which it shares with the calls around it: the *open group*.
-// The group is *submitted* by the next microtask, when it has grown large, or when a read begins (`drain`). Later
-// writes then open a new group. A submitted group takes one of two ways:
+// A write call only encodes its operations into a batch, which it shares with the calls around it. They will be one
+// record of the log, the *open record*. It is *submitted* by the next microtask, when it has grown large, or when a read
+// begins (`drain`). Later writes then open a new record. A submitted record takes one of two ways:
 //
-// - Usually group-writer.ts writes it at once to the log and the memtable. It is then *applied*: reads see it.
+// - Usually record-writer.ts writes it at once to the log and the memtable. It is then *applied*: reads see it.
 // - It waits in the write queue (write-queue.ts) if it is so large that a thread has to write it, or if that queue is
 //   not empty.
 //
@@ -19,11 +19,11 @@ import { Batch } from '../../bytes/batch.ts'
 import { limits } from '../../options/options.ts'
 import { Completion, type Deriving } from './derived.ts'
 import type { WriteObservers } from './observer.ts'
-import { durablePart, newGroup, type WriteGroup } from './pending-record.ts'
-import { GroupWriter, type GroupWriterContext } from './record-writer.ts'
+import { durablePart, newRecord, type PendingRecord } from './pending-record.ts'
+import { RecordWriter, type RecordWriterContext } from './record-writer.ts'
 import { WriteQueue } from './write-queue.ts'
 
-export interface WriterContext extends GroupWriterContext {
+export interface WriterContext extends RecordWriterContext {
   /** Why all direct writes are refused: in a cluster member, writes go through Raft. */
   readonly refusal: Error | undefined
 }
@@ -38,12 +38,12 @@ const deferredWeight = 8
 export class Writer {
   readonly #context: WriterContext
   #batch = new Batch()
-  /** The promises of the open group, whose operations are in `#batch`. Undefined if no group is open. */
-  #group: WriteGroup | undefined
-  /** Groups that are too large for the event loop, and the groups behind them. */
+  /** The promises of the open record, whose operations are in `#batch`. Undefined if no record is open. */
+  #record: PendingRecord | undefined
+  /** Records that are too large for the event loop, and the records behind them. */
   readonly #queue: WriteQueue
-  readonly #groups: GroupWriter
-  /** The last sequence of the groups in the write queue. A deferred write counts once its operations are known. */
+  readonly #recordWriter: RecordWriter
+  /** The last sequence of the records in the write queue. A deferred write counts once its operations are known. */
   #queuedSequence = 0
   /** The number of deferred writes in the write queue. */
   #deferred = 0
@@ -61,23 +61,23 @@ export class Writer {
   constructor(context: WriterContext) {
     this.#context = context
     this.#queue = new WriteQueue(context.turn)
-    this.#groups = new GroupWriter(context, () => this.#queue.isWriting)
+    this.#recordWriter = new RecordWriter(context, () => this.#queue.isWriting)
   }
 
   get failure(): Error | undefined {
-    return this.#groups.failure
+    return this.#recordWriter.failure
   }
 
   get observers(): WriteObservers {
-    return this.#groups.observers
+    return this.#recordWriter.observers
   }
 
   get isStalled(): boolean {
-    return this.#groups.backpressure.isStalled
+    return this.#recordWriter.backpressure.isStalled
   }
 
   get counts(): { operations: number; records: number; payloadBytes: number; stalls: number } {
-    return { ...this.#groups.counts, stalls: this.#groups.backpressure.stalls }
+    return { ...this.#recordWriter.counts, stalls: this.#recordWriter.backpressure.stalls }
   }
 
   put(
@@ -98,7 +98,7 @@ export class Writer {
   putZeroCopy(space: number, puts: Spans, sync: boolean): Promise<void> {
     const refusal = this.#refusal() ?? this.#context.health.refusal
     if (refusal !== undefined) return Promise.reject(refusal)
-    if (this.#batch.operations + puts.count - puts.from > limits.slicedOperations && this.#group !== undefined)
+    if (this.#batch.operations + puts.count - puts.from > limits.slicedOperations && this.#record !== undefined)
       this.#submit()
     this.#batch.putZeroCopy(space, puts)
     return this.#join(sync)
@@ -140,7 +140,7 @@ export class Writer {
     const { refusal: full } = this.#context.health
     if (full !== undefined && begun.puts > 0) throw full
     begun.endBatch()
-    if (this.#group !== undefined) this.#submit()
+    if (this.#record !== undefined) this.#submit()
     this.#batch = begun
     return this.#join(sync)
   }
@@ -180,7 +180,7 @@ export class Writer {
   }
 
   /**
-   * Puts the writes that `write` makes into separate groups, which are marked `isOwn`. A server that shares the
+   * Puts the writes that `write` makes into separate records, which are marked `isOwn`. A server that shares the
    * database with a program uses the mark to tell its own writes from those of the program (observer.ts).
    */
   own<Result>(write: () => Result): Result {
@@ -194,14 +194,14 @@ export class Writer {
     }
   }
 
-  /** Queues a batch whose index entries cannot be computed yet, as a group by itself. */
+  /** Queues a batch whose index entries cannot be computed yet, as a record by itself. */
   #defer(completion: Completion, sync: boolean): Promise<void> {
     const { batch } = completion
-    const group = newGroup()
-    group.isDurable = sync || this.#context.durability === 'sync'
-    group.isOwn = this.#isOwn
-    group.weight = batch.operations * deferredWeight
-    const result = group.isDurable ? durablePart(group) : group.written
+    const record = newRecord()
+    record.isDurable = sync || this.#context.durability === 'sync'
+    record.isOwn = this.#isOwn
+    record.weight = batch.operations * deferredWeight
+    const result = record.isDurable ? durablePart(record) : record.written
     const writeNow = (): void => {
       this.#deferred--
       try {
@@ -209,17 +209,19 @@ export class Writer {
         completion.finish()
         batch.finish()
         this.#queuedSequence += batch.operations
-        this.#groups.write(group, batch)
+        this.#recordWriter.write(record, batch)
       } catch (error) {
-        group.reject(error as Error)
-        group.rejectDurable(error as Error)
+        record.reject(error as Error)
+        record.rejectDurable(error as Error)
       }
     }
     // The queue keeps the old batch. The new one starts small, because many deferred batches may wait at once.
     this.#batch = new Batch(512)
     this.#queuedSequence = this.#submittedSequence()
     this.#deferred++
-    this.#groups.track(this.#queue.add({ weight: group.weight, prepare: () => completion.prepare(true), writeNow }))
+    this.#recordWriter.track(
+      this.#queue.add({ weight: record.weight, prepare: () => completion.prepare(true), writeNow })
+    )
     return result
   }
 
@@ -236,21 +238,21 @@ export class Writer {
       this.#deferred--
       this.#atFront(() => work(true))
     }
-    this.#groups.track(this.#queue.add({ weight: 1, prepare: () => this.#atFront(() => work(false)), writeNow }))
+    this.#recordWriter.track(this.#queue.add({ weight: 1, prepare: () => this.#atFront(() => work(false)), writeNow }))
   }
 
   /** Deferred work has installed loaded tables, which took this many sequences. They count as one record. */
   noteLoaded(sequences: number): void {
     this.#queuedSequence += sequences
-    this.#groups.counts.records++
+    this.#recordWriter.counts.records++
   }
 
-  /** Runs deferred work. The open group belongs to later calls, so it is set aside, and the work gets a new one. */
+  /** Runs deferred work. The open record belongs to later calls, so it is set aside, and the work gets a new one. */
   #atFront<Result>(work: () => Result): Result {
-    const [batch, group, { beforeNext }] = [this.#batch, this.#group, this]
+    const [batch, record, { beforeNext }] = [this.#batch, this.#record, this]
     this.#frontBatch ??= new Batch()
     this.#batch = this.#frontBatch
-    this.#group = this.beforeNext = undefined
+    this.#record = this.beforeNext = undefined
     this.#isAtFront = true
     try {
       return work()
@@ -259,7 +261,7 @@ export class Writer {
       this.#submit()
       this.#isAtFront = false
       this.#batch = batch
-      this.#group = group
+      this.#record = record
       this.beforeNext = beforeNext
     }
   }
@@ -273,13 +275,13 @@ export class Writer {
   }
 
   /**
-   * Has to precede a read: submits the open group. Returns undefined if all earlier writes are applied, or else a
+   * Has to precede a read: submits the open record. Returns undefined if all earlier writes are applied, or else a
    * promise that resolves when they are. It does not wait for a sync.
    */
   drain(): Promise<unknown> | undefined {
     this.interrupt()
-    this.#groups.hasRead = true
-    if (this.#group !== undefined) this.#submit()
+    this.#recordWriter.hasRead = true
+    if (this.#record !== undefined) this.#submit()
     return this.#isAtFront ? undefined : this.#queue.last
   }
 
@@ -299,8 +301,8 @@ export class Writer {
   /** `drain` for synchronous reads: blocks until all earlier writes are applied. */
   drainSync(): void {
     this.interrupt()
-    this.#groups.hasRead = true
-    if (this.#group !== undefined) this.#submit()
+    this.#recordWriter.hasRead = true
+    if (this.#record !== undefined) this.#submit()
     if (this.#queue.last === undefined || this.#isAtFront) return
     native.waitForWrites(this.#context.engine)
     this.#queue.writeNow()
@@ -318,13 +320,13 @@ export class Writer {
     return this.#submittedSequence()
   }
 
-  // The last sequence of the submitted groups.
+  // The last sequence of the submitted records.
   #submittedSequence(): number {
     const isApplied = this.#queue.last === undefined || this.#isAtFront
     return isApplied ? native.visibleSequence(this.#context.engine) : this.#queuedSequence
   }
 
-  /** Runs `work` while no thread uses the log or the memtable: at once, or after the large group in progress. */
+  /** Runs `work` while no thread uses the log or the memtable: at once, or after the large record in progress. */
   whenFree<Result>(work: () => Result): Promise<Result> {
     return this.#queue.whenFree(work)
   }
@@ -353,66 +355,66 @@ export class Writer {
   #refusal(): Error | undefined {
     this.interrupt()
     if (this.#closed && !this.#isAtFront) return new VarveError('VARVE_CLOSED', 'The database is closed.')
-    return this.#groups.failure ?? this.#context.refusal
+    return this.#recordWriter.failure ?? this.#context.refusal
   }
 
-  /** Returns the promise for the operations that were just added to `#batch`, and opens a group if none is open. */
+  /** Returns the promise for the operations that were just added to `#batch`, and opens a record if none is open. */
   #join(sync: boolean): Promise<void> {
-    let group = this.#group
-    if (group === undefined) {
-      group = newGroup()
-      this.#group = group
+    let record = this.#record
+    if (record === undefined) {
+      record = newRecord()
+      this.#record = record
       void resolved.then(() => {
-        if (this.#group === group) this.#submit()
+        if (this.#record === record) this.#submit()
       })
     }
     const isDurable = sync || this.#context.durability === 'sync'
-    if (!isDurable) group.isDurable = false
-    const result = isDurable ? durablePart(group) : group.written
+    if (!isDurable) record.isDurable = false
+    const result = isDurable ? durablePart(record) : record.written
     if (this.#batch.payloadBytes >= limits.slicedBytes) this.#submit()
     return result
   }
 
-  /** Ends the open group, and writes it or adds it to the write queue. */
+  /** Ends the open record, and writes it or adds it to the write queue. */
   #submit(): void {
-    const group = this.#group
+    const record = this.#record
     const batch = this.#batch
-    if (group === undefined) return
-    this.#group = undefined
-    group.isOwn = this.#isOwn
-    group.weight = batch.operations
+    if (record === undefined) return
+    this.#record = undefined
+    record.isOwn = this.#isOwn
+    record.weight = batch.operations
     batch.finish()
     if (batch.operations === 0) {
-      this.#groups.answer(group)
+      this.#recordWriter.answer(record)
       return
     }
     const isLarge = batch.operations > limits.slicedOperations || batch.payloadBytes > limits.slicedBytes
     if (this.#isAtFront) this.#queuedSequence += batch.operations
-    if (!this.#isAtFront && (isLarge || this.#queue.last !== undefined)) this.#enqueue(group, batch, isLarge)
-    else this.#groups.write(group, batch)
+    if (!this.#isAtFront && (isLarge || this.#queue.last !== undefined)) this.#enqueue(record, batch, isLarge)
+    else this.#recordWriter.write(record, batch)
   }
 
-  #enqueue(group: WriteGroup, batch: Batch, isLarge: boolean): void {
+  #enqueue(record: PendingRecord, batch: Batch, isLarge: boolean): void {
     this.#batch = new Batch()
     this.#queuedSequence = this.#submittedSequence() + batch.operations
     const written = this.#queue.add({
       weight: batch.operations,
-      start: isLarge ? () => this.#groups.writeOnThread(group, batch) : undefined,
-      writeNow: () => this.#groups.write(group, batch)
+      start: isLarge ? () => this.#recordWriter.writeOnThread(record, batch) : undefined,
+      writeNow: () => this.#recordWriter.write(record, batch)
     })
-    this.#groups.track(written)
+    this.#recordWriter.track(written)
   }
 
   /** Refuses all further writes. Returns the error to report to callers. */
   poison(cause: Error): Error {
-    return this.#groups.poison(cause)
+    return this.#recordWriter.poison(cause)
   }
 
   /** Finishes accepted writes and refuses later ones. */
   async close(): Promise<void> {
     this.interrupt()
-    if (this.#group !== undefined) this.#submit()
+    if (this.#record !== undefined) this.#submit()
     this.#closed = true
-    await this.#groups.idle()
+    await this.#recordWriter.idle()
   }
 }

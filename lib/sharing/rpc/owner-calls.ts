@@ -141,7 +141,7 @@ export class OwnerCalls {
     }
   }
 
-  /** Writes a put or a delete. Those of one write group share their promise. */
+  /** Writes a put or a delete. Those of one log record share their promise. */
   single(operation: LoggedOperation, sync: boolean, indexed: Set<KnownSpace>, refusals?: Refusals): Promise<void> {
     const { writer, spaces } = this.#context
     try {

@@ -6,7 +6,7 @@ import { timers } from '../../../../lib/base/timers.ts'
 import { Flusher } from '../../../../lib/engine/compaction/flusher.ts'
 import { LeveledPicker } from '../../../../lib/engine/compaction/leveled.ts'
 import { Backpressure } from '../../../../lib/engine/write/backpressure.ts'
-import { newGroup } from '../../../../lib/engine/write/pending-record.ts'
+import { newRecord } from '../../../../lib/engine/write/pending-record.ts'
 import { open } from '../../../../lib/index.ts'
 import { limits } from '../../../../lib/options/options.ts'
 import { scratch } from '../../../support/directory.ts'
@@ -26,7 +26,7 @@ function msFor(level0: number, groups: number, bytes: number, entryBytes = 100):
   const backpressure = new Backpressure({ tree, memtableBytes: 16 << 20, turn: { spend() {} } } as never, () => {})
   for (let i = 0; i < groups; i++) {
     backpressure.noteWritten(bytes, bytes / entryBytes)
-    backpressure.admit(newGroup())
+    backpressure.admit(newRecord())
   }
   return nowMs
 }

@@ -148,8 +148,8 @@ export const productionMutants: readonly SimulatedMutant[] = [
     edits: [
       {
         file: 'lib/engine/log/log.ts',
-        find: '        group.reject(toVarveError(error))\n',
-        replace: '        group.resolve()\n'
+        find: '        waiter.reject(toVarveError(error))\n',
+        replace: '        waiter.resolve()\n'
       }
     ]
   },
