@@ -45,7 +45,7 @@ interface Name {
   readonly text: string
   /** The length with quotes and colon, which is at least 4. */
   readonly length: number
-  /** The first and the last four of these bytes, and the groups of four between them. Groups may overlap. */
+  /** The first and the last four of these bytes, and the words of four bytes between them. Words may overlap. */
   readonly first: number
   readonly last: number
   readonly middle: readonly number[]

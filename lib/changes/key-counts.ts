@@ -11,22 +11,22 @@ import { type LoggedOperation, operationsOf } from '../bytes/batch-reader.ts'
 import {
   Changes,
   type CountRequest,
-  groupsMax,
   type KeyCount,
   type KeyCounter,
   keysIn,
   type Moment,
   nothingCounted,
-  type RangeGroup,
+  type RangeSection,
   type Recalled,
   recall,
-  recount
+  recount,
+  sectionsMax
 } from '../engine/read/counted-ranges.ts'
 import type { Lineage } from '../engine/tree/lineage.ts'
 import type { History, LogEnd, LogRecord } from './history.ts'
 
 interface Known {
-  readonly groups: readonly RangeGroup[]
+  readonly sections: readonly RangeSection[]
   /** The ranges know all writes up to here. */
   readonly end: LogEnd
   readonly lineage: Lineage
@@ -72,7 +72,7 @@ export class KeyCounts implements KeyCounter {
     const counts = this.#spaces.get(space)
     if (counts?.known === undefined || counts.known.lineage !== this.#history.lineage) return undefined
     if (counts.known.end.sequence < moment.sequence) counts.known = this.#withRecentWrites(counts.known, space)
-    return counts.known.end.sequence < moment.sequence ? undefined : recall(counts.known.groups, range, moment)
+    return counts.known.end.sequence < moment.sequence ? undefined : recall(counts.known.sections, range, moment)
   }
 
   /** The tables were replaced. */
@@ -101,10 +101,13 @@ export class KeyCounts implements KeyCounter {
       return snapshot.engine ?? context.engine
     }
     const options = { space, sequence: snapshot.sequence, nowMs, turn: context.turn, engine, readMax }
-    const { groups, count } = await recount(known.groups, range, options)
+    const { sections, count } = await recount(known.sections, range, options)
     const isProgress = count !== undefined || (counts.known === before && !isSpare)
     if (isProgress && known.end.sequence >= snapshot.sequence)
-      counts.known = { ...known, groups: groups.length > groupsMax ? nothingCounted(known.end.sequence) : groups }
+      counts.known = {
+        ...known,
+        sections: sections.length > sectionsMax ? nothingCounted(known.end.sequence) : sections
+      }
     return count && { keys: count.keys, expiring: count.expiring, expirySumMs: count.expirySumMs }
   }
 
@@ -121,11 +124,11 @@ export class KeyCounts implements KeyCounter {
       return [history.end, log.longIndex] as const
     })
     const { lineage } = history
-    const fresh = { groups: nothingCounted(end.sequence), end, lineage }
+    const fresh = { sections: nothingCounted(end.sequence), end, lineage }
     if (before?.lineage !== lineage || end.sequence < snapshot.sequence || longIndex > before.end.index)
       return { known: fresh, isSpare: false }
     const writes = end.sequence - before.end.sequence
-    const writesMax = keysIn(before.groups) / writeCost.keys
+    const writesMax = keysIn(before.sections) / writeCost.keys
     if (writes > Math.min(writesMax, readMax / writeCost.keys)) return { known: fresh, isSpare: writes <= writesMax }
     const marked = await this.#marked(before, end, space, Math.min(writesMax, readMax / writeCost.keys))
     return { known: marked ?? fresh, isSpare: false }
@@ -134,7 +137,7 @@ export class KeyCounts implements KeyCounter {
   /** Adds the writes up to `end`; undefined if they cannot be read at the cost of `writesMax`. */
   async #marked(known: Known, end: LogEnd, space: number, writesMax: number): Promise<Known | undefined> {
     const { writer, turn } = this.#history.context
-    const changes = new Changes(known.groups)
+    const changes = new Changes(known.sections)
     let { index, sequence } = known.end
     for (let bytes = 0; index < end.index; ) {
       const records = await writer.whenFree(() => this.#recordsAfter(index))
@@ -150,7 +153,7 @@ export class KeyCounts implements KeyCounter {
       }
     }
     if (sequence !== end.sequence) return undefined
-    return { ...known, end, groups: changes.groups }
+    return { ...known, end, sections: changes.sections }
   }
 
   /** `#marked` without a pause. Returns its argument if that would take too long. */
@@ -162,7 +165,7 @@ export class KeyCounts implements KeyCounter {
     if (end.sequence <= sequence || end.sequence > sequence + recentWritesMax) return known
     const records = this.#recordsAfter(known.end.index)
     if (records?.at(-1)?.index !== end.index) return known
-    const changes = new Changes(known.groups)
+    const changes = new Changes(known.sections)
     for (const { kind, payload } of records) {
       for (const operation of kind === 'batches' ? operationsOf(payload) : []) {
         sequence++
@@ -171,7 +174,7 @@ export class KeyCounts implements KeyCounter {
         mark(changes, operation, sequence)
       }
     }
-    return sequence === end.sequence ? { ...known, end, groups: changes.groups } : known
+    return sequence === end.sequence ? { ...known, end, sections: changes.sections } : known
   }
 
   #recordsAfter(index: number): LogRecord[] | undefined {

@@ -14,13 +14,13 @@ export async function gather<Item>(items: AsyncIterable<Item> | Iterable<Item>):
   return all
 }
 
-export interface ChunkGroup {
+export interface Part {
   readonly chunks: readonly Uint8Array[]
   readonly isLast: boolean
 }
 
-/** Groups of `size` bytes, without copying. The last may be shorter, and is empty only if the content is. */
-export async function* grouped(content: Chunks, size: number, firstSize = size): AsyncGenerator<ChunkGroup> {
+/** Cuts the content into parts of `size` bytes, without copying. The last may be shorter, and is empty only if the content is. */
+export async function* inParts(content: Chunks, size: number, firstSize = size): AsyncGenerator<Part> {
   let chunks: Uint8Array[] = []
   let room = firstSize
   for await (const whole of content) {
@@ -44,7 +44,7 @@ const turnBytes = 512 << 10
 
 /** The same content, with a turn of the event loop after each short stretch. */
 export async function* paced(content: Chunks): AsyncGenerator<Uint8Array> {
-  for await (const { chunks, isLast } of grouped(content, turnBytes)) {
+  for await (const { chunks, isLast } of inParts(content, turnBytes)) {
     yield* chunks
     if (!isLast) await new Promise<void>((resolve) => timers.nextTurn(resolve))
   }
@@ -75,7 +75,7 @@ export async function* readChunks(disk: Disk, path: string): AsyncGenerator<Buff
 /** Creates a file. Resolves when its content is on disk. */
 export async function writeChunks(disk: Pick<Disk, 'append'>, path: string, content: Chunks): Promise<void> {
   let exists = false
-  for await (const { chunks } of grouped(content, appendBytes)) {
+  for await (const { chunks } of inParts(content, appendBytes)) {
     await disk.append(path, exists, await joined(chunks))
     exists = true
   }

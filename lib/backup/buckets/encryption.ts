@@ -12,7 +12,7 @@
 import { createCipheriv, createDecipheriv, hkdfSync } from 'node:crypto'
 import native from '#native'
 import { VarveError } from '../../base/errors.ts'
-import { type Chunks, grouped, paced } from './chunks.ts'
+import { type Chunks, inParts, paced } from './chunks.ts'
 
 const magic = Buffer.from('varvenc1')
 export const saltBytes = 32
@@ -50,7 +50,7 @@ export async function* encrypt(key: Buffer, salt: Uint8Array, name: string, cont
   header.writeUInt32LE(crcOf(header), crcOffset)
   yield header
   let index = 0
-  for await (const { chunks, isLast } of grouped(paced(content), segmentBytes)) {
+  for await (const { chunks, isLast } of inParts(paced(content), segmentBytes)) {
     const cipher = createCipheriv('aes-256-gcm', objectKey, nonceOf(index++, isLast)).setAAD(Buffer.from(name))
     yield Buffer.concat([...chunks.map((chunk) => cipher.update(chunk)), cipher.final(), cipher.getAuthTag()])
   }
@@ -60,7 +60,7 @@ export async function* encrypt(key: Buffer, salt: Uint8Array, name: string, cont
 export async function* decrypt(key: Buffer, name: string, url: string, stored: Chunks): AsyncGenerator<Buffer> {
   let objectKey: Buffer | undefined
   let index = 0
-  for await (const { chunks, isLast } of grouped(paced(stored), segmentBytes + tagBytes, headerBytes)) {
+  for await (const { chunks, isLast } of inParts(paced(stored), segmentBytes + tagBytes, headerBytes)) {
     const bytes = Buffer.concat(chunks)
     if (objectKey === undefined) {
       objectKey = keyOfHeader(key, url, bytes)

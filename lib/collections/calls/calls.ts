@@ -71,7 +71,7 @@ export class CollectionCalls {
   #batch: SharedBatch | undefined
   /** The deferred calls at the end of the write queue. Further calls join them until another read or write comes. */
   #deferred: Call[] | undefined
-  /** The latest group of blocked calls. Further calls may join it until it begins. */
+  /** The latest list of blocked calls. Further calls may join it until it begins. */
   #blocked: { readonly calls: Call[]; readonly ended: Promise<void> } | undefined
   /** Once the time of this turn is used up: the promise of the next turn, and the number of calls since. */
   #pause: Promise<void> | undefined
@@ -359,7 +359,7 @@ export class CollectionCalls {
     writer.interrupt()
     this.#deferred = calls
     writer.defer(run)
-    // Any other read or write closes the group, because a call that joined it later would overtake that one.
+    // Any other read or write closes the list, because a call that joined it later would overtake that one.
     if (this.#deferred !== calls) return
     writer.beforeNext = () => {
       this.#deferred = undefined

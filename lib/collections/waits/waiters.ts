@@ -26,7 +26,7 @@ import { type QueueNode, type WaitQueue, WaitQueues } from './wait-queues.ts'
 
 /** What a waiter waits for, and how it runs. An answer is never undefined. */
 export interface Wait<Answer> {
-  /** The name of the space of its keys. If that changes, as by SWAPDB, `regroup` has to be called. */
+  /** The name of the space of its keys. If that changes, as by SWAPDB, `rebuildQueues` has to be called. */
   space(): string
   /** The bytes are not copied, and must not change. */
   readonly keys: readonly Buffer[]
@@ -199,7 +199,7 @@ export class Waiters {
   }
 
   /** If the space of a waiter has changed, rebuilds all queues and marks them as ready. */
-  regroup(): void {
+  rebuildQueues(): void {
     const spaceOf = ({ nodes }: Entry) => nodes[0]?.queue.at.space
     if (![...this.#entries].some((entry) => entry.nodes.length > 0 && spaceOf(entry) !== entry.wait.space())) return
     const linked = [...this.#entries].filter(({ nodes }) => nodes.length > 0)

@@ -4,7 +4,7 @@
 // 1. The ranges cover all keys. A range begins at its `start` and ends where the next one begins.
 // 2. A range is never modified, so that counts can run at the same time.
 // 3. Small neighbours are joined. That keeps about 2 × `rangesWanted` ranges, with a few hundred bytes for each.
-// 4. Consecutive ranges form groups, which have their sums. A count looks into only those that have changed or a bound.
+// 4. Consecutive ranges form sections, which have their sums. A count looks into only those that have changed or a bound.
 
 import native from '#native'
 import { bytesOf, textOf } from '../../base/key-text.ts'
@@ -58,7 +58,7 @@ export interface CountedRange extends KeyCount {
   readonly untilMs: number
 }
 
-export interface RangeGroup extends CountedRange {
+export interface RangeSection extends CountedRange {
   readonly parts: readonly CountedRange[]
 }
 
@@ -72,9 +72,9 @@ export interface Recount extends Pick<CountContext, 'space' | 'sequence' | 'nowM
 const never = Number.POSITIVE_INFINITY
 const keysMin = 64
 const rangesWanted = 16_384
-const groupRangesMax = 64
-/** Only counts with very many different bounds leave more groups. These are then forgotten. */
-export const groupsMax = 4_096
+const sectionRangesMax = 64
+/** Only counts with very many different bounds leave more sections. These are then forgotten. */
+export const sectionsMax = 4_096
 /** A range with a longer start has more keys in proportion. */
 const startBytes = 256
 /** To begin a scan takes about as long as to count this many keys. */
@@ -84,8 +84,8 @@ export const noKeys: KeyCount = { keys: 0, expiring: 0, expirySumMs: 0 }
 
 const noParts: readonly CountedRange[] = []
 
-/** Ranges, groups and sums are all made here, because V8 adds up objects of one shape much faster. */
-class Sum implements RangeGroup {
+/** Ranges, sections and sums are all made here, because V8 adds up objects of one shape much faster. */
+class Sum implements RangeSection {
   readonly start: string
   readonly parts: readonly CountedRange[]
   keys = 0
@@ -138,36 +138,36 @@ function markChanged(ranges: CountedRange[], at: number, sequence: number): void
   ranges[at] = uncounted(start, sequence, keys)
 }
 
-const groupOf = (parts: readonly CountedRange[]): RangeGroup => new Sum((parts[0] as CountedRange).start, parts)
+const sectionOf = (parts: readonly CountedRange[]): RangeSection => new Sum((parts[0] as CountedRange).start, parts)
 
-export const nothingCounted = (sequence: number): RangeGroup[] => [groupOf([uncounted('', sequence)])]
+export const nothingCounted = (sequence: number): RangeSection[] => [sectionOf([uncounted('', sequence)])]
 
-/** Notes writes in a copy of the groups. */
+/** Notes writes in a copy of the sections. */
 export class Changes {
-  readonly #groups: readonly RangeGroup[]
-  /** By the position of their group. */
+  readonly #sections: readonly RangeSection[]
+  /** By the position of their section. */
   readonly #parts = new Map<number, CountedRange[]>()
 
-  constructor(groups: readonly RangeGroup[]) {
-    this.#groups = groups
+  constructor(sections: readonly RangeSection[]) {
+    this.#sections = sections
   }
 
-  get groups(): readonly RangeGroup[] {
-    if (this.#parts.size === 0) return this.#groups
-    const groups = [...this.#groups]
-    for (const [at, parts] of this.#parts) groups[at] = groupOf(parts)
-    return groups
+  get sections(): readonly RangeSection[] {
+    if (this.#parts.size === 0) return this.#sections
+    const sections = [...this.#sections]
+    for (const [at, parts] of this.#parts) sections[at] = sectionOf(parts)
+    return sections
   }
 
   /** A write of the keys from `first` to `last`. Returns the number of ranges that it has changed. */
   mark(first: string, last: string | undefined, sequence: number): number {
     const isReached = (range: CountedRange | undefined) =>
       range !== undefined && (last === undefined || range.start <= last)
-    const groups = this.#groups
+    const sections = this.#sections
     let marked = 0
-    for (let group = positionOf(groups, first); isReached(groups[group]); group++) {
-      const parts = this.#parts.get(group) ?? [...(groups[group] as RangeGroup).parts]
-      this.#parts.set(group, parts)
+    for (let section = positionOf(sections, first); isReached(sections[section]); section++) {
+      const parts = this.#parts.get(section) ?? [...(sections[section] as RangeSection).parts]
+      this.#parts.set(section, parts)
       for (let at = positionOf(parts, first); isReached(parts[at]); at++, marked++) markChanged(parts, at, sequence)
     }
     return marked
@@ -192,7 +192,7 @@ interface Bounds {
 const boundsOf = ({ gte, lt }: Range): Bounds => ({ gte: gte === undefined ? '' : textOf(gte), lt: lt && textOf(lt) })
 
 /** Reads no key. Returns undefined unless all counted ranges that the range touches hold. */
-export function recall(groups: readonly RangeGroup[], range: Range, moment: Moment): Recalled | undefined {
+export function recall(sections: readonly RangeSection[], range: Range, moment: Moment): Recalled | undefined {
   const { gte, lt } = boundsOf(range)
   const recalled: Recalled = { keys: 0, edges: [] }
   const add = (ranges: readonly CountedRange[], endKey: string | undefined): boolean => {
@@ -205,26 +205,26 @@ export function recall(groups: readonly RangeGroup[], range: Range, moment: Mome
       const isCutBelow = at === first && one.start < gte
       const isCutAbove = at === last && lt !== undefined && (end === undefined || lt < end)
       const isCut = isCutBelow || isCutAbove
-      if (isCut && ranges === groups) {
-        if (!add((one as RangeGroup).parts, end)) return false
+      if (isCut && ranges === sections) {
+        if (!add((one as RangeSection).parts, end)) return false
       } else if (!holds(one, moment)) return false
       else if (isCut) recalled.edges.push(rangeOf(isCutBelow ? gte : one.start, isCutAbove ? lt : end))
       else recalled.keys += one.keys
     }
     return true
   }
-  return add(groups, undefined) ? recalled : undefined
+  return add(sections, undefined) ? recalled : undefined
 }
 
 const rangeOf = (gte: string, lt: string | undefined): Range =>
   lt === undefined ? { gte: bytesOf(gte) } : { gte: bytesOf(gte), lt: bytesOf(lt) }
 
-/** Returns the groups for the next count, and the sum within the bounds, unless `readMax` is too small for that. */
+/** Returns the sections for the next count, and the sum within the bounds, unless `readMax` is too small for that. */
 export async function recount(
-  known: readonly RangeGroup[],
+  known: readonly RangeSection[],
   range: Range,
   options: Recount
-): Promise<{ groups: RangeGroup[]; count: CountedRange | undefined }> {
+): Promise<{ sections: RangeSection[]; count: CountedRange | undefined }> {
   const { gte, lt } = boundsOf(range)
   const pass = new Pass(options, keysIn(known))
   const first = positionOf(known, gte)
@@ -232,25 +232,25 @@ export async function recount(
   const isSettled = (at: number): boolean =>
     (at > first || known[at]?.start === gte) &&
     (at < last || lt === undefined) &&
-    pass.isSettled(known[at] as RangeGroup)
-  const groups = known.slice(0, first)
+    pass.isSettled(known[at] as RangeSection)
+  const sections = known.slice(0, first)
   for (let at = first; at <= last; ) {
-    const group = known[at] as RangeGroup
+    const section = known[at] as RangeSection
     if (isSettled(at)) {
-      pass.skip(group)
-      groups.push(group)
+      pass.skip(section)
+      sections.push(section)
       at++
       continue
     }
     const old: CountedRange[] = []
-    do old.push(...(known[at++] as RangeGroup).parts)
+    do old.push(...(known[at++] as RangeSection).parts)
     while (at <= last && !isSettled(at))
-    const bounds = { gte: gte > group.start ? gte : group.start, lt: at > last ? lt : undefined }
+    const bounds = { gte: gte > section.start ? gte : section.start, lt: at > last ? lt : undefined }
     const ranges = await recountRanges(old, known[at]?.start, bounds, pass)
-    const size = Math.ceil(ranges.length / Math.ceil(ranges.length / groupRangesMax))
-    for (let i = 0; i < ranges.length; i += size) groups.push(groupOf(ranges.slice(i, i + size)))
+    const size = Math.ceil(ranges.length / Math.ceil(ranges.length / sectionRangesMax))
+    for (let i = 0; i < ranges.length; i += size) sections.push(sectionOf(ranges.slice(i, i + size)))
   }
-  return { groups: groups.concat(known.slice(last + 1)), count: pass.count }
+  return { sections: sections.concat(known.slice(last + 1)), count: pass.count }
 }
 
 /** The last of the ranges ends at `endKey`. */
@@ -316,13 +316,13 @@ class Pass {
     return holds(range, this.#options)
   }
 
-  /** Whether the group's sums hold, and few of its ranges could be joined. */
-  isSettled(group: RangeGroup): boolean {
-    return this.holds(group) && 3 * group.keys >= (group.parts.length - 1) * this.#keysPerRange
+  /** Whether the section's sums hold, and few of its ranges could be joined. */
+  isSettled(section: RangeSection): boolean {
+    return this.holds(section) && 3 * section.keys >= (section.parts.length - 1) * this.#keysPerRange
   }
 
-  skip(group: RangeGroup): void {
-    this.#sum.add(group)
+  skip(section: RangeSection): void {
+    this.#sum.add(section)
   }
 
   add(range: CountedRange, isCounted = this.holds(range)): void {

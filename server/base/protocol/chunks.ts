@@ -70,16 +70,16 @@ const isLongAggregate = (reply: Reply): boolean =>
 
 /** Splits a map or a nested array, such as the result of a query. Other replies may share it, so it is not consumed. */
 function* splitAggregate(reply: Reply, version: 2 | 3 | undefined, depth = 1): Generator<Reply, void> {
-  let groups: readonly (readonly Reply[])[] = []
+  let lists: readonly (readonly Reply[])[] = []
   if (reply.kind === 'array') {
     yield headOf(reply.items.length)
-    groups = [reply.items]
+    lists = [reply.items]
   } else if (reply.kind === 'map' && version !== undefined) {
     yield headOf(2 * reply.pairs.length, version === 3 ? 'map' : 'array')
-    groups = reply.pairs
+    lists = reply.pairs
   } else yield reply
-  for (const group of groups) {
-    for (const item of group) {
+  for (const list of lists) {
+    for (const item of list) {
       // The outbox frees a part that is a value of this size, but a result may have the same value twice.
       if (item.kind === 'value' && item.value.length >= wholeAggregateBytesMax) yield* splitValue(item, undefined)
       else if (depth < splitDepthMax && isLongAggregate(item)) yield* splitAggregate(item, version, depth + 1)

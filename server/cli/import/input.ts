@@ -13,7 +13,7 @@ export interface Input {
   readonly total: number | undefined
   /** How much of `total` has been read. */
   done(): number
-  /** Yields the items in groups. A group has to be used up before the next one. */
+  /** Yields the items in batches. A batch has to be used up before the next one. */
   items(): AsyncIterable<Iterable<Item>>
   close(): Promise<void>
 }

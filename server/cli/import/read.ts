@@ -26,8 +26,8 @@ export const isCommand = (item: Item): item is FileCommand => 'words' in item
 export const isEntry = (item: Item): item is FileEntry => 'key' in item
 
 /**
- * Yields the items in groups, one for each chunk of the file, because an asynchronous step for each item would take
- * longer than reading it. A group has to be used up before the next one.
+ * Yields the items in batches, one for each chunk of the file, because an asynchronous step for each item would take
+ * longer than reading it. A batch has to be used up before the next one.
  */
 export async function* readItems(
   format: TextFormat,

@@ -70,7 +70,7 @@ export interface Observer {
   putting?(key: Key, db: ObservedKeyspace): void
   notified?(event: string, key: Key, db: ObservedKeyspace): void
   executed?(executed: Executed, client: ObservedClient): void
-  /** The time is measured for a group of requests, and divided equally among them. */
+  /** The time is measured for the requests that ran together, and divided equally among them. */
   answered?(request: ObservedRequest, client: ObservedClient, reply: Reply, micros: number): void
   answeredBurst?(answered: AnsweredBurst, client: ObservedClient, micros: number): void
 }

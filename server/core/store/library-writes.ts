@@ -33,7 +33,7 @@ export class LibraryWrites implements WriteListener {
 
   setPositions(positions: readonly number[]): void {
     this.#positions = positions
-    this.waiters.regroup()
+    this.waiters.rebuildQueues()
   }
 
   spaceOf(database: number): string {

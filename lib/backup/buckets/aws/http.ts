@@ -5,7 +5,7 @@ import { type ClientRequest, request as httpRequest, type IncomingHttpHeaders } 
 import { request as httpsRequest } from 'node:https'
 import { onAbort } from '../../../base/abort.ts'
 import { timers } from '../../../base/timers.ts'
-import { grouped, paced, sizeOf } from '../chunks.ts'
+import { inParts, paced, sizeOf } from '../chunks.ts'
 
 export interface HttpRequest {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE'
@@ -85,7 +85,7 @@ export function send({
 
 async function writeBody(request: ClientRequest, body: readonly Uint8Array[], onProgress: () => void): Promise<void> {
   // A socket that takes each write at once would never let the event loop continue.
-  for await (const { chunks, isLast } of grouped(paced(body), writeBytes)) {
+  for await (const { chunks, isLast } of inParts(paced(body), writeBytes)) {
     if (request.destroyed) return
     const written = chunks.map((chunk) => new Promise((resolve) => request.write(chunk, resolve)))
     if (isLast) request.end()

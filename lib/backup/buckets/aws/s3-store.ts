@@ -3,7 +3,7 @@
 // proxy is never taken for an empty bucket.
 
 import { createHash } from 'node:crypto'
-import { type Chunks, grouped, sizeOf } from '../chunks.ts'
+import { type Chunks, inParts, sizeOf } from '../chunks.ts'
 import { coldCode, coldError } from '../cold.ts'
 import {
   bucketError,
@@ -63,7 +63,7 @@ export class S3Store implements ObjectStore {
     const etags: string[] = []
     let uploadId: string | undefined
     try {
-      for await (const { chunks: body, isLast } of grouped(content, partSizeFor(size))) {
+      for await (const { chunks: body, isLast } of inParts(content, partSizeFor(size))) {
         if (!isLast) uploadId ??= await this.#beginUpload(key, call)
         const query = uploadId === undefined ? {} : { partNumber: String(etags.length + 1), uploadId }
         etags.push(await this.#client.request({ method: 'PUT', key, query, body, read: etagOf }, call))

@@ -41,22 +41,22 @@ const administration =
 function commands(survey: Survey): Finding[] {
   if (survey.calls === undefined) return []
   const used = [...survey.calls].filter(([, calls]) => calls > 0).sort(([, a], [, b]) => b - a)
-  const groups = new Map<string, { reason: string; isOfTools: boolean; calls: [string, number][] }>()
+  const byReason = new Map<string, { reason: string; isOfTools: boolean; calls: [string, number][] }>()
   for (const [name, calls] of used) {
     const support = supportOf(name)
     if (support.isOffered) continue
     const [{ reason }, isOfTools] = [support, administration.test(name)]
-    const group = groups.get(`${isOfTools} ${reason}`) ?? { reason, isOfTools, calls: [] }
-    group.calls.push([name.toUpperCase().replace('|', ' '), calls])
-    groups.set(`${isOfTools} ${reason}`, group)
+    const refused = byReason.get(`${isOfTools} ${reason}`) ?? { reason, isOfTools, calls: [] }
+    refused.calls.push([name.toUpperCase().replace('|', ' '), calls])
+    byReason.set(`${isOfTools} ${reason}`, refused)
   }
-  const missing = [...groups.values()].map(({ reason, isOfTools, calls }): Finding => {
+  const missing = [...byReason.values()].map(({ reason, isOfTools, calls }): Finding => {
     const list = calls.map(([name, count]) => `${name} (${plural(count, 'call')})`).join(', ')
     const advice = isOfTools ? 'This concerns replicas and tools for operators' : 'Change the programs that call this'
     const finding = (isOfTools ? warning : bad)('commands', `${list}: ${reason}. ${advice}`)
     return { ...finding, calls: Object.fromEntries(calls) }
   })
-  const offered = used.length - sumOf([...groups.values()].map(({ calls }) => calls.length))
+  const offered = used.length - sumOf([...byReason.values()].map(({ calls }) => calls.length))
   const uptime = Math.min(...numbersOf(survey, 'uptime_in_seconds'))
   const since = uptime < 172_800 ? `${(uptime / 3_600).toFixed(1)} hours` : `${Math.floor(uptime / 86_400)} days`
   const text = `varve offers ${offered} of the ${used.length} commands called since the start ${since} ago, or since CONFIG RESETSTAT`

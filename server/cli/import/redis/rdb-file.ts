@@ -22,8 +22,8 @@ export interface RdbFile extends Input {
 
 /** A part ends with the read that reaches one of these sizes. */
 const partMax = { elements: 1_000, bytes: 2 ** 18 } as const
-/** A group of items ends at one of these sizes, so that signals and the replies of a server are handled. */
-const groupMax = { records: 1_000, bytes: 2 ** 20 } as const
+/** A batch of items ends at one of these sizes, so that signals and the replies of a server are handled. */
+const batchMax = { records: 1_000, bytes: 2 ** 20 } as const
 
 /** Ends the program if the file is damaged, or has something that varve cannot hold. */
 export async function openRdb(path: string, options: RdbOptions): Promise<RdbFile> {
@@ -54,7 +54,7 @@ export function inputOfRdb(
     placeOf: placeIn(name),
     async *items() {
       const reader = new EntryReader(walk, summary, options)
-      while (!reader.isRead) yield reader.group()
+      while (!reader.isRead) yield reader.batch()
     }
   }
 }
@@ -78,12 +78,12 @@ class EntryReader {
     this.#prefix = Buffer.from(options.prefix ?? '')
   }
 
-  *group(): Generator<Item> {
+  *batch(): Generator<Item> {
     const walk = this.#walk
     const { input } = walk
     try {
-      const end = input.offset + groupMax.bytes
-      for (let left = groupMax.records; left > 0 && input.offset < end; left--) {
+      const end = input.offset + batchMax.bytes
+      for (let left = batchMax.records; left > 0 && input.offset < end; left--) {
         const record = walk.next()
         if (record === undefined) {
           this.isRead = true

@@ -20,7 +20,7 @@ export interface BacklogQueue {
   rejectPostponed(error: Error): void
 }
 
-export const groupBytesMax: number = 8 << 20
+export const entryWritesBytesMax: number = 8 << 20
 const backlogBytesMax = 64 << 20
 const waitMsMax = 2_000
 
@@ -89,21 +89,21 @@ export class Backlog {
   }
 }
 
-/** Splits writes into the groups for one log entry each. A write that exceeds the limit is a group of its own. */
-export function groupsOf(writes: readonly Writes[]): (readonly Writes[])[] {
-  const groups: Writes[][] = []
+/** Splits writes into the lists for one log entry each. A write that exceeds the limit gets an entry of its own. */
+export function splitIntoEntries(writes: readonly Writes[]): (readonly Writes[])[] {
+  const entries: Writes[][] = []
   let bytes = Number.POSITIVE_INFINITY
   for (const write of writes) {
     const size = bytesOf(write)
     if (size === 0) continue
     bytes += size
-    if (bytes <= groupBytesMax) groups.at(-1)?.push(write)
+    if (bytes <= entryWritesBytesMax) entries.at(-1)?.push(write)
     else {
-      groups.push([write])
+      entries.push([write])
       bytes = size
     }
   }
-  return groups.length > 1 ? groups : [writes]
+  return entries.length > 1 ? entries : [writes]
 }
 
 const busy = 'Writes arrive faster than the cluster commits them. Nothing was written; try again.'

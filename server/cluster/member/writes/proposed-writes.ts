@@ -7,7 +7,7 @@ import type { LogIndex } from '../../raft/types.ts'
 
 interface Proposed {
   readonly index: LogIndex
-  readonly group: readonly Writes[]
+  readonly entryWrites: readonly Writes[]
   /** Where its writes end in the set, if it is one of the first `#inSet` entries. */
   end: number
 }
@@ -25,9 +25,9 @@ export class ProposedWrites {
     return this.#entries.length === 0
   }
 
-  add(index: LogIndex, group: readonly Writes[]): void {
-    this.#entries.push({ index, group, end: 0 })
-    const record = recordWriteIn(group)
+  add(index: LogIndex, entryWrites: readonly Writes[]): void {
+    this.#entries.push({ index, entryWrites, end: 0 })
+    const record = recordWriteIn(entryWrites)
     if (record !== undefined) [this.record, this.#recordAt] = [record, index]
   }
 
@@ -50,7 +50,7 @@ export class ProposedWrites {
     const set = this.#set
     for (; this.#inSet < this.#entries.length; this.#inSet++) {
       const entry = this.#entries[this.#inSet] as Proposed
-      for (const writes of entry.group)
+      for (const writes of entry.entryWrites)
         for (const write of isZeroCopy(writes) ? writesAt(writes) : writes) set.addForReads(write)
       entry.end = set.writes.length
     }

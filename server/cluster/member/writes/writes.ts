@@ -1,4 +1,4 @@
-// LeaderWrites: proposes writes and decisions to the group's log, and answers them once they are applied on this
+// LeaderWrites: proposes writes and decisions to the Raft log, and answers them once they are applied on this
 // member.
 //
 //   write, decide ─▶ Backlog ─▶ DecisionQueue ─▶ Driver ─▶ log and peers ─▶ committed ─▶ applied ─▶ answered
@@ -29,7 +29,7 @@ import type { ReadIndex } from '../reads/read-index.ts'
 import { shiftExpiries } from '../time/conversion.ts'
 import type { LogTime } from '../time/log-time.ts'
 import { TimedSource } from '../time/timed-source.ts'
-import { Backlog, groupBytesMax, groupsOf } from './backlog.ts'
+import { Backlog, entryWritesBytesMax, splitIntoEntries } from './backlog.ts'
 import { Proposals } from './proposals.ts'
 import { ProposedWrites } from './proposed-writes.ts'
 
@@ -170,17 +170,17 @@ export class LeaderWrites {
    * that they read had expired.
    */
   async #propose(writes: readonly Writes[], order?: readonly number[], decidedMs?: number): Promise<void> {
-    const groups = writes.length > 1 ? groupsOf(writes) : [writes]
-    // A refusal after the first group would leave the outcome unknown.
-    if (groups.length > 1) this.#disks.checkFits(writes.reduce((sum, write) => sum + bytesOf(write), 0))
+    const entries = writes.length > 1 ? splitIntoEntries(writes) : [writes]
+    // A refusal after the first entry would leave the outcome unknown.
+    if (entries.length > 1) this.#disks.checkFits(writes.reduce((sum, write) => sum + bytesOf(write), 0))
     let index = 0
     try {
-      for (const group of groups) {
+      for (const entryWrites of entries) {
         index = this.#append(
-          (batch) => this.#databases.encodeEntry(batch, group, order),
+          (batch) => this.#databases.encodeEntry(batch, entryWrites, order),
           index === 0 ? decidedMs : undefined
         )
-        this.#unapplied.add(index, group)
+        this.#unapplied.add(index, entryWrites)
       }
     } catch (error) {
       throw index === 0 ? error : new StoreError('OUTCOME_UNKNOWN', 'Only some of the writes of a batch were proposed.')
@@ -249,7 +249,7 @@ export class LeaderWrites {
     if (!hasResults) return
     if (writes.length > 0 || order !== undefined || hasExpired) {
       // A later entry may be lost, so its writes must not replace the merged puts of an earlier one.
-      const atomic = bytes <= groupBytesMax || order !== undefined ? [writes] : byDecision()
+      const atomic = bytes <= entryWritesBytesMax || order !== undefined ? [writes] : byDecision()
       const logged = atomic.map((unit) => shiftExpiries(unit, leadMs))
       return this.#propose(logged, order, time.isSet ? dueMs : undefined)
     }

@@ -1,7 +1,7 @@
 // Counters since the start of the server or the last CONFIG RESETSTAT, for INFO, LATENCY and the metrics. They are
 // cheap enough for every command: a map lookup and a few additions.
 //
-// Time is measured once for a group of commands that ran together (connection/answering.ts) and divided equally among them.
+// Time is measured once for the commands that ran together (connection/answering.ts) and divided equally among them.
 // It is the time that the server took for the reply, including the store.
 
 import { carriageReturn } from '../../../base/protocol/line-ends.ts'

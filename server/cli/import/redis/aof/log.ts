@@ -47,7 +47,7 @@ export class LogReader {
     return this.offset < this.#log.end ? { what: 'command', offset: this.offset } : undefined
   }
 
-  /** Yields the commands in groups, without MULTI and EXEC. Those of a transaction that is cut off are included. */
+  /** Yields the commands in batches, without MULTI and EXEC. Those of a transaction that is cut off are included. */
   async *commands(): AsyncGenerator<readonly LoggedCommand[]> {
     const { file, end } = this.#log
     for (let length = chunkBytes; this.offset < end; ) {

@@ -261,7 +261,9 @@ export const productionMutants: readonly SimulatedMutant[] = [
   {
     name: 'hides proposed writes from the next decision',
     seedClass: 'leaders',
-    edits: [{ file: 'server/cluster/member/writes/writes.ts', find: 'this.#unapplied.add(index, group)', replace: '' }]
+    edits: [
+      { file: 'server/cluster/member/writes/writes.ts', find: 'this.#unapplied.add(index, entryWrites)', replace: '' }
+    ]
   },
   {
     name: 'reads keys of a range whose deletion is not stored yet',
