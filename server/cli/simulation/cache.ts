@@ -35,18 +35,18 @@ export class Cache implements Workload {
     this.#random = random
   }
 
-  get groupCount(): number {
+  get objectCount(): number {
     return this.#acknowledged.length
   }
 
   perform(connection: ClientConnection): Promise<boolean> {
     this.operations++
-    if (this.groupCount === 0 || this.#random.chance(50)) return this.#write(connection)
-    return this.read(connection, this.#random.between(0, this.groupCount - 1))
+    if (this.objectCount === 0 || this.#random.chance(50)) return this.#write(connection)
+    return this.read(connection, this.#random.between(0, this.objectCount - 1))
   }
 
-  async read(connection: ClientConnection, group: number): Promise<boolean> {
-    const written = this.#acknowledged[group] as Written
+  async read(connection: ClientConnection, object: number): Promise<boolean> {
+    const written = this.#acknowledged[object] as Written
     const { key, parts, isVolatile, isEvicted: wasEvicted } = written
     const request = parts.length === 1 ? ['MGET', key] : ['LRANGE', key, '0', '-1']
     const replies = await transact(connection, [['EXISTS', key], request])

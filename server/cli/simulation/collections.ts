@@ -1,5 +1,5 @@
 // Collections: a workload on lists, sorted sets, sets and hashes, and its history. Like Transactions, it knows only
-// requests and replies, its clients never retry, and an operation stays within one group of two keys.
+// requests and replies, its clients never retry, and an operation stays within one object of two keys.
 //
 // Most members are short, so their collections are packed. A long one makes a collection large, and thousands at once
 // make a tree with inner pages, which COPY and the STORE commands then write in several batches.
@@ -9,7 +9,7 @@ import { checkHistory, type HistoryOperation, type Verdict } from './linearizabi
 import type { Random } from './random.ts'
 import type { CheckOptions, ClientConnection, RequestWords, TransactionsContext, Workload } from './transactions.ts'
 
-interface CollectionsContext extends Pick<TransactionsContext, 'random' | 'groupsInUse' | 'now' | 'isSharded'> {
+interface CollectionsContext extends Pick<TransactionsContext, 'random' | 'objectsInUse' | 'now' | 'isSharded'> {
   /** The number of members that some commands add at once. */
   readonly bulkCount?: number
 }
@@ -34,7 +34,7 @@ interface Kind {
 const bulkCount = 2_100
 /** More than a packed collection has. */
 const longBytes = 2_100
-const operationsPerGroup = 40
+const operationsPerObject = 40
 /** @see Transactions */
 const unknownWeight = 10
 
@@ -86,7 +86,7 @@ const kinds: readonly Kind[] = [
   }
 ]
 
-const kindOf = (group: number): Kind => kinds[group % kinds.length] as Kind
+const kindOf = (object: number): Kind => kinds[object % kinds.length] as Kind
 const isRead = ([name = '']: RequestWords): boolean =>
   /LEN|CARD|RANGE$|^ZRANK|MEMBERS|GETALL/.test(name) && name !== 'DELRANGE'
 
@@ -116,9 +116,9 @@ export class Collections implements Workload {
     return this.#history.length
   }
 
-  get groupCount(): number {
+  get objectCount(): number {
     const weight = this.#history.length + this.counts.unknown * unknownWeight
-    return Math.floor(weight / operationsPerGroup) + this.#context.groupsInUse
+    return Math.floor(weight / operationsPerObject) + this.#context.objectsInUse
   }
 
   check({ stepsMax }: CheckOptions = {}): Verdict<unknown, unknown> {
@@ -126,26 +126,26 @@ export class Collections implements Workload {
   }
 
   perform(connection: ClientConnection): Promise<boolean> {
-    const { random, groupsInUse } = this.#context
-    if (random.chance(2)) return this.read(connection, random.below(this.groupCount))
-    const group = this.groupCount - random.between(1, groupsInUse)
-    const requests = Array.from({ length: random.chance(15) ? random.between(2, 3) : 1 }, () => this.#request(group))
-    return this.#run(connection, group, requests)
+    const { random, objectsInUse } = this.#context
+    if (random.chance(2)) return this.read(connection, random.below(this.objectCount))
+    const object = this.objectCount - random.between(1, objectsInUse)
+    const requests = Array.from({ length: random.chance(15) ? random.between(2, 3) : 1 }, () => this.#request(object))
+    return this.#run(connection, object, requests)
   }
 
-  read(connection: ClientConnection, group: number): Promise<boolean> {
-    const { readAll } = kindOf(group)
-    return this.#run(connection, group, [readAll(this.#keyOf(group, 0)), readAll(this.#keyOf(group, 1))])
+  read(connection: ClientConnection, object: number): Promise<boolean> {
+    const { readAll } = kindOf(object)
+    return this.#run(connection, object, [readAll(this.#keyOf(object, 0)), readAll(this.#keyOf(object, 1))])
   }
 
-  #keyOf(group: number, cell: number): string {
-    return this.#context.isSharded ? `collection:{${group}}:${cell}` : `collection:${group}:${cell}`
+  #keyOf(object: number, cell: number): string {
+    return this.#context.isSharded ? `collection:{${object}}:${cell}` : `collection:${object}:${cell}`
   }
 
-  #request(group: number): RequestWords {
+  #request(object: number): RequestWords {
     const { random } = this.#context
-    const [kind, cell, draw] = [kindOf(group), random.below(2), random.below(100)]
-    const [key, other] = [this.#keyOf(group, cell), this.#keyOf(group, 1 - cell)]
+    const [kind, cell, draw] = [kindOf(object), random.below(2), random.below(100)]
+    const [key, other] = [this.#keyOf(object, cell), this.#keyOf(object, 1 - cell)]
     const member = (): string => `m${random.below(12)}`.padEnd(random.chance(8) ? longBytes : 0, '-')
     const draws = { random, key, other, member: member() }
     if (draw < 4 && !this.#bulky.has(key)) {
@@ -166,9 +166,9 @@ export class Collections implements Workload {
     ])
   }
 
-  async #run(connection: ClientConnection, group: number, call: readonly RequestWords[]): Promise<boolean> {
+  async #run(connection: ClientConnection, object: number, call: readonly RequestWords[]): Promise<boolean> {
     const { now } = this.#context
-    const operation = { key: `group ${group}`, call, calledAt: now() }
+    const operation = { key: `group ${object}`, call, calledAt: now() }
     const last = (await connection.ask(call.length === 1 ? call : [['MULTI'], ...call, ['EXEC']]))?.at(-1)
     if (last === undefined) {
       this.counts.unknown++

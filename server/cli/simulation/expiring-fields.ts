@@ -32,9 +32,9 @@ const fieldsPerHash = 3
 /** A field with this name makes its hash large, and also the index of its times. */
 const longName = 'f'.repeat(2_100)
 
-/** Each field is a group. */
+/** Each field is an object. */
 export class ExpiringFields implements Workload {
-  readonly groupCount = 4 * fieldsPerHash
+  readonly objectCount = 4 * fieldsPerHash
   /** The number of calls that have missed a field which an earlier call had found. */
   expired = 0
   readonly #context: TransactionsContext
@@ -52,34 +52,34 @@ export class ExpiringFields implements Workload {
 
   perform(connection: ClientConnection): Promise<boolean> {
     const { random } = this.#context
-    return this.#run(connection, random.below(this.groupCount), random.oneOf(commands))
+    return this.#run(connection, random.below(this.objectCount), random.oneOf(commands))
   }
 
-  read(connection: ClientConnection, group: number): Promise<boolean> {
-    return this.#run(connection, group, 'HPTTL')
+  read(connection: ClientConnection, object: number): Promise<boolean> {
+    return this.#run(connection, object, 'HPTTL')
   }
 
   check({ stepsMax }: CheckOptions = {}): Verdict<unknown, unknown> {
     return checkHistory(fieldModel, this.#history, stepsMax)
   }
 
-  async #run(connection: ClientConnection, group: number, command: Call['command']): Promise<boolean> {
+  async #run(connection: ClientConnection, object: number, command: Call['command']): Promise<boolean> {
     const { now, random } = this.#context
-    const operation = { key: `field ${group}`, call: { command, value: ++this.#serial }, calledAt: now() }
-    const last = (await connection.ask(requestsOf(group, operation.call, String(random.between(5, 150)))))?.at(-1)
+    const operation = { key: `field ${object}`, call: { command, value: ++this.#serial }, calledAt: now() }
+    const last = (await connection.ask(requestsOf(object, operation.call, String(random.between(5, 150)))))?.at(-1)
     if (last === undefined && command !== 'HGET' && command !== 'HPTTL') this.#history.push(operation)
     if (last === undefined || (last instanceof ReplyError && !last.message.includes('damaged'))) return false
     const reply = stateIn(last)
-    if (reply !== 0) this.#seen.add(group)
-    else if (this.#seen.delete(group)) this.expired++
+    if (reply !== 0) this.#seen.add(object)
+    else if (this.#seen.delete(object)) this.expired++
     this.#history.push({ ...operation, returned: { at: now(), reply } })
     return true
   }
 }
 
-function requestsOf(group: number, { command, value }: Call, ttlMs: string): RequestWords[] {
-  const key = `fields:{${Math.floor(group / fieldsPerHash)}}`
-  const name = group % (2 * fieldsPerHash) === 0 ? longName : `f${group}`
+function requestsOf(object: number, { command, value }: Call, ttlMs: string): RequestWords[] {
+  const key = `fields:{${Math.floor(object / fieldsPerHash)}}`
+  const name = object % (2 * fieldsPerHash) === 0 ? longName : `f${object}`
   if (command === 'HGET') return [[command, key, name]]
   const field = ['FIELDS', '1', name]
   const words = {

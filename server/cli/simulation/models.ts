@@ -91,27 +91,27 @@ export const counterModel: Model<Cell, Call, Reply> = {
   identify: identifyCell
 }
 
-/** A command on the cells of a group. `COPY` replaces the cell `to`, unless its source is missing. */
+/** A command on the cells of an object. `COPY` replaces the cell `to`, unless its source is missing. */
 export type Step =
   | { readonly name: 'GET' | 'DEL' | 'DELRANGE' | 'GETDEL' | 'INCR'; readonly cell: number }
   | { readonly name: 'SET' | 'SETNX'; readonly cell: number; readonly value: number }
   | { readonly name: 'COPY'; readonly cell: number; readonly to: number }
 
 /**
- * The operations on a group of cells. `run` executes steps atomically, as a command, a transaction or a script does. With
+ * The operations on the cells of an object. `run` executes steps atomically, as a command, a transaction or a script does. With
  * `watch`, it is the EXEC that ends the WATCH of this number.
  */
-export type GroupCall =
+export type CellsCall =
   | { readonly kind: 'watch'; readonly watch: number; readonly cells: readonly number[] }
   | { readonly kind: 'run'; readonly steps: readonly Step[]; readonly watch?: number }
 
 /** One value for each step; null for SET and DELRANGE. */
-export type GroupReply = readonly Cell[] | 'aborted'
+export type CellsReply = readonly Cell[] | 'aborted'
 
-export interface GroupState {
+export interface CellsState {
   readonly cells: readonly Cell[]
   /** The watches whose cells have not been written since, in ascending order of their numbers. */
-  readonly watches: readonly Extract<GroupCall, { kind: 'watch' }>[]
+  readonly watches: readonly Extract<CellsCall, { kind: 'watch' }>[]
 }
 
 /** Changes the cells, and returns the reply and the cell that the step has written. */
@@ -145,7 +145,7 @@ function executeStep(cells: Cell[], step: Step): { readonly reply: Cell; readonl
  * Cells with transactions as in Redis: EXEC executes nothing if a watched cell was written since WATCH, whatever it holds
  * by then. With `abortsFreely`, EXEC may also abort without such a write, as it does after some faults.
  */
-export function groupModel(cellCount: number, abortsFreely: boolean): Model<GroupState, GroupCall, GroupReply> {
+export function cellsModel(cellCount: number, abortsFreely: boolean): Model<CellsState, CellsCall, CellsReply> {
   return {
     name: 'transactions',
     initial: { cells: Array.from({ length: cellCount }, () => null), watches: [] },

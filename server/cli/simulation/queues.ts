@@ -28,7 +28,7 @@ function elementsIn(reply: ReplyValue): string[] {
 
 export class Queues implements Workload {
   readonly counts = { delivered: 0, empty: 0, unknown: 0 }
-  readonly groupCount = keys.length
+  readonly objectCount = keys.length
   operations = 0
   readonly #context: QueuesContext
   readonly #pushes = new Map<string, 'acknowledged' | 'refused' | 'unknown'>()
@@ -53,8 +53,8 @@ export class Queues implements Workload {
     this.#losableCount = lost.reduce((sum, { count }) => sum + count, 0)
   }
 
-  async read(connection: ClientConnection, group: number): Promise<boolean> {
-    const key = keys[group] as string
+  async read(connection: ClientConnection, object: number): Promise<boolean> {
+    const key = keys[object] as string
     const [reply] = (await this.#ask(connection, [key === 'ranked' ? 'ZRANGE' : 'LRANGE', key, '0', '-1'])) ?? []
     if (Array.isArray(reply)) this.#found.push(...elementsIn(reply))
     return Array.isArray(reply)

@@ -69,7 +69,7 @@ describe.runIf(skipUnless('partitions', canPart(), 'needs root, namespaces and i
     const think = () => pause(chosen.between(1, 10))
     const load = new Transactions({
       random: chosen,
-      groupsInUse: clientCount / 4,
+      objectsInUse: clientCount / 4,
       now: () => performance.now(),
       think,
       hasLongScripts: true
@@ -96,7 +96,7 @@ describe.runIf(skipUnless('partitions', canPart(), 'needs root, namespaces and i
       await Promise.all(clients)
     }
     // No acknowledged write may be lost.
-    const unread = Array.from({ length: load.groupCount }, (_, group) => group)
+    const unread = Array.from({ length: load.objectCount }, (_, group) => group)
     const read = async (to: ClientConnection): Promise<boolean> => {
       const group = unread.pop() as number
       const isRead = await load.read(to, group)

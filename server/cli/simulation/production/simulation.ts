@@ -154,7 +154,7 @@ class ProductionScenario implements AsyncScenario<ProductionTotals, ProductionFa
       cache: Cache
     }[kind]({
       random,
-      groupsInUse: 3,
+      objectsInUse: 3,
       now: () => scheduler.events,
       nowMs: () => scheduler.nowMs,
       think: () => this.#transactions.think(),

@@ -51,15 +51,15 @@ export class TransactionClients<Connection extends { close(): void }> {
     this.#working--
   }
 
-  /** Reads every group once. */
+  /** Reads every object once. */
   readAll(): void {
-    const { groupCount } = this.workload
-    let group = 0
+    const { objectCount } = this.workload
+    let object = 0
     void this.#work(
-      () => group === groupCount,
+      () => object === objectCount,
       async (connection) => {
-        const isRead = await this.workload.read(connection, group)
-        if (isRead) group++
+        const isRead = await this.workload.read(connection, object)
+        if (isRead) object++
         return isRead
       }
     )

@@ -163,7 +163,7 @@ class ShardScenario implements AsyncScenario<ShardTotals, ShardFaultKind> {
       cluster,
       scheduler,
       isSharded: true,
-      groupsInUse: 3,
+      objectsInUse: 3,
       bulkCount: cluster.bulkCount,
       hasLongScripts: false,
       now: () => scheduler.events,

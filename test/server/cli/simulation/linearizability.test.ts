@@ -5,11 +5,11 @@ import { checkHistory, type HistoryOperation } from '../../../../server/cli/simu
 import {
   type Call,
   type Cell,
+  type CellsCall,
+  type CellsReply,
+  cellsModel,
   counterModel,
   execute,
-  type GroupCall,
-  type GroupReply,
-  groupModel,
   type Model,
   type Reply,
   registerModel,
@@ -210,12 +210,12 @@ test('the checker agrees with brute force on random histories', () => {
 })
 
 describe('the model of transactions', () => {
-  type Told = readonly [call: GroupCall, reply?: GroupReply]
-  const run = (...steps: Step[]): GroupCall => ({ kind: 'run', steps })
+  type Told = readonly [call: CellsCall, reply?: CellsReply]
+  const run = (...steps: Step[]): CellsCall => ({ kind: 'run', steps })
   const set = { name: 'SET', cell: 0, value: 5 } as const
   const del = { name: 'DEL', cell: 0 } as const
   const watch: Told = [{ kind: 'watch', watch: 1, cells: [0] }, []]
-  const exec: GroupCall = { kind: 'run', watch: 1, steps: [{ name: 'INCR', cell: 1 }] }
+  const exec: CellsCall = { kind: 'run', watch: 1, steps: [{ name: 'INCR', cell: 1 }] }
   const read = run({ name: 'GET', cell: 0 }, { name: 'GET', cell: 1 })
 
   /** The operations follow each other. */
@@ -226,7 +226,7 @@ describe('the model of transactions', () => {
       calledAt: 2 * i,
       ...(reply === undefined ? {} : { returned: { at: 2 * i + 1, reply } })
     }))
-    return checkHistory(groupModel(2, abortsFreely), history).verdict
+    return checkHistory(cellsModel(2, abortsFreely), history).verdict
   }
 
   test('EXEC must abort after a key was created and deleted', () => {

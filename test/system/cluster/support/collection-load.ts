@@ -21,7 +21,7 @@ export class CollectionLoad {
   /** It ignores replies whenever `load` does. */
   constructor(load: Load, seed: number) {
     this.#load = load
-    this.workload = new Collections({ random: new Random(seed), groupsInUse: 4, now: () => performance.now() })
+    this.workload = new Collections({ random: new Random(seed), objectsInUse: 4, now: () => performance.now() })
   }
 
   /** Resolves when the clients have done some work. They go on until `end`. */
@@ -42,14 +42,14 @@ export class CollectionLoad {
 
   /** Reads the collections of the round from every member, and checks the whole history. */
   async check(): Promise<void> {
-    const { groupCount } = this.workload
+    const { objectCount } = this.workload
     for (const { port } of this.#load.members) {
       const connection = new DecodingClient({ port }, timeoutMs)
-      for (let group = this.#groupsRead; group < groupCount; group++)
+      for (let group = this.#groupsRead; group < objectCount; group++)
         await expect.poll(() => this.workload.read(connection, group), { timeout: 120_000 }).toBe(true)
       connection.close()
     }
-    this.#groupsRead = groupCount - 4
+    this.#groupsRead = objectCount - 4
     const { verdict, ...rest } = this.workload.check()
     expect(verdict, 'key' in rest ? rest.key : '').toBe('linearizable')
   }

@@ -14,10 +14,10 @@ interface Session {
   number: number
 }
 
-const keyOf = (group: number): string => `counter:{${group}}`
+const keyOf = (object: number): string => `counter:{${object}}`
 
 export class Counters implements Workload<Router> {
-  readonly groupCount = 4
+  readonly objectCount = 4
   readonly #random: Random
   readonly #scheduler: Scheduler
   readonly #history: HistoryOperation<Call, Reply>[] = []
@@ -35,7 +35,7 @@ export class Counters implements Workload<Router> {
   }
 
   async perform(router: Router): Promise<boolean> {
-    const key = keyOf(this.#random.below(this.groupCount))
+    const key = keyOf(this.#random.below(this.objectCount))
     const request = ['INCR', key]
     const calledAt = this.#scheduler.events
     for (;;) {
@@ -48,10 +48,10 @@ export class Counters implements Workload<Router> {
   }
 
   /** REQUIRES: all increments have ended. */
-  async read(router: Router, group: number): Promise<boolean> {
-    const [reply] = (await router.ask([['GET', keyOf(group)]])) ?? []
+  async read(router: Router, object: number): Promise<boolean> {
+    const [reply] = (await router.ask([['GET', keyOf(object)]])) ?? []
     if (reply === undefined || reply instanceof ReplyError) return false
-    this.#finals.set(keyOf(group), Number(String(reply ?? 0)))
+    this.#finals.set(keyOf(object), Number(String(reply ?? 0)))
     return true
   }
 

@@ -19,10 +19,10 @@ const lockModel: Model<number, number, number> = {
   isIrrelevant: (replies) => (token) => !replies.includes(token)
 }
 
-const keyOf = (group: number): string => `lock:{${group}}`
+const keyOf = (object: number): string => `lock:{${object}}`
 
 export class Locks implements Workload {
-  readonly groupCount = 4
+  readonly objectCount = 4
   readonly #context: TransactionsContext
   readonly #history: HistoryOperation<number, number>[] = []
   #serial = 0
@@ -38,7 +38,7 @@ export class Locks implements Workload {
 
   async perform(connection: ClientConnection): Promise<boolean> {
     const { random, now } = this.#context
-    const key = keyOf(random.below(this.groupCount))
+    const key = keyOf(random.below(this.objectCount))
     const token = random.chance(20) ? ++this.#serial : free
     const operation = { key, call: token, calledAt: now() }
     const take = ['SET', key, String(token), 'NX', 'GET', 'PX', String(random.between(10, 200))]
@@ -49,9 +49,9 @@ export class Locks implements Workload {
     return true
   }
 
-  async read(connection: ClientConnection, group: number): Promise<boolean> {
-    const [reply] = (await connection.ask([['PTTL', keyOf(group)]])) ?? []
-    if (reply === -1) this.#lastingKey = keyOf(group)
+  async read(connection: ClientConnection, object: number): Promise<boolean> {
+    const [reply] = (await connection.ask([['PTTL', keyOf(object)]])) ?? []
+    if (reply === -1) this.#lastingKey = keyOf(object)
     return typeof reply === 'number'
   }
 

@@ -5,7 +5,7 @@ import { type Call, type Reply, registerModel } from '../../models.ts'
 import type { CheckOptions, ClientConnection, TransactionsContext, Workload } from '../../transactions.ts'
 
 export class Registers implements Workload {
-  readonly groupCount = 4
+  readonly objectCount = 4
   readonly #context: TransactionsContext
   readonly #history: HistoryOperation<Call, Reply>[] = []
   #serial = 0
@@ -21,20 +21,20 @@ export class Registers implements Workload {
   perform(connection: ClientConnection): Promise<boolean> {
     const { random } = this.#context
     const call: Call = random.chance(40) ? { kind: 'put', value: ++this.#serial } : { kind: 'get' }
-    return this.#run(connection, random.below(this.groupCount), call)
+    return this.#run(connection, random.below(this.objectCount), call)
   }
 
-  read(connection: ClientConnection, group: number): Promise<boolean> {
-    return this.#run(connection, group, { kind: 'get' })
+  read(connection: ClientConnection, object: number): Promise<boolean> {
+    return this.#run(connection, object, { kind: 'get' })
   }
 
   check({ stepsMax }: CheckOptions = {}): Verdict<unknown, unknown> {
     return checkHistory(registerModel, this.#history, stepsMax)
   }
 
-  async #run(connection: ClientConnection, group: number, call: Call): Promise<boolean> {
+  async #run(connection: ClientConnection, object: number, call: Call): Promise<boolean> {
     const { now } = this.#context
-    const key = `register:{${group}}`
+    const key = `register:{${object}}`
     const operation = { key, call, calledAt: now() }
     const [reply] =
       (await connection.ask([call.kind === 'put' ? ['SET', key, String(call.value)] : ['GET', key]])) ?? []

@@ -51,21 +51,21 @@ export class Stock implements Workload<Router> {
     this.#cluster = cluster
   }
 
-  get groupCount(): number {
+  get objectCount(): number {
     return this.#items.length
   }
 
   perform(router: Router): Promise<boolean> {
     const random = this.#random
-    const group = random.below(itemsMax)
-    const item = this.#items[group]
+    const object = random.below(itemsMax)
+    const item = this.#items[object]
     this.operations++
     if (item === undefined) return this.#write(router)
-    return item.state === 'present' && random.chance(5) ? this.#deleteRange(router, item) : this.read(router, group)
+    return item.state === 'present' && random.chance(5) ? this.#deleteRange(router, item) : this.read(router, object)
   }
 
-  async read(router: Router, group: number): Promise<boolean> {
-    const { key, select, kind, state } = this.#items[group] as Item
+  async read(router: Router, object: number): Promise<boolean> {
+    const { key, select, kind, state } = this.#items[object] as Item
     const [request, expected] = state === 'present' ? [kind.read, kind.found] : [['EXISTS'], '0']
     const reply = (await router.ask([select, withKey(request, key)]))?.at(-1)
     if (reply === undefined || (reply instanceof ReplyError && !reply.message.includes('damaged'))) return false
