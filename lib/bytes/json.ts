@@ -18,10 +18,10 @@ const copiedMax = 12
 const digitsMax = 15
 const powersOfTen = Array.from({ length: digitsMax + 1 }, (_, exponent) => Number(`1e${exponent}`))
 
-// Gains and costs against JSON.parse are counted in units of what one member of an object saves.
+// Gains and costs against JSON.parse are multiples of what one member of an object saves.
 const savedMax = 1024
 const costs = { value: 1, unexpectedName: 1, wideMember: 3, slowToken: 3, newName: 16, givingUp: 2 } as const
-/** One unit for this many bytes of the text. */
+/** This many bytes of the text cost 1. */
 const bytesPerCost = 64
 /** The number of values that JSON.parse gets after a loss, and at first: the parser is slow until it is compiled. */
 const restValues = 4096

@@ -33,6 +33,9 @@ export function garbageShareOf(version: Version): number {
  */
 export function garbageBacklogOf(version: Version, memtableBytes: number): number {
   const { garbage, rest } = sizesOf(version)
-  const unit = Math.max(slowFromMemtables * memtableBytes, rest / 20) / limits.level0Slow
-  return Math.min((limits.level0Slow + limits.level0Stop) / 2, Math.max(0, garbage - garbageMax.busy * rest) / unit)
+  const bytesPerTable = Math.max(slowFromMemtables * memtableBytes, rest / 20) / limits.level0Slow
+  return Math.min(
+    (limits.level0Slow + limits.level0Stop) / 2,
+    Math.max(0, garbage - garbageMax.busy * rest) / bytesPerTable
+  )
 }

@@ -1,4 +1,4 @@
-// Frames are the unit of transmission between members.
+// Members send all data to each other in frames.
 //
 //   frame := length uint32 · kind uint8 · payload · crc uint32
 //

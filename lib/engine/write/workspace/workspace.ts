@@ -2,7 +2,7 @@
 // workspace of a batch can lie on the writes that a leader has proposed, and those on the stored entries.
 //
 // 1. Writes keep their order, and each of them is logged, because change feeds show every write. Only a merged put
-//    (`putFlags`) is left out if a later write of the same atomic unit replaces it.
+//    (`putFlags`) is left out if a later write that is stored atomically with it replaces it.
 // 2. `rollback` takes back everything since a savepoint: writes, swaps and calls for `afterWrite`, whose `undo` it calls.
 // 3. Keys and values are not copied. They must not change until the writes are stored.
 // 4. Writes carry the number that their space has in the source. A swap only changes `order`.
@@ -127,16 +127,16 @@ export class Workspace implements Source {
     return this.#usesReserveAt !== never
   }
 
-  /** An upper bound for the size of the writes in the log, if they are one atomic unit. */
+  /** An upper bound for the size of the writes in the log, if they are stored atomically. */
   get bytes(): number {
     return this.#merges ? this.#bytes - this.#set.replacedBytes : this.#bytes
   }
 
   /**
-   * What the log gets of the writes from `start` up to `end`, if they are stored atomically with those up to `unitEnd`.
+   * What the log gets of the writes from `start` up to `end`, if they are stored atomically with those up to `atomicEnd`.
    */
-  logged(start = 0, end: number = this.writes.length, unitEnd: number = end): readonly Write[] {
-    return this.#set.logged(start, end, this.#merges ? unitEnd : 0)
+  logged(start = 0, end: number = this.writes.length, atomicEnd: number = end): readonly Write[] {
+    return this.#set.logged(start, end, this.#merges ? atomicEnd : 0)
   }
 
   /** No merged put is left out, neither an earlier nor a later one. */

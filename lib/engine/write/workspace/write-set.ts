@@ -181,15 +181,15 @@ export class WriteSet {
     return at < this.first ? undefined : writes[at]
   }
 
-  /** The writes from `start` up to `end`, without the merged puts that a write below `unitEnd` replaces. */
-  logged(start: number, end: number, unitEnd: number): readonly Write[] {
+  /** The writes from `start` up to `end`, without the merged puts that a write below `atomicEnd` replaces. */
+  logged(start: number, end: number, atomicEnd: number): readonly Write[] {
     const { writes } = this
     if (this.replacedBytes === 0) return start === 0 && end === writes.length ? writes : writes.slice(start, end)
     const index = this.#indexed()
     const logged: Write[] = []
     for (let at = start; at < end; at++) {
       const newer = index.newerOf(at)
-      if (newer === none || newer >= unitEnd || !isMerged(writes[at] as Write)) logged.push(writes[at] as Write)
+      if (newer === none || newer >= atomicEnd || !isMerged(writes[at] as Write)) logged.push(writes[at] as Write)
     }
     return logged
   }
@@ -238,8 +238,8 @@ export class WriteSet {
 
   /**
    * Frees the values of the merged puts from `start` on that were replaced, and returns their size. The others are
-   * copied, because each may keep many replaced ones in memory. REQUIRES: the writes from `start` on are one atomic
-   * unit, and are taken back all or none.
+   * copied, because each may keep many replaced ones in memory. REQUIRES: the writes from `start` on are stored
+   * atomically, and are taken back all or none.
    */
   compact(start: number): number {
     const { writes } = this

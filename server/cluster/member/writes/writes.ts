@@ -250,7 +250,7 @@ export class LeaderWrites {
     if (writes.length > 0 || order !== undefined || hasExpired) {
       // A later entry may be lost, so its writes must not replace the merged puts of an earlier one.
       const atomic = bytes <= entryWritesBytesMax || order !== undefined ? [writes] : byDecision()
-      const logged = atomic.map((unit) => shiftExpiries(unit, leadMs))
+      const logged = atomic.map((each) => shiftExpiries(each, leadMs))
       return this.#propose(logged, order, time.isSet ? dueMs : undefined)
     }
     // Without a write, the result is valid only if the entries read are committed and this member still led.

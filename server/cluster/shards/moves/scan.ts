@@ -40,7 +40,7 @@ export class Scan {
   readonly #context: ScanContext
   /** The name of each database's space, as owner entries have it. */
   readonly #names: readonly string[]
-  /** The cost of this page so far, in the unit of `weights`. */
+  /** The cost of this page so far, as a sum of `weights`. */
   #work = 0
   #database: number
   #from: Uint8Array
