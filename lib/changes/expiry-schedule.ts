@@ -83,7 +83,7 @@ export function takeDue({ dueKey, latestKey }: Due, latest: Buffer | undefined, 
 }
 
 /** Schedules the put again, for a later time. */
-export function postpone({ dueKey, space, key }: Due, untilMs: number, system: ScheduleWriter): void {
+export function reschedule({ dueKey, space, key }: Due, untilMs: number, system: ScheduleWriter): void {
   notePut(storedKey(space, key), untilMs, Number.parseInt(dueKey.toString().slice(-digits), 16), system)
 }
 

@@ -12,7 +12,7 @@ export {
   dueSpan,
   note,
   positionKey,
-  postpone,
+  reschedule,
   takeDue
 } from '../changes/expiry-schedule.ts'
 export type { History } from '../changes/history.ts'

@@ -105,7 +105,7 @@ export class Backups {
     this.#status = { dir, everyMs, newestMs, running: undefined, last: undefined, successes: 0, failures: 0 }
   }
 
-  /** The schedule continues from the newest backup in the directory, so frequent restarts do not postpone it. */
+  /** The schedule continues from the newest backup in the directory, so frequent restarts do not delay it. */
   static async open(options: BackupsOptions): Promise<Backups> {
     // If the directory cannot be read, the first run reports the reason.
     const dir = (await options.placeIn?.(options.dir).catch(() => undefined)) ?? options.dir

@@ -6,13 +6,13 @@
 // plain SETs read nothing, and usually skip the workspace.
 //
 //   decide ─▶ #waiting ─▶ (end of the turn) run each on the workspace ─▶ write the batch ─▶ resolve
-//                                             └─▶ #postponed, if the batch ends early ─▶ the next batch
+//                                             └─▶ #carriedOver, if the batch ends early ─▶ the next batch
 //
 // 1. Decisions take effect in the order of their calls, whether they are synced or not.
 // 2. While a synced batch is being written, further synced writes gather for the next one (group commit). They would
 //    have to wait for another sync anyway.
 // 3. A batch ends early when it is too large, after a swap of databases, and before a decision that needs the disk. The
-//    remaining decisions are *postponed* until it is written and the fetch has ended, and all later calls wait behind
+//    remaining decisions are *carried over* until it is written and the fetch has ended, and all later calls wait behind
 //    them. The jobs of clients leave the queue to wait for the disk, so they delay no others (execute/job.ts).
 // 4. A batch also ends after a few milliseconds of work. The remaining decisions then wait only for the next turn.
 // 5. While a sliced execution holds the write lock, all other calls wait outside of the queue (write-lock.ts).
@@ -58,7 +58,7 @@ export interface QueuedDatabase {
   commitInSlices(workspace: Workspace, check: () => void, sync: boolean): Promise<unknown>
   /** The error for puts of this total size; undefined if the disk has room for them. Removals are never refused. */
   refusalOf(bytes: number, usesReserve?: boolean): Error | undefined
-  /** Once a batch has this size, further decisions are postponed. */
+  /** Once a batch has this size, further decisions are carried over. */
   roomBytes(): number
   /**
    * The hash slots of this shard after all earlier batches. REQUIRES: `isAlwaysSynced`, because otherwise a burst may
@@ -76,7 +76,7 @@ export interface DecidedBatch {
   byDecision(): (readonly Write[])[]
   /** After the writes, database `i` gets the content of database `order[i]`. Undefined if there was no swap. */
   readonly order: readonly number[] | undefined
-  /** False if all decisions failed or were postponed, so that no client depends on what they read. */
+  /** False if all decisions failed or were carried over, so that no client depends on what they read. */
   readonly hasResults: boolean
   /** Whether a reply may refer to the value of a write. If so, the memory of the values must not be freed early. */
   readonly isRead: boolean
@@ -106,7 +106,7 @@ const bytesMax = 256 * 2 ** 10
 const veryLongBytes = 2 ** 20
 /** A batch ends after this much work, in units of about a microsecond. */
 const unitsMax = 4_000
-/** The keys of postponed decisions are prefetched up to this number. */
+/** The keys of carried-over decisions are prefetched up to this number. */
 const prefetchedMax = 1_000
 
 export class DecisionQueue {
@@ -120,7 +120,7 @@ export class DecisionQueue {
    */
   #zeroCopy: ZeroCopyPuts[] = []
   #waiting: Waiting[] = []
-  #postponed: Waiting[] = []
+  #carriedOver: Waiting[] = []
   /** The number and size of the writes in `#zeroCopy` and `#waiting`. */
   #count = 0
   #bytes = 0
@@ -128,7 +128,7 @@ export class DecisionQueue {
   #heldBytes = 0
   /** The batch has to be on disk before its calls resolve. */
   #sync = false
-  /** Decisions are running or postponed, and nothing may overtake them. */
+  /** Decisions are running or carried over, and nothing may overtake them. */
   #isBlocked = false
   #lock: WriteLock | undefined
   #isScheduled = false
@@ -190,9 +190,9 @@ export class DecisionQueue {
     })
   }
 
-  /** Rejects the postponed decisions. They have not run. */
-  rejectPostponed(error: unknown, count = this.#postponed.length): void {
-    const rejected = this.#postponed.splice(0, count)
+  /** Rejects the carried-over decisions. They have not run. */
+  rejectCarriedOver(error: unknown, count = this.#carriedOver.length): void {
+    const rejected = this.#carriedOver.splice(0, count)
     this.#heldBytes -= bytesIn(rejected)
     for (const { reject } of rejected) reject(error)
   }
@@ -298,7 +298,7 @@ export class DecisionQueue {
   }
 
   /**
-   * Runs decisions as one batch, writes it, answers them, and continues with those that were postponed. `fetches`
+   * Runs decisions as one batch, writes it, answers them, and continues with those that were carried over. `fetches`
    * counts how often the first decision has needed the disk. From `fetchesMax` on its reads block, so that it is sure
    * to end.
    */
@@ -311,9 +311,9 @@ export class DecisionQueue {
     const run = (source: Source): DecidedBatch => {
       // Reads that wait for the disk take an unknown time, so such a batch has one decision.
       ran = this.#runAll(source, waiting, fetches >= fetchesMax ? 0 : unitsMax)
-      this.#postponed = waiting.splice(ran.outcomes.length)
+      this.#carriedOver = waiting.splice(ran.outcomes.length)
       this.#heldBytes -= bytesIn(waiting)
-      blocks = !ran.isSpent && (ran.batch.order !== undefined || this.#postponed.length > 0)
+      blocks = !ran.isSpent && (ran.batch.order !== undefined || this.#carriedOver.length > 0)
       this.#isBlocked = blocks || ran.isSpent
       if (ran.isSpent) void this.#track(this.#resumeNextTurn(sync))
       // Schedules the calls that have arrived meanwhile. Without the microtask, a full batch of them would run at once
@@ -337,17 +337,17 @@ export class DecisionQueue {
     }
     if (!blocks) return
     const fault = await ran?.fetched
-    // If the fetch has failed with a StoreError, all postponed decisions would fail in the same way. Any other error,
+    // If the fetch has failed with a StoreError, all carried-over decisions would fail in the same way. Any other error,
     // such as a damaged block, concerns only the decision that made the read.
-    if (fault !== undefined) this.rejectPostponed(fault.error, fault.error instanceof StoreError ? undefined : 1)
+    if (fault !== undefined) this.rejectCarriedOver(fault.error, fault.error instanceof StoreError ? undefined : 1)
     const isSame = waiting.length === 0 && fault === undefined
     return this.#resume(sync, isSame ? fetches + 1 : 0)
   }
 
-  /** Unblocks the queue. The postponed decisions run first. */
+  /** Unblocks the queue. The carried-over decisions run first. */
   #resume(sync: boolean, fetches: number): Promise<void> | undefined {
     this.#isBlocked = false
-    const work = this.#postponed.length > 0 ? this.#decideAll(this.#postponed.splice(0), sync, fetches) : undefined
+    const work = this.#carriedOver.length > 0 ? this.#decideAll(this.#carriedOver.splice(0), sync, fetches) : undefined
     // Schedules the calls that have arrived while the queue was blocked.
     this.#added(0, 0)
     return work
@@ -447,7 +447,7 @@ export class DecisionQueue {
 interface Ran {
   readonly workspace: Workspace
   readonly batch: DecidedBatch
-  /** One for each decision that has run, in their order. The decisions after these are postponed. */
+  /** One for each decision that has run, in their order. The decisions after these are carried over. */
   readonly outcomes: readonly DecisionOutcome[]
   /** The batch has ended only because it has done enough work for one turn. */
   readonly isSpent: boolean
@@ -475,7 +475,7 @@ function placedDecision(puts: Spans, database: QueuedDatabase): Decision<void> {
 const bytesIn = (waiting: readonly Waiting[]): number =>
   waiting.reduce((sum, { decision }) => sum + (decision.bytes ?? 0), 0)
 
-/** Loads what a decision has missed, and with it the keys of the postponed decisions. Never rejects. */
+/** Loads what a decision has missed, and with it the keys of the carried-over decisions. Never rejects. */
 async function fetchFor(
   { fetch }: CacheMiss,
   source: Source,

@@ -1,6 +1,6 @@
 // Backlog: bounds the size of log entries, and the bytes that a leader has accepted and not applied yet. Above that
 // bound further writes wait in their order, and the server does not read from their connections. A decision counts
-// with the size of its arguments until it has run. It may write more, so the queue postpones the decisions that follow
+// with the size of its arguments until it has run. It may write more, so the queue carries over the decisions that follow
 // when the bound is reached.
 
 import type { Writes } from '../../../core/store/databases.ts'
@@ -17,7 +17,7 @@ interface Waiting {
 export interface BacklogQueue {
   /** The size of the writes that were admitted and are not proposed yet. */
   readonly bytes: number
-  rejectPostponed(error: Error): void
+  rejectCarriedOver(error: Error): void
 }
 
 export const entryWritesBytesMax: number = 8 << 20
@@ -71,7 +71,7 @@ export class Backlog {
   tick(): void {
     this.#startWaiting()
     const nowMs = this.#nowMs()
-    if (nowMs - (this.#fullSinceMs ?? nowMs) >= waitMsMax) this.#queue.rejectPostponed(new StoreError('BUSY', busy))
+    if (nowMs - (this.#fullSinceMs ?? nowMs) >= waitMsMax) this.#queue.rejectCarriedOver(new StoreError('BUSY', busy))
     while (nowMs - (this.#waiting[0]?.sinceMs ?? nowMs) >= waitMsMax)
       this.#waiting.shift()?.reject(new StoreError('BUSY', busy))
   }

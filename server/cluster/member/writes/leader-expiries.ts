@@ -11,7 +11,7 @@ import {
   dueSpan,
   note,
   positionKey,
-  postpone,
+  reschedule,
   takeDue
 } from '../../../../lib/internal/store.ts'
 import { isInTransit, ownsKey } from '../../../base/topology/shards/move-steps.ts'
@@ -113,7 +113,7 @@ export class LeaderExpiries {
         if (!takeDue(due, system.get(latestKey)?.value, system)) return
         if (database < 0 || view.get(key) !== undefined) return
         const record = shard.recordIn(view.workspace)
-        if (isInTransit(record, key)) postpone(due, time.nowMs() + transitMs, system)
+        if (isInTransit(record, key)) reschedule(due, time.nowMs() + transitMs, system)
         else if (ownsKey(record, key)) view.workspace.expire(database, key, atMs)
       }
     })

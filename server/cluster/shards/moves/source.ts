@@ -44,7 +44,7 @@ const fragmentBytes = 2 ** 20
 /** While the rate of the move allows no further page of the scan, logged changes are sent at this interval. */
 const changesEveryMs = 50
 /**
- * Clients wait from the fence until the rest of the log is sent. So the fence is postponed while that rest exceeds one
+ * Clients wait from the fence until the rest of the log is sent. So the fence is delayed while that rest exceeds one
  * batch, but at most this many times.
  */
 const delaysMax = 8

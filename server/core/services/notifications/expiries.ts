@@ -201,7 +201,7 @@ class ExpiryWatch {
       if (!this.#reading.keys.has(key)) continue
       const entry = entries[i]
       // Either the clock of the store is behind, or the entry is that of a write that is not reported yet.
-      if (entry !== undefined) this.#times.postpone(database, key, Math.max(entry.expiresAt ?? 0, clock.dateMs() + 1))
+      if (entry !== undefined) this.#times.reschedule(database, key, Math.max(entry.expiresAt ?? 0, clock.dateMs() + 1))
       else {
         const atMs = this.#times.take(database, key)
         if (atMs !== undefined) onExpired(database, key, atMs)

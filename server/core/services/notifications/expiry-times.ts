@@ -80,7 +80,7 @@ export class ExpiryTimes {
   }
 
   /** Lets a due key become due again later. It keeps its time. */
-  postpone(database: number, key: string, dueMs: number): void {
+  reschedule(database: number, key: string, dueMs: number): void {
     const atMs = this.#inMemory(database).take(key)
     if (atMs !== undefined) this.#inMemory(database).add(key, atMs, dueMs)
   }
