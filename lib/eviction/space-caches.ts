@@ -99,7 +99,7 @@ export class SpaceCaches implements CacheBounds {
     const isDue = (): boolean => this.#evictors.get(space) === evictor && evictor?.maxBytes === chosenBy
     let removed = 0
     try {
-      await scheduler.relief()
+      await scheduler.backpressureEnd()
       for (let at = 0; at < victims.length; at += size) {
         const removal = await decisions.run([space], (tier) =>
           isDue() ? this.#decide(space, victims.slice(at, at + size), tier) : undefined

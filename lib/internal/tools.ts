@@ -24,5 +24,5 @@ export {
   inspectSyncs,
   inspectTable,
   inspectWal,
-  type SyncWay
+  type SyncMethod
 } from '../repair/inspect.ts'

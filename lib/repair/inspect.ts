@@ -14,14 +14,14 @@ import type { Version } from '../engine/tree/version.ts'
 type Write = (line: string) => void
 
 /** How synced writes in a directory reach the disk. */
-export interface SyncWay {
+export interface SyncMethod {
   /** true: by direct I/O, past the page cache. false: by fdatasync. */
   readonly isDirect: boolean
   readonly reason: string
 }
 
 /** Tests direct I/O with a temporary file in the directory. */
-export const inspectSyncs = (directory: string): Promise<SyncWay> =>
+export const inspectSyncs = (directory: string): Promise<SyncMethod> =>
   withDisk((disk, { executor, fs }) => outcome(native.syncWay(executor, fs, disk.absolute(directory))))
 
 /** @internal */

@@ -182,7 +182,7 @@ export class Scheduler {
   }
 
   /** Resolves when writers may continue. */
-  relief(): Promise<void> {
+  backpressureEnd(): Promise<void> {
     return this.#gate.pass()
   }
 

@@ -126,7 +126,7 @@ export class Applier {
       // A long entry was received and written to the log in this same turn, so the event loop runs other work first.
       const rest = bytesOf(slice) > limits.slicedBytes ? turn.spend(limits.slicedOperations) : undefined
       if (rest !== undefined) await rest
-      await this.#relief()
+      await this.#waitForFlushes()
       const changed = at === entries.length ? membership : undefined
       const operations = countOf(slice)
       if (operations <= subBatchOperationsMax) this.#applySlice(slice, changed)
@@ -138,12 +138,12 @@ export class Applier {
   }
 
   // Waits while too many memtables are unflushed. This bounds the memory; the log may grow meanwhile.
-  async #relief(): Promise<void> {
+  async #waitForFlushes(): Promise<void> {
     const { tree, scheduler } = this.#context
     for (;;) {
       this.#checkGoingOn()
       if (tree.pressure() < 2) return
-      await scheduler.relief()
+      await scheduler.backpressureEnd()
     }
   }
 

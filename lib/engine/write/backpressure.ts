@@ -105,7 +105,7 @@ export class Backpressure {
       this.#stalls++
       emit('stall', { reason: 'pressure', frozen: tree.frozen.length, level0: tree.version.levels[0]?.length ?? 0 })
     }
-    await scheduler.relief()
+    await scheduler.backpressureEnd()
     if (this.#isStalled && tree.pressure() < 2) this.#recover()
   }
 

@@ -4,7 +4,7 @@
 import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { type FileHandle, open, rm, statfs } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { about, inspectSyncs, type SyncWay } from '../../../lib/internal/tools.ts'
+import { about, inspectSyncs, type SyncMethod } from '../../../lib/internal/tools.ts'
 import { codeOf, messageOf } from '../terminal/exit.ts'
 import { sizeText } from '../terminal/output.ts'
 import { bad, type Finding, warning, well } from './finding.ts'
@@ -173,7 +173,7 @@ async function syncFinding(place: string): Promise<Finding> {
   }
 }
 
-function judgedSync(times: readonly number[], { isDirect, reason }: SyncWay): Finding {
+function judgedSync(times: readonly number[], { isDirect, reason }: SyncMethod): Finding {
   const median = times[Math.floor(times.length / 2)] ?? 0
   const way = isDirect ? 'direct' : 'fdatasync'
   const verdict =

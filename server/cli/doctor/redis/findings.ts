@@ -11,19 +11,20 @@ import type { Source } from '../../import/redis/live/source.ts'
 import { plural } from '../../local/copying.ts'
 import { sizeText } from '../../terminal/output.ts'
 import { bad, type Finding, warning, well } from '../finding.ts'
-import { type Survey, surveyOf, type Tally } from './inventory.ts'
+import { type Inventory, inventoryOf, type Tally } from './inventory.ts'
 
 export async function serverFindings(source: Source, sampleKeys: number, isSingle = false): Promise<Finding[]> {
-  const survey = await surveyOf(await nodesOf(source, isSingle), sampleKeys)
+  const inventory = await inventoryOf(await nodesOf(source, isSingle), sampleKeys)
   const checks = [version, commands, types, limits, databases, modules, search, eviction, topology, settings, gaps]
-  return checks.flatMap((check) => check(survey))
+  return checks.flatMap((check) => check(inventory))
 }
 
-const numbersOf = ({ nodes }: Survey, field: string): number[] => nodes.map(({ info }) => Number(info.get(field)) || 0)
+const numbersOf = ({ nodes }: Inventory, field: string): number[] =>
+  nodes.map(({ info }) => Number(info.get(field)) || 0)
 const sumOf = (numbers: Iterable<number>): number => [...numbers].reduce((sum, number) => sum + number, 0)
 const keysOf = ({ count, first }: Tally): string => `${plural(count, 'key')} of the sample, such as ${first}`
 
-function version({ nodes: [node] }: Survey): Finding[] {
+function version({ nodes: [node] }: Inventory): Finding[] {
   if (node === undefined || node.info.size === 0) return []
   const { info } = node
   const [major = 0, minor = 0] = (info.get('redis_version') ?? '').split('.').map(Number)
@@ -38,9 +39,9 @@ function version({ nodes: [node] }: Survey): Finding[] {
 const administration =
   /^(p?sync|replconf|replicaof|slaveof|failover|bgrewriteaof|debug|pfdebug|pfselftest|restore-asking|commandlog|hotkeys|post|host_?|trimslots|(cluster|config|acl|module|memory|latency|client)\b)(\||$)/
 
-function commands(survey: Survey): Finding[] {
-  if (survey.calls === undefined) return []
-  const used = [...survey.calls].filter(([, calls]) => calls > 0).sort(([, a], [, b]) => b - a)
+function commands(inventory: Inventory): Finding[] {
+  if (inventory.calls === undefined) return []
+  const used = [...inventory.calls].filter(([, calls]) => calls > 0).sort(([, a], [, b]) => b - a)
   const byReason = new Map<string, { reason: string; isOfTools: boolean; calls: [string, number][] }>()
   for (const [name, calls] of used) {
     const support = supportOf(name)
@@ -57,13 +58,13 @@ function commands(survey: Survey): Finding[] {
     return { ...finding, calls: Object.fromEntries(calls) }
   })
   const offered = used.length - sumOf([...byReason.values()].map(({ calls }) => calls.length))
-  const uptime = Math.min(...numbersOf(survey, 'uptime_in_seconds'))
+  const uptime = Math.min(...numbersOf(inventory, 'uptime_in_seconds'))
   const since = uptime < 172_800 ? `${(uptime / 3_600).toFixed(1)} hours` : `${Math.floor(uptime / 86_400)} days`
   const text = `varve offers ${offered} of the ${used.length} commands called since the start ${since} ago, or since CONFIG RESETSTAT`
   return [well('commands', text), ...missing]
 }
 
-function types({ types: all, sampled, isWhole, databases: counts, nodes }: Survey): Finding[] {
+function types({ types: all, sampled, isWhole, databases: counts, nodes }: Inventory): Finding[] {
   if (sampled === 0 && !isWhole) return []
   const isOffered = (type: string): boolean => ['string', 'ReJSON-RL', ...redisTypes].includes(type)
   const total = nodes[0]?.info.size === 0 ? '' : ` of about ${sumOf(counts.values())}`
@@ -81,7 +82,7 @@ function types({ types: all, sampled, isWhole, databases: counts, nodes }: Surve
   ]
 }
 
-function limits({ longKeys, longStrings, largeCollections, sampled }: Survey): Finding[] {
+function limits({ longKeys, longStrings, largeCollections, sampled }: Inventory): Finding[] {
   const findings: Finding[] = []
   if (longKeys.count > 0) {
     const advice = 'Rename them, or leave them out with varve import --skip-unsupported'
@@ -101,7 +102,7 @@ function limits({ longKeys, longStrings, largeCollections, sampled }: Survey): F
     : [well('limits', 'no key of the sample is found to exceed one')]
 }
 
-function databases({ databases: counts, nodes }: Survey): Finding[] {
+function databases({ databases: counts, nodes }: Inventory): Finding[] {
   const used = [...counts.keys()].sort((a, b) => a - b)
   const above = used.filter((database) => !databaseIndexes.includes(database))
   const only = nodes[0]?.source.database === undefined ? '' : '; the URL names only this one'
@@ -113,35 +114,35 @@ function databases({ databases: counts, nodes }: Survey): Finding[] {
 /** Redis 8 and Valkey 9 list the first two parts of themselves as modules. varve has the commands of the others. */
 const builtIn = ['vectorset', 'lua', 'ReJSON', 'json', 'search']
 
-function modules(survey: Survey): Finding[] {
-  const loaded = [...survey.modules].filter((name) => !builtIn.includes(name))
+function modules(inventory: Inventory): Finding[] {
+  const loaded = [...inventory.modules].filter((name) => !builtIn.includes(name))
   if (loaded.length === 0) return []
   const advice = 'That matters only if their commands, types or indexes are in use'
   return [warning('modules', `varve loads no modules, and this server has ${loaded.join(', ')}. ${advice}`)]
 }
 
-function search(survey: Survey): Finding[] {
-  if (!survey.modules.has('search')) return []
+function search(inventory: Inventory): Finding[] {
+  if (!inventory.modules.has('search')) return []
   const advice = 'If you use it, send FT.CREATE again after an import, and run your tests against varve'
   return [
     warning('modules', `this server has search. varve searches without stemming, ranking or aggregation. ${advice}`)
   ]
 }
 
-function eviction(survey: Survey): Finding[] {
-  const policies = survey.nodes.flatMap(({ info }) => info.get('maxmemory_policy') ?? [])
-  const evicted = sumOf(numbersOf(survey, 'evicted_keys'))
+function eviction(inventory: Inventory): Finding[] {
+  const policies = inventory.nodes.flatMap(({ info }) => info.get('maxmemory_policy') ?? [])
+  const evicted = sumOf(numbersOf(inventory, 'evicted_keys'))
   const policy = policies.find((one) => one !== 'noeviction')
-  if (evicted > 0 || (policy !== undefined && sumOf(numbersOf(survey, 'maxmemory')) > 0)) {
+  if (evicted > 0 || (policy !== undefined && sumOf(numbersOf(inventory, 'maxmemory')) > 0)) {
     const advice = `Set storage.eviction: ${policy ?? 'allkeys-lru'}, and storage.max_size, which may exceed the memory`
     return [warning('eviction', `this server is a cache, and has evicted ${plural(evicted, 'key')}. ${advice}`)]
   }
   return policies.length === 0 ? [] : [well('eviction', 'none')]
 }
 
-function topology(survey: Survey): Finding[] {
-  const { nodes } = survey
-  const size = sumOf(numbersOf(survey, 'used_memory'))
+function topology(inventory: Inventory): Finding[] {
+  const { nodes } = inventory
+  const size = sumOf(numbersOf(inventory, 'used_memory'))
   if (nodes[0]?.isInCluster) {
     const held = `${plural(nodes.length, 'node')} of Redis Cluster${size > 0 ? ` with ${sizeText(size)} in memory` : ''}`
     const advice = 'Each member of varve holds all keys, and one takes all writes: check that one machine suffices'
@@ -153,7 +154,7 @@ function topology(survey: Survey): Finding[] {
       warning('replication', 'this is a replica, which counts only the commands that reach it. Check its master too')
     ]
   }
-  const replicas = sumOf(numbersOf(survey, 'connected_slaves'))
+  const replicas = sumOf(numbersOf(inventory, 'connected_slaves'))
   if (replicas === 0) return []
   return [warning('replication', `${plural(replicas, 'replica')}; Redis cannot follow varve. Run a cluster of varve`)]
 }
@@ -161,20 +162,20 @@ function topology(survey: Survey): Finding[] {
 /** The default of limits.connections. */
 const connectionsMax = 1_000
 
-function settings(survey: Survey): Finding[] {
+function settings(inventory: Inventory): Finding[] {
   const findings: Finding[] = []
-  const clients = Math.max(...numbersOf(survey, 'connected_clients'))
+  const clients = Math.max(...numbersOf(inventory, 'connected_clients'))
   if (clients > 0.8 * connectionsMax) {
     findings.push(
       warning('clients', `${clients} are connected; varve takes ${connectionsMax}. Raise limits.connections`)
     )
   }
-  if (survey.keyspaceEvents !== '') {
+  if (inventory.keyspaceEvents !== '') {
     findings.push(
-      warning('events', `keyspace notifications are on. Set server.keyspace_events: ${survey.keyspaceEvents}`)
+      warning('events', `keyspace notifications are on. Set server.keyspace_events: ${inventory.keyspaceEvents}`)
     )
   }
-  const users = [...survey.users].filter((name) => name !== 'default').length
+  const users = [...inventory.users].filter((name) => name !== 'default').length
   if (users > 0) {
     const text = `${plural(users, 'user')} besides default; an import copies none. Add them with varve user add or ACL SETUSER`
     findings.push(warning('users', text))
@@ -182,16 +183,18 @@ function settings(survey: Survey): Finding[] {
   return findings
 }
 
-function gaps(survey: Survey): Finding[] {
-  const unchecked = [...survey.gaps].map(([what, why]) => warning('not checked', `${what}. ${why.replace(/\.$/, '')}`))
-  if (survey.calls !== undefined) return unchecked
-  if (survey.sampled === 0 && survey.gaps.has(survey.isWhole ? 'all types' : 'the keys')) {
+function gaps(inventory: Inventory): Finding[] {
+  const unchecked = [...inventory.gaps].map(([what, why]) =>
+    warning('not checked', `${what}. ${why.replace(/\.$/, '')}`)
+  )
+  if (inventory.calls !== undefined) return unchecked
+  if (inventory.sampled === 0 && inventory.gaps.has(inventory.isWhole ? 'all types' : 'the keys')) {
     return [
       ...unchecked,
       bad('not checked', 'neither commands nor keys can be read. Log in as a user with INFO, SCAN and TYPE')
     ]
   }
-  return survey.gaps.has('the statistics')
+  return inventory.gaps.has('the statistics')
     ? unchecked
     : [...unchecked, warning('not checked', 'the commands: INFO lists none')]
 }

@@ -21,7 +21,7 @@ export class Tally {
   }
 }
 
-export class Survey {
+export class Inventory {
   readonly nodes: readonly Node[]
   /** By the names in INFO commandstats. Undefined if no node gives them. */
   calls: Map<string, number> | undefined
@@ -56,17 +56,17 @@ const pageKeysMin = 10
 const typesMax = 100
 
 /** `sampleKeys` is about the number of keys to look at, and may be infinite. */
-export async function surveyOf(nodes: readonly Node[], sampleKeys: number): Promise<Survey> {
-  const survey = new Survey(nodes)
+export async function inventoryOf(nodes: readonly Node[], sampleKeys: number): Promise<Inventory> {
+  const inventory = new Inventory(nodes)
   for (const { info, source } of nodes) {
     for (const [database, keys] of keyCountsOf(info)) {
-      if (database === (source.database ?? database)) add(survey.databases, database, keys)
+      if (database === (source.database ?? database)) add(inventory.databases, database, keys)
     }
   }
-  const total = [...survey.databases.values()].reduce((sum, keys) => sum + keys, 0)
+  const total = [...inventory.databases.values()].reduce((sum, keys) => sum + keys, 0)
   const progress = new Progress('sample')
   const onPage = () => {
-    const step = { done: survey.sampled, total: Math.min(total, sampleKeys) || undefined, count: survey.sampled }
+    const step = { done: inventory.sampled, total: Math.min(total, sampleKeys) || undefined, count: inventory.sampled }
     if (progress.elapsedMs > 1_000) progress.update(step)
   }
   try {
@@ -74,14 +74,14 @@ export async function surveyOf(nodes: readonly Node[], sampleKeys: number): Prom
       const counts = keyCountsOf(node.info)
       const quotaOf = (database: number): number =>
         Math.max(Math.min(databaseSampleMin, sampleKeys), sampleKeys * ((counts.get(database) ?? 0) / total || 1))
-      await orGap(survey, 'the statistics', node, (connection) => readStatistics(connection, survey))
-      await orGap(survey, 'the keys', node, (connection) => sample(connection, node, survey, quotaOf, onPage))
-      await orGap(survey, 'the settings', node, (connection) => readSettings(connection, survey))
+      await orGap(inventory, 'the statistics', node, (connection) => readStatistics(connection, inventory))
+      await orGap(inventory, 'the keys', node, (connection) => sample(connection, node, inventory, quotaOf, onPage))
+      await orGap(inventory, 'the settings', node, (connection) => readSettings(connection, inventory))
     }
   } finally {
     progress.end()
   }
-  return survey
+  return inventory
 }
 
 function add<Key>(counts: Map<Key, number>, key: Key, count: number): void {
@@ -90,7 +90,7 @@ function add<Key>(counts: Map<Key, number>, key: Key, count: number): void {
 
 /** Each part has a connection of its own, because some services close it at a forbidden command. */
 async function orGap(
-  survey: Survey,
+  inventory: Inventory,
   what: string,
   { source }: Node,
   read: (connection: SourceConnection) => Promise<void>
@@ -100,57 +100,62 @@ async function orGap(
     await read(connection)
   } catch (error) {
     if (!isExit(error) || error.exitCode === exitCodes.usage) throw error
-    survey.gaps.set(what, error.message)
-    if (what === 'the keys') survey.isWhole = false
+    inventory.gaps.set(what, error.message)
+    if (what === 'the keys') inventory.isWhole = false
   }
 }
 
 /** Notes the gap, and returns null, if the request is refused. */
-async function ask(connection: SourceConnection, survey: Survey, what: string, request: string): Promise<ReplyValue> {
+async function ask(
+  connection: SourceConnection,
+  inventory: Inventory,
+  what: string,
+  request: string
+): Promise<ReplyValue> {
   const reply = await connection.call(...request.split(' '))
   if (!(reply instanceof ReplyError)) return reply
-  survey.gaps.set(what, connection.refusal(request, reply).message)
+  inventory.gaps.set(what, connection.refusal(request, reply).message)
   return null
 }
 
-async function readStatistics(connection: SourceConnection, survey: Survey): Promise<void> {
-  const statistics = infoIn(await ask(connection, survey, 'the statistics', 'INFO commandstats'))
+async function readStatistics(connection: SourceConnection, inventory: Inventory): Promise<void> {
+  const statistics = infoIn(await ask(connection, inventory, 'the statistics', 'INFO commandstats'))
   for (const [field, value] of statistics) {
     if (!field.startsWith('cmdstat_')) continue
-    survey.calls ??= new Map()
-    add(survey.calls, field.slice('cmdstat_'.length).toLowerCase(), Number(partOf(value, 'calls')) || 0)
+    inventory.calls ??= new Map()
+    add(inventory.calls, field.slice('cmdstat_'.length).toLowerCase(), Number(partOf(value, 'calls')) || 0)
   }
   const modules = await connection.call('INFO', 'modules')
-  for (const [, name = ''] of String(modules).matchAll(/^module:name=([!-+\--~]+)/gm)) survey.modules.add(name)
+  for (const [, name = ''] of String(modules).matchAll(/^module:name=([!-+\--~]+)/gm)) inventory.modules.add(name)
 }
 
-async function readSettings(connection: SourceConnection, survey: Survey): Promise<void> {
-  const events = await ask(connection, survey, 'the keyspace notifications', 'CONFIG GET notify-keyspace-events')
-  if (Array.isArray(events)) survey.keyspaceEvents ||= withoutControls(String(events[1] ?? ''))
-  const version = Number.parseInt(survey.nodes[0]?.info.get('redis_version') ?? '', 10)
-  const users = version < 6 ? null : await ask(connection, survey, 'the users', 'ACL USERS')
-  if (Array.isArray(users)) for (const user of users) survey.users.add(String(user))
+async function readSettings(connection: SourceConnection, inventory: Inventory): Promise<void> {
+  const events = await ask(connection, inventory, 'the keyspace notifications', 'CONFIG GET notify-keyspace-events')
+  if (Array.isArray(events)) inventory.keyspaceEvents ||= withoutControls(String(events[1] ?? ''))
+  const version = Number.parseInt(inventory.nodes[0]?.info.get('redis_version') ?? '', 10)
+  const users = version < 6 ? null : await ask(connection, inventory, 'the users', 'ACL USERS')
+  if (Array.isArray(users)) for (const user of users) inventory.users.add(String(user))
 }
 
 async function sample(
   connection: SourceConnection,
   node: Node,
-  survey: Survey,
+  inventory: Inventory,
   quotaOf: (database: number) => number,
   onPage: () => void
 ): Promise<void> {
   const isCounted = keyCountsOf(node.info).size > 0
-  for await (const database of selectEach(connection, node, (gap) => survey.gaps.set('all databases', gap))) {
+  for await (const database of selectEach(connection, node, (gap) => inventory.gaps.set('all databases', gap))) {
     let left = quotaOf(database)
     for await (const keys of pagesOfKeys(connection, Math.min(pageKeys, Math.ceil(left)))) {
       if (left <= 0) {
-        survey.isWhole = false
+        inventory.isWhole = false
         break
       }
       left -= Math.max(keys.length, pageKeysMin)
       if (keys.length === 0) continue
-      if (!isCounted) add(survey.databases, database, keys.length)
-      await lookAt(connection, keys, database, survey)
+      if (!isCounted) add(inventory.databases, database, keys.length)
+      await lookAt(connection, keys, database, inventory)
       onPage()
       await setTimeout(pauseMs)
     }
@@ -158,32 +163,32 @@ async function sample(
 }
 
 /** TYPE and MEMORY USAGE take constant time and do not count as a use of the key, so eviction is not affected. */
-async function lookAt(connection: SourceConnection, keys: readonly Buffer[], database: number, survey: Survey) {
+async function lookAt(connection: SourceConnection, keys: readonly Buffer[], database: number, inventory: Inventory) {
   const types = await connection.callAll(keys.map((key) => ['TYPE', key]))
-  const hasSizes = !survey.gaps.has('the sizes of collections')
+  const hasSizes = !inventory.gaps.has('the sizes of collections')
   const sizes = hasSizes ? await connection.callAll(keys.map((key) => ['MEMORY', 'USAGE', key])) : []
   const stringBytesMax = valueBytesForMemory()
   const unmeasured: Buffer[] = []
   for (const [i, key] of keys.entries()) {
     const [type, size] = [types[i], sizes[i]]
-    if (key.length > keyBytesMax) survey.longKeys.add(key, database)
-    if (type instanceof ReplyError) survey.gaps.set('all types', connection.refusal('TYPE', type).message)
+    if (key.length > keyBytesMax) inventory.longKeys.add(key, database)
+    if (type instanceof ReplyError) inventory.gaps.set('all types', connection.refusal('TYPE', type).message)
     if (type instanceof ReplyError || type === 'none') continue
     if (size instanceof ReplyError) {
-      survey.gaps.set('the sizes of collections', connection.refusal('MEMORY USAGE', size).message)
+      inventory.gaps.set('the sizes of collections', connection.refusal('MEMORY USAGE', size).message)
     }
-    survey.sampled++
+    inventory.sampled++
     const name = withoutControls(String(type).slice(0, 64))
-    if (!survey.types.has(name) && survey.types.size < typesMax) survey.types.set(name, new Tally())
-    survey.types.get(name)?.add(key, database)
+    if (!inventory.types.has(name) && inventory.types.size < typesMax) inventory.types.set(name, new Tally())
+    inventory.types.get(name)?.add(key, database)
     if (name !== 'string') {
-      if (Number(size) > stringBytesMax) survey.largeCollections.add(key, database)
+      if (Number(size) > stringBytesMax) inventory.largeCollections.add(key, database)
     } else if (!(typeof size === 'number' && size <= stringBytesMax)) unmeasured.push(key)
   }
   const lengths = await connection.callAll(unmeasured.map((key) => ['STRLEN', key]))
   for (const [i, length] of lengths.entries()) {
     if (length instanceof ReplyError)
-      survey.gaps.set('the sizes of strings', connection.refusal('STRLEN', length).message)
-    else if (Number(length) > stringBytesMax) survey.longStrings.add(unmeasured[i] as Buffer, database)
+      inventory.gaps.set('the sizes of strings', connection.refusal('STRLEN', length).message)
+    else if (Number(length) > stringBytesMax) inventory.longStrings.add(unmeasured[i] as Buffer, database)
   }
 }

@@ -39,7 +39,7 @@ function decodeBody(statement: Buffer): Fields {
   try {
     return fieldsOf(JSON.parse(statement.toString('utf8', 1)))
   } catch {
-    throw badBytes('an inquiry or its answer is not JSON')
+    throw badBytes('a discovery request or its response is not JSON')
   }
 }
 

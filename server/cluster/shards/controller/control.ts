@@ -24,7 +24,7 @@ import { type ControlContext, isLeader, joinedMapOf, mapOf } from './context.ts'
 import { joinCluster } from './join.ts'
 import { controllerKey, holderIn } from './layout.ts'
 import { byName } from './plan.ts'
-import { type Survey, surveyShards } from './poll.ts'
+import { type Poll, pollShards } from './poll.ts'
 import { migrationsIn, statusOfOperation } from './progress.ts'
 import { Registration } from './registration.ts'
 
@@ -41,7 +41,7 @@ function refusalOf(error: unknown): ShardRefusal {
   return refusal(`The shards cannot be changed without etcd. ${message}`, blame === 'member')
 }
 
-function statusOfShard({ id, name, members, leaderId }: Shard, { map, reports, errors }: Survey): ShardStatus {
+function statusOfShard({ id, name, members, leaderId }: Shard, { map, reports, errors }: Poll): ShardStatus {
   const slots = slotsOfShard(map, id)
   const leader = members.find((member) => member.id === leaderId)
   const known = { id, name, slots, slotCount: sizeOf(slots), leader: leader && endpointOf(leader) }
@@ -98,13 +98,13 @@ export class Control implements ShardControl {
     if (shards.ownId === undefined && config.etcd.endpoints.length > 0) await store.reads.barrier()?.catch(() => {})
     const { ownId } = shards
     if (ownId === undefined) return undefined
-    const survey = await surveyShards(this.#context, hasSizes)
-    const operation = survey.operation && statusOfOperation(survey.operation, survey)
+    const poll = await pollShards(this.#context, hasSizes)
+    const operation = poll.operation && statusOfOperation(poll.operation, poll)
     const { holder, error } = this.#registration ?? { error: 'This group has been removed from the cluster.' }
     return {
       ownId,
-      map: survey.map,
-      shards: survey.map.shards.toSorted(byName).map((shard) => statusOfShard(shard, survey)),
+      map: poll.map,
+      shards: poll.map.shards.toSorted(byName).map((shard) => statusOfShard(shard, poll)),
       ...(isActive(operation) ? { operation } : { lastOperation: operation }),
       controller: holder && { shardId: holder.shardId, shard: holder.shard, member: holder.member },
       etcd: { endpoints: config.etcd.endpoints, prefix: config.etcd.prefix, isAvailable: error === undefined, error }

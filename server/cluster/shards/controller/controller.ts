@@ -14,7 +14,7 @@ import { Rounds } from '../etcd/rounds.ts'
 import { decideChange } from './changes.ts'
 import { type ControlContext, mapOf, serially } from './context.ts'
 import { controllerKey, folderOf, ifGone, mapIn, operationIn, shardKey, type Wanted, wantedKey } from './layout.ts'
-import { ask, newestOf, type Report, type Survey, surveyShards } from './poll.ts'
+import { ask, newestOf, type Poll, pollShards, type Report } from './poll.ts'
 import { endOf, isAtSource, removedBy, startable, statusOfOperation } from './progress.ts'
 
 export interface Office {
@@ -66,16 +66,16 @@ export class Controller {
 
   async change(change: ShardChange): Promise<ShardOperation | undefined> {
     await this.#load()
-    const survey = await this.#survey()
+    const poll = await this.#poll()
     const next = await this.#serially(async () => {
-      const current = { ...survey, map: mapOf(this.#context), operation: this.#operation }
+      const current = { ...poll, map: mapOf(this.#context), operation: this.#operation }
       const decided = decideChange(change, current, this.#context.config.moveBytesPerSecond)
       if (decided === undefined || decided === this.#operation || change.isDryRun) return decided
       return change.kind === 'remove' && current.map.shards.length === 1
         ? this.#dissolve(decided)
         : this.#record(decided)
     })
-    await this.#announce(survey)
+    await this.#announce(poll)
     this.#rounds.wake()
     return next
   }
@@ -104,9 +104,9 @@ export class Controller {
 
   async #advance(): Promise<void> {
     if (!this.#hasLoaded) await this.#load()
-    const survey = await this.#survey()
-    const orders = await this.#serially(() => this.#decide(survey))
-    await this.#announce(survey)
+    const poll = await this.#poll()
+    const orders = await this.#serially(() => this.#decide(poll))
+    await this.#announce(poll)
     await Promise.all(orders.map(({ sourceId, id }) => ask(this.#context, sourceId, 'begin', { id })))
   }
 
@@ -119,29 +119,29 @@ export class Controller {
     this.#hasLoaded = true
   }
 
-  /** The result has the operation from before the survey, because older reports say nothing about a newer one. */
-  async #survey(): Promise<Survey> {
+  /** The result has the operation from before the poll, because older reports say nothing about a newer one. */
+  async #poll(): Promise<Poll> {
     const before = this.#operation
-    const survey = await surveyShards(this.#context)
-    this.#operation = newestOf(this.#operation, survey.operation)
-    return { ...survey, operation: before }
+    const poll = await pollShards(this.#context)
+    this.#operation = newestOf(this.#operation, poll.operation)
+    return { ...poll, operation: before }
   }
 
   /** Ends the operation, or returns the moves to order. */
-  async #decide(survey: Survey): Promise<readonly MoveStatus[]> {
+  async #decide(poll: Poll): Promise<readonly MoveStatus[]> {
     const operation = this.#operation
     let orders: MoveStatus[] = []
-    if (operation !== undefined && operation === survey.operation && isActive(operation)) {
-      const status = statusOfOperation(operation, survey)
-      const end = endOf(operation, status, survey)
+    if (operation !== undefined && operation === poll.operation && isActive(operation)) {
+      const status = statusOfOperation(operation, poll)
+      const end = endOf(operation, status, poll)
       if (end !== undefined) {
         await this.#record(end)
         this.#retries.clear()
         return []
       }
       orders = startable(
-        status.moves.filter((move) => this.#isDue(move, survey.map)),
-        survey
+        status.moves.filter((move) => this.#isDue(move, poll.map)),
+        poll
       )
     }
     await this.#store(operation, orders.length > 0)
@@ -195,7 +195,7 @@ export class Controller {
   }
 
   /** A shard that misses the announcement gets it in a later round. */
-  async #announce({ reports }: Survey): Promise<void> {
+  async #announce({ reports }: Poll): Promise<void> {
     const operation = this.#operation
     if (operation === undefined) return
     const behind = [...reports].filter(([, report]) => isBehind(report, operation))

@@ -24,7 +24,8 @@ export interface Report extends Pick<ShardRecord, 'owned' | 'move'> {
   readonly bytes?: number
 }
 
-export interface Survey {
+/** The result of asking the leaders of all shards once. */
+export interface Poll {
   readonly map: ShardMap
   /** Each shard is in one of the two, by its id. */
   readonly reports: ReadonlyMap<string, Report>
@@ -33,7 +34,7 @@ export interface Survey {
   readonly operation: ShardOperation | undefined
 }
 
-/** A change needs a survey and an announcement within the time limit of one call. */
+/** A change needs a poll and an announcement within the time limit of one call. */
 const answerMsMax = 2_000
 
 export const newestOf = (...operations: readonly (ShardOperation | undefined)[]): ShardOperation | undefined =>
@@ -50,7 +51,7 @@ export async function ask(
 }
 
 /** The live map learns the slots of the answers. */
-export async function surveyShards(context: ControlContext, hasSizes = false): Promise<Survey> {
+export async function pollShards(context: ControlContext, hasSizes = false): Promise<Poll> {
   const known = context.store.shard?.record?.operation
   const reports = new Map<string, Report>()
   const errors = new Map<string, string>()

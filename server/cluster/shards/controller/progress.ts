@@ -9,7 +9,7 @@ import {
 import type { ShardRecord } from '../../../base/topology/shards/record.ts'
 import { sizeOf } from '../../../base/topology/shards/slot-set.ts'
 import type { Migration, MoveStatus, OperationStatus } from '../../../base/topology/shards/status.ts'
-import type { Report, Survey } from './poll.ts'
+import type { Poll, Report } from './poll.ts'
 
 /** The part of a move's time that its copy takes. The cleanup takes the rest. */
 const copyShare = 0.7
@@ -26,7 +26,7 @@ export const removedBy = (operation: ShardOperation | undefined): string[] =>
   operation?.state === 'done' && operation.shard !== undefined ? [operation.shard.id] : []
 
 /** Describes the first of these shards that has not answered. */
-export function silenceOf({ errors, map }: Survey, ids: readonly string[]): string | undefined {
+export function silenceOf({ errors, map }: Poll, ids: readonly string[]): string | undefined {
   const id = ids.find((each) => errors.has(each))
   return id && `The shard ${shardOf(map, id)?.name} does not answer: ${errors.get(id)}`
 }
@@ -34,18 +34,18 @@ export function silenceOf({ errors, map }: Survey, ids: readonly string[]): stri
 const isWorkingOn = (report: Report | undefined, { id }: PlannedMove): boolean =>
   report?.move !== undefined && plannedIdOf(report.move) === id
 
-function stageOf(move: PlannedMove, operation: ShardOperation, survey: Survey): [MoveStatus['state'], share: number] {
+function stageOf(move: PlannedMove, operation: ShardOperation, poll: Poll): [MoveStatus['state'], share: number] {
   if (!isActive(operation)) return move.isCancelled ? ['cancelled', 0] : ['done', 1]
-  const source = survey.reports.get(move.sourceId)
-  const isAtTarget = isWorkingOn(survey.reports.get(move.targetId), move)
-  if (survey.map.removedIds.includes(move.sourceId)) return ['done', 1]
+  const source = poll.reports.get(move.sourceId)
+  const isAtTarget = isWorkingOn(poll.reports.get(move.targetId), move)
+  if (poll.map.removedIds.includes(move.sourceId)) return ['done', 1]
   if (isWorkingOn(source, move)) {
     const share = source?.move?.step === 'fenced' ? 1 : (source?.progress?.share ?? 0)
     return source?.move?.step === 'cleaning'
       ? ['cleaning', copyShare + (1 - copyShare) * share]
       : ['moving', copyShare * share]
   }
-  if (!isAtSource(move, source?.owned ?? survey.map.ranges)) {
+  if (!isAtSource(move, source?.owned ?? poll.map.ranges)) {
     // A cancellation ends the wait for a source that is lost during its cleanup.
     return source !== undefined || move.isCancelled ? ['done', 1] : ['cleaning', copyShare]
   }
@@ -54,20 +54,20 @@ function stageOf(move: PlannedMove, operation: ShardOperation, survey: Survey): 
   return (source?.serial ?? 0) >= operation.serial && !isAtTarget ? ['cancelled', 0] : ['cleaning', 0]
 }
 
-function moveStatusOf(move: PlannedMove, operation: ShardOperation, survey: Survey): MoveStatus {
-  const [state, share] = stageOf(move, operation, survey)
+function moveStatusOf(move: PlannedMove, operation: ShardOperation, poll: Poll): MoveStatus {
+  const [state, share] = stageOf(move, operation, poll)
   const ids = [move.sourceId, move.targetId]
-  const abort = survey.reports.get(move.sourceId)?.aborts[move.id]
+  const abort = poll.reports.get(move.sourceId)?.aborts[move.id]
   const status = { ...move, state, share, aborts: abort?.count ?? 0 }
   if (hasEnded(status)) return status
-  const working = ids.map((id) => survey.reports.get(id)).find((report) => isWorkingOn(report, move))
+  const working = ids.map((id) => poll.reports.get(id)).find((report) => isWorkingOn(report, move))
   const aborted = abort && state !== 'cleaning' ? `Attempt ${abort.count} was aborted: ${abort.reason}` : undefined
-  const refused = state === 'waiting' ? survey.reports.get(move.sourceId)?.refusal : undefined
-  return { ...status, obstacle: silenceOf(survey, ids) ?? working?.progress?.obstacle ?? refused ?? aborted }
+  const refused = state === 'waiting' ? poll.reports.get(move.sourceId)?.refusal : undefined
+  return { ...status, obstacle: silenceOf(poll, ids) ?? working?.progress?.obstacle ?? refused ?? aborted }
 }
 
-export function statusOfOperation(operation: ShardOperation, survey: Survey): OperationStatus {
-  const moves = operation.moves.map((move) => moveStatusOf(move, operation, survey))
+export function statusOfOperation(operation: ShardOperation, poll: Poll): OperationStatus {
+  const moves = operation.moves.map((move) => moveStatusOf(move, operation, poll))
   const total = moves.reduce((sum, { slots }) => sum + sizeOf(slots), 0)
   const done = moves.reduce((sum, { slots, share }) => sum + sizeOf(slots) * share, 0)
   return { ...operation, moves, share: total === 0 ? 1 : done / total }
@@ -77,7 +77,7 @@ export function statusOfOperation(operation: ShardOperation, survey: Survey): Op
 export function endOf(
   operation: ShardOperation,
   { moves }: OperationStatus,
-  { reports }: Survey
+  { reports }: Poll
 ): ShardOperation | undefined {
   if (!moves.every(hasEnded)) return undefined
   const ended = operation.moves.map((move, i) => ({ ...move, isCancelled: moves[i]?.state === 'cancelled' }))
@@ -88,7 +88,7 @@ export function endOf(
 }
 
 /** Chooses waiting moves between shards that have none, so that no two share a shard. */
-export function startable(moves: readonly MoveStatus[], { reports }: Survey): MoveStatus[] {
+export function startable(moves: readonly MoveStatus[], { reports }: Poll): MoveStatus[] {
   const busy = new Set<string>()
   for (const [id, { move }] of reports) {
     if (move !== undefined) busy.add(id).add(move.step === 'cleaning' ? id : move.targetId)

@@ -10,7 +10,7 @@ import type { Claim } from '../../../base/topology/shards/view.ts'
 import { memberOf } from '../../../base/topology/view.ts'
 import type { LinksContext } from './context.ts'
 import type { LiveMap } from './live-map.ts'
-import type { Inquiry } from './map-probe.ts'
+import type { MapProbe } from './map-probe.ts'
 
 const cleanupBytesPerSecond = 32 * 2 ** 20
 
@@ -40,10 +40,10 @@ async function decide(
   return result
 }
 
-export async function claim(context: LinksContext, live: LiveMap, inquiry: Inquiry, request: Claim): Promise<Joined> {
+export async function claim(context: LinksContext, live: LiveMap, mapProbe: MapProbe, request: Claim): Promise<Joined> {
   const { view, state } = context
   const isSuspended = state.record?.suspension !== undefined
-  if (isSuspended) await refuseBesideOriginal(context, live, inquiry)
+  if (isSuspended) await refuseBesideOriginal(context, live, mapProbe)
   return decide(context, live, request.isDryRun, (record, nowMs) => {
     const { own, map } = live
     if (record.suspension === undefined) return withoutOutdated(record, request, nowMs)
@@ -58,13 +58,13 @@ export async function claim(context: LinksContext, live: LiveMap, inquiry: Inqui
   })
 }
 
-async function refuseBesideOriginal({ view }: LinksContext, live: LiveMap, inquiry: Inquiry): Promise<void> {
-  await inquiry.askOthers()
+async function refuseBesideOriginal({ view }: LinksContext, live: LiveMap, mapProbe: MapProbe): Promise<void> {
+  await mapProbe.askOthers()
   const { name, members = [] } = live.own ?? {}
   const former = members.filter(
     ({ id, peer }) => id === view.ownId || String(memberOf(view, id)?.peer) !== String(peer)
   )
-  const answers = await Promise.all(former.map((member) => inquiry.isRunning(member)))
+  const answers = await Promise.all(former.map((member) => mapProbe.isRunning(member)))
   const running = former[answers.indexOf(true)]
   if (running !== undefined)
     throw refusal(`The original of shard ${name} is running at ${running.peer}. Stop all of its members first.`)

@@ -15,7 +15,7 @@ export interface Recipient {
   readonly shardId: string
   readonly member: ShardMember
   /** Each kind has its own connection, so that none of them delays another. */
-  readonly kind: 'short' | 'long' | 'query' | 'published' | 'inquiry'
+  readonly kind: 'short' | 'long' | 'query' | 'published' | 'mapProbe'
 }
 
 const idleMsMax = 60_000
@@ -43,7 +43,7 @@ export class ShardConnections {
   /** Rejects with a TransportFault. Its code is UNREACHABLE if the request was not sent. */
   async call(recipient: Recipient, request: CallMessage, queuedBytesMax?: number): Promise<CallMessage> {
     const { map, own, muted } = this.#live
-    if (muted !== undefined && recipient.kind !== 'inquiry') throw new TransportFault('CLOSED', muted)
+    if (muted !== undefined && recipient.kind !== 'mapProbe') throw new TransportFault('CLOSED', muted)
     try {
       const timeoutMs = answerMsMax + (request.bytes?.length ?? 0) / bytesPerMs
       return await this.#connectionTo(recipient).call(request, timeoutMs, queuedBytesMax)
@@ -100,7 +100,7 @@ export class ShardConnections {
     if (open?.isEnded === false) return open
     const address = parseAddress(peer[this.#dials++ % peer.length] ?? '')
     if (address === undefined) throw new TransportFault('UNREACHABLE', `Member ${name} has no valid address.`)
-    const memberId = kind === 'inquiry' ? undefined : id
+    const memberId = kind === 'mapProbe' ? undefined : id
     const route = { mapId: map.id, fromId: ownId, generation: this.#generation, toId: shardId, memberId }
     const connection = this.#channel.open(address, { name, route })
     this.#open.set(key, connection)

@@ -1,6 +1,6 @@
 // Guard: keeps a group with old or copied disks from acting as its shard.
 //
-// 1. A member that starts asks before it tells. Until it knows better it is *muted*: it makes no call but the inquiry,
+// 1. A member that starts asks before it tells. Until it knows better it is *muted*: it makes no call but the map probe,
 //    answers no other, and writes its map neither to its record nor to etcd.
 // 2. A member is *listed* if the map has it at its replication address. If the leader and a majority of the voters are
 //    not, the original may still have its majority, so the group counts as a copy. The exception is a leader that has
@@ -15,7 +15,7 @@ import { type ClusterMember, leaderOf, leads, memberOf } from '../../../base/top
 import { hostsOf } from '../../transport/address.ts'
 import type { LinksContext } from './context.ts'
 import type { LiveMap } from './live-map.ts'
-import type { Inquiry } from './map-probe.ts'
+import type { MapProbe } from './map-probe.ts'
 
 /** How long a member keeps its clients out while it waits for a leader to record what it has found. */
 export const electionMsMax = 5_000
@@ -39,7 +39,7 @@ export class Guard {
   #logged: string | undefined
   #isClosed = false
 
-  constructor(context: LinksContext, live: LiveMap, inquiry: Inquiry) {
+  constructor(context: LinksContext, live: LiveMap, mapProbe: MapProbe) {
     this.#context = context
     this.#live = live
     this.ready = new Promise((resolve) => {
@@ -48,7 +48,7 @@ export class Guard {
     this.#stops = [live, context.state, context.view].map((source) => source.onChange(() => this.update()))
     this.#hasAsked = live.own === undefined || context.state.record?.suspension !== undefined
     this.update()
-    if (!this.#hasAsked) void this.#ask(inquiry)
+    if (!this.#hasAsked) void this.#ask(mapProbe)
   }
 
   /** Has to be called before the leader describes its group, whose addresses may have changed. */
@@ -75,10 +75,10 @@ export class Guard {
     this.#pass()
   }
 
-  async #ask(inquiry: Inquiry): Promise<void> {
+  async #ask(mapProbe: MapProbe): Promise<void> {
     const { view, directory, clock } = this.#context
     const recorded = this.#listed(view.ownId)
-    const [isRunning] = await Promise.all([recorded && inquiry.isRunning(recorded), inquiry.askOthers()])
+    const [isRunning] = await Promise.all([recorded && mapProbe.isRunning(recorded), mapProbe.askOthers()])
     const [before, now] = [recorded, memberOf(view, view.ownId)].map((one) => String(hostsOf(one?.peer ?? [])))
     this.#hasOriginal = isRunning === true
     if (isRunning === false && before === now && !directory.isCopy) this.#vacated = String(recorded?.peer)

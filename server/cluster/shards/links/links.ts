@@ -18,7 +18,7 @@ import { Guard } from './guard.ts'
 import { found, join, left } from './join.ts'
 import { LeaderCalls } from './leader-calls.ts'
 import { LiveMap } from './live-map.ts'
-import { Inquiry } from './map-probe.ts'
+import { MapProbe } from './map-probe.ts'
 
 const tickMs = 1_000
 const suspended = { code: 'stranger', sentence: 'The group at this address is suspended. Its log says why.' } as const
@@ -29,7 +29,7 @@ export class Links implements ShardLinks {
   readonly #live: LiveMap
   readonly #connections: ShardConnections
   readonly #announcer: Announcer
-  readonly #inquiry: Inquiry
+  readonly #mapProbe: MapProbe
   readonly #guard: Guard
   #clients: ShardClients | undefined
   #broadcast: Broadcast | undefined
@@ -44,12 +44,12 @@ export class Links implements ShardLinks {
     this.#connections = new ShardConnections(context.channel, this.#live)
     this.calls = new LeaderCalls(context, this.#live, this.#connections)
     this.#announcer = new Announcer(context, this.#live, this.calls)
-    this.#inquiry = new Inquiry(context, this.#live, this.#connections)
+    this.#mapProbe = new MapProbe(context, this.#live, this.#connections)
     context.channel.host = {
       admit: (route) => (context.state.record?.suspension ? suspended : this.#connections.admit(route)),
       answer: (request, { fromId }) => this.#answer(request, fromId)
     }
-    this.#guard = new Guard(context, this.#live, this.#inquiry)
+    this.#guard = new Guard(context, this.#live, this.#mapProbe)
   }
 
   /** Clients must not be served before it resolves. */
@@ -137,7 +137,7 @@ export class Links implements ShardLinks {
   }
 
   claim(request: Claim): Promise<Joined> {
-    return claim(this.#context, this.#live, this.#inquiry, request)
+    return claim(this.#context, this.#live, this.#mapProbe, request)
   }
 
   fork(name: string, isDryRun = false): Promise<Joined> {
@@ -157,7 +157,7 @@ export class Links implements ShardLinks {
 
   async #answer(request: CallMessage, fromShardId: string): Promise<CallMessage> {
     const { name, isInquiry, fields } = fieldsOf(request.head)
-    if (isInquiry === true) return this.#inquiry.answer(fieldsOf(fields))
+    if (isInquiry === true) return this.#mapProbe.answer(fieldsOf(fields))
     // Until the server listens, the caller has to try the other members.
     if (this.#clients === undefined) return { head: { isFollower: true } }
     if (name !== 'publish') return this.calls.answer(request, fromShardId)

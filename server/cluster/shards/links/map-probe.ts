@@ -1,4 +1,4 @@
-// Inquiry: the only call that a member makes before it knows that its group is the shard. It changes nothing at the
+// MapProbe: the only call that a member makes before it knows that its group is the shard. It changes nothing at the
 // other side, and every member answers it. Version 0.3.0 takes it for a comparison of maps, which only a leader answers.
 //
 //   request  { name: 'map', isInquiry: true, fields: { digest } }
@@ -14,11 +14,11 @@ import type { LinksContext } from './context.ts'
 import type { LiveMap } from './live-map.ts'
 
 /** Machines that are down delay the start of a member by this time. */
-export const inquiryMsMax = 1_500
+export const mapProbeMsMax = 1_500
 /** All shards have nearly the same map. */
 const shardsMax = 8
 
-export class Inquiry {
+export class MapProbe {
   readonly #context: LinksContext
   readonly #live: LiveMap
   readonly #connections: ShardConnections
@@ -50,11 +50,11 @@ export class Inquiry {
 
   #ask(shardId: string, member: ShardMember): Promise<Fields> {
     const request = { head: { name: 'map', isInquiry: true, fields: { digest: this.#live.digest } } }
-    const answer = this.#connections.call({ shardId, member, kind: 'inquiry' }, request).then(({ head }) => {
+    const answer = this.#connections.call({ shardId, member, kind: 'mapProbe' }, request).then(({ head }) => {
       const { map } = fieldsOf(fieldsOf(head)['fields'])
       if (map !== undefined) this.#live.learn(parseMap(map))
       return fieldsOf(head)
     })
-    return withinMs(this.#context.clock, inquiryMsMax, answer, 'The member has not answered.')
+    return withinMs(this.#context.clock, mapProbeMsMax, answer, 'The member has not answered.')
   }
 }

@@ -9,7 +9,7 @@ import { aloneMs } from '../../../../server/cluster/member/membership/join.ts'
 import { startMsMax } from '../../../../server/cluster/shards/controller/loss-check.ts'
 import { answerMsMax } from '../../../../server/cluster/shards/links/connections.ts'
 import { electionMsMax } from '../../../../server/cluster/shards/links/guard.ts'
-import { inquiryMsMax } from '../../../../server/cluster/shards/links/map-probe.ts'
+import { mapProbeMsMax } from '../../../../server/cluster/shards/links/map-probe.ts'
 import type { Config } from '../../../../server/start/options.ts'
 import { ServedMember, ServedShards, until } from '../../../server/cluster/shards/support/served-shards.ts'
 import { connectTo } from '../../../server/support/ask.ts'
@@ -32,7 +32,7 @@ export function configure(group: readonly ServedMember[], config: Config): void 
 export function startWithoutTimeouts(): void {
   const [{ after }, { tick }] = [systemClock, ClusterMember.prototype]
   const pauses = [aloneMs, startMsMax]
-  const limits = [inquiryMsMax, answerMsMax, electionMsMax]
+  const limits = [mapProbeMsMax, answerMsMax, electionMsMax]
   systemClock.after = (ms, call) => after(pauses.includes(ms) ? 0 : limits.includes(ms) ? 60_000 : ms, call)
   const started = new WeakSet<ClusterMember>()
   ClusterMember.prototype.tick = function (this: ClusterMember): void {

@@ -7,7 +7,7 @@ import { sizeOf, without } from '../../../../../server/base/topology/shards/slot
 import type { ShardChange, Transfer } from '../../../../../server/base/topology/shards/status.ts'
 import { decideChange } from '../../../../../server/cluster/shards/controller/changes.ts'
 import { planTransfers } from '../../../../../server/cluster/shards/controller/plan.ts'
-import type { Report, Survey } from '../../../../../server/cluster/shards/controller/poll.ts'
+import type { Poll, Report } from '../../../../../server/cluster/shards/controller/poll.ts'
 import { endOf, startable, statusOfOperation } from '../../../../../server/cluster/shards/controller/progress.ts'
 
 /** The shards s0, s1 and so on, with these numbers of slots. */
@@ -37,11 +37,11 @@ function after(map: ShardMap, transfers: readonly Transfer[], epoch = 2): ShardM
 
 const sizesOf = (map: ShardMap): number[] => map.shards.map(({ id }) => sizeOf(slotsOfShard(map, id)))
 
-function surveyOf(
+function pollOf(
   map: ShardMap,
   operation?: ShardOperation,
   special: Record<string, Partial<Report> | 'down'> = {}
-): Survey {
+): Poll {
   const [reports, errors] = [new Map<string, Report>(), new Map<string, string>()]
   for (const { id } of map.shards) {
     const [more, owned] = [special[id], map.ranges.filter(({ shardId }) => shardId === id)]
@@ -51,19 +51,18 @@ function surveyOf(
   return { map, reports, errors, operation }
 }
 
-const decided = (change: ShardChange, survey: Survey): ShardOperation =>
-  decideChange(change, survey, 1) as ShardOperation
+const decided = (change: ShardChange, poll: Poll): ShardOperation => decideChange(change, poll, 1) as ShardOperation
 const rebalance = { kind: 'rebalance' } as const
 const attemptOf = (move: PlannedMove | undefined, step: Move['step']): Partial<Report> => ({
   move: { ...(move as PlannedMove), id: `${move?.id}.1.x`, step, epoch: 2, startedAt: 0, bytesPerSecond: 1 }
 })
 
-function outlookOf(survey: Survey): string | string[] {
-  const operation = survey.operation as ShardOperation
-  const status = statusOfOperation(operation, survey)
+function outlookOf(poll: Poll): string | string[] {
+  const operation = poll.operation as ShardOperation
+  const status = statusOfOperation(operation, poll)
   return (
-    endOf(operation, status, survey)?.state ??
-    startable(status.moves, survey).map((move) => `${move.sourceId}>${move.targetId}`)
+    endOf(operation, status, poll)?.state ??
+    startable(status.moves, poll).map((move) => `${move.sourceId}>${move.targetId}`)
   )
 }
 
@@ -88,48 +87,48 @@ test('a removal moves only the slots of that shard, to the smallest others', () 
 
 test('disjoint pairs move in parallel, and a shard has one move at a time, including its cleanup', () => {
   const wide = mapWith(8_192, 8_192, 0, 0)
-  expect(outlookOf(surveyOf(wide, decided(rebalance, surveyOf(wide))))).toEqual(['s0>s2', 's1>s3'])
+  expect(outlookOf(pollOf(wide, decided(rebalance, pollOf(wide))))).toEqual(['s0>s2', 's1>s3'])
   const map = mapWith(16_384, 0, 0)
-  const operation = decided(rebalance, surveyOf(map))
+  const operation = decided(rebalance, pollOf(map))
   const { moves } = operation
-  expect(outlookOf(surveyOf(map, operation))).toEqual(['s0>s1'])
-  expect(outlookOf(surveyOf(map, operation, { s1: 'down' }))).toEqual(['s0>s2'])
-  expect(
-    outlookOf(surveyOf(after(map, moves.slice(0, 1)), operation, { s0: attemptOf(moves[0], 'cleaning') }))
-  ).toEqual([])
-  expect(outlookOf(surveyOf(after(map, moves), operation, { s0: attemptOf(moves[1], 'cleaning') }))).toEqual([])
-  expect(outlookOf(surveyOf(after(map, moves), operation, { s0: 'down' }))).toEqual([])
-  expect(outlookOf(surveyOf(after(map, moves), operation))).toBe('done')
+  expect(outlookOf(pollOf(map, operation))).toEqual(['s0>s1'])
+  expect(outlookOf(pollOf(map, operation, { s1: 'down' }))).toEqual(['s0>s2'])
+  expect(outlookOf(pollOf(after(map, moves.slice(0, 1)), operation, { s0: attemptOf(moves[0], 'cleaning') }))).toEqual(
+    []
+  )
+  expect(outlookOf(pollOf(after(map, moves), operation, { s0: attemptOf(moves[1], 'cleaning') }))).toEqual([])
+  expect(outlookOf(pollOf(after(map, moves), operation, { s0: 'down' }))).toEqual([])
+  expect(outlookOf(pollOf(after(map, moves), operation))).toBe('done')
 })
 
 test('an old operation does not move slots that have left and returned', () => {
   const map = mapWith(16_384, 0)
-  const operation = decided(rebalance, surveyOf(map))
+  const operation = decided(rebalance, pollOf(map))
   const moved = after(map, operation.moves)
-  expect(outlookOf(surveyOf(after(moved, planTransfers(moved, 's1'), 3), operation))).toBe('done')
+  expect(outlookOf(pollOf(after(moved, planTransfers(moved, 's1'), 3), operation))).toBe('done')
 })
 
 test('a cancellation ends when the source knows it and the target has cleaned up', () => {
   const map = mapWith(16_384, 0)
-  const operation = { ...decided({ kind: 'cancel' }, surveyOf(map, decided(rebalance, surveyOf(map)))), serial: 2 }
-  expect(outlookOf(surveyOf(map, operation, { s0: { serial: 1 } }))).toEqual([])
-  expect(outlookOf(surveyOf(map, operation, { s1: attemptOf(operation.moves[0], 'cleaning') }))).toEqual([])
-  expect(outlookOf(surveyOf(map, operation, { s1: 'down' }))).toBe('cancelled')
+  const operation = { ...decided({ kind: 'cancel' }, pollOf(map, decided(rebalance, pollOf(map)))), serial: 2 }
+  expect(outlookOf(pollOf(map, operation, { s0: { serial: 1 } }))).toEqual([])
+  expect(outlookOf(pollOf(map, operation, { s1: attemptOf(operation.moves[0], 'cleaning') }))).toEqual([])
+  expect(outlookOf(pollOf(map, operation, { s1: 'down' }))).toBe('cancelled')
 })
 
 test('a lost shard can be removed only if it cannot have slots', () => {
   const map = mapWith(16_000, 384, 0)
   const remove = (name: string, special = {}) =>
-    decided({ kind: 'remove', name }, surveyOf(map, undefined, { [name]: 'down', ...special }))
+    decided({ kind: 'remove', name }, pollOf(map, undefined, { [name]: 'down', ...special }))
   expect(remove('s2')).toMatchObject({ moves: [], shard: { id: 's2' } })
   expect(() => remove('s1')).toThrow('The shard s1 does not answer')
-  expect(() => remove('s2', { s0: attemptOf(decided(rebalance, surveyOf(map)).moves[1], 'fenced') })).toThrow(
+  expect(() => remove('s2', { s0: attemptOf(decided(rebalance, pollOf(map)).moves[1], 'fenced') })).toThrow(
     'earlier move'
   )
 })
 
 test('a removal never ends with a removed shard that has slots', () => {
-  const operation = decided({ kind: 'remove', name: 's1' }, surveyOf(mapWith(16_384, 0)))
-  expect(outlookOf(surveyOf(mapWith(16_384, 0), operation))).toBe('done')
-  expect(outlookOf(surveyOf(mapWith(16_000, 384), operation))).toBe('cancelled')
+  const operation = decided({ kind: 'remove', name: 's1' }, pollOf(mapWith(16_384, 0)))
+  expect(outlookOf(pollOf(mapWith(16_384, 0), operation))).toBe('done')
+  expect(outlookOf(pollOf(mapWith(16_000, 384), operation))).toBe('cancelled')
 })
