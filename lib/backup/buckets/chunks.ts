@@ -19,7 +19,10 @@ export interface Part {
   readonly isLast: boolean
 }
 
-/** Cuts the content into parts of `size` bytes, without copying. The last may be shorter, and is empty only if the content is. */
+/**
+ * Cuts the content into parts of `size` bytes, without copying. The last may be shorter, and is empty only if the
+ * content is.
+ */
 export async function* inParts(content: Chunks, size: number, firstSize = size): AsyncGenerator<Part> {
   let chunks: Uint8Array[] = []
   let room = firstSize

@@ -4,7 +4,8 @@
 // 1. The ranges cover all keys. A range begins at its `start` and ends where the next one begins.
 // 2. A range is never modified, so that counts can run at the same time.
 // 3. Small neighbours are joined. That keeps about 2 × `rangesWanted` ranges, with a few hundred bytes for each.
-// 4. Consecutive ranges form sections, which have their sums. A count looks into only those that have changed or a bound.
+// 4. Consecutive ranges form sections, which have their sums. A count looks into a section only if it has changed or
+//    contains a bound.
 
 import native from '#native'
 import { bytesOf, textOf } from '../../base/key-text.ts'

@@ -1,5 +1,5 @@
-// RecordWriter: writes a record that the Writer has submitted. One native call appends it to the write-ahead log, inserts
-// it into the memtable and makes it visible to reads.
+// RecordWriter: writes a record that the Writer has submitted. One native call appends it to the write-ahead log,
+// inserts it into the memtable and makes it visible to reads.
 //
 // The callers are answered separately from that. Those that asked for a sync wait for it, and backpressure.ts delays
 // all of them while flushes and compactions do not keep up.
@@ -37,7 +37,9 @@ export class RecordWriter {
   /** Whether a thread is using the log and the memtable. */
   readonly #isThreadWriting: () => boolean
   readonly #pending = new Set<Promise<unknown>>()
-  /** Resolves when the last record that waits for a sync has got it. Syncs end in order, so it covers earlier records. */
+  /**
+   * Resolves when the last record that waits for a sync has got it. Syncs end in order, so it covers earlier records.
+   */
   #lastSynced: Promise<void> | undefined
   /** The record that a thread writes, until the meter has it. */
   #unmetered: { readonly payload: Uint8Array; readonly sequenceBefore: number } | undefined

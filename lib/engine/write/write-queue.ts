@@ -4,8 +4,8 @@
 // - deferred writes, which have to read before their operations are known (`prepare`);
 // - ordinary records that were submitted after one of these, and must not overtake it.
 //
-// The records are written one at a time. Two kinds of work run between them: reads that were called at that point of the
-// order (`inOrder`), and work that needs the log or the memtable while no thread uses them (`whenFree`).
+// The records are written one at a time. Two kinds of work run between them: reads that were called at that point of
+// the order (`inOrder`), and work that needs the log or the memtable while no thread uses them (`whenFree`).
 
 import type { Turn } from '../read/turn.ts'
 
@@ -108,8 +108,9 @@ export class WriteQueue {
       const next = this.#queue.shift() as Queued
       this.#end(next, () => next.record.writeNow())
     }
-    // `#last` has resolved, but the thread's record still counts in `#left`. A caller that awaits `last` in a loop would
-    // spin in microtasks, and the event loop would never deliver the thread's result. So `last` gets a new promise.
+    // `#last` has resolved, but the thread's record still counts in `#left`. A caller that awaits `last` in a loop
+    // would spin in microtasks, and the event loop would never deliver the thread's result. So `last` gets a new
+    // promise.
     if (this.isWriting) this.#last = this.whenFree(() => undefined)
   }
 

@@ -1,4 +1,4 @@
-// Runs the server of `varve serve`, and adds what belongs to a process: signals, flags of V8, the banner and exit codes.
+// Runs the server of `varve serve`, and adds what belongs to a process: signals, V8 flags, the banner and exit codes.
 import { resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { ServerConfig } from '../../base/config/config.ts'

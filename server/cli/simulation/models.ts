@@ -98,8 +98,8 @@ export type Step =
   | { readonly name: 'COPY'; readonly cell: number; readonly to: number }
 
 /**
- * The operations on the cells of an object. `run` executes steps atomically, as a command, a transaction or a script does. With
- * `watch`, it is the EXEC that ends the WATCH of this number.
+ * The operations on the cells of an object. `run` executes steps atomically, as a command, a transaction or a script
+ * does. With `watch`, it is the EXEC that ends the WATCH of this number.
  */
 export type CellsCall =
   | { readonly kind: 'watch'; readonly watch: number; readonly cells: readonly number[] }

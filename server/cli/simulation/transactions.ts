@@ -2,8 +2,8 @@
 // it runs on simulated servers and on real ones.
 //
 // Two keys form an *object* in the sense of linearizability: an operation stays within one object, so the checker takes
-// the objects one by one. A few objects are in use at a time, which keeps their histories short. Keys are often deleted,
-// because WATCH has most to miss then.
+// the objects one by one. A few objects are in use at a time, which keeps their histories short. Keys are often
+// deleted, because WATCH has most to miss then.
 //
 // A client never retries. An error reply promises that nothing was executed, so the operation is left out of the history,
 // and the checker objects if it had an effect. Without a reply, the operation may take effect at any later time.

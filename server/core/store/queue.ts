@@ -12,8 +12,8 @@
 // 2. While a synced batch is being written, further synced writes gather for the next one (group commit). They would
 //    have to wait for another sync anyway.
 // 3. A batch ends early when it is too large, after a swap of databases, and before a decision that needs the disk. The
-//    remaining decisions are *carried over* until it is written and the fetch has ended, and all later calls wait behind
-//    them. The jobs of clients leave the queue to wait for the disk, so they delay no others (execute/job.ts).
+//    remaining decisions are *carried over* until it is written and the fetch has ended, and all later calls wait
+//    behind them. The jobs of clients leave the queue to wait for the disk, so they delay no others (execute/job.ts).
 // 4. A batch also ends after a few milliseconds of work. The remaining decisions then wait only for the next turn.
 // 5. While a sliced execution holds the write lock, all other calls wait outside of the queue (write-lock.ts).
 // 6. An observer may insert an *urgent* decision ahead of those that wait, except under the write lock. Clients that
@@ -337,8 +337,8 @@ export class DecisionQueue {
     }
     if (!blocks) return
     const fault = await ran?.fetched
-    // If the fetch has failed with a StoreError, all carried-over decisions would fail in the same way. Any other error,
-    // such as a damaged block, concerns only the decision that made the read.
+    // If the fetch has failed with a StoreError, all carried-over decisions would fail in the same way. Any other
+    // error, such as a damaged block, concerns only the decision that made the read.
     if (fault !== undefined) this.rejectCarriedOver(fault.error, fault.error instanceof StoreError ? undefined : 1)
     const isSame = waiting.length === 0 && fault === undefined
     return this.#resume(sync, isSame ? fetches + 1 : 0)

@@ -133,7 +133,8 @@ export class Workspace implements Source {
   }
 
   /**
-   * What the log gets of the writes from `start` up to `end`, if they are stored atomically with those up to `atomicEnd`.
+   * What the log gets of the writes from `start` up to `end`, if they are stored atomically with those up to
+   * `atomicEnd`.
    */
   logged(start = 0, end: number = this.writes.length, atomicEnd: number = end): readonly Write[] {
     return this.#set.logged(start, end, this.#merges ? atomicEnd : 0)

@@ -1,7 +1,8 @@
 // Reads all entries of lmdb as bytes: those of the main database, then those of each named one.
 //
 // The package lmdb does not tell the flags with which a database was created, so they are read from the file. It
-// describes each database by 48 bytes: the named ones in entries of the main one, and the main one in its first two pages.
+// describes each database by 48 bytes: the named ones in entries of the main one, and the main one in its first two
+// pages.
 //
 //   description := 4 bytes · flags (2) · depth (2) · 32 bytes of counts · root page (8)
 //   first pages := page header · magic (4) · format (4) · 16 bytes · description of the free pages · description

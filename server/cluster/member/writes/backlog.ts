@@ -1,7 +1,7 @@
 // Backlog: bounds the size of log entries, and the bytes that a leader has accepted and not applied yet. Above that
 // bound further writes wait in their order, and the server does not read from their connections. A decision counts
-// with the size of its arguments until it has run. It may write more, so the queue carries over the decisions that follow
-// when the bound is reached.
+// with the size of its arguments until it has run. It may write more, so the queue carries over the decisions that
+// follow when the bound is reached.
 
 import type { Writes } from '../../../core/store/databases.ts'
 import { bytesOf } from '../../../core/store/decisions.ts'

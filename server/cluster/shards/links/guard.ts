@@ -1,7 +1,7 @@
 // Guard: keeps a group with old or copied disks from acting as its shard.
 //
-// 1. A member that starts asks before it tells. Until it knows better it is *muted*: it makes no call but the map probe,
-//    answers no other, and writes its map neither to its record nor to etcd.
+// 1. A member that starts asks before it tells. Until it knows better it is *muted*: it makes no call but the map
+//    probe, answers no other, and writes its map neither to its record nor to etcd.
 // 2. A member is *listed* if the map has it at its replication address. If the leader and a majority of the voters are
 //    not, the original may still have its majority, so the group counts as a copy. The exception is a leader that has
 //    its host and its very directory, and does not answer at its former port.
