@@ -26,32 +26,44 @@ const ofDisks = (name: string, seed: number, file: string, find: string, replace
   edits: [{ file: `server/${file}.ts`, find, replace }]
 })
 
-const guard = 'shards/links/guard'
+const guard = 'cluster/shards/links/guard'
 
 export const shardMutants: readonly ShardMutant[] = [
   ofDisks(
     'keeps superseded slots of old disks',
     7,
-    'topology/shards/suspension',
+    'base/topology/shards/suspension',
     'if (slots.length === 0)',
     'if (true)'
   ),
-  ofDisks('serves from suspended disks', 1, 'topology/shards/ownership', 'if (suspension !== undefined)', 'if (false)'),
+  ofDisks(
+    'serves from suspended disks',
+    1,
+    'base/topology/shards/ownership',
+    'if (suspension !== undefined)',
+    'if (false)'
+  ),
   ofDisks('ignores that its disks were replaced', 6, guard, 'if (this.#live.isReplaced)', 'if (false)'),
   ofDisks('accepts its disks on new hosts', 1, guard, ' && before === now', ''),
   ofDisks('accepts copied disks on new ports', 13, guard, ' && !directory.isCopy', ''),
   ofDisks(
     'accepts its disks beside their original',
     1,
-    'shards/links/map-probe',
+    'cluster/shards/links/map-probe',
     'return answer !== undefined',
     'return false'
   ),
-  ofDisks('calls others from cloned disks', 1, 'shards/links/connections', 'if (muted !== undefined', 'if (false'),
+  ofDisks(
+    'calls others from cloned disks',
+    1,
+    'cluster/shards/links/connections',
+    'if (muted !== undefined',
+    'if (false'
+  ),
   ofDisks(
     'does not announce disks from before an election',
     9,
-    'shards/links/announcer',
+    'cluster/shards/links/announcer',
     'this.#describe(stamp[1])',
     ''
   ),
