@@ -160,7 +160,7 @@ declare namespace native {
    * How a write-ahead log in this directory is synced, and why: with direct writes, which bypass the page cache, or
    * with fdatasync. Only for the real file system.
    */
-  function syncWay(executor: Executor, fs: FileSystem, path: string): Job<{ isDirect: boolean; reason: string }>
+  function syncMethod(executor: Executor, fs: FileSystem, path: string): Job<{ isDirect: boolean; reason: string }>
   function lock(executor: Executor, fs: FileSystem, path: string, exclusive: boolean, owner: string): Job<Lock>
   /**
    * Checks that the lock is still held, and takes it again if the lock file was removed. LOCKED: another process has

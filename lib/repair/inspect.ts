@@ -22,7 +22,7 @@ export interface SyncMethod {
 
 /** Tests direct I/O with a temporary file in the directory. */
 export const inspectSyncs = (directory: string): Promise<SyncMethod> =>
-  withDisk((disk, { executor, fs }) => outcome(native.syncWay(executor, fs, disk.absolute(directory))))
+  withDisk((disk, { executor, fs }) => outcome(native.syncMethod(executor, fs, disk.absolute(directory))))
 
 /** @internal */
 export async function loadVersion(

@@ -4,7 +4,7 @@
 #include "binding/exports.h"
 #include "binding/give.h"
 #include "binding/jobs.h"
-#include "core/file/sync_way.h"
+#include "core/file/sync_method.h"
 
 namespace varve::binding {
 
@@ -184,18 +184,18 @@ napi_value FreeBytes(napi_env env, napi_callback_info info) {
   return StartDiskJob<FreeBytesWork, 3>(env, info, [](auto*, auto*) {});
 }
 
-struct SyncWayWork : DiskWork {
-  SyncWay way;
-  Status Run(JobProgress*) { return FindSyncWay(path, &way); }
+struct SyncMethodWork : DiskWork {
+  SyncMethod method;
+  Status Run(JobProgress*) { return FindSyncMethod(path, &method); }
   napi_value Result(Environment* environment) {
     ObjectBuilder found(environment->env());
-    found.Boolean("isDirect", way.is_direct);
-    found.Text("reason", way.reason);
+    found.Boolean("isDirect", method.is_direct);
+    found.Text("reason", method.reason);
     return found.value();
   }
 };
-napi_value SyncWayOf(napi_env env, napi_callback_info info) {
-  return StartDiskJob<SyncWayWork, 3>(env, info, [](auto*, auto*) {});
+napi_value SyncMethodOf(napi_env env, napi_callback_info info) {
+  return StartDiskJob<SyncMethodWork, 3>(env, info, [](auto*, auto*) {});
 }
 
 struct LockWork : DiskWork {
@@ -243,7 +243,7 @@ constexpr Export kDiskExports[] = {
     {"list", List},
     {"stat", Stat},
     {"freeBytes", FreeBytes},
-    {"syncWay", SyncWayOf},
+    {"syncMethod", SyncMethodOf},
     {"lock", Lock},
     {"renewLock", RenewLock},
     {"makeAbsolute", MakeAbsolute},

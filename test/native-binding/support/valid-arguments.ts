@@ -142,7 +142,7 @@ export const validArguments: Record<FunctionName, Make> = {
   list: path,
   stat: path,
   freeBytes: path,
-  syncWay: path,
+  syncMethod: path,
   lock: (objects) => [...path(objects), true, 'owner'],
   renewLock: ({ executor, fs }) => [executor, stepped(executor, native.lock(executor, fs, '/d/LOCK', false, ''))],
   makeAbsolute: ({ fs }) => [fs, '/d'],

@@ -9,12 +9,12 @@
 
 namespace varve {
 
-struct SyncWay {
+struct SyncMethod {
   bool is_direct = false;  // written directly, past the page cache; otherwise synced by fdatasync
   std::string reason;
 };
 
 // Tries a direct write on a temporary file in the directory, and removes the file.
-Status FindSyncWay(const std::string& directory, SyncWay* way);
+Status FindSyncMethod(const std::string& directory, SyncMethod* method);
 
 }  // namespace varve

@@ -7,15 +7,15 @@
 
 #include "core/file/direct_queue.h"
 #include "core/file/posix.h"
-#include "core/file/sync_way.h"
+#include "core/file/sync_method.h"
 
 namespace varve {
 
 namespace {
 
-// Tries the same ways as a log does, in the same order: a direct write through the kernel's
+// Tries the same methods as a log does, in the same order: a direct write through the kernel's
 // asynchronous queue, then a direct write on a thread. If both fail, the log uses the page cache.
-SyncWay TryDirectWrites(int descriptor, const std::string& path) {
+SyncMethod TryDirectWrites(int descriptor, const std::string& path) {
   alignas(DirectWrite::kBlockBytes) static const char block[DirectWrite::kBlockBytes] = {};
   DirectWrite write;
   write.descriptor = descriptor;
@@ -34,7 +34,7 @@ SyncWay TryDirectWrites(int descriptor, const std::string& path) {
 
 }  // namespace
 
-Status FindSyncWay(const std::string& directory, SyncWay* way) {
+Status FindSyncMethod(const std::string& directory, SyncMethod* method) {
   const std::string path = directory + "/.varve-doctor-sync-" + std::to_string(getpid());
   std::unique_ptr<File> file;
   VARVE_TRY(SystemFileSystem()->Open(path, OpenMode::kCreateExclusive, &file));
@@ -43,9 +43,9 @@ Status FindSyncWay(const std::string& directory, SyncWay* way) {
   if (status.ok()) {
     const int plain =
         posix::Uninterrupted([&] { return open(path.c_str(), O_RDONLY | O_CLOEXEC); });
-    const int direct = posix::OpenForDirectWrites(plain, &way->reason);
+    const int direct = posix::OpenForDirectWrites(plain, &method->reason);
     if (direct >= 0) {
-      *way = TryDirectWrites(direct, path);
+      *method = TryDirectWrites(direct, path);
       close(direct);
     }
     if (plain >= 0) close(plain);
