@@ -7,7 +7,7 @@ import { timers } from '../../base/timers.ts'
 
 // A turn may also contain one or two minor garbage collections. With this limit it still stays below 10 ms.
 const sliceMs = 1
-// The clock is read once per this much weight, because reading it costs about a tenth of a point read.
+// The total weight of the calls between two readings of the clock. A reading costs about a tenth of a point read.
 const checkEvery = 16
 
 /** The cost of copying this many bytes, in point reads. */

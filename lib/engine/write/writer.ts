@@ -2,7 +2,7 @@
 //
 // A write call only encodes its operations into a batch, which it shares with the calls around it. They will be one
 // record of the log, the *open record*. It is *submitted* by the next microtask, when it has grown large, or when a
-// read begins (`drain`). Later writes then open a new record. A submitted record takes one of two ways:
+// read begins (`drain`). Later writes then open a new record. A submitted record takes one of two paths:
 //
 // - Usually record-writer.ts writes it at once to the log and the memtable. It is then *applied*: reads see it.
 // - It waits in the write queue (write-queue.ts) if it is so large that a thread has to write it, or if that queue is

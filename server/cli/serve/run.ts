@@ -67,8 +67,8 @@ export async function run(configured: Omit<Reloading, 'users'>, stopExitingAtSig
 /**
  * Prepares the process for a member of a cluster.
  *
- * V8 compiles a function at its first call. A follower would compile the whole path of a write when it first leads, while
- * all clients wait for it, as in every rolling restart. These modules are therefore compiled as they are loaded.
+ * V8 compiles a function at its first call. A follower would compile the whole path of a write when it first leads,
+ * while all clients wait for it, as in every rolling restart. These modules are therefore compiled as they are loaded.
  */
 async function prepareMember({ server, shards }: ServerConfig): Promise<void> {
   if (!server.hasTcp) {
