@@ -1,7 +1,7 @@
 // Backlog: bounds the size of log entries, and the bytes that a leader has accepted and not applied yet. Above that
 // bound further writes wait in their order, and the server does not read from their connections. A decision counts
-// with the size of its arguments until it has run. It may write more, so the queue postpones the decisions that follow
-// when the bound is reached.
+// with the size of its arguments until it has run. It may write more, so the queue carries over the decisions that
+// follow when the bound is reached.
 
 import type { Writes } from '../../../core/store/databases.ts'
 import { bytesOf } from '../../../core/store/decisions.ts'
@@ -17,10 +17,10 @@ interface Waiting {
 export interface BacklogQueue {
   /** The size of the writes that were admitted and are not proposed yet. */
   readonly bytes: number
-  rejectPostponed(error: Error): void
+  rejectCarriedOver(error: Error): void
 }
 
-export const groupBytesMax: number = 8 << 20
+export const entryWritesBytesMax: number = 8 << 20
 const backlogBytesMax = 64 << 20
 const waitMsMax = 2_000
 
@@ -71,7 +71,7 @@ export class Backlog {
   tick(): void {
     this.#startWaiting()
     const nowMs = this.#nowMs()
-    if (nowMs - (this.#fullSinceMs ?? nowMs) >= waitMsMax) this.#queue.rejectPostponed(new StoreError('BUSY', busy))
+    if (nowMs - (this.#fullSinceMs ?? nowMs) >= waitMsMax) this.#queue.rejectCarriedOver(new StoreError('BUSY', busy))
     while (nowMs - (this.#waiting[0]?.sinceMs ?? nowMs) >= waitMsMax)
       this.#waiting.shift()?.reject(new StoreError('BUSY', busy))
   }
@@ -89,21 +89,21 @@ export class Backlog {
   }
 }
 
-/** Splits writes into the groups for one log entry each. A write that exceeds the limit is a group of its own. */
-export function groupsOf(writes: readonly Writes[]): (readonly Writes[])[] {
-  const groups: Writes[][] = []
+/** Splits writes into the lists for one log entry each. A write that exceeds the limit gets an entry of its own. */
+export function splitIntoEntries(writes: readonly Writes[]): (readonly Writes[])[] {
+  const entries: Writes[][] = []
   let bytes = Number.POSITIVE_INFINITY
   for (const write of writes) {
     const size = bytesOf(write)
     if (size === 0) continue
     bytes += size
-    if (bytes <= groupBytesMax) groups.at(-1)?.push(write)
+    if (bytes <= entryWritesBytesMax) entries.at(-1)?.push(write)
     else {
-      groups.push([write])
+      entries.push([write])
       bytes = size
     }
   }
-  return groups.length > 1 ? groups : [writes]
+  return entries.length > 1 ? entries : [writes]
 }
 
 const busy = 'Writes arrive faster than the cluster commits them. Nothing was written; try again.'

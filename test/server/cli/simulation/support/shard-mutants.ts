@@ -49,7 +49,7 @@ export const shardMutants: readonly ShardMutant[] = [
   ofDisks(
     'accepts its disks beside their original',
     1,
-    'cluster/shards/links/inquiry',
+    'cluster/shards/links/map-probe',
     'return answer !== undefined',
     'return false'
   ),

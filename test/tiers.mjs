@@ -1,0 +1,86 @@
+// Which command runs which file of tests. A new file needs no entry: CI runs it. An entry names a file without
+// `.test.ts`, or a folder with a slash at its end, from test/ on.
+import { readFileSync } from 'node:fs'
+import { filesUnder, inRoot } from '../scripts/support/project.mjs'
+
+/** `npm test` runs these files, which use each feature once. */
+export const features = {
+  'the addon': 'native-binding/round-trip native-binding/contract project scenarios windows/',
+  'puts and gets': 'lib/database/values lib/database/errors lib/bytes/batch lib/bytes/encodings lib/bytes/ordered',
+  'iterators and snapshots': 'lib/engine/read/iterators lib/engine/read/snapshots',
+  'expiry and counters': 'lib/engine/read/expiry lib/database/counters lib/collections/field-expiry',
+  spaces: 'lib/engine/write/spaces/spaces lib/engine/write/range-deletes',
+  transactions: 'lib/engine/write/conditional-writes lib/engine/write/transactions/conflicts',
+  'the log and crashes': 'lib/engine/log/wal-cuts lib/campaigns/crash',
+  'compaction and formats': 'lib/engine/compaction/value-files lib/engine/tree/format-3 lib/engine/tree/format-4',
+  'events of a database': 'lib/database/events',
+  loads: 'lib/engine/load/load',
+  'collections and streams': 'lib/collections/calls lib/collections/stream-calls lib/collections/bitmaps',
+  'indexes and vectors': 'lib/indexes/indexes lib/indexes/queries lib/indexes/unique lib/indexes/nearest',
+  'the change feed': 'lib/changes/changes',
+  caches: 'lib/eviction/caches',
+  'threads and processes': 'lib/sharing/attach lib/sharing/shared lib/sharing/refresh',
+  'backups and repair': 'lib/backup/copies/backup lib/backup/archive/new-container lib/repair/',
+  adapters: 'lib/adapters/keyv lib/adapters/level lib/adapters/unstorage',
+  'the built server': 'server/built-server server/start/serve server/base/config/config',
+  protocols: 'server/base/protocol/resp server/base/protocol/line-client server/base/net/unix-socket',
+  'users and TLS': 'server/core/auth/access server/core/auth/rules server/base/net/tls',
+  'commands of Redis': `server/core/commands/commands server/core/commands/collections server/core/commands/expiries
+    server/core/commands/scan server/core/commands/streams server/core/commands/geo server/core/commands/hyperloglog
+    server/core/commands/dump-format server/core/commands/transaction`,
+  'messages to clients': 'server/core/commands/pubsub server/core/commands/tracking server/core/commands/activity',
+  'JSON and search': 'server/core/commands/json server/core/commands/search/commands server/core/commands/indexes/',
+  scripts: 'server/core/scripts/interpreter server/core/scripts/functions',
+  'HTTP and the console': 'server/http/http server/http/rest/protocol server/http/console/api server/core/logging/log',
+  'the client': 'server/client/calls server/client/leader server/core/commands/sessions',
+  'the command line': 'server/cli/commands server/cli/data server/cli/cluster server/cli/shell server/cli/doctor-redis',
+  'import and export': 'server/cli/import/csv server/cli/import/json server/cli/import/aof server/cli/follow server/cli/export/export',
+  clusters: 'server/cluster/raft/election server/cluster/member/node server/cluster/forwarding/waits',
+  shards: 'server/cluster/shards/ownership/clients server/cluster/shards/moves/indexes',
+  'the simulator': 'server/cli/simulation/simulation'
+}
+
+/** Only `npm run test:long` runs these files, as it does the single tests that have the tag `long`. */
+export const longOnly = 'long/'
+
+/**
+ * The parts of `npm run test:long`. Each takes at most 30 minutes on two cores. A file belongs to the first part that
+ * names it. `programs` are scripts with their arguments.
+ */
+export const longParts = {
+  mutants: { tests: 'long/' },
+  library: { tests: 'lib/ native-binding/' },
+  server: { tests: 'server/' },
+  system: { tests: 'system/' }
+}
+
+export const entriesOf = (list = '') => list.split(/\s+/).filter(Boolean)
+
+export const isNamedBy = (entry, path) =>
+  entry.endsWith('/') ? path.startsWith(`test/${entry}`) : path === `test/${entry}.test.ts`
+
+const isIn = (list) => (path) => entriesOf(list).some((entry) => isNamedBy(entry, path))
+
+/** All files of tests except test/tidy.test.ts, which is a part of `npm run lint`. */
+export const testFiles = filesUnder('test', (name) => name.endsWith('.test.ts') && name !== 'tidy.test.ts')
+
+const isFeature = isIn(Object.values(features).join(' '))
+const isSystem = isIn('system/')
+const isLongOnly = isIn(longOnly)
+
+/** The files that CI runs, in three sets that have no file in common. */
+export const tiers = {
+  features: testFiles.filter(isFeature),
+  unit: testFiles.filter((path) => !isFeature(path) && !isSystem(path) && !isLongOnly(path)),
+  system: testFiles.filter((path) => isSystem(path) && !isLongOnly(path))
+}
+
+/** Whether `npm run test:long` runs more of this file than CI does. */
+export const hasLongForm = (path) =>
+  isLongOnly(path) || /\/campaign\.ts'|tags: 'long'/.test(readFileSync(inRoot(path), 'utf8'))
+
+export const longPartOf = (path) => Object.keys(longParts).find((name) => isIn(longParts[name].tests)(path))
+
+/** The files that a run of a tier leaves out. Without a tier it is none. */
+export const filesOutside = (tier) =>
+  tier === undefined ? [] : [...testFiles.filter((path) => !tiers[tier].includes(path)), 'test/tidy.test.ts']
