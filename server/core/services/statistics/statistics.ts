@@ -49,8 +49,13 @@ interface Counts {
   fieldsExpired: number
   fieldsExpiredInBackground: number
   keysEvicted: number
+  /** Requests that ran, and requests that were refused instead, such as unknown commands. */
   commands: number
+  refusals: number
+  /** Error replies, including those of the commands within scripts and transactions. */
   errors: number
+  /** Requests that ran and whose own reply was an error. */
+  failures: number
   messagesPublished: number
 }
 
@@ -70,7 +75,9 @@ const noCounts = (): Counts => ({
   fieldsExpiredInBackground: 0,
   keysEvicted: 0,
   commands: 0,
+  refusals: 0,
   errors: 0,
+  failures: 0,
   messagesPublished: 0
 })
 
@@ -130,7 +137,9 @@ export class Statistics implements Observer {
     if (name !== '' && refusal?.kind !== 'error') this.#ran(name, micros, reply)
     else {
       if (name !== '') this.#tallyOf(name).rejected++
-      if (refusal?.kind === 'error' || reply.kind === 'error') this.#failed((refusal ?? reply) as ErrorReply)
+      if (refusal?.kind !== 'error' && reply.kind !== 'error') return
+      this.#counts.refusals++
+      this.#failed((refusal ?? reply) as ErrorReply)
     }
   }
 
@@ -148,19 +157,23 @@ export class Statistics implements Observer {
 
   #ran(name: string, micros: number, sent: Reply): void {
     this.#add(name, micros, 1)
-    this.replied(name, sent)
+    if (this.replied(name, sent)) this.#counts.failures++
   }
 
-  /** Counts the reply if it is an error. A command of a transaction was counted as a call when it was queued. */
-  replied(name: string, sent: Reply): void {
+  /**
+   * Counts the reply if it is an error, and returns whether it is. A command of a transaction was counted as a call
+   * when it was queued.
+   */
+  replied(name: string, sent: Reply): boolean {
     const reply = sent.kind === 'array' && sent.isEnvelope === true ? sent.items[0] : sent
     if (reply?.kind === 'error') this.#failed(reply)
     else if (reply?.kind === 'encoded' && reply.bytes[0] === minus) {
       // A script can invent any number of codes.
       const code = /^\w+/.exec(String.fromCharCode(...reply.bytes.subarray(1, 33)))?.[0] ?? 'ERR'
       this.#failed({ code: this.#errors.has(code) || this.#errors.size < errorCodesMax ? code : 'ERR' })
-    } else return
+    } else return false
     this.#tallyOf(name).failed++
+    return true
   }
 
   #add(name: string, micros: number, count: number): void {

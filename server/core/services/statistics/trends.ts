@@ -5,7 +5,8 @@ import { History } from './history.ts'
 
 interface Counts {
   readonly commands: number
-  readonly errors: number
+  readonly refusals: number
+  readonly failures: number
   readonly hits: number
   readonly misses: number
 }
@@ -66,7 +67,7 @@ export class Trends {
 
   /** The counters of the server begin at 0 again. */
   reset(): void {
-    this.#last &&= { ...this.#last, commands: 0, errors: 0, hits: 0, misses: 0, durations: [] }
+    this.#last &&= { ...this.#last, commands: 0, refusals: 0, failures: 0, hits: 0, misses: 0, durations: [] }
   }
 }
 
@@ -81,15 +82,16 @@ function sumOf(tallies: Iterable<{ readonly durations: Uint32Array }>): number[]
 }
 
 function between(from: Reading, to: Reading): Record<string, number | undefined> {
-  const rate = (name: 'commands' | 'errors' | 'cpuMicros', unit = 1): number | undefined =>
-    to.atMs > from.atMs ? ((to[name] - from[name]) * 1_000) / (to.atMs - from.atMs) / unit : undefined
+  const rate = (increase: number): number | undefined =>
+    to.atMs > from.atMs ? (increase * 1_000) / (to.atMs - from.atMs) : undefined
+  const refusals = to.refusals - from.refusals
   const [hits, misses] = [to.hits - from.hits, to.misses - from.misses]
   // The counters of a histogram have 32 bits.
   const durations = to.durations.map((calls, i) => (calls - (from.durations[i] ?? 0)) >>> 0)
   return {
-    requests: rate('commands'),
-    errors: rate('errors'),
-    cpuPercent: rate('cpuMicros', 10_000),
+    requests: rate(to.commands - from.commands + refusals),
+    errors: rate(to.failures - from.failures + refusals),
+    cpuPercent: rate((to.cpuMicros - from.cpuMicros) / 10_000),
     hitPercent: hits + misses === 0 ? undefined : (100 * hits) / (hits + misses),
     p50Micros: percentileOf(durations, 0.5),
     p99Micros: percentileOf(durations, 0.99)

@@ -42,6 +42,22 @@ test('the server records each step while no page is open, also across CONFIG RES
   expect(await call('state')).toMatchObject({ historyMs: times[3], figures: { hits: 0, misses: 1 }, faults: [] })
 })
 
+test('the errors of a step are a part of its requests', async () => {
+  const { ticks, wire, call } = await started()
+  const step = async (...requests: (string | number)[][]) => {
+    await Promise.allSettled(requests.map((request) => wire.call(...request)))
+    ticks.pass(5)
+  }
+  ticks.pass(1)
+  await step(['FLY'], ['FLY'], ['GET'], ['SET', 'a', 'text'], ['INCR', 'a'])
+  await step(['EVAL', "for i = 1, 10 do redis.pcall('INCR', KEYS[1]) end", 1, 'a'])
+  await step(['MULTI'], ['INCR', 'a'], ['INCR', 'a'])
+  await step(['EXEC'])
+  const { series } = await call('history')
+  expect(series).toMatchObject({ requests: [null, 1, 0.2, 0.6, 0.2], errors: [null, 0.8, 0, 0, 0] })
+  expect(String(await wire.call('INFO', 'stats'))).toMatch(/total_error_replies:16\b/)
+})
+
 test('the number of keys follows the writes, and needs the right to count them', async () => {
   const { ticks, wire, call } = await started()
   await wire.call('MSET', ...Array.from({ length: 1_500 }, (_, i) => [`key:${i}`, i]).flat())
