@@ -45,7 +45,7 @@ function diskOf({ tree: { levels, logBytes, disk }, figures }) {
   const free = disk.freeBytes === undefined ? [] : [`${size(disk.freeBytes)} free`]
   const full = figures?.fullPercent === undefined ? [] : [`${percent(figures.fullPercent)} of maxmemory`]
   return {
-    name: 'Storage',
+    name: 'Tables and log',
     text: size(bytes),
     line: [...free, ...full].join(', ')
   }
