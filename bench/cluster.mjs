@@ -41,7 +41,7 @@ async function measure(varve, etcd, requestsOf, entries) {
   for (let round = 0; round < rounds; round++) {
     for (const { name, test, method, place } of workloads) {
       const before = await revisionOf(etcd.leader)
-      figures[name].etcd.push(runLoad(etcd[place], requestsOf[method], entries / 2, connections))
+      figures[name].etcd.push(await runLoad(etcd[place], requestsOf[method], entries / 2, connections))
       const grown = (await revisionOf(etcd.leader)) - before
       if (method === 'put' && grown !== entries / 2) throw new Error(`etcd made ${grown} puts of ${entries / 2}.`)
       figures[name].varve.push(runVarveLoad(varve[place], varve.keys, test, entries))
@@ -78,10 +78,10 @@ export async function run({ directory, entries }) {
       const range = await makeRequest(directory, etcd.leader, 'range', 'key:000000000000', valueBytes)
       // Warms both clusters up, and writes the keys that are read later.
       runVarveLoad(varve.leader, keys, 'set', 4 * keys, 16)
-      runLoad(etcd.leader, put, entries / 4, connections)
+      await runLoad(etcd.leader, put, entries / 4, connections)
       for (const place of ['leader', 'follower']) {
         runVarveLoad(varve[place], keys, 'get', keys)
-        runLoad(etcd[place], range, keys / 2, connections)
+        await runLoad(etcd[place], range, keys / 2, connections)
       }
       const figures = await measure(varve, etcd, { put, range }, entries)
       return { limits: print(figures), figures }

@@ -8,10 +8,11 @@
 //   PutResponse       header 1                      RangeResponse   header 1 · kvs 2, each with a value 5
 //   ResponseHeader    member 2 · revision 3         StatusResponse  header 1 · leader 4
 
-import { spawnSync } from 'node:child_process'
+import { execFile, spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { connect } from 'node:http2'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { hasEtcd, startEtcd } from '../../scripts/support/servers.mjs'
 
 const lengthDelimited = 2
@@ -147,12 +148,15 @@ export async function revisionOf(port) {
   return Number(fieldsOf(answer.get(1)).get(3))
 }
 
-/** Runs h2load, and returns the requests per second. Throws if a request has failed. */
-export function runLoad(port, { method, file }, requests, connections) {
+/**
+ * Runs h2load, and resolves to the requests per second. Rejects if a request has failed. It must not block: etcd logs each
+ * slow request into a pipe of this process, and stops when that pipe is full.
+ */
+export async function runLoad(port, { method, file }, requests, connections) {
   const headers = ['-H', 'content-type: application/grpc', '-H', 'te: trailers']
   const url = `http://127.0.0.1:${port}${pathOf(method)}`
   const args = ['-n', requests, '-c', connections, '-m', 1, '-d', file, ...headers, url].map(String)
-  const { stdout } = spawnSync('h2load', args, { encoding: 'utf8' })
+  const { stdout } = await promisify(execFile)('h2load', args)
   const succeeded = Number(/(\d+) succeeded/.exec(stdout)?.[1])
   if (succeeded !== requests) throw new Error(`h2load: ${succeeded} of ${requests} requests succeeded.\n${stdout}`)
   return Number(/([\d.]+) req\/s/.exec(stdout)?.[1])
