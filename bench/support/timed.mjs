@@ -28,11 +28,12 @@ async function measured(run) {
 export const counted = ({ work, inFlight = 1, calls, weight = 1 }) =>
   measured(async () => weight * (await each(calls, inFlight, work)))
 
-/** Repeats such rounds of calls until the time is over. */
-export const timed = (seconds, { work, inFlight = 1, calls = 64 * inFlight, weight = 1 }) =>
+/** Repeats such rounds of calls until the time is over, at least once. */
+export const timed = (seconds, { work, inFlight = 1, calls = sized(64, 2) * inFlight, weight = 1 }) =>
   measured(async (start) => {
     let operations = 0
-    while (performance.now() - start < seconds * 1000) operations += weight * (await each(calls, inFlight, work))
+    do operations += weight * (await each(calls, inFlight, work))
+    while (performance.now() - start < seconds * 1000)
     return operations
   })
 
