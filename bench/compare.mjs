@@ -1,10 +1,8 @@
 // Runs a benchmark on varve and on other stores in turn, each in a process of its own, and prints the medians of varve
 // divided by those of the best other store.
 
-import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { runInChild } from './support/child.mjs'
 import { comparison, medianOf, own } from './support/comparison.mjs'
 import { install } from './support/installed.mjs'
 import { printRows } from './support/report.mjs'
@@ -29,12 +27,7 @@ const timeoutMinMs = 180_000
 
 /** Returns the runs of one process; none if it fails. */
 function measure(store, args, directory, timeout) {
-  const TMPDIR = mkdtempSync(join(directory, 'run-'))
-  const out = join(TMPDIR, 'results.json')
-  const options = { stdio: 'inherit', env: { ...process.env, TMPDIR }, timeout }
-  const { status } = spawnSync(process.execPath, [beside('run.mjs'), ...args, `--out=${out}`], options)
-  const { group, results } = status === 0 ? JSON.parse(readFileSync(out, 'utf8')) : { results: [] }
-  rmSync(TMPDIR, { recursive: true })
+  const { group, results = [] } = runInChild(args, directory, timeout) ?? {}
   return results.map((result) => ({ group, store, ...result }))
 }
 
@@ -44,7 +37,7 @@ export function run({ names: [, suite], flags, directory, UsageError }) {
   if (!Object.hasOwn(suites, suite) || file === undefined || !/^[1-9]\d*$/.test(rounds)) {
     throw new UsageError(`Use: compare ${Object.keys(suites).join('|')} [--engine=FILE:NAME,NAME…] [--rounds=N]`)
   }
-  const needsSqlite = engine === suites[suite] && list.includes(sqlite)
+  const needsSqlite = engine === suites[suite] && list.includes(sqlite) && !process.env.PEERS_DIR
   if (needsSqlite && !isTrial()) install(sqlite)
   // A trial installs nothing.
   const others = list.split(',').filter((store) => !(needsSqlite && isTrial() && store === sqlite))

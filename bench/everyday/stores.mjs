@@ -3,6 +3,7 @@
 // index of their customers. This file loads a store only when it is opened, because the start of a process is measured.
 
 import { createRequire } from 'node:module'
+import { resolve } from 'node:path'
 
 async function varve(path) {
   const { open } = await import('../../dist/lib/index.js')
@@ -58,8 +59,9 @@ async function lmdb(path) {
 }
 
 export function openSqlite(path) {
-  // `compare` has installed it there.
-  const Database = createRequire(`${import.meta.dirname}/../../.cache/sqlite/`)('better-sqlite3')
+  // Without PEERS_DIR, `compare` has installed the package into .cache/.
+  const folder = resolve(process.env.PEERS_DIR || `${import.meta.dirname}/../../.cache/sqlite`)
+  const Database = createRequire(`${folder}/`)('better-sqlite3')
   const db = new Database(`${path}.sqlite`)
   db.pragma('journal_mode = WAL')
   return db

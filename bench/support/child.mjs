@@ -1,0 +1,19 @@
+// Runs a benchmark in a child process, so that it has new code and a new heap.
+
+import { spawnSync } from 'node:child_process'
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+
+const program = fileURLToPath(new URL('../run.mjs', import.meta.url))
+
+/** Returns what the benchmark writes to `--out`, also if it misses a limit. Returns undefined if it fails. */
+export function runInChild(args, directory, timeout) {
+  const TMPDIR = mkdtempSync(join(directory, 'run-'))
+  const out = join(TMPDIR, 'results.json')
+  const options = { stdio: 'inherit', env: { ...process.env, TMPDIR }, timeout }
+  const { signal } = spawnSync(process.execPath, [program, ...args, `--out=${out}`], options)
+  const output = signal === null && existsSync(out) ? JSON.parse(readFileSync(out, 'utf8')) : undefined
+  rmSync(TMPDIR, { recursive: true })
+  return output
+}
