@@ -1,6 +1,6 @@
 // Fills a store in random order, then overwrites as many entries at random, without a requested compaction. Measures the
-// bytes of all write calls of the process (Linux only), and the largest size of the directory. The values cannot be
-// compressed, so the figures show only how often the store copies them.
+// bytes of all write calls of the process (Linux only), the largest size of the directory, and the most resident memory.
+// The values cannot be compressed, so the figures show only how often the store copies them.
 
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -52,7 +52,9 @@ export async function run(options) {
     const [written, space, peakSpace] = [bytesWritten() - before, bytesIn(directory), most].map((bytes) =>
       hundredths(bytes / liveBytes)
     )
-    const row = { name, seconds: Math.round((performance.now() - start) / 1000), written, space, peakSpace }
+    const seconds = Math.round((performance.now() - start) / 1000)
+    const peakResidentMB = Math.round((1024 * process.resourceUsage().maxRSS) / 1e6)
+    const row = { name, seconds, written, space, peakSpace, peakResidentMB }
     printRows([row])
     return row
   }
@@ -65,5 +67,5 @@ export async function run(options) {
     limit('write amplification, overwriting', overwriting.written, goal.overwriting, ''),
     limit('largest directory per live byte', overwriting.peakSpace, goal.space, '')
   ]
-  return { results: [filling, overwriting], limits }
+  return { liveBytes, results: [filling, overwriting], limits }
 }

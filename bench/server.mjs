@@ -1,25 +1,26 @@
 // Compares the server with Redis, and with a minimal Node.js server that always answers +OK. redis-benchmark uses 50
-// connections, values of 100 bytes, and 500,000 random keys. The servers are measured in turn, in five rounds; the
-// median counts. `--only` chooses among these parts:
+// connections, values of 100 bytes, and 500,000 random keys. The servers are measured in turn, in five rounds
+// (`--rounds`); the median counts. `--only` chooses among these parts:
 //
 //   everysec   varve with its default durability, Redis with an append-only file that is synced every second; also 64
 //              clients that INCR the same key, compared with 64 clients that SET random keys
 //   always     varve with durability "sync", Redis with "appendfsync always"
 //   console    latencies with the console open and closed
 //   million    pipelined GETs among a million keys
+//   common     strings, a hash, a sorted set and a script with the durability of everysec, among `--entries` keys; also the
+//              resident memory of both servers afterwards
 //
 // Needs Debian's redis-server and redis-tools.
 
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { Redis } from 'ioredis'
 import { steadyPorts } from '../scripts/support/ports.mjs'
 import { ServerProcess, serving, spawnVarve, startRedisProcess } from '../scripts/support/servers.mjs'
 import { consoleEffect } from './support/console-effect.mjs'
-import { floor as atLeast, hundredths, median } from './support/report.mjs'
+import { floor as atLeast, hundredths, median, printRows } from './support/report.mjs'
 import { sized } from './support/trial.mjs'
-
-const rounds = sized(5, 1)
 
 /** The workloads, with the arguments of redis-benchmark, and the lowest accepted ratio to Redis. */
 const workloads = [
@@ -33,6 +34,19 @@ const workloads = [
 const durable = [
   { name: 'SET on disk, unpipelined', test: 'set', pipeline: 1, floor: 0.9 },
   { name: 'SET on disk, pipeline 16', test: 'set', pipeline: 16, floor: 1.2 }
+]
+const rateLimiter =
+  "redis.call('INCR', KEYS[1]) redis.call('EXPIRE', KEYS[1], ARGV[1]) return redis.call('TTL', KEYS[1])"
+/** `share` is the number of requests in a round, divided by `--entries`. Slow commands have fewer. */
+const common = [
+  { name: 'set.p1', test: 'set', pipeline: 1 },
+  { name: 'get.p1', test: 'get', pipeline: 1 },
+  { name: 'set.p16', test: 'set', pipeline: 16 },
+  { name: 'get.p16', test: 'get', pipeline: 16 },
+  { name: 'incr.p16', test: 'incr', pipeline: 16, share: 1 / 2 },
+  { name: 'hset.p16', test: 'hset', pipeline: 16, share: 1 / 2 },
+  { name: 'zadd.p16', command: ['ZADD', 'board', '__rand_int__', 'player:__rand_int__'], pipeline: 16, share: 1 / 3 },
+  { name: 'eval.p16', command: ['EVAL', rateLimiter, 1, 'limit:__rand_int__', 3600], pipeline: 16, share: 1 / 5 }
 ]
 
 const freePort = async () => (await steadyPorts(1))[0]
@@ -76,28 +90,28 @@ async function echo() {
   return stoppable(server, port)
 }
 
-/** Runs redis-benchmark, and returns the requests per second. */
-function runLoad({ port }, { test, pipeline, clients = 50, keys = 500_000 }, requests) {
-  const args = ['-p', port, '-c', clients, '-d', 100, '-P', pipeline, '-n', requests, '-t', test, '--csv']
+/** Runs a `test` of redis-benchmark or a `command`, and returns the requests per second. */
+function runLoad({ port }, { test, command = ['-t', test], pipeline, clients = 50, keys = 500_000 }, requests) {
+  const args = ['-p', port, '-c', clients, '-d', 100, '-P', pipeline, '-n', Math.ceil(requests), '--csv']
   const random = keys === 1 ? [] : ['-r', keys]
-  const { stdout } = spawnSync('redis-benchmark', [...args, ...random].map(String), { encoding: 'utf8' })
+  const { stdout } = spawnSync('redis-benchmark', [...args, ...random, ...command].map(String), { encoding: 'utf8' })
   const row = stdout.trim().split('\n').at(-1) ?? ''
-  return Number(row.split(',')[1]?.replaceAll('"', ''))
+  return Number.parseFloat(row.split('","')[1])
 }
 
 /** Writes the keys that are read later, and warms the server up. */
-function fill(server, entries) {
-  runLoad(server, { test: 'set', pipeline: 64 }, 2 * entries)
+function fill(server, entries, keys) {
+  runLoad(server, { test: 'set', pipeline: 64, keys }, 2 * entries)
   // Single requests use other parts of the code than pipelined ones.
-  for (const test of ['set', 'get']) runLoad(server, { test, pipeline: 1 }, entries / 8)
+  for (const test of ['set', 'get']) runLoad(server, { test, pipeline: 1, keys }, entries / 8)
 }
 
 /** Runs each workload on each server in turn. Returns server → workload → median. */
-function measure(servers, workloads, entries) {
+function measure(servers, workloads, { entries, rounds }) {
   const figures = {}
   for (let round = 0; round < rounds; round++) {
     for (const workload of workloads) {
-      const requests = workload.pipeline === 1 ? entries / 4 : entries
+      const requests = entries * (workload.share ?? (workload.pipeline === 1 ? 1 / 4 : 1))
       for (const [name, server] of Object.entries(servers)) {
         figures[name] ??= {}
         figures[name][workload.name] ??= []
@@ -121,7 +135,7 @@ function print(figures, workloads) {
   })
 }
 
-async function measureConsole(directory, entries) {
+async function measureConsole({ directory, entries }) {
   const [own, httpPort] = [join(directory, 'console'), await freePort()]
   mkdirSync(own)
   const server = await varve(own, 'interval', '--http-port', String(httpPort))
@@ -130,7 +144,7 @@ async function measureConsole(directory, entries) {
   return { limits, figures: { console: rows } }
 }
 
-async function measureMillion(directory) {
+async function measureMillion({ directory, rounds }) {
   const own = join(directory, 'million')
   mkdirSync(own)
   const servers = { varve: await varve(own, 'interval'), redis: await redis(own, 'everysec') }
@@ -144,23 +158,23 @@ async function measureMillion(directory) {
   // Three million random SETs reach 95 % of the keys.
   for (const server of [servers.redis, servers.varve])
     runLoad(server, { ...gets, test: 'set', pipeline: 64 }, 3 * gets.keys)
-  const figures = measure(servers, [gets], gets.keys)
+  const figures = measure(servers, [gets], { entries: gets.keys, rounds })
   for (const server of Object.values(servers)) await server.stop()
   return { limits: print(figures, [gets]), figures: { million: figures } }
 }
 
-async function measureEverysec(directory, entries) {
+async function measureEverysec({ directory, entries, rounds }) {
   const quick = {
     varve: await varve(directory, 'interval'),
     redis: await redis(directory, 'everysec'),
     echo: await echo()
   }
   for (const server of [quick.varve, quick.redis]) fill(server, entries)
-  const figures = measure(quick, workloads, entries)
+  const figures = measure(quick, workloads, { entries, rounds })
   const limits = print(figures, workloads)
   const one = { name: 'INCR of one key', test: 'incr', pipeline: 1, clients: 64, keys: 1 }
   const many = { name: 'SET', test: 'set', pipeline: 1, clients: 64 }
-  const counted = measure({ varve: quick.varve }, [one, many], entries)
+  const counted = measure({ varve: quick.varve }, [one, many], { entries, rounds })
   const share = hundredths(counted.varve[one.name] / counted.varve[many.name])
   console.log(
     `\n64 clients that INCR one key: ${counted.varve[one.name]} a second, ${share} of ${counted.varve[many.name]} SETs`
@@ -170,18 +184,45 @@ async function measureEverysec(directory, entries) {
   return { limits, figures: { everysec: figures, counted } }
 }
 
-async function measureAlways(directory, entries) {
+async function measureAlways({ directory, entries, rounds }) {
   const safe = { varve: await varve(directory, 'sync'), redis: await redis(directory, 'always') }
   for (const server of Object.values(safe)) fill(server, entries)
   console.log('')
-  const synced = measure(safe, durable, entries)
+  const synced = measure(safe, durable, { entries, rounds })
   for (const server of Object.values(safe)) await server.stop()
   return { limits: print(synced, durable), figures: { always: synced } }
 }
 
-const parts = { console: measureConsole, everysec: measureEverysec, always: measureAlways, million: measureMillion }
+async function residentMB({ port }) {
+  const client = new Redis(port, '127.0.0.1', { retryStrategy: null })
+  const info = await client.info('memory').finally(() => client.disconnect())
+  return Math.round(/^used_memory_rss:(\d+)/m.exec(info)[1] / 1e6)
+}
 
-export async function run({ directory, entries, only = Object.keys(parts), UsageError }) {
+async function measureCommon({ directory, entries, rounds }) {
+  const own = join(directory, 'common')
+  mkdirSync(own)
+  const servers = { varve: await varve(own, 'interval'), redis: await redis(own, 'everysec') }
+  for (const server of Object.values(servers)) fill(server, entries, entries)
+  const amongEntries = common.map((workload) => ({ ...workload, keys: entries }))
+  const figures = measure(servers, amongEntries, { entries, rounds })
+  for (const [name, server] of Object.entries(servers)) {
+    figures[name].residentMB = await residentMB(server)
+    await server.stop()
+  }
+  printRows(Object.entries(figures.varve).map(([name, varve]) => ({ name, varve, redis: figures.redis[name] })))
+  return { limits: [], figures: { common: figures } }
+}
+
+const parts = {
+  console: measureConsole,
+  everysec: measureEverysec,
+  always: measureAlways,
+  million: measureMillion,
+  common: measureCommon
+}
+
+export async function run({ directory, entries, rounds = sized(5, 1), only = Object.keys(parts), UsageError }) {
   if (spawnSync('redis-server', ['--version']).status !== 0) {
     throw new UsageError('This bench needs redis-server and redis-tools.')
   }
@@ -189,7 +230,7 @@ export async function run({ directory, entries, only = Object.keys(parts), Usage
   if (unknown !== undefined) throw new UsageError(`--only takes ${Object.keys(parts).join(', ')}, not ${unknown}.`)
   const all = { limits: [], figures: {} }
   for (const name of only) {
-    const { limits, figures } = await parts[name](directory, entries)
+    const { limits, figures } = await parts[name]({ directory, entries, rounds })
     all.limits.push(...limits)
     Object.assign(all.figures, figures)
   }
