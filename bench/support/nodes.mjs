@@ -16,8 +16,8 @@ const cli = new URL('../../dist/server/cli.js', import.meta.url).pathname
 export const varve = (...args) => promisify(execFile)(process.execPath, [cli, ...args])
 
 /** Calls `find` until it returns a truthy value, and returns that. */
-export async function waitFor(what, find) {
-  for (const endMs = performance.now() + 180_000; performance.now() < endMs; await sleep(100)) {
+export async function waitFor(what, find, intervalMs = 100) {
+  for (const endMs = performance.now() + 180_000; performance.now() < endMs; await sleep(intervalMs)) {
     const found = await find()
     if (found) return found
   }
@@ -118,6 +118,11 @@ class Nodes {
 
   startAll() {
     for (const id of this.founders) this.start(id)
+  }
+
+  /** Sends a signal, without waiting for its effect. */
+  signal(id, signal) {
+    this.#running.get(id).signal(signal)
   }
 
   killAll(signal) {

@@ -52,6 +52,7 @@ export const suites = {
   range_deletes: { file: './range-deletes.mjs', names: ['range_deletes'], entries: 500_000 },
   server: { file: './server.mjs', names: ['server'], entries: 400_000 },
   cluster: { file: './cluster.mjs', names: ['cluster'], entries: 300_000 },
+  elections: { file: './elections.mjs', names: ['elections'] },
   join: { file: './joining.mjs', names: ['join', 'join_failover'], entries: 100_000 },
   shard_cost: { file: './shard-cost.mjs', names: ['shard_cost'], entries: 100_000 },
   shard_move: { file: './shard-move.mjs', names: ['shard_move'], entries: 2_000_000 },
