@@ -8,7 +8,7 @@ import { hundredths, median } from './report.mjs'
 export const own = 'varve'
 
 /** The titles of the workloads, in the order in which they are shown. */
-const titles = {
+export const titles = {
   'fillrandom.c64': 'random puts, 64 in flight',
   'fillseq.c1': 'puts in order, one at a time',
   'fillsync.c1': 'synced puts, one at a time',

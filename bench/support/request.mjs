@@ -71,6 +71,7 @@ export const suites = {
   bulk: { file: './bulk.mjs', names: ['bulk'], entries: 40_000_000 },
   memory: { file: './memory.mjs', names: ['memory'], entries: 2_000_000 },
   compare: { file: './compare.mjs', names: ['compare'] },
+  manual: { file: './manual.mjs', names: ['manual'] },
   machine: { file: './machine.mjs', names: ['machine'], entries: 500_000 },
   picture: { file: './picture.mjs', names: ['picture'] }
 }

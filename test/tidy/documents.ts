@@ -81,11 +81,11 @@ export function longCells({ path, text }: SourceFile): string[] {
 
 export const pageWordsMax = 2_500
 
-/** Returns the pages that are too long, counting words as `wc -w` does. The page that has all measurements is exempt. */
+/** Returns the pages that are too long, counting words as `wc -w` does. */
 export function longPages(pages: readonly SourceFile[]): string[] {
   return pages
     .map(({ path, text }) => ({ path, words: text.match(/\S+/g)?.length ?? 0 }))
-    .filter(({ path, words }) => words > pageWordsMax && path !== 'docs/internals/performance.md')
+    .filter(({ words }) => words > pageWordsMax)
     .map(({ path, words }) => `${path} has ${words} words; shorten it, or split it by topic`)
 }
 

@@ -3,6 +3,8 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, test } from 'vitest'
+import { pageFiles, resultFile, withFigures } from '../../../bench/manual/pages.mjs'
+import { sections } from '../../../bench/manual/sections.mjs'
 import { suites } from '../../../bench/support/request.mjs'
 import { campaign } from '../../support/campaign.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
@@ -30,6 +32,7 @@ const withOwnTest = [
   'gaps',
   'turns',
   'compare',
+  'manual',
   'picture',
   'server',
   'outage',
@@ -79,15 +82,9 @@ test('micro: every file of bench/micro', async () => {
   for (const path of pathsUnder('bench/micro', /\.mjs$/)) expect(stdout).toContain(`${/(\w+)\.mjs/.exec(path)?.[1]}: `)
 })
 
-test('gaps, and a picture of its results and those of the manual', async () => {
+test('gaps, and a picture of its results', async () => {
   await trial('gaps')
-  const args = [
-    'bench/run.mjs',
-    'picture',
-    at('gaps.json'),
-    'bench/results/sizes-100.jsonl',
-    `--out=${at('peers.svg')}`
-  ]
+  const args = ['bench/run.mjs', 'picture', at('gaps.json'), `--out=${at('peers.svg')}`]
   expect(await runNode(args)).toMatchObject({ code: 0, stderr: '' })
   expect(readFileSync(at('peers.svg'), 'utf8')).toContain('<svg')
 })
@@ -103,6 +100,20 @@ test('compare, with varve as the other store', async () => {
 test('compare structures, beside a busy process', async () => {
   const results = await trial('compare', 'structures', '--busy', '--rounds=1', '--only=hash.get')
   expect(results).toMatchObject({ busyProcesses: 1, failed: [], results: [{ name: 'hash.get' }] })
+})
+
+test('manual measures or skips each section, and a trial leaves the stored figures alone', async () => {
+  const stored = textOf(resultFile)
+  const chosen = isWhole ? Object.keys(sections) : ['writes', 'reads']
+  const output = await trial('manual', `--only=${chosen}`)
+  const { sections: measured = {} } = output as { sections?: object }
+  expect(output.stdout).toMatch(/The section writes is skipped.*--engine=FILE/)
+  expect(measured).toHaveProperty('reads')
+  for (const name of chosen) expect(name in measured, name).toBe(!output.stdout.includes(`section ${name} is skipped`))
+  for (const page of pageFiles) {
+    expect(withFigures(textOf(page), { ...JSON.parse(stored).sections, ...measured })).not.toMatch(/NaN|undefined/)
+  }
+  expect(textOf(resultFile)).toBe(stored)
 })
 
 test('turns', async () => {

@@ -1,0 +1,113 @@
+// The sections of `npm run bench -- manual`: which benchmarks each one runs, with which sizes, and which figures it keeps.
+//
+// `needs` lists what a section depends on, in the form of rivals.mjs. `measure` gets the function `bench`, which runs a
+// benchmark and returns its output, and returns the figures. Their `rows` are {name, varve, rival, other}: the operations
+// per second of varve, the name of the other store, and its rate.
+//
+// The sizes are as large as ten minutes on two cores allow for all sections together.
+
+import { fileURLToPath } from 'node:url'
+import { median } from '../support/report.mjs'
+import { sized } from '../support/trial.mjs'
+import { dependency, peer, peerNames, program } from './rivals.mjs'
+
+const rounds = sized(3, 1)
+const dataSets = [
+  { valueBytes: 100, entries: sized(500_000, 1000) },
+  { valueBytes: 16_000, entries: sized(20_000, 1000) }
+]
+
+/** Runs `compare`. A store that fails would make varve look better, so it fails the section. */
+function compare(bench, suite, options) {
+  const { results, failed } = bench(['compare', suite], { ...options, rounds })
+  if (failed.length > 0) throw new Error(`These stores have failed: ${failed.join(', ')}.`)
+  return results.map(({ name, varve, best, other }) => ({ name, varve, rival: best, other }))
+}
+
+const compareSizes = (bench, { valueBytes, entries }, { seconds, ...options }) =>
+  compare(bench, 'sizes', { 'value-bytes': valueBytes, entries, seconds: sized(seconds, 0.01), ...options }).map(
+    (row) => ({ ...row, valueBytes })
+  )
+
+const writes = {
+  needs: ({ engine }) => [
+    { name: 'a module that opens the other stores', remedy: engine ? undefined : 'name it with --engine=FILE' },
+    ...peerNames.map(peer)
+  ],
+  measure(bench, { engine }) {
+    // The adapter of rocksdb-native has no synced put.
+    const syncing = peerNames.filter((name) => name !== 'rocksdb-native')
+    const rows = dataSets.flatMap((data) => [
+      ...compareSizes(bench, data, { engine: `${engine}:${peerNames}`, only: 'fillrandom.c64', seconds: 2 }),
+      ...compareSizes(bench, data, { engine: `${engine}:${syncing}`, only: 'fillsync.c1,fillsync.c64', seconds: 1 })
+    ])
+    return { rows }
+  }
+}
+
+const reads = {
+  needs: () => [dependency('lmdb')],
+  measure: (bench) => ({
+    dataSets,
+    rows: dataSets.flatMap((data) => compareSizes(bench, data, { only: 'get.c1,scanall', seconds: 1 }))
+  })
+}
+
+const start = {
+  needs: () => [dependency('lmdb'), peer('better-sqlite3')],
+  measure(bench) {
+    const engine = `${fileURLToPath(new URL('../everyday/stores.mjs', import.meta.url))}:lmdb,better-sqlite3`
+    const entries = sized(20_000, 1000)
+    return { entries, rows: compare(bench, 'everyday', { engine, entries, only: 'process' }) }
+  }
+}
+
+const server = {
+  needs: () => [program('redis-server'), program('redis-benchmark')],
+  measure(bench) {
+    const entries = sized(300_000, 5000)
+    const { varve, redis } = bench(['server'], { only: 'common', entries, rounds }).figures.common
+    const { residentMB, ...rates } = varve
+    const rows = Object.keys(rates).map((name) => ({ name, varve: rates[name], rival: 'Redis', other: redis[name] }))
+    return { entries, rows, residentMB: { varve: residentMB, redis: redis.residentMB } }
+  }
+}
+
+const queue = {
+  needs: () => [program('redis-server'), dependency('bullmq')],
+  measure(bench) {
+    const entries = 10_000
+    const { results } = bench(['queues'], { only: 'connection', entries })
+    const rateOf = (setup) => results.find(({ name }) => name === setup)['jobs/s']
+    return { entries, rows: [{ name: 'jobs', varve: rateOf('connection'), rival: 'Redis', other: rateOf('redis') }] }
+  }
+}
+
+const cluster = {
+  needs: () => [program('etcd'), program('h2load'), program('redis-benchmark')],
+  measure(bench) {
+    const { figures } = bench(['cluster'], { entries: sized(40_000, 1000) })
+    const rowOf = ([name, { varve, etcd }]) => ({ name, varve: median(varve), rival: 'etcd', other: median(etcd) })
+    return { rows: Object.entries(figures).map(rowOf) }
+  }
+}
+
+const failover = {
+  needs: () => [],
+  measure: (bench) => ({ failures: bench(['elections'], { rounds }).results })
+}
+
+const space = {
+  needs: () => [{ name: '/proc/self/io', remedy: process.platform === 'linux' ? undefined : 'use Linux' }],
+  measure(bench) {
+    const [entries, valueBytes] = [sized(500_000, 1000), 1000]
+    const runs = Array.from({ length: rounds }, () => bench(['churn'], { entries, 'value-bytes': valueBytes }))
+    const phases = runs[0].results.map(({ name, seconds, ...figures }, phase) => {
+      const medianOf = (figure) => [figure, median(runs.map(({ results }) => results[phase][figure]))]
+      return { name, ...Object.fromEntries(Object.keys(figures).map(medianOf)) }
+    })
+    return { entries, valueBytes, liveBytes: runs[0].liveBytes, phases }
+  }
+}
+
+export const sections = { writes, reads, start, server, queue, cluster, failover, space }

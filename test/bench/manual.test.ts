@@ -1,0 +1,57 @@
+// The figures in the manual are those of the stored result of `npm run bench -- manual`.
+import { readFileSync } from 'node:fs'
+import { afterEach, expect, test, vi } from 'vitest'
+import { machinesOf, pageFiles, resultFile, withFigures } from '../../bench/manual/pages.mjs'
+import { sections } from '../../bench/manual/sections.mjs'
+
+const textOf = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
+const stored = JSON.parse(textOf(resultFile)).sections
+const blockOf = (name: string, changed: object): string =>
+  withFigures(`<!-- figures: ${name} -->\n<!-- end of figures -->\n`, { ...stored, ...changed })
+
+afterEach(() => {
+  vi.unstubAllEnvs()
+})
+
+test.each(pageFiles)('%s has the stored figures, as `npm run bench -- manual --only=pages` writes them', (path) => {
+  const page = textOf(path)
+  expect(page).toBe(withFigures(page, stored))
+  expect(page).not.toMatch(/NaN|\| undefined/)
+  expect(page.replace(/<!-- figures: .*?<!-- end of figures -->/gs, '').length).toBeLessThan(page.length)
+})
+
+test('the page on performance has no table that is written by hand', () => {
+  expect(withFigures('<!-- figures: failover -->\n| a |\n<!-- end of figures -->', stored)).not.toContain('| a |')
+  const page = textOf('docs/internals/performance.md')
+  expect(page.replace(/<!-- figures: .*?<!-- end of figures -->/gs, '')).not.toMatch(/^\|/m)
+})
+
+test('every section is stored with its commit, and all are from one machine', () => {
+  expect(Object.keys(stored).sort()).toEqual(Object.keys(sections).sort())
+  for (const name of Object.keys(stored)) expect(stored[name].commit).toMatch(/^[0-9a-f]{40}/)
+  expect(machinesOf(stored)).toHaveLength(1)
+})
+
+test('the README shows a single SET and GET, and every row in which varve loses', () => {
+  const rates = { 'set.p1': 300, 'get.p1': 200, 'hset.p16': 150, 'zadd.p16': 25 }
+  const rows = Object.entries(rates).map(([name, varve]) => ({ name, varve, rival: 'Redis', other: 100 }))
+  expect(blockOf('summary', { server: { ...stored.server, rows } }).match(/^\| server: .*/gm)).toEqual([
+    '| server: SET, one at a time | Redis | 3.00 |',
+    '| server: GET, one at a time | Redis | 2.00 |',
+    '| server: ZADD, 16 in flight | Redis | **0.25** |'
+  ])
+})
+
+test('figures of a trial are marked as placeholders', () => {
+  expect(blockOf('summary', { space: { ...stored.space, isTrial: true } })).toContain('placeholders')
+})
+
+test('a missing rival is named with the way to install it', () => {
+  vi.stubEnv('PEERS_DIR', '')
+  vi.stubEnv('PATH', '')
+  expect(sections.start.needs()).toMatchObject([
+    { name: 'lmdb', version: expect.stringMatching(/^\d/) },
+    { name: 'better-sqlite3', remedy: expect.stringContaining('npm install better-sqlite3@') }
+  ])
+  expect(sections.cluster.needs()).toContainEqual({ name: 'h2load', remedy: expect.stringContaining('nghttp2-client') })
+})
