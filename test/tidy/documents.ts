@@ -81,11 +81,11 @@ export function longCells({ path, text }: SourceFile): string[] {
 
 export const pageWordsMax = 2_500
 
-/** Returns the pages that are too long, counting words as `wc -w` does. The page that has all measurements is exempt. */
+/** Returns the pages that are too long, counting words as `wc -w` does. */
 export function longPages(pages: readonly SourceFile[]): string[] {
   return pages
     .map(({ path, text }) => ({ path, words: text.match(/\S+/g)?.length ?? 0 }))
-    .filter(({ path, words }) => words > pageWordsMax && path !== 'docs/internals/performance.md')
+    .filter(({ words }) => words > pageWordsMax)
     .map(({ path, words }) => `${path} has ${words} words; shorten it, or split it by topic`)
 }
 
@@ -154,4 +154,20 @@ export function versionFaults({ path, text }: SourceFile, version: string): stri
     .map(
       (match) => `${path}:${lineAt(text, match.index)} has "${match[0]}"; name a version, and ${version} for a tarball`
     )
+}
+
+export const highlightsMax = 5
+
+/** Returns the versions of a changelog that do not begin with a list of highlights, or whose list is too long. */
+export function highlightFaults({ path, text }: SourceFile): string[] {
+  return text
+    .split(/^## /m)
+    .slice(1)
+    .flatMap((section) => {
+      const [title = '', first = ''] = section.split(/^### /m)
+      const count = first.startsWith('Highlights\n') ? (first.match(/^ *- /gm)?.length ?? 0) : 0
+      const [version, ...preface] = title.trim().split('\n')
+      if (preface.length === 0 && count > 0 && count <= highlightsMax) return []
+      return [`${path}: ${version} must begin with "### Highlights" and 1 to ${highlightsMax} items`]
+    })
 }
