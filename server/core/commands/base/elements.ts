@@ -174,7 +174,6 @@ export function* scanReply<Element>(
   const from = yield* fetched(db.collections, () => opener.read(db, argument(args, 0)))
   if (from.size === 0) return arrayReply([textValue('0'), arrayReply([])])
   const options = scanOptionsOf(args, 2, own)
-  if ('kind' in options) return options
   const items: Reply[] = []
   const array = { add: (item: Reply): void => void items.push(item) }
   const form = options.isMembersOnly

@@ -1,9 +1,10 @@
 // The cursor and the options of SCAN, HSCAN, SSCAN and ZSCAN.
-import { type Arguments, argument, wordOf } from '../../../base/protocol/description.ts'
+import { type Arguments, wordOf } from '../../../base/protocol/description.ts'
 import { type Glob, globOf } from '../../../base/protocol/glob.ts'
-import { errorReply, type Reply } from '../../../base/protocol/reply.ts'
-import { notANumber, syntaxError } from './expiry.ts'
-import { wholeNumberOf } from './number.ts'
+import { errorReply } from '../../../base/protocol/reply.ts'
+import { ArgumentReader } from './argument-reader.ts'
+import { refuse } from './arguments.ts'
+import { syntaxError } from './expiry.ts'
 
 export interface ScanOptions {
   count: number
@@ -37,7 +38,7 @@ export function cursorOf(bytes: Buffer): string | undefined {
 export type OwnScanOption = 'TYPE' | 'NOVALUES' | 'NOSCORES'
 
 /** The options begin at `from`. */
-export function scanOptionsOf(args: Arguments, from: number, own?: OwnScanOption): ScanOptions | Reply {
+export function scanOptionsOf(args: Arguments, from: number, own?: OwnScanOption): ScanOptions {
   const options: ScanOptions = {
     count: countByDefault,
     glob: undefined,
@@ -45,27 +46,20 @@ export function scanOptionsOf(args: Arguments, from: number, own?: OwnScanOption
     isMembersOnly: false,
     hasTypes: false
   }
-  for (let i = from; i < args.length; i++) {
-    const word = wordOf(argument(args, i))
-    if (word === 'NOVALUES' || word === 'NOSCORES') {
-      if (word !== own) return errorReply(`${word} option can only be used in ${word === 'NOVALUES' ? 'H' : 'Z'}SCAN`)
+  for (const reader = new ArgumentReader(args, from); !reader.isAtEnd; ) {
+    const option = reader.option()
+    if (option === 'NOVALUES' || option === 'NOSCORES') {
+      if (option !== own) refuse(`${option} option can only be used in ${option === 'NOVALUES' ? 'H' : 'Z'}SCAN`)
       options.isMembersOnly = true
-      continue
-    }
-    if (word === 'WITHTYPE' && own === 'TYPE') {
-      options.hasTypes = true
-      continue
-    }
-    const value = args[++i]
-    if (value === undefined) return syntaxError
-    if (word === 'COUNT') {
-      const count = wholeNumberOf(value)
-      if (count === undefined) return notANumber
-      if (count < 1n) return syntaxError
-      options.count = count > BigInt(countMax) ? countMax : Number(count)
-    } else if (word === 'MATCH') options.glob = isAll(value) ? undefined : globOf(value)
-    else if (word === 'TYPE' && word === own) options.type = wordOf(value).toLowerCase()
-    else return syntaxError
+    } else if (option === 'COUNT') {
+      const count = reader.integer()
+      options.count = count < 1 ? refuse(syntaxError) : Math.min(count, countMax)
+    } else if (option === 'MATCH') {
+      const pattern = reader.bytes()
+      options.glob = isAll(pattern) ? undefined : globOf(pattern)
+    } else if (option === 'TYPE' && own === 'TYPE') options.type = wordOf(reader.bytes()).toLowerCase()
+    else if (option === 'WITHTYPE' && own === 'TYPE') options.hasTypes = true
+    else refuse(syntaxError)
   }
   return options
 }

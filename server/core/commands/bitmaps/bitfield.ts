@@ -10,11 +10,12 @@ import {
 } from '../../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply, missing, type Reply } from '../../../base/protocol/reply.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
 import { refuse } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
-import { notANumber, syntaxError } from '../base/expiry.ts'
+import { syntaxError } from '../base/expiry.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
-import { isInt64, smallNumberOf, wholeNumberOf } from '../base/number.ts'
+import { isInt64, smallNumberOf } from '../base/number.ts'
 import { bitmapOf, entryForBits, prepareBits, saveBits } from '../base/strings.ts'
 import { positionOf } from './bits.ts'
 
@@ -46,20 +47,16 @@ function* operationsOf(db: Keyspace, args: Arguments, mayWrite: boolean): Steps<
   const operations: Operation[] = []
   announce(db.collections, args.length)
   let overflow: Overflow = 'WRAP'
-  for (let i = 1; i < args.length; ) {
-    const word = wordOf(argument(args, i))
-    const count = argumentCounts.get(word) ?? args.length
-    if (i + count >= args.length) refuse(syntaxError)
-    if (word === 'OVERFLOW') {
-      const given = wordOf(argument(args, i + 1))
-      overflow = overflows.find((each) => each === given) ?? refuse('Invalid OVERFLOW type specified')
-    } else {
-      const { position, bits, isSigned } = fieldOf(argument(args, i + 1), argument(args, i + 2))
+  for (const reader = new ArgumentReader(args, 1); !reader.isAtEnd; ) {
+    const word = reader.option()
+    if (reader.left < (argumentCounts.get(word) ?? refuse(syntaxError))) refuse(syntaxError)
+    if (word === 'OVERFLOW') overflow = reader.take(...overflows) ?? refuse('Invalid OVERFLOW type specified')
+    else {
+      const { position, bits, isSigned } = fieldOf(reader.bytes(), reader.bytes())
       if (word !== 'GET' && mayWrite) db.collections.expectWrites?.()
-      const operand = word === 'GET' ? 0n : (wholeNumberOf(argument(args, i + 3)) ?? refuse(notANumber))
+      const operand = word === 'GET' ? 0n : reader.bigint()
       operations.push({ position, bits, isSigned, word, operand, overflow })
     }
-    i += 1 + count
     db.collections.spend(operationUnits)
     if (db.isSliceOver) yield
   }

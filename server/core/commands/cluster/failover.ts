@@ -3,6 +3,7 @@
 
 import { type Arguments, argument, shownText, wordOf } from '../../../base/protocol/description.ts'
 import { errorReply, ok, type Reply } from '../../../base/protocol/reply.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
 import type { Command } from '../base/command.ts'
 import { notANumber, syntaxError } from '../base/expiry.ts'
 import { wholeNumberOf } from '../base/number.ts'
@@ -16,18 +17,18 @@ interface Options {
 
 function optionsOf(args: Arguments): Options | Reply {
   const options: Options = {}
-  for (let i = 0; i < args.length; i++) {
-    const [word, left] = [wordOf(argument(args, i)), args.length - i - 1]
-    if (word === 'TIMEOUT' && left >= 1 && options.timeout === undefined) {
-      const timeout = wholeNumberOf(argument(args, ++i))
+  for (const reader = new ArgumentReader(args); !reader.isAtEnd; ) {
+    const option = reader.option()
+    if (option === 'TIMEOUT' && reader.left >= 1 && options.timeout === undefined) {
+      const timeout = wholeNumberOf(reader.bytes())
       if (timeout === undefined) return notANumber
       if (timeout <= 0n) return errorReply('FAILOVER timeout must be greater than 0')
       options.timeout = timeout
-    } else if (word === 'TO' && left >= 2 && options.to === undefined) {
-      const [host, port] = [shownText(argument(args, ++i), 256), wholeNumberOf(argument(args, ++i))]
+    } else if (option === 'TO' && reader.left >= 2 && options.to === undefined) {
+      const [host, port] = [shownText(reader.bytes(), 256), wholeNumberOf(reader.bytes())]
       if (port === undefined) return notANumber
       options.to = { host, port: Number(port) }
-    } else if (word === 'FORCE' && options.isForced === undefined) options.isForced = true
+    } else if (option === 'FORCE' && options.isForced === undefined) options.isForced = true
     else return syntaxError
   }
   return options

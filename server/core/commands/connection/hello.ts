@@ -1,9 +1,10 @@
 // HELLO [version [AUTH user password] [SETNAME name]]: selects RESP2 or RESP3, optionally logs in, and describes the
 // server, as in Redis.
 
-import { type Arguments, argument, wordOf } from '../../../base/protocol/description.ts'
+import type { Arguments } from '../../../base/protocol/description.ts'
 import { redisVersion } from '../../../base/protocol/redis-version.ts'
 import { arrayReply, errorReply, integerReply, type Reply, textValue } from '../../../base/protocol/reply.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { notInTransaction } from '../base/command.ts'
@@ -49,17 +50,16 @@ function helloOf(args: Arguments): Hello | Reply {
   if (number === undefined) return errorReply('Protocol version is not an integer or out of range')
   if (number !== 2n && number !== 3n) return unsupported
   let asked: Hello = { version: number === 2n ? 2 : 3 }
-  for (let i = 1; i < args.length; i++) {
-    const word = wordOf(argument(args, i))
-    const rest = args.length - 1 - i
-    if (word === 'AUTH' && rest >= 2) {
-      asked = { ...asked, login: { user: argument(args, ++i).toString(), password: argument(args, ++i) } }
-    } else if (word === 'SETNAME' && rest >= 1) {
-      const name = argument(args, ++i)
+  for (const reader = new ArgumentReader(args, 1); !reader.isAtEnd; ) {
+    const option = reader.option()
+    if (option === 'AUTH' && reader.left >= 2) {
+      asked = { ...asked, login: { user: reader.bytes().toString(), password: reader.bytes() } }
+    } else if (option === 'SETNAME' && reader.left >= 1) {
+      const name = reader.bytes()
       const fault = nameFault(name, 'Client names')
       if (fault !== undefined) return fault
       asked = { ...asked, name: name.toString('latin1') }
-    } else return errorReply(`Syntax error in HELLO option '${argument(args, i).toString('latin1', 0, 128)}'`)
+    } else return errorReply(`Syntax error in HELLO option '${reader.last.toString('latin1', 0, 128)}'`)
   }
   return asked
 }

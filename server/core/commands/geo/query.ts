@@ -1,8 +1,9 @@
 // Query: the arguments of the GEOSEARCH and GEORADIUS commands. They are checked in the order of Redis, which decides the
 // error for a request with several faults.
 import { repeat, type StoredSortedSet } from '../../../../lib/internal/collections.ts'
-import { type Arguments, argument, wordOf } from '../../../base/protocol/description.ts'
-import { integerAt, refuse } from '../base/arguments.ts'
+import { type Arguments, argument } from '../../../base/protocol/description.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
+import { refuse } from '../base/arguments.ts'
 import { syntaxError } from '../base/expiry.ts'
 import type { Steps } from '../base/keyspace.ts'
 import { unknownOption } from '../base/refused-options.ts'
@@ -53,14 +54,15 @@ export class Query {
 
   *parse(): Steps<void> {
     const [args, { name, center, stores }] = [this.#args, this.#syntax]
-    let at = optionsAt(this.#syntax)
+    const reader = new ArgumentReader(args, optionsAt(this.#syntax))
     if (stores === 'first') this.destination = argument(args, 0)
-    if (center !== 'option') this.center = center === 'point' ? pointAt(args, 1) : this.#pointOfMemberAt(1)
-    if (this.center !== undefined) this.extent = circleAt(args, at - 2)
+    if (center !== 'option')
+      this.center = center === 'point' ? pointAt(args, 1) : this.#pointOfMember(argument(args, 1))
+    if (this.center !== undefined) this.extent = circleAt(args, reader.at - 2)
     yield* repeat(this.#set.store, () => {
-      if (at < args.length) at += 1 + this.#parseOption(wordOf(argument(args, at)), at + 1)
+      if (!reader.isAtEnd) this.#parseOption(reader)
       this.#set.store.spend(1)
-      return at < args.length
+      return !reader.isAtEnd
     })
     if (this.destination !== undefined && this.hasDetails) {
       const storing = stores === 'first' ? name : 'STORE option in GEORADIUS'
@@ -74,44 +76,42 @@ export class Query {
     if (Number.isFinite(this.count) && !this.takesAny) this.direction ??= 1
   }
 
-  /** `at` is the index after the word. Returns the number of its values. */
-  #parseOption(word: string, at: number): number {
-    const [args, { center, stores }] = [this.#args, this.#syntax]
+  #parseOption(reader: ArgumentReader): void {
+    const { center, stores } = this.#syntax
+    const word = reader.option()
     if (word === 'WITHDIST') this.withDistance = true
     else if (word === 'WITHHASH') this.withScore = true
     else if (word === 'WITHCOORD') this.withPoint = true
     else if (word === 'ANY') this.takesAny = true
     else if (word === 'ASC' || word === 'DESC') this.direction = word === 'ASC' ? 1 : -1
     else if (word === 'STOREDIST' && stores === 'first') this.storesDistance = true
-    else if (word === 'COUNT' && at < args.length) {
-      this.count = integerAt(args, at)
-      return this.count > 0 ? 1 : refuse('COUNT must be > 0')
-    } else if ((word === 'STORE' || word === 'STOREDIST') && stores === 'option' && at < args.length) {
-      this.destination = argument(args, at)
+    else if (word === 'COUNT') {
+      this.count = reader.integer()
+      if (this.count <= 0) refuse('COUNT must be > 0')
+    } else if ((word === 'STORE' || word === 'STOREDIST') && stores === 'option') {
+      this.destination = reader.bytes()
       this.storesDistance = word === 'STOREDIST'
-      return 1
-    } else return center === 'option' ? this.#parseArea(word, at) : refuse(syntaxError)
-    return 0
+    } else if (center === 'option') this.#parseArea(word, reader)
+    else refuse(syntaxError)
   }
 
-  #parseArea(word: string, at: number): number {
-    const args = this.#args
+  #parseArea(word: string, reader: ArgumentReader): void {
     const valueCount = areaValueCounts.get(word)
-    if (valueCount === undefined || at + valueCount > args.length) refuse(unknownOption('GEOSEARCH', word))
+    if (valueCount === undefined || valueCount > reader.left) refuse(unknownOption('GEOSEARCH', word))
+    const values = reader.list(valueCount)
     if (word === 'FROMMEMBER' || word === 'FROMLONLAT') {
       if ((this.#from ?? word) !== word) refuse(syntaxError)
-      this.center = word === 'FROMMEMBER' ? this.#pointOfMemberAt(at) : pointAt(args, at)
+      this.center = word === 'FROMMEMBER' ? this.#pointOfMember(argument(values, 0)) : pointAt(values, 0)
       this.#from = word
     } else {
       if (this.extent?.isBox === (word !== 'BYBOX')) refuse(syntaxError)
-      this.extent = word === 'BYBOX' ? boxAt(args, at) : circleAt(args, at)
+      this.extent = word === 'BYBOX' ? boxAt(values, 0) : circleAt(values, 0)
     }
-    return valueCount
   }
 
-  #pointOfMemberAt(at: number): Point | undefined {
+  #pointOfMember(member: Buffer): Point | undefined {
     if (this.#set.size === 0) return undefined
-    return pointOf(this.#set.scoreOf(argument(this.#args, at)) ?? refuse('could not decode requested zset member'))
+    return pointOf(this.#set.scoreOf(member) ?? refuse('could not decode requested zset member'))
   }
 }
 

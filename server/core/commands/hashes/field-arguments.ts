@@ -1,6 +1,7 @@
 // The arguments of the commands that take `FIELDS numfields field …`, with the checks and error texts of Redis.
 import { fieldExpiryMax } from '../../../../lib/internal/collections.ts'
 import { type Arguments, argument, shownText, wordOf } from '../../../base/protocol/description.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
 import { atLeast, integerAt, refuse } from '../base/arguments.ts'
 import { type ExpiryWord, invalidExpiry, isExpiryWord } from '../base/expiry.ts'
 
@@ -19,12 +20,11 @@ export function plainFieldsOf(args: Arguments, countName = 'numfields'): Argumen
   return args.slice(3)
 }
 
-/** The arguments after the word FIELDS at `at` and its number. Each field has `width` of them. */
-function fieldsAt(args: Arguments, at: number, width: number, badCount: string): Arguments {
-  const count = atLeast(1, args, at + 1, badCount)
+/** Reads the number after the word FIELDS, and the fields. Each field has `width` arguments. */
+function readFields(reader: ArgumentReader, width: number, badCount: string): Arguments {
+  const count = reader.atLeast(1, badCount)
   if (count > countMax) refuse(badCount)
-  const end = at + 2 + count * width
-  return end <= args.length ? args.slice(at + 2, end) : refuse('wrong number of arguments')
+  return count * width <= reader.left ? reader.list(count * width) : refuse('wrong number of arguments')
 }
 
 /** In milliseconds since 1970. */
@@ -39,15 +39,14 @@ export function timeAt(args: Arguments, at: number, unit: ExpiryWord, nowMs: num
 export function expireOptionsOf(args: Arguments): { fields: Arguments; condition: string | undefined } {
   let fields: Arguments | undefined
   const conditions = new Set<string>()
-  for (let at = 2; at < args.length; at++) {
-    const word = wordOf(argument(args, at))
-    if (word === 'FIELDS') {
+  for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd; ) {
+    const option = reader.option()
+    if (option === 'FIELDS') {
       if (fields !== undefined) refuse(givenTwice)
-      if (at + 2 >= args.length) refuse('FIELDS requires at least numfields and one field argument')
-      fields = fieldsAt(args, at, 1, 'Parameter `numFields` should be greater than 0')
-      at += 1 + fields.length
-    } else if (word === 'NX' || word === 'XX' || word === 'GT' || word === 'LT') conditions.add(word)
-    else refuseUnknown(argument(args, at))
+      if (reader.left < 2) refuse('FIELDS requires at least numfields and one field argument')
+      fields = readFields(reader, 1, 'Parameter `numFields` should be greater than 0')
+    } else if (option === 'NX' || option === 'XX' || option === 'GT' || option === 'LT') conditions.add(option)
+    else refuseUnknown(reader.last)
   }
   if (fields === undefined) refuse(missingFields)
   if (conditions.size > 1) refuse('Multiple condition flags specified')
@@ -68,29 +67,23 @@ export function accessOptionsOf(args: Arguments, command: 'HGETEX' | 'HSETEX', n
   const isSet = command === 'HSETEX'
   const keyword = isSet ? 'KEEPTTL' : 'PERSIST'
   const options: AccessOptions = { fields: [] }
-  const takeFields = (at: number): number => {
-    if (options.fields.length > 0) refuse(givenTwice)
-    if (at + 1 === args.length) refuse(`wrong number of arguments for '${command.toLowerCase()}' command`)
-    options.fields = fieldsAt(args, at, isSet ? 2 : 1, 'invalid number of fields')
-    return at + 1 + options.fields.length
-  }
-  const takeExpiry = (at: number, word: string): number => {
-    if (options.atMs !== undefined || options.hasKeyword)
-      refuse(`Only one of EX, PX, EXAT, PXAT or ${keyword} arguments can be specified`)
-    if (!isExpiryWord(word)) options.hasKeyword = true
-    else if (at + 1 === args.length) refuse('missing expire time')
-    else options.atMs = timeAt(args, at + 1, word, nowMs, command)
-    return options.hasKeyword ? at : at + 1
-  }
-  for (let at = 1; at < args.length; at++) {
-    const word = wordOf(argument(args, at))
-    if (word === 'FIELDS') at = takeFields(at)
-    else if (word === keyword || isExpiryWord(word)) at = takeExpiry(at, word)
-    else if (isSet && (word === 'FNX' || word === 'FXX')) {
+  for (const reader = new ArgumentReader(args, 1); !reader.isAtEnd; ) {
+    const option = reader.option()
+    if (option === 'FIELDS') {
+      if (options.fields.length > 0) refuse(givenTwice)
+      if (reader.isAtEnd) refuse(`wrong number of arguments for '${command.toLowerCase()}' command`)
+      options.fields = readFields(reader, isSet ? 2 : 1, 'invalid number of fields')
+    } else if (option === keyword || isExpiryWord(option)) {
+      if (options.atMs !== undefined || options.hasKeyword)
+        refuse(`Only one of EX, PX, EXAT, PXAT or ${keyword} arguments can be specified`)
+      if (!isExpiryWord(option)) options.hasKeyword = true
+      else if (reader.isAtEnd) refuse('missing expire time')
+      else options.atMs = timeAt(args, reader.skip(), option, nowMs, command)
+    } else if (isSet && (option === 'FNX' || option === 'FXX')) {
       if (options.condition !== undefined) refuse('Only one of FXX or FNX arguments can be specified')
-      options.condition = word
-    } else if (isSet && word === 'COUNTNEW') options.countsNew = true
-    else refuseUnknown(argument(args, at))
+      options.condition = option
+    } else if (isSet && option === 'COUNTNEW') options.countsNew = true
+    else refuseUnknown(reader.last)
   }
   return options.fields.length > 0 ? options : refuse(missingFields)
 }

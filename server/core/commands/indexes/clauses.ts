@@ -1,7 +1,8 @@
 // Parses the clauses of VARVE.QUERY, VARVE.COUNT and VARVE.EXPLAIN into a query of the library.
 import type { Arguments } from '../../../base/protocol/description.ts'
 import { type Operator, operators, queryLimits } from '../../../base/protocol/queries.ts'
-import { refuseAbove, Words } from './words.ts'
+import type { ArgumentReader } from '../base/argument-reader.ts'
+import { readerOf, readInteger, readText, readValue, readWord, refuseAbove, refuseLast } from './words.ts'
 
 export const clausesUsage =
   '[WHERE index operator value ...] [FROM key] [TO key] [PREFIX key] [ORDERBY index [EACH]] [REV] ' +
@@ -21,7 +22,9 @@ export interface Clauses {
   eachTerm: boolean
   hasValues: boolean
   hasCursors: boolean
+  /** The number of keys in the lists of IN, and of elements in all JSON values. Both are limited. */
   listedKeys: number
+  elements: number
 }
 
 const operatorNames = Object.keys(operators) as Operator[]
@@ -30,15 +33,16 @@ const operatorWords = new Map<string, Operator>([
   ...operatorNames.map((name) => [name.toUpperCase(), name] as const)
 ])
 
-function parseCondition(words: Words, clauses: Clauses): void {
+function parseCondition(reader: ArgumentReader, clauses: Clauses): void {
   const { where } = clauses.query
-  const name = words.text('the name of an index')
-  const operator = words.oneOf(operatorWords, 'an operator')
+  const name = readText(reader, 'the name of an index')
+  const operator = readWord(reader, operatorWords, 'an operator')
   const range = where[name] ?? {}
-  if (operator in range) words.fail('The index has a condition with this operator already. IN takes several keys.')
-  const value = words.value('an index key')
+  if (operator in range)
+    refuseLast(reader, 'The index has a condition with this operator already. IN takes several keys.')
+  const value = readValue(reader, 'an index key', clauses)
   if (operator === 'in') {
-    if (!Array.isArray(value)) words.fail('IN takes a JSON array, such as ["a","b"].')
+    if (!Array.isArray(value)) refuseLast(reader, 'IN takes a JSON array, such as ["a","b"].')
     clauses.listedKeys += value.length
     refuseAbove(queryLimits.listedKeysMax, clauses.listedKeys, 'index keys in lists')
   }
@@ -46,12 +50,12 @@ function parseCondition(words: Words, clauses: Clauses): void {
   where[name] = range
 }
 
-type Parser = (words: Words, clauses: Clauses) => void
+type Parser = (reader: ArgumentReader, clauses: Clauses) => void
 
 const boundParser =
   (bound: 'gte' | 'lt' | 'prefix'): Parser =>
-  (words, { query }) => {
-    const key = words.bytes('a key')
+  (reader, { query }) => {
+    const key = reader.bytes('a key')
     if (key.length > 0) query.range = { ...query.range, [bound]: key }
   }
 
@@ -62,25 +66,25 @@ const parsers = new Map(
     FROM: boundParser('gte'),
     TO: boundParser('lt'),
     PREFIX: boundParser('prefix'),
-    ORDERBY(words, clauses) {
-      clauses.query.orderBy = words.text('the name of an index')
-      clauses.eachTerm = words.takes('EACH')
+    ORDERBY(reader, clauses) {
+      clauses.query.orderBy = readText(reader, 'the name of an index')
+      clauses.eachTerm = reader.take('EACH') !== undefined
     },
     REV(_, { query }) {
       query.reverse = true
     },
-    NEAREST(words, { query }) {
-      query.nearest = {
-        index: words.text('the name of an index'),
-        vector: words.value('a vector'),
-        ...(words.takes('WITHIN') && { distanceMax: words.value('a distance') })
+    NEAREST(reader, clauses) {
+      clauses.query.nearest = {
+        index: readText(reader, 'the name of an index'),
+        vector: readValue(reader, 'a vector', clauses),
+        ...(reader.take('WITHIN') !== undefined && { distanceMax: readValue(reader, 'a distance', clauses) })
       }
     },
-    LIMIT(words, { query }) {
-      query.limit = words.integer(0)
+    LIMIT(reader, { query }) {
+      query.limit = readInteger(reader, 0)
     },
-    CURSOR(words, { query }) {
-      query.cursor = words.text('a cursor')
+    CURSOR(reader, { query }) {
+      query.cursor = readText(reader, 'a cursor')
     },
     KEYS(_, clauses) {
       clauses.hasValues = false
@@ -92,11 +96,11 @@ const parsers = new Map(
 )
 
 export function parseClauses(args: Arguments): Clauses {
-  const words = new Words(args)
+  const reader = readerOf(args)
   // An index may have the name __proto__.
   const query = { where: Object.create(null) }
-  const clauses: Clauses = { query, eachTerm: false, hasValues: true, hasCursors: false, listedKeys: 0 }
-  while (!words.isAtEnd) words.oneOf(parsers, 'a clause')(words, clauses)
+  const clauses: Clauses = { query, eachTerm: false, hasValues: true, hasCursors: false, listedKeys: 0, elements: 0 }
+  while (!reader.isAtEnd) readWord(reader, parsers, 'a clause')(reader, clauses)
   return clauses
 }
 

@@ -4,37 +4,50 @@ import { checkedDeclaration, type FieldDeclaration } from '../../../../lib/inter
 import type { Arguments } from '../../../base/protocol/description.ts'
 import { queryLimits } from '../../../base/protocol/queries.ts'
 import { integerReply, ok } from '../../../base/protocol/reply.ts'
+import type { ArgumentReader } from '../base/argument-reader.ts'
 import type { Command } from '../base/command.ts'
 import { declaringCommand } from '../base/queries.ts'
-import { refuseAbove, refuseInvalid, Words } from './words.ts'
+import {
+  nameIn,
+  readerOf,
+  readInteger,
+  readText,
+  readValue,
+  readWord,
+  refuseAbove,
+  refuseInvalid,
+  refuseLast
+} from './words.ts'
 
 const metrics = new Map((['cosine', 'l2', 'ip'] as const).map((metric) => [metric.toUpperCase(), metric]))
 
 const parsers = new Map(
-  Object.entries<(words: Words, earlier: FieldDeclaration) => Partial<FieldDeclaration>>({
-    ON: (words) => ({ fields: words.text('a field') }),
-    COLUMNS(words) {
-      const length = words.integer(1)
+  Object.entries<(reader: ArgumentReader, earlier: FieldDeclaration) => Partial<FieldDeclaration>>({
+    ON: (reader) => ({ fields: readText(reader, 'a field') }),
+    COLUMNS(reader) {
+      const length = readInteger(reader, 1)
       refuseAbove(queryLimits.columnsMax, length, 'columns')
-      return { fields: Array.from({ length }, () => words.text('a field')) }
+      return { fields: Array.from({ length }, () => readText(reader, 'a field')) }
     },
     UNIQUE: () => ({ unique: true }),
-    HASHES: (words) => ({ hashes: words.takes('JSON') ? 'json' : true }),
-    NUMERIC: (words, { numeric = [] }) => ({ numeric: [...numeric, words.text('a field')] }),
-    VECTOR: (words) => ({ vector: { dimensions: words.integer(1), metric: words.oneOf(metrics, 'a metric') } }),
-    VERSION(words) {
-      const version = words.value('a version')
+    HASHES: (reader) => ({ hashes: reader.take('JSON') !== undefined ? 'json' : true }),
+    NUMERIC: (reader, { numeric = [] }) => ({ numeric: [...numeric, readText(reader, 'a field')] }),
+    VECTOR: (reader) => ({
+      vector: { dimensions: readInteger(reader, 1), metric: readWord(reader, metrics, 'a metric') }
+    }),
+    VERSION(reader) {
+      const version = readValue(reader, 'a version')
       const isValid = typeof version === 'string' || (typeof version === 'number' && Number.isFinite(version))
-      return isValid ? { version } : words.fail('A version is a string or a number.')
+      return isValid ? { version } : refuseLast(reader, 'A version is a string or a number.')
     }
   })
 )
 
 function parseDeclaration(args: Arguments): [name: string, declaration: FieldDeclaration] {
-  const words = new Words(args, queryLimits.declarationBytesMax)
-  const name = words.text('a name')
+  const reader = readerOf(args, queryLimits.declarationBytesMax)
+  const name = readText(reader, 'a name')
   let given: FieldDeclaration = { fields: name }
-  while (!words.isAtEnd) given = { ...given, ...words.oneOf(parsers, 'an option')(words, given) }
+  while (!reader.isAtEnd) given = { ...given, ...readWord(reader, parsers, 'an option')(reader, given) }
   try {
     return [name, checkedDeclaration(name, given)]
   } catch (error) {
@@ -52,7 +65,7 @@ export const create: Command = {
   usage:
     'name [ON field | COLUMNS n field ...] [UNIQUE] [HASHES [JSON]] [NUMERIC field ...] [VECTOR dimensions metric] [VERSION version]',
   ...declaringCommand({
-    rebuiltIndex: (args) => new Words(args).text('a name'),
+    rebuiltIndex: nameIn,
     *run(db, args) {
       yield* db.indexes.declare(...parseDeclaration(args))
       return ok
@@ -70,7 +83,7 @@ export const drop: Command = {
   usage: 'name',
   ...declaringCommand({
     *run(db, args) {
-      return integerReply((yield* db.indexes.drop(new Words(args).text('a name'))) ? 1 : 0)
+      return integerReply((yield* db.indexes.drop(nameIn(args))) ? 1 : 0)
     }
   })
 }

@@ -1,4 +1,3 @@
-// VARVE.INDEX LIST and VERIFY.
 import type { IndexVerification } from '../../../../lib/index.ts'
 import { fetched } from '../../../../lib/internal/collections.ts'
 import { type IndexStatus, markIn, statusOf, statusOfFunction, verifyIndex } from '../../../../lib/internal/indexes.ts'
@@ -18,7 +17,7 @@ import { syntaxError } from '../base/expiry.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { type Part, queryCommand, type Ranked } from '../base/queries.ts'
 import { indexNamed, readsAllKeys, refuseMissing } from './access.ts'
-import { Words } from './words.ts'
+import { nameIn } from './words.ts'
 
 type StatusRow = IndexStatus & Ranked
 
@@ -80,8 +79,8 @@ export const list: Command = {
   summary: 'The indexes with their declarations, and the progress of their builds.',
   usage: '[name]',
   ...queryCommand({
-    parse: (args) => (args.length > 1 ? refuse(syntaxError) : args[0] && new Words(args).text('a name')),
-    usedIndexes: (args) => args[0] && [new Words(args).text('a name')],
+    parse: (args) => (args.length > 1 ? refuse(syntaxError) : args[0] && nameIn(args)),
+    usedIndexes: (args) => args[0] && [nameIn(args)],
     part: statusesIn,
     reply(parts, wanted) {
       const byName = new Map<string, IndexStatus[]>()
@@ -120,8 +119,8 @@ export const verify: Command = {
   summary: 'Compares an index with all entries that the user may read.',
   usage: 'name',
   ...queryCommand({
-    parse: (args) => new Words(args).text('a name'),
-    usedIndexes: (args) => [new Words(args).text('a name')],
+    parse: nameIn,
+    usedIndexes: (args) => [nameIn(args)],
     part: verifyPart,
     reply(parts) {
       const sum = (name: 'entries' | 'missing' | 'extra'): Reply =>

@@ -1,10 +1,11 @@
-// Words: reads the arguments of a declaration or a query from left to right. Its errors name the argument.
+// Reads the arguments of a declaration or a query, with errors that name the argument.
 import { isUtf8 } from 'node:buffer'
 import { messageOf, nearest, VarveError } from '../../../../lib/internal/base.ts'
-import { type Arguments, argument, wordOf } from '../../../base/protocol/description.ts'
+import { type Arguments, wordOf } from '../../../base/protocol/description.ts'
 import { beginningOf, printable } from '../../../base/protocol/printable.ts'
 import { parseIndexKey, queryLimits } from '../../../base/protocol/queries.ts'
 import { errorReply } from '../../../base/protocol/reply.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
 import { refuse } from '../base/arguments.ts'
 import { wholeNumberOf } from '../base/number.ts'
 
@@ -23,73 +24,62 @@ export function refuseInvalid(error: unknown): never {
   throw error
 }
 
-export class Words {
-  readonly #args: Arguments
-  #taken = 0
-  #elements = 0
+export function readerOf(args: Arguments, bytesMax = queryLimits.bytesMax): ArgumentReader {
+  refuseAbove(queryLimits.argumentsMax, args.length, 'arguments')
+  const bytes = args.reduce((sum, { length }) => sum + length, 0)
+  refuseAbove(bytesMax, bytes, 'bytes')
+  return new ArgumentReader(args, 0, (reader, expected) => refuseLast(reader, `It must be followed by ${expected}.`))
+}
 
-  constructor(args: Arguments, bytesMax = queryLimits.bytesMax) {
-    refuseAbove(queryLimits.argumentsMax, args.length, 'arguments')
-    const bytes = args.reduce((sum, { length }) => sum + length, 0)
-    refuseAbove(bytesMax, bytes, 'bytes')
-    this.#args = args
-  }
+/** Refuses the argument that was read last. */
+export function refuseLast({ at, last }: ArgumentReader, sentence: string): never {
+  const shown = printable(beginningOf(last, shownBytesMax))
+  return refuse(errorReply(`At argument ${at} ('${shown}'): ${sentence}`, 'BADQUERY'))
+}
 
-  get isAtEnd(): boolean {
-    return this.#taken === this.#args.length
-  }
+export function readText(reader: ArgumentReader, what: string): string {
+  const bytes = reader.bytes(what)
+  return isUtf8(bytes) ? bytes.toString() : refuseLast(reader, `Expected ${what} in UTF-8.`)
+}
 
-  /** Refuses the argument that was read last. */
-  fail(sentence: string): never {
-    const shown = printable(beginningOf(argument(this.#args, this.#taken - 1), shownBytesMax))
-    return refuse(errorReply(`At argument ${this.#taken} ('${shown}'): ${sentence}`, 'BADQUERY'))
-  }
+/** The name of the index, for a command that begins with it. */
+export const nameIn = (args: Arguments): string => readText(readerOf(args), 'a name')
 
-  bytes(what: string): Buffer {
-    return this.isAtEnd ? this.fail(`It must be followed by ${what}.`) : argument(this.#args, this.#taken++)
-  }
+/** Returns the meaning of the next word. */
+export function readWord<Meaning>(
+  reader: ArgumentReader,
+  meanings: ReadonlyMap<string, Meaning>,
+  what: string
+): Meaning {
+  const word = wordOf(reader.bytes(what))
+  const meaning = meanings.get(word)
+  if (meaning !== undefined) return meaning
+  const meant = nearest(word, meanings.keys())
+  const advice = meant ? ` Did you mean ${meant}?` : ''
+  return refuseLast(reader, `Expected ${what}: ${[...meanings.keys()].join(', ')}.${advice}`)
+}
 
-  text(what: string): string {
-    const bytes = this.bytes(what)
-    return isUtf8(bytes) ? bytes.toString() : this.fail(`Expected ${what} in UTF-8.`)
-  }
+export function readInteger(reader: ArgumentReader, min: number): number {
+  const number = Number(wholeNumberOf(reader.bytes('a number')))
+  if (Number.isSafeInteger(number) && number >= min) return number
+  return refuseLast(reader, `Expected an integer of at least ${min}.`)
+}
 
-  /** Returns the meaning of the next word. */
-  oneOf<Meaning>(meanings: ReadonlyMap<string, Meaning>, what: string): Meaning {
-    const word = wordOf(this.bytes(what))
-    const meaning = meanings.get(word)
-    if (meaning !== undefined) return meaning
-    const meant = nearest(word, meanings.keys())
-    return this.fail(`Expected ${what}: ${[...meanings.keys()].join(', ')}.${meant ? ` Did you mean ${meant}?` : ''}`)
-  }
-
-  /** Reads the next word only if it is this one. */
-  takes(word: string): boolean {
-    const isNext = !this.isAtEnd && wordOf(argument(this.#args, this.#taken)) === word
-    if (isNext) this.#taken++
-    return isNext
-  }
-
-  integer(min: number): number {
-    const number = Number(wholeNumberOf(this.bytes('a number')))
-    return Number.isSafeInteger(number) && number >= min ? number : this.fail(`Expected an integer of at least ${min}.`)
-  }
-
-  /** @see parseIndexKey */
-  value(what: string): unknown {
-    const text = this.text(what)
-    if (/^[[{]/.test(text)) this.#countElements(argument(this.#args, this.#taken - 1))
-    try {
-      return parseIndexKey(text)
-    } catch (error) {
-      return this.fail(messageOf(error))
-    }
-  }
-
-  // JSON is parsed in one step, whose time depends on the number of its elements.
-  #countElements(json: Buffer): void {
+/**
+ * Reads a value in the form of `parseIndexKey`. `counts` has the JSON elements of the request so far. They are limited,
+ * because JSON is parsed in one step, whose time depends on their number.
+ */
+export function readValue(reader: ArgumentReader, what: string, counts = { elements: 0 }): unknown {
+  const text = readText(reader, what)
+  if (/^[[{]/.test(text)) {
+    const json = reader.last
     for (let i = 0; i < json.length; i++)
-      if (json[i] === comma || json[i] === bracket || json[i] === brace) this.#elements++
-    refuseAbove(queryLimits.elementsMax, this.#elements, 'elements in JSON')
+      if (json[i] === comma || json[i] === bracket || json[i] === brace) counts.elements++
+    refuseAbove(queryLimits.elementsMax, counts.elements, 'elements in JSON')
+  }
+  try {
+    return parseIndexKey(text)
+  } catch (error) {
+    return refuseLast(reader, messageOf(error))
   }
 }

@@ -11,6 +11,7 @@ import { canAccessRange, NotGranted } from '../../auth/access.ts'
 import { canRun } from '../../auth/command-rules.ts'
 import type { ChangeLog, ChangePage } from '../../store/change-log.ts'
 import type { Range } from '../../store/store.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { wholeNumberOf } from '../base/number.ts'
@@ -141,25 +142,22 @@ function optionsOf(args: Arguments): Options | Reply {
     withMoves: false
   }
   const seen = new Set<string>()
-  for (let i = 2; i < args.length; i += 2) {
-    const word = wordOf(argument(args, i))
-    const flag = flags.find((name) => name.toUpperCase() === word)
+  for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd; ) {
+    const option = reader.option()
+    const flag = flags.find((name) => name.toUpperCase() === option)
     if (flag !== undefined && !options[flag]) {
       options[flag] = true
-      i--
       continue
     }
-    const [first, second] = args.slice(i + 1, i + 3)
-    const option = word === 'PREFIX' ? 'RANGE' : word
-    if (first === undefined || seen.has(option)) return misuse
-    seen.add(option)
-    const number = numberOf(first)
-    if (word === 'PREFIX') options.range = rangeOfPrefix(first)
-    else if (word === 'RANGE' && second !== undefined) {
-      options.range = rangeOf(first, second)
-      i++
-    } else if (word === 'COUNT' && number) options.countMax = Math.min(number, countMax)
-    else if (word === 'BLOCK' && number !== undefined) options.blockMs = Math.min(number || blockMsMax, blockMsMax)
+    const setting = option === 'PREFIX' ? 'RANGE' : option
+    if (reader.isAtEnd || seen.has(setting)) return misuse
+    seen.add(setting)
+    const value = reader.bytes()
+    const number = numberOf(value)
+    if (option === 'PREFIX') options.range = rangeOfPrefix(value)
+    else if (option === 'RANGE' && !reader.isAtEnd) options.range = rangeOf(value, reader.bytes())
+    else if (option === 'COUNT' && number) options.countMax = Math.min(number, countMax)
+    else if (option === 'BLOCK' && number !== undefined) options.blockMs = Math.min(number || blockMsMax, blockMsMax)
     else return misuse
   }
   return options

@@ -1,8 +1,10 @@
 // SELECT, SWAPDB, MOVE and COPY: the commands that name one of the numbered databases, as in Redis.
 
 import { collectionOf, copyPagedTo, copyTo, isPaged, trailerOf } from '../../../../lib/internal/collections.ts'
-import { type Arguments, argument, oneKey, wordOf } from '../../../base/protocol/description.ts'
+import { type Arguments, argument, oneKey } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply } from '../../../base/protocol/reply.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
+import { refuse } from '../base/arguments.ts'
 import { putMovedEntry } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { databaseOf, noSuchDatabase } from '../base/database.ts'
@@ -85,7 +87,6 @@ export const copy: Command = {
   usage: 'key newkey [DB db] [REPLACE]',
   *run(db, args) {
     const options = copyOptionsOf(args)
-    if ('kind' in options) return options
     const [from, to] = [argument(args, 0), argument(args, 1)]
     const target = db.in(options.database ?? db.database)
     if (target === db && from.equals(to)) return sameObject
@@ -109,16 +110,15 @@ interface CopyOptions {
   replaces: boolean
 }
 
-function copyOptionsOf(args: Arguments): CopyOptions | Reply {
+function copyOptionsOf(args: Arguments): CopyOptions {
   const options: CopyOptions = { replaces: false }
-  for (let i = 2; i < args.length; i++) {
-    const word = wordOf(argument(args, i))
-    if (word === 'REPLACE') options.replaces = true
-    else if (word === 'DB' && i + 1 < args.length) {
-      const database = databaseOf(argument(args, ++i))
-      if (typeof database !== 'number') return database
-      options.database = database
-    } else return syntaxError
+  for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd; ) {
+    const option = reader.option()
+    if (option === 'REPLACE') options.replaces = true
+    else if (option === 'DB') {
+      const database = databaseOf(reader.bytes())
+      options.database = typeof database === 'number' ? database : refuse(database)
+    } else refuse(syntaxError)
   }
   return options
 }

@@ -10,10 +10,12 @@ import {
   fetched,
   saveOver
 } from '../../../../lib/internal/collections.ts'
-import { type Arguments, argument, oneKey, wordOf } from '../../../base/protocol/description.ts'
+import { type Arguments, argument, oneKey } from '../../../base/protocol/description.ts'
 import { errorReply, missing, ok, type Reply, valueReply } from '../../../base/protocol/reply.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
+import { refuse } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
-import { expiryOf, notANumber, syntaxError, timeOf } from '../base/expiry.ts'
+import { expiryOf, syntaxError, timeOf } from '../base/expiry.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
 import { valueBytesMax } from '../base/strings.ts'
@@ -55,7 +57,6 @@ export const restore: Command = {
   // The errors have the same precedence as in Redis.
   *run(db, args) {
     const options = optionsOf(args)
-    if ('kind' in options) return options
     const [key, payload] = [argument(args, 0), argument(args, 2)]
     const exists = db.get(key, false) !== undefined
     if (exists && !options.has('REPLACE')) return errorReply('Target key name already exists.', 'BUSYKEY')
@@ -115,23 +116,18 @@ function expiresAtOf(ttl: Buffer, isAbsolute: boolean, nowMs: number): number | 
   return 'kind' in expiry ? expiry : timeOf(expiry, nowMs)
 }
 
-function optionsOf(args: Arguments): Options | Reply {
-  const words = new Map<string, number | undefined>()
-  for (let i = 3; i < args.length; i++) {
-    const word = wordOf(argument(args, i))
-    words.set(word, undefined)
-    if (word === 'REPLACE' || word === 'ABSTTL') continue
-    const fault = words.has('IDLETIME') && words.has('FREQ') ? syntaxError : hintFault(word, args[++i])
-    if (fault !== undefined) return fault
-    words.set(word, Number(wholeNumberOf(argument(args, i))))
+function optionsOf(args: Arguments): Options {
+  const options = new Map<string, number | undefined>()
+  for (const reader = new ArgumentReader(args, 3); !reader.isAtEnd; ) {
+    const option = reader.option()
+    if (option === 'REPLACE' || option === 'ABSTTL') options.set(option, undefined)
+    else if (option === 'IDLETIME' && !options.has('FREQ')) {
+      const seconds = reader.integer()
+      options.set(option, seconds >= 0 ? seconds : refuse('Invalid IDLETIME value, must be >= 0'))
+    } else if (option === 'FREQ' && !options.has('IDLETIME')) {
+      const count = reader.integer()
+      options.set(option, count >= 0 && count <= 255 ? count : refuse('Invalid FREQ value, must be >= 0 and <= 255'))
+    } else refuse(syntaxError)
   }
-  return words
-}
-
-function hintFault(word: string, value: Buffer | undefined): Reply | undefined {
-  if ((word !== 'IDLETIME' && word !== 'FREQ') || value === undefined) return syntaxError
-  const number = wholeNumberOf(value)
-  if (number === undefined) return notANumber
-  if (word === 'IDLETIME') return number < 0n ? errorReply('Invalid IDLETIME value, must be >= 0') : undefined
-  return number < 0n || number > 255n ? errorReply('Invalid FREQ value, must be >= 0 and <= 255') : undefined
+  return options
 }

@@ -4,11 +4,12 @@
 // command may take longer than a follower waits.
 
 import { collectionOf, deleteAllSubEntries, fetched, idOf, keyExpiryOf } from '../../../../lib/internal/collections.ts'
-import { type Arguments, argument, shownText, wordOf } from '../../../base/protocol/description.ts'
+import { type Arguments, argument, shownText } from '../../../base/protocol/description.ts'
 import { errorReply, ok, type Reply } from '../../../base/protocol/reply.ts'
 import { PinnedDatabase } from '../../store/reading.ts'
 import { ownershipIn } from '../../store/shard-state.ts'
 import { type DecisionView, type Entry, StoreError, systemDatabase } from '../../store/store.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { notANumber, syntaxError } from '../base/expiry.ts'
@@ -53,17 +54,16 @@ export const migrate: Command = {
 function optionsOf(args: Arguments): Options | Reply {
   const words = new Set<string>()
   let login: Arguments = []
-  for (let i = 5; i < args.length; i++) {
-    const word = wordOf(argument(args, i))
-    if (word === 'KEYS') {
-      if (argument(args, 2).length === 0) return { keys: args.slice(i + 1), login, words }
+  for (const reader = new ArgumentReader(args, 5); !reader.isAtEnd; ) {
+    const option = reader.option()
+    if (option === 'KEYS') {
+      if (argument(args, 2).length === 0) return { keys: reader.list(reader.left), login, words }
       return errorReply('When using MIGRATE KEYS option, the key argument must be set to the empty string')
     }
-    const count = ['AUTH', 'AUTH2'].indexOf(word) + 1
-    if (count > 0 && i + count < args.length) login = args.slice(i + 1, i + 1 + count)
-    else if (word === 'COPY' || word === 'REPLACE') words.add(word)
+    if (option === 'AUTH' && reader.left >= 1) login = reader.list(1)
+    else if (option === 'AUTH2' && reader.left >= 2) login = reader.list(2)
+    else if (option === 'COPY' || option === 'REPLACE') words.add(option)
     else return syntaxError
-    i += count
   }
   return { keys: [argument(args, 2)], login, words }
 }

@@ -53,6 +53,7 @@ import { KeptSnapshot } from '../../services/kept-snapshot.ts'
 import { PinnedDatabase } from '../../store/reading.ts'
 import type { SnapshotStore } from '../../store/snapshot-collections.ts'
 import type { PageLimits } from '../../store/store.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { syntaxError } from '../base/expiry.ts'
@@ -269,22 +270,22 @@ function optionsOf(args: Arguments): Options | Reply {
   let isFormat = false
   let snapshot: Options['snapshot'] = 'own'
   const limits = { entriesMax, bytesMax }
-  for (let i = 2; i < args.length; i++) {
-    const word = wordOf(argument(args, i))
-    if (word === 'REV') reverse = true
-    else if (word === 'KEYS' && !times) values = false
-    else if (word === 'TIMES' && values) times = true
-    else if (word === 'RDB' && values) isEncoded = times = true
-    else if (word === 'COLLECTIONS') collections = true
-    else if (word === 'WITHSLOTS') withSlots = true
-    else if (word === 'FIELDTIMES') fieldTimes = true
-    else if (word === 'FORMAT') isFormat = true
-    else if (word === 'PIN') snapshot = 'taken'
-    else if (word === 'PINNED') snapshot = 'kept'
-    else if ((word === 'COUNT' || word === 'BYTES') && i + 1 < args.length) {
-      const number = wholeNumberOf(argument(args, ++i))
-      if (number === undefined || number < 1n) return errorReply(`${word} takes a whole number above 0`)
-      const limit = word === 'COUNT' ? 'entriesMax' : 'bytesMax'
+  for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd; ) {
+    const option = reader.option()
+    if (option === 'REV') reverse = true
+    else if (option === 'KEYS' && !times) values = false
+    else if (option === 'TIMES' && values) times = true
+    else if (option === 'RDB' && values) isEncoded = times = true
+    else if (option === 'COLLECTIONS') collections = true
+    else if (option === 'WITHSLOTS') withSlots = true
+    else if (option === 'FIELDTIMES') fieldTimes = true
+    else if (option === 'FORMAT') isFormat = true
+    else if (option === 'PIN') snapshot = 'taken'
+    else if (option === 'PINNED') snapshot = 'kept'
+    else if ((option === 'COUNT' || option === 'BYTES') && !reader.isAtEnd) {
+      const number = wholeNumberOf(reader.bytes())
+      if (number === undefined || number < 1n) return errorReply(`${option} takes a whole number above 0`)
+      const limit = option === 'COUNT' ? 'entriesMax' : 'bytesMax'
       limits[limit] = number < limits[limit] ? Number(number) : limits[limit]
     } else return syntaxError
   }

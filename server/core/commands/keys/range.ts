@@ -4,10 +4,12 @@
 
 import { isEmpty, type Pair } from '../../../../lib/internal/base.ts'
 import { fetched, sizeOf } from '../../../../lib/internal/collections.ts'
-import { type Arguments, argument, wordOf } from '../../../base/protocol/description.ts'
+import { type Arguments, argument } from '../../../base/protocol/description.ts'
 import { errorReply, ok, type Reply } from '../../../base/protocol/reply.ts'
 import { heldBytesMin, requestSetting } from '../../../base/protocol/request.ts'
 import type { Range } from '../../store/store.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
+import { refuse } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
 import { notANumber, syntaxError } from '../base/expiry.ts'
 import type { Keyspace, Steps, Walk } from '../base/keyspace.ts'
@@ -25,13 +27,11 @@ export const range: Command = {
   run: (db, args) => {
     let reverse = false
     let limit: number | undefined
-    for (let i = 2; i < args.length; i++) {
-      const word = wordOf(argument(args, i))
-      if (word === 'REV') reverse = true
-      else if (word === 'LIMIT' && i + 1 < args.length) {
-        limit = countOf(argument(args, ++i))
-        if (limit === undefined) return notANumber
-      } else return syntaxError
+    for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd; ) {
+      const option = reader.option()
+      if (option === 'REV') reverse = true
+      else if (option === 'LIMIT') limit = countOf(reader.bytes()) ?? refuse(notANumber)
+      else return syntaxError
     }
     return entriesIn(db, {
       ...rangeOf(argument(args, 0), argument(args, 1)),

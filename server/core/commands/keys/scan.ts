@@ -23,8 +23,7 @@ export const scan: Command = {
   run: (db, args) => {
     const cursor = cursorOf(argument(args, 0))
     if (cursor === undefined) return invalidCursor
-    const options = scanOptionsOf(args, 1, 'TYPE')
-    return 'kind' in options ? options : scanFrom(db, cursor, options)
+    return scanFrom(db, cursor, scanOptionsOf(args, 1, 'TYPE'))
   }
 }
 

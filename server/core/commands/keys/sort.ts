@@ -26,7 +26,8 @@ import { requestSetting } from '../../../base/protocol/request.ts'
 import { slotOf } from '../../../base/topology/slots.ts'
 import { canAccessRange } from '../../auth/access.ts'
 import { keyBytesMax } from '../../store/store.ts'
-import { integerAt, refuse } from '../base/arguments.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
+import { refuse } from '../base/arguments.ts'
 import { lists, store } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWith, singles } from '../base/elements.ts'
@@ -57,24 +58,24 @@ interface Options {
 
 function optionsOf(db: Keyspace, args: Arguments, mayStore: boolean): Options {
   const options: Options = { keepsOrder: false, isAlpha: false, isDescending: false, offset: 0, count: -1, gets: [] }
-  for (let i = 1; i < args.length; i++) {
-    const [word, next] = [wordOf(argument(args, i)), args[i + 1]]
-    if (word === 'ASC' || word === 'DESC') options.isDescending = word === 'DESC'
-    else if (word === 'ALPHA') options.isAlpha = true
-    else if (word === 'LIMIT' && i + 2 < args.length)
-      [options.offset, options.count] = [integerAt(args, ++i), integerAt(args, ++i)]
-    else if (word === 'STORE' && mayStore && next !== undefined) options.destination = argument(args, ++i)
-    else if ((word === 'BY' || word === 'GET') && next !== undefined) {
-      if (word === 'BY' && !next.includes(star)) options.keepsOrder = true
+  for (const reader = new ArgumentReader(args, 1); !reader.isAtEnd; ) {
+    const option = reader.option()
+    if (option === 'ASC' || option === 'DESC') options.isDescending = option === 'DESC'
+    else if (option === 'ALPHA') options.isAlpha = true
+    else if (option === 'LIMIT' && reader.left >= 2)
+      [options.offset, options.count] = [reader.integer(), reader.integer()]
+    else if (option === 'STORE' && mayStore) options.destination = reader.bytes()
+    else if (option === 'BY' || option === 'GET') {
+      const pattern = reader.bytes()
+      if (option === 'BY' && !pattern.includes(star)) options.keepsOrder = true
       else if (!canAccessRange(db.caller.access, {}))
-        refuse(`${word} option of SORT denied due to insufficient ACL permissions.`)
-      else if (leavesSlot(next, argument(args, 0)) && !db.mayLeaveSlot(next))
+        refuse(`${option} option of SORT denied due to insufficient ACL permissions.`)
+      else if (leavesSlot(pattern, argument(args, 0)) && !db.mayLeaveSlot(pattern))
         refuse(
-          `${word} option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.`
+          `${option} option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.`
         )
-      if (word === 'BY') options.by = new Pattern(next)
-      else options.gets.push(new Pattern(next))
-      i++
+      if (option === 'BY') options.by = new Pattern(pattern)
+      else options.gets.push(new Pattern(pattern))
     } else refuse(syntaxError)
   }
   return options

@@ -1,8 +1,9 @@
 // The commands that find the values of a list by their indexes or their bytes, as in Redis.
 
-import { type Arguments, argument, oneKey, wordOf } from '../../../base/protocol/description.ts'
+import { type Arguments, argument, oneKey } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply, missing, ok, valueOrMissing } from '../../../base/protocol/reply.ts'
-import { atLeast, integerAt, isSecondOf, refuse, signedAt } from '../base/arguments.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
+import { integerAt, isSecondOf, refuse, signedAt } from '../base/arguments.ts'
 import { changed, lists, save, saveInSlices } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWith, replyWithAll, singles, values } from '../base/elements.ts'
@@ -143,11 +144,11 @@ interface Search {
 
 function searchOf(args: Arguments): Search {
   const search: Search = { rank: 1, count: undefined, comparedMax: unlimited }
-  for (let i = 2; i < args.length; i += 2) {
-    const word = i + 1 < args.length ? wordOf(argument(args, i)) : ''
-    if (word === 'RANK') search.rank = signedAt(args, i + 1) || refuse(zeroRank)
-    else if (word === 'COUNT') search.count = atLeast(0, args, i + 1, "COUNT can't be negative") || unlimited
-    else if (word === 'MAXLEN') search.comparedMax = atLeast(0, args, i + 1, "MAXLEN can't be negative") || unlimited
+  for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd; ) {
+    const option = reader.option()
+    if (option === 'RANK') search.rank = signedAt(args, reader.skip()) || refuse(zeroRank)
+    else if (option === 'COUNT') search.count = reader.atLeast(0, "COUNT can't be negative") || unlimited
+    else if (option === 'MAXLEN') search.comparedMax = reader.atLeast(0, "MAXLEN can't be negative") || unlimited
     else refuse(syntaxError)
   }
   return search

@@ -18,6 +18,7 @@ import {
 import { type Library, type LibraryFunction, withAdded } from '../../lua/function-library.ts'
 import type { Libraries } from '../../lua/function-store.ts'
 import type { Running } from '../../lua/scripts.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
@@ -158,13 +159,13 @@ const list: Command = {
   serve: async ({ server }, args) => {
     let pattern: Buffer | undefined
     let hasCode = false
-    for (let i = 0; i < args.length; i++) {
-      const word = argument(args, i)
-      if (wordOf(word) === 'WITHCODE' && !hasCode) hasCode = true
-      else if (wordOf(word) !== 'LIBRARYNAME' || pattern !== undefined)
-        return errorReply(`Unknown argument ${shownText(word, 128)}`)
-      else if (++i === args.length) return errorReply('library name argument was not given')
-      else pattern = argument(args, i)
+    for (const reader = new ArgumentReader(args); !reader.isAtEnd; ) {
+      const option = reader.option()
+      if (option === 'WITHCODE' && !hasCode) hasCode = true
+      else if (option !== 'LIBRARYNAME' || pattern !== undefined)
+        return errorReply(`Unknown argument ${shownText(reader.last, 128)}`)
+      else if (reader.isAtEnd) return errorReply('library name argument was not given')
+      else pattern = reader.bytes()
     }
     const found = (await server.scripts.lua.libraries.list()).filter(
       ({ name }) => pattern === undefined || globMatches(pattern, Buffer.from(name))

@@ -1,6 +1,6 @@
-// ArgumentReader: reads the options of a search command from left to right.
-import { decimalOf } from '../../../../lib/internal/indexes.ts'
-import { type Arguments, wordOf } from '../../../base/protocol/description.ts'
+// Reads the arguments of a search command, with the error texts of Redis.
+import type { Arguments } from '../../../base/protocol/description.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
 import { refuse } from '../base/arguments.ts'
 import { smallNumberOf } from '../base/number.ts'
 import { refusalOfOption } from '../base/refused-options.ts'
@@ -13,82 +13,33 @@ export function nameOf(bytes: Buffer, encoding: 'utf8' | 'latin1' = 'utf8'): str
   return bytes.toString(encoding)
 }
 
-export class ArgumentReader {
-  readonly #command: string
-  readonly #args: Arguments
-  #at: number
-  /** The option that was read last, for errors. */
-  #option: string
+export function readerOf(args: Arguments, from: number): ArgumentReader {
+  if (args.length > searchLimits.arguments) fail(`The command has more than ${searchLimits.arguments} arguments`)
+  return new ArgumentReader(args, from, (reader) => badArguments(reader, 'Expected an argument, but none provided'))
+}
 
-  constructor(command: string, args: Arguments, start: number, option: string = command) {
-    if (args.length > searchLimits.arguments) fail(`The command has more than ${searchLimits.arguments} arguments`)
-    this.#command = command
-    this.#args = args
-    this.#at = start
-    this.#option = option
-  }
+export function badArguments({ subject }: ArgumentReader, problem: string): never {
+  return fail(`Bad arguments for ${subject}: ${problem}`)
+}
 
-  get isAtEnd(): boolean {
-    return this.#at >= this.#args.length
-  }
+export function refuseOption(command: string, option: string): never {
+  return refuse(refusalOfOption(command, option) ?? fail(`Unknown argument \`${option}\``))
+}
 
-  /** Names what the next arguments belong to, for errors. */
-  begin(subject: string): void {
-    this.#option = subject
-  }
+export const readName = (reader: ArgumentReader): string => nameOf(reader.bytes())
 
-  fail(what: string): never {
-    return fail(`Bad arguments for ${this.#option}: ${what}`)
-  }
+export function readInteger(reader: ArgumentReader, min: number, max: number): number {
+  const number = smallNumberOf(reader.bytes()) ?? Number.NaN
+  return number >= min && number <= max ? number : badArguments(reader, `Expected a whole number from ${min} to ${max}`)
+}
 
-  /** Refuses the option that was read last. */
-  unknown(): never {
-    return refuse(refusalOfOption(this.#command, this.#option) ?? fail(`Unknown argument \`${this.#option}\``))
-  }
+/** Reads a count, and so many arguments. */
+export const readList = (reader: ArgumentReader, countMax: number = searchLimits.listItems): Buffer[] =>
+  reader.list(readInteger(reader, 0, countMax))
 
-  bytes(): Buffer {
-    return this.#args[this.#at++] ?? this.fail('Expected an argument, but none provided')
-  }
-
-  name(): string {
-    return nameOf(this.bytes())
-  }
-
-  /** In upper case. */
-  option(): string {
-    this.#option = wordOf(this.bytes())
-    return this.#option
-  }
-
-  /** Reads the next argument if it is one of these. */
-  take<Word extends string>(...words: readonly Word[]): Word | undefined {
-    const next = this.#args[this.#at]
-    return next !== undefined && words.includes(wordOf(next) as Word) ? (this.option() as Word) : undefined
-  }
-
-  oneOf<Word extends string>(...words: readonly Word[]): Word {
-    const word = wordOf(this.bytes()) as Word
-    if (words.includes(word)) return word
-    return refuse(refusalOfOption(this.#command, word) ?? this.fail(`Expected ${words.join(' or ')}, not \`${word}\``))
-  }
-
-  integer(min: number, max: number): number {
-    const number = smallNumberOf(this.bytes()) ?? Number.NaN
-    return number >= min && number <= max ? number : this.fail(`Expected a whole number from ${min} to ${max}`)
-  }
-
-  number(): number {
-    const number = decimalOf(this.name()) ?? Number.NaN
-    return Number.isFinite(number) ? number : this.fail('Expected a number')
-  }
-
-  /** A count, and so many arguments. */
-  list(countMax: number = searchLimits.listItems): Buffer[] {
-    return Array.from({ length: this.integer(0, countMax) }, () => this.bytes())
-  }
-
-  /** A reader of the arguments of `list`. */
-  nested(countMax?: number): ArgumentReader {
-    return new ArgumentReader(this.#command, this.list(countMax), 0, this.#option)
-  }
+/** Reads a list, and returns a reader of its arguments. */
+export function readNested(outer: ArgumentReader, countMax?: number): ArgumentReader {
+  const reader = readerOf(readList(outer, countMax), 0)
+  reader.subject = outer.subject
+  return reader
 }

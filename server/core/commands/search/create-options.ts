@@ -1,14 +1,27 @@
 // The arguments of FT.CREATE as a Schema.
 import {
   caseFolded,
+  decimalOf,
   dimensionsMax,
   type FieldFlag,
   type Schema,
   type SchemaField,
   type VectorField
 } from '../../../../lib/internal/indexes.ts'
-import type { Arguments } from '../../../base/protocol/description.ts'
-import { ArgumentReader, nameOf } from './argument-reader.ts'
+import { type Arguments, wordOf } from '../../../base/protocol/description.ts'
+import type { ArgumentReader } from '../base/argument-reader.ts'
+import { refuse } from '../base/arguments.ts'
+import { refusalOfOption } from '../base/refused-options.ts'
+import {
+  badArguments,
+  nameOf,
+  readerOf,
+  readInteger,
+  readList,
+  readName,
+  readNested,
+  refuseOption
+} from './argument-reader.ts'
 import { pathOf } from './content.ts'
 import { fail, unsupported } from './errors.ts'
 import { searchLimits } from './limits.ts'
@@ -18,21 +31,34 @@ const ignoredFlags = ['MAXTEXTFIELDS', 'NOOFFSETS', 'NOHL', 'NOFIELDS', 'NOFREQS
 const ignoredWithValue = ['LANGUAGE', 'LANGUAGE_FIELD', 'SCORE', 'SCORE_FIELD']
 const vectorTuning = ['INITIAL_CAP', 'BLOCK_SIZE', 'M', 'EF_CONSTRUCTION', 'EF_RUNTIME', 'EPSILON']
 
+function readWord<Word extends string>(reader: ArgumentReader, ...words: readonly Word[]): Word {
+  const word = wordOf(reader.bytes()) as Word
+  if (words.includes(word)) return word
+  return refuse(
+    refusalOfOption('FT.CREATE', word) ?? badArguments(reader, `Expected ${words.join(' or ')}, not \`${word}\``)
+  )
+}
+
+function readNumber(reader: ArgumentReader): number {
+  const number = decimalOf(readName(reader)) ?? Number.NaN
+  return Number.isFinite(number) ? number : badArguments(reader, 'Expected a number')
+}
+
 export function schemaIn(args: Arguments): Schema {
   if (args.reduce((sum, { length }) => sum + length, 0) > searchLimits.schemaBytes)
     fail(`The schema has more than ${searchLimits.schemaBytes} bytes`)
-  const reader = new ArgumentReader('FT.CREATE', args, 1)
+  const reader = readerOf(args, 1)
   let on: Schema['on'] = 'hash'
   let prefixes: string[] = []
   let stopWords: string[] | undefined
   while (reader.take('SCHEMA') === undefined) {
     if (reader.isAtEnd) fail('No schema found')
     const option = reader.option()
-    if (option === 'ON') on = reader.oneOf('HASH', 'JSON') === 'HASH' ? 'hash' : 'json'
-    else if (option === 'PREFIX') prefixes = reader.list().map((prefix) => nameOf(prefix, 'latin1'))
-    else if (option === 'STOPWORDS') stopWords = reader.list().map((word) => caseFolded(nameOf(word)))
+    if (option === 'ON') on = readWord(reader, 'HASH', 'JSON') === 'HASH' ? 'hash' : 'json'
+    else if (option === 'PREFIX') prefixes = readList(reader).map((prefix) => nameOf(prefix, 'latin1'))
+    else if (option === 'STOPWORDS') stopWords = readList(reader).map((word) => caseFolded(nameOf(word)))
     else if (ignoredWithValue.includes(option)) reader.bytes()
-    else if (!ignoredFlags.includes(option)) reader.unknown()
+    else if (!ignoredFlags.includes(option)) refuseOption('FT.CREATE', option)
   }
   const fields = fieldsOf(reader, on)
   return { on, prefixes: prefixes.length > 0 ? prefixes : [''], fields, ...(stopWords && { stopWords }) }
@@ -59,11 +85,11 @@ const fieldOptions = {
 } as const
 
 function fieldOf(reader: ArgumentReader, on: Schema['on']): SchemaField {
-  const identifier = reader.name()
+  const identifier = readName(reader)
   const path = on === 'json' ? pathOf(identifier) : undefined
-  const name = reader.take('AS') === undefined ? identifier : reader.name()
-  reader.begin(`the field \`${name}\``)
-  const type = reader.oneOf('TAG', 'TEXT', 'NUMERIC', 'GEO', 'VECTOR')
+  const name = reader.take('AS') === undefined ? identifier : readName(reader)
+  reader.subject = `the field \`${name}\``
+  const type = readWord(reader, 'TAG', 'TEXT', 'NUMERIC', 'GEO', 'VECTOR')
   if (type === 'VECTOR' && path?.isSingular === false)
     unsupported(`The path ${identifier}`, 'a field has one vector. Store each vector in a document of its own')
   if (type === 'VECTOR') return { identifier, name, type, ...vectorOf(reader), flags: optionsOf(reader, type).flags }
@@ -85,11 +111,11 @@ function optionsOf(reader: ArgumentReader, type: SchemaField['type']): FieldOpti
   for (;;) {
     const option = reader.take(...fieldOptions[type])
     if (option === undefined) return options
-    if (option === 'PHONETIC' || option === 'INDEXMISSING') reader.unknown()
-    else if (option === 'WEIGHT') options.weight = reader.number()
+    if (option === 'PHONETIC' || option === 'INDEXMISSING') refuseOption('FT.CREATE', option)
+    else if (option === 'WEIGHT') options.weight = readNumber(reader)
     else if (option === 'SEPARATOR') {
-      options.separator = reader.name()
-      if (options.separator.length !== 1) reader.fail('Expected a single character')
+      options.separator = readName(reader)
+      if (options.separator.length !== 1) badArguments(reader, 'Expected a single character')
     } else if (option !== 'WITHSUFFIXTRIE' && !options.flags.includes(option)) options.flags.push(option)
   }
 }
@@ -97,20 +123,20 @@ function optionsOf(reader: ArgumentReader, type: SchemaField['type']): FieldOpti
 const metrics = { COSINE: 'cosine', L2: 'l2', IP: 'ip' } as const
 
 function vectorOf(outer: ArgumentReader): Pick<VectorField, 'algorithm' | 'dimensions' | 'metric'> {
-  const algorithm = outer.oneOf('FLAT', 'HNSW')
-  const reader = outer.nested()
+  const algorithm = readWord(outer, 'FLAT', 'HNSW')
+  const reader = readNested(outer)
   let type: string | undefined
   let dimensions: number | undefined
   let metric: VectorField['metric'] | undefined
   while (!reader.isAtEnd) {
     const option = reader.option()
-    if (option === 'TYPE') type = reader.oneOf('FLOAT32')
-    else if (option === 'DIM') dimensions = reader.integer(1, dimensionsMax)
-    else if (option === 'DISTANCE_METRIC') metric = metrics[reader.oneOf('COSINE', 'L2', 'IP')]
-    else if (vectorTuning.includes(option)) reader.number()
-    else reader.unknown()
+    if (option === 'TYPE') type = readWord(reader, 'FLOAT32')
+    else if (option === 'DIM') dimensions = readInteger(reader, 1, dimensionsMax)
+    else if (option === 'DISTANCE_METRIC') metric = metrics[readWord(reader, 'COSINE', 'L2', 'IP')]
+    else if (vectorTuning.includes(option)) readNumber(reader)
+    else refuseOption('FT.CREATE', option)
   }
   if (type === undefined || dimensions === undefined || metric === undefined)
-    return outer.fail('A vector needs TYPE, DIM and DISTANCE_METRIC')
+    return badArguments(outer, 'A vector needs TYPE, DIM and DISTANCE_METRIC')
   return { algorithm, dimensions, metric }
 }

@@ -1,4 +1,3 @@
-// FT.CREATE declares a search index, and FT.DROPINDEX removes one, with DD also its documents.
 import { fetched } from '../../../../lib/internal/collections.ts'
 import { compiledOf, type IndexPosition, rangeOf, runQuery, type Schema } from '../../../../lib/internal/indexes.ts'
 import { type Arguments, argument } from '../../../base/protocol/description.ts'
@@ -9,7 +8,7 @@ import type { Command } from '../base/command.ts'
 import { eachKey, type Keyspace, type Steps } from '../base/keyspace.ts'
 import { declaringCommand } from '../base/queries.ts'
 import { deleteKey } from '../keys/delete.ts'
-import { ArgumentReader, nameOf } from './argument-reader.ts'
+import { nameOf, readerOf, refuseOption } from './argument-reader.ts'
 import { schemaIn } from './create-options.ts'
 import { fail } from './errors.ts'
 import { findIndex, schemaOf, unknownIndex, usedIndexes } from './search-index.ts'
@@ -46,8 +45,8 @@ export const ftCreate: Command = {
 }
 
 function deletesDocuments(args: Arguments): boolean {
-  const reader = new ArgumentReader('FT.DROPINDEX', args, 1)
-  while (!reader.isAtEnd) if (reader.option() !== 'DD') reader.unknown()
+  const reader = readerOf(args, 1)
+  while (!reader.isAtEnd) if (reader.option() !== 'DD') refuseOption('FT.DROPINDEX', reader.subject)
   return args.length > 1
 }
 

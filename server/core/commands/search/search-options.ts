@@ -1,7 +1,8 @@
 // The arguments of FT.SEARCH and FT.EXPLAIN.
 import { type Arguments, argument } from '../../../base/protocol/description.ts'
+import type { ArgumentReader } from '../base/argument-reader.ts'
 import type { Steps } from '../base/keyspace.ts'
-import { ArgumentReader, nameOf } from './argument-reader.ts'
+import { nameOf, readerOf, readInteger, readName, readNested, refuseOption } from './argument-reader.ts'
 import { fail } from './errors.ts'
 import { searchLimits } from './limits.ts'
 import { parseQuery } from './parser.ts'
@@ -48,7 +49,7 @@ export function* searchRequestOf(args: Arguments): Steps<SearchRequest> {
     sortBy: undefined,
     isDescending: false
   }
-  for (const reader = new ArgumentReader('FT.SEARCH', args, 2); !reader.isAtEnd; ) readOption(reader, options)
+  for (const reader = readerOf(args, 2); !reader.isAtEnd; ) readOption(reader, options)
   return { options, query: yield* parseQuery(options) }
 }
 
@@ -56,25 +57,25 @@ function readOption(reader: ArgumentReader, options: SearchOptions): void {
   const option = reader.option()
   switch (option) {
     case 'LIMIT':
-      options.offset = reader.integer(0, searchLimits.results)
-      options.limit = reader.integer(0, searchLimits.results)
+      options.offset = readInteger(reader, 0, searchLimits.results)
+      options.limit = readInteger(reader, 0, searchLimits.results)
       break
     case 'DIALECT':
-      options.dialect = reader.integer(1, 4)
+      options.dialect = readInteger(reader, 1, 4)
       break
     case 'SORTBY':
-      options.sortBy = reader.name().replace(/^@/, '')
+      options.sortBy = readName(reader).replace(/^@/, '')
       options.isDescending = reader.take('ASC', 'DESC') === 'DESC'
       break
     case 'RETURN':
-      options.returned = returnedOf(reader.nested())
+      options.returned = returnedOf(readNested(reader))
       options.wantsContent &&= options.returned.length > 0
       break
     case 'NOCONTENT':
       options.wantsContent = false
       break
     case 'PARAMS':
-      options.parameters = parametersOf(reader.nested(2 * searchLimits.terms))
+      options.parameters = parametersOf(readNested(reader, 2 * searchLimits.terms))
       break
     case 'WITHCOUNT':
     case 'WITHOUTCOUNT':
@@ -88,15 +89,15 @@ function readOption(reader: ArgumentReader, options: SearchOptions): void {
       reader.bytes()
       break
     default:
-      reader.unknown()
+      refuseOption('FT.SEARCH', option)
   }
 }
 
 function returnedOf(reader: ArgumentReader): Returned[] {
   const byName = new Map<string, Returned>()
   while (!reader.isAtEnd) {
-    const identifier = reader.name()
-    const name = reader.take('AS') === undefined ? identifier : reader.name()
+    const identifier = readName(reader)
+    const name = reader.take('AS') === undefined ? identifier : readName(reader)
     byName.set(name, { identifier, name })
   }
   return [...byName.values()]
@@ -105,7 +106,7 @@ function returnedOf(reader: ArgumentReader): Returned[] {
 function parametersOf(reader: ArgumentReader): Map<string, Buffer> {
   const parameters = new Map<string, Buffer>()
   while (!reader.isAtEnd) {
-    const name = reader.name()
+    const name = readName(reader)
     if (parameters.has(name)) fail(`Duplicate parameter \`${name}\``)
     parameters.set(name, reader.bytes())
   }

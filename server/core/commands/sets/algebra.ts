@@ -8,8 +8,9 @@ import {
   type Scored,
   type SetOperation
 } from '../../../../lib/internal/collections.ts'
-import { allKeys, argument, wordOf } from '../../../base/protocol/description.ts'
+import { allKeys, argument } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply, valueReply } from '../../../base/protocol/reply.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
 import { atLeast, keysAfterCount } from '../base/arguments.ts'
 import { openAll, sets, store } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
@@ -68,9 +69,9 @@ const sintercard: Command = {
     const end = 1 + atLeast(1, args, 0, 'numkeys should be greater than 0')
     if (end > args.length) return errorReply("Number of keys can't be greater than number of args")
     let limit = 0
-    for (let i = end; i < args.length; i += 2) {
-      if (i + 1 === args.length || wordOf(argument(args, i)) !== 'LIMIT') return syntaxError
-      limit = atLeast(0, args, i + 1, "LIMIT can't be negative")
+    for (const reader = new ArgumentReader(args, end); !reader.isAtEnd; ) {
+      if (reader.option() !== 'LIMIT') return syntaxError
+      limit = reader.atLeast(0, "LIMIT can't be negative")
     }
     return integerReply(yield* countOf(yield* combinationOf(db, 'intersection', args.slice(1, end)), limit))
   }

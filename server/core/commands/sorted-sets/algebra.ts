@@ -13,7 +13,8 @@ import {
 } from '../../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../../base/protocol/description.ts'
 import { integerReply } from '../../../base/protocol/reply.ts'
-import { atLeast, integerAt, keysAfterCount, refuse } from '../base/arguments.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
+import { integerAt, keysAfterCount, refuse } from '../base/arguments.ts'
 import { openAll, sortedSets, store } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWith } from '../base/elements.ts'
@@ -45,17 +46,16 @@ function* parse(db: Keyspace, args: Arguments, name: string, operation: SetOpera
   const operands = collections.map((collection) => ({ collection, weight: 1, ignoresScores: false }))
   const hasScores = operation !== 'difference' && result !== 'count'
   let [aggregate, withScores, limit, isCounting] = ['sum' as Aggregate, false, 0, false]
-  for (let i = from + count; i < args.length; i++) {
-    const [word, left] = [wordOf(argument(args, i)), args.length - i - 1]
-    if (word === 'WEIGHTS' && hasScores && left >= count)
-      for (const operand of operands) operand.weight = scoreOf(argument(args, ++i), 'weight value is not a float')
-    else if (word === 'AGGREGATE' && hasScores && left > 0) {
-      const asked = wordOf(argument(args, ++i)).toLowerCase()
+  for (const reader = new ArgumentReader(args, from + count); !reader.isAtEnd; ) {
+    const option = reader.option()
+    if (option === 'WEIGHTS' && hasScores && reader.left >= count)
+      for (const operand of operands) operand.weight = scoreOf(reader.bytes(), 'weight value is not a float')
+    else if (option === 'AGGREGATE' && hasScores) {
+      const asked = wordOf(reader.bytes()).toLowerCase()
       aggregate = asked === 'count' ? 'sum' : (aggregates.find((each) => each === asked) ?? refuse(syntaxError))
       isCounting = asked === 'count'
-    } else if (word === 'WITHSCORES' && result === 'reply') withScores = true
-    else if (word === 'LIMIT' && result === 'count' && left > 0)
-      limit = atLeast(0, args, ++i, "LIMIT can't be negative")
+    } else if (option === 'WITHSCORES' && result === 'reply') withScores = true
+    else if (option === 'LIMIT' && result === 'count') limit = reader.atLeast(0, "LIMIT can't be negative")
     else refuse(syntaxError)
   }
   for (const operand of operands) operand.ignoresScores = isCounting

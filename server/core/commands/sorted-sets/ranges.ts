@@ -1,7 +1,8 @@
 // The commands that read, count, store and remove ranges of a sorted set, by rank, score or member, as in Redis.
 import { announce, limitedRanks, type Ranks, type StoredSortedSet } from '../../../../lib/internal/collections.ts'
-import { type Arguments, argument, oneKey, wordOf } from '../../../base/protocol/description.ts'
+import { type Arguments, argument, oneKey } from '../../../base/protocol/description.ts'
 import { emptyArray, integerReply } from '../../../base/protocol/reply.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
 import { saveInSlices, sortedSets, store } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
@@ -44,12 +45,13 @@ interface Selection {
 function selectionOf(args: Arguments, at: number, named: Named): Selection {
   let { by, isReverse } = named
   let [withScores, offset, limit] = [false, 0, -1]
-  for (let i = at + 2; i < args.length; i++) {
-    const word = wordOf(argument(args, i))
-    if (word === 'WITHSCORES' && named.stores !== true) withScores = true
-    else if (word === 'LIMIT' && i + 2 < args.length) [offset, limit] = [integerAt(args, ++i), integerAt(args, ++i)]
-    else if (word === 'REV' && isReverse === undefined) isReverse = true
-    else if ((word === 'BYLEX' || word === 'BYSCORE') && by === undefined) by = word === 'BYLEX' ? 'member' : 'score'
+  for (const reader = new ArgumentReader(args, at + 2); !reader.isAtEnd; ) {
+    const option = reader.option()
+    if (option === 'WITHSCORES' && named.stores !== true) withScores = true
+    else if (option === 'LIMIT' && reader.left >= 2) [offset, limit] = [reader.integer(), reader.integer()]
+    else if (option === 'REV' && isReverse === undefined) isReverse = true
+    else if ((option === 'BYLEX' || option === 'BYSCORE') && by === undefined)
+      by = option === 'BYLEX' ? 'member' : 'score'
     else refuse(syntaxError)
   }
   const isByRank = by === undefined || by === 'rank'

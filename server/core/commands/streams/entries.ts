@@ -17,13 +17,13 @@ import {
 } from '../../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../../base/protocol/description.ts'
 import { emptyArray, integerReply, missing, missingArray, ok, type Reply } from '../../../base/protocol/reply.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
 import { change, save, saveInSlices, streams } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWith } from '../base/elements.ts'
-import { notANumber, syntaxError } from '../base/expiry.ts'
+import { syntaxError } from '../base/expiry.ts'
 import type { Keyspace, ReplyOrSteps, Steps } from '../base/keyspace.ts'
-import { wholeNumberOf } from '../base/number.ts'
 import { refusalOfOption } from '../base/refused-options.ts'
 import { entries, idOf, idReply, idTextOf, intervalEndOf, invalidId, isSign } from './ids.ts'
 import { changeAll, isPolicy, policyUsage } from './streams.ts'
@@ -187,9 +187,9 @@ const rangeCommand = (name: string, isReverse: boolean): Command => ({
     const first = intervalEndOf(argument(args, isReverse ? 2 : 1), false)
     const last = intervalEndOf(argument(args, isReverse ? 1 : 2), true)
     let count = -1
-    for (let at = 3; at < args.length; at += 2) {
-      if (wordOf(argument(args, at)) !== 'COUNT' || at + 1 === args.length) return syntaxError
-      count = Math.max(0, integerAt(args, at + 1))
+    for (const reader = new ArgumentReader(args, 3); !reader.isAtEnd; ) {
+      if (reader.option() !== 'COUNT') return syntaxError
+      count = Math.max(0, reader.integer())
     }
     const stream = streams.read(db, argument(args, 0))
     if (!stream.exists) return emptyArray
@@ -211,10 +211,10 @@ const xsetid: Command = {
   run: (db, args) => {
     const lastId = idOf(argument(args, 1))
     let [entriesAdded, maxDeletedId]: [bigint | undefined, StreamId | undefined] = [undefined, undefined]
-    for (let at = 2; at < args.length; at += 2) {
-      const [word, value] = [wordOf(argument(args, at)), args[at + 1] ?? refuse(syntaxError)]
-      if (word === 'ENTRIESADDED') entriesAdded = wholeNumberOf(value) ?? refuse(notANumber)
-      else maxDeletedId = word === 'MAXDELETEDID' ? idOf(value) : refuse(syntaxError)
+    for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd; ) {
+      const option = reader.option()
+      if (option === 'ENTRIESADDED') entriesAdded = reader.bigint()
+      else maxDeletedId = option === 'MAXDELETEDID' ? idOf(reader.bytes()) : refuse(syntaxError)
       if (entriesAdded !== undefined && entriesAdded < 0n) refuse('entries_added must be positive')
       if (maxDeletedId !== undefined && compareIds(lastId, maxDeletedId) < 0)
         refuse('The ID specified in XSETID is smaller than the provided max_deleted_entry_id')

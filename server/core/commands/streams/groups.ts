@@ -1,14 +1,13 @@
 // XGROUP: creates, changes and deletes consumer groups and their consumers, as in Redis.
 import { addGroup, findGroup, type StoredStream } from '../../../../lib/internal/collections.ts'
-import { type Arguments, argument, keyAfterWord, wordOf } from '../../../base/protocol/description.ts'
+import { type Arguments, argument, keyAfterWord } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply, ok } from '../../../base/protocol/reply.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
 import { refuse } from '../base/arguments.ts'
 import { save, saveInSlices, streams } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
-import { notANumber } from '../base/expiry.ts'
 import type { Keyspace } from '../base/keyspace.ts'
-import { wholeNumberOf } from '../base/number.ts'
 import { boundOf, idOf, isSign } from './ids.ts'
 import { managedGroupOf } from './streams.ts'
 
@@ -27,13 +26,12 @@ function existing(db: Keyspace, args: Arguments, creates = false): StoredStream 
 /** The options after key, group and id. */
 function optionsOf(args: Arguments, word: 'CREATE' | 'SETID'): { creates: boolean; entriesRead: bigint | undefined } {
   let [creates, entriesRead] = [false, -1n]
-  for (let at = 3; at < args.length; at++) {
-    const option = wordOf(argument(args, at))
+  for (const reader = new ArgumentReader(args, 3); !reader.isAtEnd; ) {
+    const option = reader.option()
     if (option === 'MKSTREAM' && word === 'CREATE') creates = true
-    else if (option === 'ENTRIESREAD' && at + 1 < args.length) {
-      entriesRead = wholeNumberOf(argument(args, ++at)) ?? refuse(notANumber)
-      if (entriesRead < -1n) refuse('value for ENTRIESREAD must be positive or -1')
-    } else refuse(badSubcommand('XGROUP', word))
+    else if (option === 'ENTRIESREAD' && !reader.isAtEnd) entriesRead = reader.bigint()
+    else refuse(badSubcommand('XGROUP', word))
+    if (entriesRead < -1n) refuse('value for ENTRIESREAD must be positive or -1')
   }
   return { creates, entriesRead: entriesRead < 0n ? undefined : entriesRead }
 }

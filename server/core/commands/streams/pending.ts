@@ -25,13 +25,14 @@ import {
   type Reply,
   valueReply
 } from '../../../base/protocol/reply.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
 import { change, saveInSlices, streams } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWithAll, singles } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
-import { bytesOfNumber, wholeNumberOf } from '../base/number.ts'
+import { bytesOfNumber } from '../base/number.ts'
 import { entryReply, idOf, idReply, intervalEndOf, leadingIds } from './ids.ts'
 import { changeAll, groupOf, meet } from './streams.ts'
 
@@ -116,17 +117,17 @@ interface ClaimOptions extends Pick<Claim, 'isIdOnly' | 'isForced' | 'deliveredA
 
 function claimOptionsOf(args: Arguments, from: number, nowMs: number): ClaimOptions {
   let [isIdOnly, isForced, deliveredAt, deliveries, lastId] = [false, false, nowMs, -1n, lowestId]
-  for (let at = from; at < args.length; at++) {
-    const word = wordOf(argument(args, at))
-    const fault = `Invalid ${word} option argument for XCLAIM`
-    const option = word === 'FORCE' || word === 'JUSTID' || at + 1 < args.length ? word : undefined
+  for (const reader = new ArgumentReader(args, from); !reader.isAtEnd; ) {
+    const option = reader.option()
+    const fault = `Invalid ${option} option argument for XCLAIM`
+    const hasValue = !reader.isAtEnd
     if (option === 'FORCE') isForced = true
     else if (option === 'JUSTID') isIdOnly = true
-    else if (option === 'IDLE') deliveredAt = nowMs - integerAt(args, ++at, fault)
-    else if (option === 'TIME') deliveredAt = integerAt(args, ++at, fault)
-    else if (option === 'RETRYCOUNT') deliveries = wholeNumberOf(argument(args, ++at)) ?? refuse(fault)
-    else if (option === 'LASTID') lastId = idOf(argument(args, ++at))
-    else refuse(`Unrecognized XCLAIM option '${shownText(argument(args, at), 128)}'`)
+    else if (option === 'IDLE' && hasValue) deliveredAt = nowMs - reader.integer(fault)
+    else if (option === 'TIME' && hasValue) deliveredAt = reader.integer(fault)
+    else if (option === 'RETRYCOUNT' && hasValue) deliveries = reader.bigint(fault)
+    else if (option === 'LASTID' && hasValue) lastId = idOf(reader.bytes())
+    else refuse(`Unrecognized XCLAIM option '${shownText(reader.last, 128)}'`)
   }
   if (deliveredAt < 0 || deliveredAt > nowMs) deliveredAt = nowMs
   return { isIdOnly, isForced, deliveredAt, deliveries: deliveries < 0n ? undefined : deliveries, lastId }
@@ -181,10 +182,10 @@ const xautoclaim: Command = {
     const minIdleMs = integerAt(args, 3, 'Invalid min-idle-time argument for XAUTOCLAIM')
     const from = intervalEndOf(argument(args, 4), false)
     let [count, isIdOnly] = [100, false]
-    for (let at = 5; at < args.length; at++) {
-      const word = wordOf(argument(args, at))
-      if (word === 'JUSTID') isIdOnly = true
-      else if (word === 'COUNT' && at + 1 < args.length) count = integerAt(args, ++at, 'COUNT must be > 0')
+    for (const reader = new ArgumentReader(args, 5); !reader.isAtEnd; ) {
+      const option = reader.option()
+      if (option === 'JUSTID') isIdOnly = true
+      else if (option === 'COUNT') count = reader.integer('COUNT must be > 0')
       else return syntaxError
       if (count < 1 || count > claimedMax) refuse('COUNT must be > 0')
     }

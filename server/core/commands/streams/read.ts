@@ -15,7 +15,7 @@ import {
   type StreamEntry,
   type StreamId
 } from '../../../../lib/internal/collections.ts'
-import { type Arguments, argument, wordOf } from '../../../base/protocol/description.ts'
+import { type Arguments, argument } from '../../../base/protocol/description.ts'
 import {
   arrayReply,
   errorReply,
@@ -24,6 +24,7 @@ import {
   type Reply,
   valueReply
 } from '../../../base/protocol/reply.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
 import { integerAt, refuse } from '../base/arguments.ts'
 import { holds } from '../base/blocking.ts'
 import { saveInSlices, streams } from '../base/collections.ts'
@@ -70,29 +71,23 @@ function readOf(args: Arguments, name: string): Read {
   let [count, needsAcknowledgement] = [0, true]
   let [timeoutAt, names]: [Read['timeoutAt'], Read['names']] = [undefined, undefined]
   let minIdleMs: number | undefined
-  for (let at = 0; at < args.length; at++) {
-    const [word, left] = [wordOf(argument(args, at)), args.length - 1 - at]
-    if (word === 'STREAMS' && left > 0) {
+  for (const reader = new ArgumentReader(args); !reader.isAtEnd; ) {
+    const option = reader.option()
+    const { left } = reader
+    if (option === 'STREAMS' && left > 0) {
       if (left % 2 === 1) refuse(unbalanced(name))
       if (name === 'XREADGROUP' && names === undefined) refuse('Missing GROUP option for XREADGROUP')
-      const [keys, ids] = [args.slice(at + 1, -left / 2), args.slice(-left / 2)]
-      return {
-        countMax: count > 0 ? count : Number.POSITIVE_INFINITY,
-        timeoutAt,
-        names,
-        needsAcknowledgement,
-        minIdleMs,
-        keys,
-        ids
-      }
+      const countMax = count > 0 ? count : Number.POSITIVE_INFINITY
+      const [keys, ids] = [reader.list(left / 2), reader.list(left / 2)]
+      return { countMax, timeoutAt, names, needsAcknowledgement, minIdleMs, keys, ids }
     }
-    if (word === 'BLOCK' && left > 0) {
-      timeoutAt = ++at
-      timeoutAtIndex(args, at)
-    } else if (word === 'COUNT' && left > 0) count = integerAt(args, ++at)
-    else if (word === 'GROUP' && left > 1 && forGroups(word)) names = [argument(args, ++at), argument(args, ++at)]
-    else if (word === 'NOACK' && forGroups(word)) needsAcknowledgement = false
-    else if (word === 'CLAIM' && left > 0 && forGroups(word)) minIdleMs = minIdleAt(args, ++at)
+    if (option === 'BLOCK') {
+      timeoutAt = reader.skip()
+      timeoutAtIndex(args, timeoutAt)
+    } else if (option === 'COUNT') count = reader.integer()
+    else if (option === 'GROUP' && left > 1 && forGroups(option)) names = [reader.bytes(), reader.bytes()]
+    else if (option === 'NOACK' && forGroups(option)) needsAcknowledgement = false
+    else if (option === 'CLAIM' && left > 0 && forGroups(option)) minIdleMs = minIdleAt(args, reader.skip())
     else break
   }
   return refuse(syntaxError)

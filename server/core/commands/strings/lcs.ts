@@ -1,7 +1,7 @@
 // LCS key1 key2 [LEN] [IDX] [MINMATCHLEN n] [WITHMATCHLEN]: the longest common subsequence of two values. Among several
 // of the same length it chooses the one that Redis chooses.
 
-import { type Arguments, argument, wordOf } from '../../../base/protocol/description.ts'
+import { type Arguments, argument } from '../../../base/protocol/description.ts'
 import {
   arrayReply,
   errorReply,
@@ -10,10 +10,11 @@ import {
   textValue,
   valueReply
 } from '../../../base/protocol/reply.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
+import { refuse } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
-import { notANumber, syntaxError } from '../base/expiry.ts'
+import { syntaxError } from '../base/expiry.ts'
 import type { Steps } from '../base/keyspace.ts'
-import { wholeNumberOf } from '../base/number.ts'
 import { isCollection, lengthOf } from '../base/strings.ts'
 
 /** The limit for the product of the lengths is the default one of Redis. The table takes one bit for each cell. */
@@ -47,26 +48,22 @@ export const lcs: Command = {
     const [one, other] = [db.readAny(argument(args, 0)), db.readAny(argument(args, 1))]
     if (isCollection(one) || isCollection(other)) return notStrings
     const options = optionsOf(args)
-    if ('kind' in options) return options
     if ((lengthOf(one) + 1) * (lengthOf(other) + 1) > cellsMax) return tooLarge
     const [a, b] = [one && db.whole(argument(args, 0), one), other && db.whole(argument(args, 1), other)]
     return answer(a?.value ?? none, b?.value ?? none, options)
   }
 }
 
-function optionsOf(args: Arguments): Options | Reply {
+function optionsOf(args: Arguments): Options {
   const options: Options = { words: new Set(), lengthMin: 0 }
-  for (let i = 2; i < args.length; i++) {
-    const word = wordOf(argument(args, i))
-    if (word === 'LEN' || word === 'IDX' || word === 'WITHMATCHLEN') options.words.add(word)
-    else if (word === 'MINMATCHLEN' && i + 1 < args.length) {
-      const length = wholeNumberOf(argument(args, ++i))
-      if (length === undefined) return notANumber
-      options.lengthMin = Number(length)
-    } else return syntaxError
+  for (const reader = new ArgumentReader(args, 2); !reader.isAtEnd; ) {
+    const option = reader.option()
+    if (option === 'LEN' || option === 'IDX' || option === 'WITHMATCHLEN') options.words.add(option)
+    else if (option === 'MINMATCHLEN') options.lengthMin = reader.integer()
+    else refuse(syntaxError)
   }
   const isBoth = options.words.has('LEN') && options.words.has('IDX')
-  return isBoth ? errorReply('If you want both the length and indexes, please just use IDX.') : options
+  return isBoth ? refuse('If you want both the length and indexes, please just use IDX.') : options
 }
 
 function* answer(a: Uint8Array, b: Uint8Array, { words, lengthMin }: Options): Steps<Reply> {

@@ -18,10 +18,11 @@
 // 7. INCRBYPX and INCRBYPXAT reply like INCRBY, and set the expiry only if they create the key.
 
 import { keyExpiryOf } from '../../../../lib/internal/collections.ts'
-import { type Arguments, argument, wordOf } from '../../../base/protocol/description.ts'
+import { type Arguments, argument } from '../../../base/protocol/description.ts'
 import { errorReply, missing, ok, type Reply } from '../../../base/protocol/reply.ts'
 import { ifWithEpoch } from '../../../base/protocol/shard-scopes.ts'
 import type { Key, Range, StoreOperation } from '../../store/store.ts'
+import { ArgumentReader } from '../base/argument-reader.ts'
 import type { Command } from '../base/command.ts'
 import { expireAt, notANumber, setExpiring } from '../base/expiry.ts'
 import type { Keyspace } from '../base/keyspace.ts'
@@ -188,13 +189,12 @@ function parse(args: Arguments): Parsed | Reply {
   let epoch: number | undefined
   const checks: Check[] = []
   const operations: ApplyOperation[] = []
-  for (let at = 0; at < args.length; ) {
-    const word = wordOf(argument(args, at++))
+  for (const reader = new ArgumentReader(args); !reader.isAtEnd; ) {
+    const word = reader.option()
     const count = argumentsOf[word]
     if (count === undefined) return errorReply(`APPLY knows no ${shown(word)}, there are ${known}`)
-    if (at + count > args.length) return errorReply(`wrong number of arguments of ${word}`)
-    const operands = args.slice(at, at + count)
-    at += count
+    if (count > reader.left) return errorReply(`wrong number of arguments of ${word}`)
+    const operands = reader.list(count)
     if (word === 'SYNC') sync = true
     else if (word === 'WITHSLOTS') withSlots = true
     else if (word === 'EPOCH') {
