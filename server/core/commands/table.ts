@@ -60,7 +60,7 @@ import {
 import { evalCommands } from './scripting/eval.ts'
 import { functionCommand } from './scripting/function.ts'
 import { script } from './scripting/script.ts'
-import { ftCreate, ftDropIndex } from './search/declarations.ts'
+import { ftCreate, ftDropIndex } from './search/create.ts'
 import { ftExplain } from './search/explain.ts'
 import { ftInfo, ftList } from './search/info.ts'
 import { ftSearch } from './search/search.ts'

@@ -6,11 +6,9 @@ import { canAccessRange } from '../../auth/access.ts'
 import type { Command } from '../base/command.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { type Part, queryCommand, type Ranked } from '../base/queries.ts'
-import { shortened } from './errors.ts'
-import { planOf } from './plan.ts'
-import { findIndex, noSuchIndex, usedIndexes } from './search-index.ts'
-import { type SearchRequest, searchRequestOf } from './search-options.ts'
-import type { Bound, FieldName, ParsedQuery, QueryNode, TextNode } from './syntax.ts'
+import { findIndex, noSuchIndex, shortened, usedIndexes } from './common.ts'
+import type { Bound, FieldName, ParsedQuery, QueryNode, TextNode } from './parser.ts'
+import { planOf, type SearchRequest, searchRequestOf } from './search.ts'
 
 const shown = ({ name }: FieldName): string => `@${shortened(name)}`
 const scopeOf = ({ fields }: TextNode): string => (fields === undefined ? '' : `${fields.map(shown).join('|')}:`)

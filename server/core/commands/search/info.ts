@@ -15,8 +15,7 @@ import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { type Part, queryCommand, type Ranked } from '../base/queries.ts'
-import { nameOf } from './argument-reader.ts'
-import { findIndex, schemaOf, unknownIndex, usedIndexes } from './search-index.ts'
+import { findIndex, nameOf, schemaOf, unknownIndex, usedIndexes } from './common.ts'
 
 interface State {
   readonly schema: Schema

@@ -1,6 +1,5 @@
 // Translator: turns the syntax tree of a query into the predicates of the planner. Where the terms of an index cannot
 // decide a condition, they narrow the candidates, and a test on the document decides.
-
 import type { IndexRange } from '../../../../lib/index.ts'
 import {
   type CompiledField,
@@ -22,11 +21,8 @@ import {
 } from '../../../../lib/internal/indexes.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { degreesOf, distanceOf, earthRadius } from '../geo/sphere.ts'
-import { fail, positionIn } from './errors.ts'
-import { searchLimits } from './limits.ts'
-import { isWithinEdits, matchesPattern, phraseText } from './matching.ts'
-import type { SearchIndex } from './search-index.ts'
-import type { FieldName, NodeOf, Pattern, QueryNode, QueryText, TextNode, VectorClause } from './syntax.ts'
+import { fail, positionIn, type SearchIndex, searchLimits } from './common.ts'
+import type { FieldName, NodeOf, Pattern, QueryNode, QueryText, TextNode, VectorClause } from './parser.ts'
 
 /** The vector of a query, and the field with which it is compared. */
 export interface Target {
@@ -262,3 +258,34 @@ function rangeOf({ min, max }: NodeOf<'range'>): IndexRange {
   if (min.value === max.value && !min.isExclusive && !max.isExclusive) return { eq: min.value }
   return { [min.isExclusive ? 'gt' : 'gte']: min.value, [max.isExclusive ? 'lt' : 'lte']: max.value }
 }
+
+/** REQUIRES: the pattern has a star. */
+function matchesPattern(text: string, pattern: Pattern): boolean {
+  const [first, last] = [pattern[0] as string, pattern.at(-1) as string]
+  if (!text.startsWith(first) || !text.endsWith(last)) return false
+  let end = first.length
+  for (let i = 1; i < pattern.length - 1; i++) {
+    const part = pattern[i] as string
+    const start = text.indexOf(part, end)
+    if (start < 0) return false
+    end = start + part.length
+  }
+  return end + last.length <= text.length
+}
+
+/** Whether the Levenshtein distance is at most `edits`. The time grows with 3 to the power of `edits`. */
+function isWithinEdits(a: string, b: string, edits: number, startA = 0, startB = 0): boolean {
+  if (Math.abs(a.length - startA - (b.length - startB)) > edits) return false
+  let [i, j] = [startA, startB]
+  for (; i < a.length && j < b.length && a[i] === b[j]; i++) j++
+  if (i === a.length || j === b.length) return true
+  return (
+    edits > 0 &&
+    (isWithinEdits(a, b, edits - 1, i + 1, j + 1) ||
+      isWithinEdits(a, b, edits - 1, i + 1, j) ||
+      isWithinEdits(a, b, edits - 1, i, j + 1))
+  )
+}
+
+/** Words as one text, in which a phrase is a substring. */
+const phraseText = (words: readonly string[]): string => `\0${words.join('\0')}\0`
