@@ -1,5 +1,9 @@
-// The table of all RESP commands by name. A new command is a file in one of these folders and an entry in this list.
+// The table of all RESP commands by name. A new command is defined in one of these folders, and has an entry in this
+// list.
 
+import { commandNamed } from '../../base/protocol/description.ts'
+import { redisRelease } from '../../base/protocol/redis-version.ts'
+import { refusalNamed } from '../../base/protocol/refusals.ts'
 import type { Command } from './base/command.ts'
 import { container } from './base/container.ts'
 import { bitfieldCommands } from './bitmaps/bitfield.ts'
@@ -10,40 +14,32 @@ import { sentinel } from './cluster/sentinel.ts'
 import { varveCluster } from './cluster/varve-cluster.ts'
 import { varveShards } from './cluster/varve-shards.ts'
 import { wait, waitaof } from './cluster/wait.ts'
-import { auth, quit, reset } from './connection/authentication.ts'
 import { client } from './connection/client.ts'
-import { hello } from './connection/hello.ts'
-import { echo, ping } from './connection/ping.ts'
+import { auth, echo, hello, ping, quit, reset } from './connection/connection.ts'
 import { geoMembers } from './geo/members.ts'
 import { geoSearches } from './geo/search.ts'
 import { fieldExpiryCommands } from './hashes/field-expiry.ts'
 import { hashCommands } from './hashes/hash.ts'
 import { hyperLogLogCommands } from './hyperloglog/commands.ts'
 import { varveImport } from './import/import.ts'
-import { indexCommands } from './indexes/commands.ts'
+import { count, explain, query } from './indexes/query.ts'
+import { varveIndex } from './indexes/varve-index.ts'
 import { jsonArrays } from './json/arrays.ts'
-import { jsonDeletes } from './json/delete.ts'
-import { jsonReads } from './json/get.ts'
-import { jsonObjects } from './json/objects.ts'
+import { jsonObjects, jsonReads } from './json/get.ts'
 import { jsonScalars } from './json/scalars.ts'
-import { jsonStores } from './json/set.ts'
+import { jsonDeletes, jsonStores } from './json/set.ts'
 import { changes } from './keys/changes.ts'
 import { copy, move, select, swapdb } from './keys/databases.ts'
-import { del, flushall, flushdb, unlink } from './keys/delete.ts'
-import { delex, delifeq } from './keys/delete-if.ts'
+import { del, delex, delifeq, flushall, flushdb, unlink } from './keys/delete.ts'
 import { dump, restore } from './keys/dump.ts'
 import { entries } from './keys/entries.ts'
-import { exists, touch, type } from './keys/exists.ts'
-import { expire, expireat, persist, pexpire, pexpireat } from './keys/expire.ts'
-import { dbsize, keys, randomkey } from './keys/keys.ts'
+import { expire, expireat, expiretime, persist, pexpire, pexpireat, pexpiretime, pttl, ttl } from './keys/expire.ts'
+import { exists, memoryCommands, objectCommand, rename, renamenx, touch, type } from './keys/keys.ts'
 import { migrate } from './keys/migrate.ts'
-import { memoryCommands, objectCommand } from './keys/objects.ts'
 import { elements, page } from './keys/page.ts'
 import { delrange, range } from './keys/range.ts'
-import { rename, renamenx } from './keys/rename.ts'
-import { scan } from './keys/scan.ts'
+import { dbsize, keys, randomkey, scan } from './keys/scan.ts'
 import { sortCommands } from './keys/sort.ts'
-import { expiretime, pexpiretime, pttl, ttl } from './keys/ttl.ts'
 import { listEnds } from './lists/ends.ts'
 import { listPositions } from './lists/positions.ts'
 import {
@@ -67,13 +63,11 @@ import { ftSearch } from './search/search.ts'
 import { acl } from './server/acl.ts'
 import { backupCommands } from './server/backup.ts'
 import { config } from './server/config.ts'
-import { latency, slowlog } from './server/diagnosis.ts'
+import { latency, monitor, slowlog } from './server/diagnosis.ts'
 import { info } from './server/info.ts'
 import { commandCommand } from './server/introspection.ts'
 import { memoryReports } from './server/memory-report.ts'
-import { monitor } from './server/monitor.ts'
-import { debug, lolwut, moduleCommand, role, time } from './server/node.ts'
-import { shutdown } from './server/shutdown.ts'
+import { debug, lolwut, moduleCommand, role, shutdown, time } from './server/node.ts'
 import { status } from './server/status.ts'
 import { varveOnce, varveSession } from './sessions/session.ts'
 import { setAlgebra } from './sets/algebra.ts'
@@ -82,21 +76,15 @@ import { sortedSetAlgebra } from './sorted-sets/algebra.ts'
 import { sortedSetMembers } from './sorted-sets/members.ts'
 import { sortedSetPops } from './sorted-sets/pops.ts'
 import { sortedSetRanges } from './sorted-sets/ranges.ts'
-import { xackdel, xdelex } from './streams/delete.ts'
-import { streamEntries } from './streams/entries.ts'
+import { streamEntries, xackdel, xdelex, ximport } from './streams/entries.ts'
 import { xgroup } from './streams/groups.ts'
-import { ximport } from './streams/import.ts'
 import { xinfo } from './streams/info.ts'
 import { pendingCommands } from './streams/pending.ts'
 import { streamReads } from './streams/read.ts'
-import { cas } from './strings/cas.ts'
-import { get, mget } from './strings/get.ts'
-import { getdel, getex, getset } from './strings/get-change.ts'
-import { decr, decrby, incr, incrby } from './strings/increment.ts'
-import { incrbyfloat } from './strings/increment-float.ts'
+import { get, getdel, getex, getset, mget } from './strings/get.ts'
+import { decr, decrby, incr, incrby, incrbyfloat } from './strings/increment.ts'
 import { lcs } from './strings/lcs.ts'
-import { mset, msetex, msetnx } from './strings/mset.ts'
-import { psetex, set, setex, setnx } from './strings/set.ts'
+import { cas, mset, msetex, msetnx, psetex, set, setex, setnx } from './strings/set.ts'
 import { append, getrange, setrange, strlen, substr } from './strings/slice.ts'
 import { syncCommands } from './sync/sync.ts'
 import { apply } from './transactions/apply.ts'
@@ -133,6 +121,7 @@ const own = [
   varveSession,
   varveOnce
 ]
+const indexes = [varveIndex, query, count, explain]
 const connections = [ping, echo, hello, auth, quit, reset, select, client]
 const messages = [subscribe, psubscribe, unsubscribe, punsubscribe, publish, pubsub, ssubscribe, sunsubscribe, spublish]
 const memory = container({ name: 'MEMORY', group: 'server', summary: 'The sizes of entries and of the server.' }, [
@@ -170,7 +159,7 @@ const all: readonly Command[] = [
   script,
   functionCommand,
   ...own,
-  ...indexCommands,
+  ...indexes,
   ...connections,
   ...messages,
   ...objects,
@@ -182,3 +171,16 @@ const all: readonly Command[] = [
 ]
 
 export const commands: ReadonlyMap<string, Command> = new Map(all.map((command) => [command.name, command]))
+
+/** `reason` completes "… is not supported, because". */
+type Support = { readonly isOffered: true } | { readonly isOffered: false; readonly reason: string }
+
+/**
+ * Returns whether varve offers a command of Redis, and why not. `name` is written as in INFO commandstats, in any case:
+ * `get`, `object|freq`, `json.set`.
+ */
+export function supportOf(name: string): Support {
+  const refusal = refusalNamed(name)
+  if (refusal === undefined && commandNamed(commands, name) !== undefined) return { isOffered: true }
+  return { isOffered: false, reason: refusal?.reason ?? `it is no command of ${redisRelease}` }
+}

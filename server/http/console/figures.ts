@@ -2,7 +2,7 @@
 import { type Access, canAccessRange } from '../../core/auth/access.ts'
 import { canRun } from '../../core/auth/command-rules.ts'
 import type { ServerView } from '../../core/commands/base/caller.ts'
-import { dbsize } from '../../core/commands/keys/keys.ts'
+import { dbsize } from '../../core/commands/keys/scan.ts'
 import type { History } from '../../core/services/statistics/history.ts'
 import type { Checks } from '../metrics/all.ts'
 import { KeyCount } from './key-count.ts'

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { redisVersion } from '../../../server/base/protocol/redis-version.ts'
 import { refusalNamed, refusedOfCore, refusedOfOthers } from '../../../server/base/protocol/refusals.ts'
-import { supportOf } from '../../../server/core/commands/support.ts'
+import { supportOf } from '../../../server/core/commands/table.ts'
 import { type Ask, connectTo } from '../../server/support/ask.ts'
 import { type RedisServer, startRedis } from '../../server/support/redis-server.ts'
 import { databaseStore, served } from '../../server/support/served.ts'

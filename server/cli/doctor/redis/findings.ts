@@ -4,7 +4,7 @@
 import { valueBytesForMemory } from '../../../base/protocol/long-arguments.ts'
 import { redisRelease, redisVersionNumber } from '../../../base/protocol/redis-version.ts'
 import { redisTypes } from '../../../base/protocol/type-names.ts'
-import { supportOf } from '../../../core/commands/support.ts'
+import { supportOf } from '../../../core/commands/table.ts'
 import { databaseIndexes, keyBytesMax } from '../../../core/store/store.ts'
 import { nodesOf, productOf } from '../../import/redis/live/nodes.ts'
 import type { Source } from '../../import/redis/live/source.ts'

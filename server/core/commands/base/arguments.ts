@@ -1,6 +1,8 @@
-// The arguments of commands on collections, with the checks and error texts of Redis. A bad one throws a Refusal.
+// Parses the arguments of commands, with the checks and error texts of Redis. Most functions throw a CommandRefusal for
+// a bad one.
 import { type Arguments, argument, type CommandDescription, wordOf } from '../../../base/protocol/description.ts'
 import { errorReply, type Reply } from '../../../base/protocol/reply.ts'
+import { databaseIndexes } from '../../store/store.ts'
 import { notANumber, syntaxError } from './expiry.ts'
 import { CommandRefusal } from './keyspace.ts'
 import { smallNumberOf, wholeNumberOf } from './number.ts'
@@ -46,7 +48,7 @@ export const keysAfterCount = (index: number, start = 0): Pick<CommandDescriptio
   }
 })
 
-export interface MultiPop {
+interface MultiPop {
   readonly keys: readonly Buffer[]
   readonly isLast: boolean
   readonly count: number
@@ -60,4 +62,16 @@ export function multiPopOf(args: Arguments, ends: readonly [string, string]): Mu
   const count = hasCount ? atLeast(1, args, at + 2, 'count should be greater than 0') : 1
   if (args.length > at + (hasCount ? 3 : 1)) refuse(syntaxError)
   return { keys: args.slice(1, at), isLast, count }
+}
+
+const int32 = 2n ** 31n
+const notInt32 = errorReply(`value is out of range, value must between ${-int32} and ${int32 - 1n}`)
+export const noSuchDatabase = errorReply('DB index is out of range')
+
+/** Parses the number of a database, as SELECT, MOVE, COPY and SWAPDB take it. */
+export function databaseOf(bytes: Buffer): number | Reply {
+  const index = wholeNumberOf(bytes)
+  if (index === undefined) return notANumber
+  if (index >= int32 || index < -int32) return notInt32
+  return databaseIndexes[Number(index)] ?? noSuchDatabase
 }

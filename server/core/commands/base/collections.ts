@@ -12,6 +12,7 @@ import {
 } from '../../../../lib/internal/collections.ts'
 import { type Arguments, argument } from '../../../base/protocol/description.ts'
 import { integerReply, type Reply } from '../../../base/protocol/reply.ts'
+import { heldBytesMin } from '../../../base/protocol/request.ts'
 import { redisNameOf } from '../../../base/protocol/type-names.ts'
 import type { Entry, Key } from '../../store/store.ts'
 import { refuse } from './arguments.ts'
@@ -179,3 +180,7 @@ export function* firstFilled<Kind extends AnyCollection>(
   })
   return found
 }
+
+/** The limit for the elements of one command, each with the overhead. While they are sorted, they take twice that. */
+export const sortedBytesMax = ({ caller }: Keyspace): number => Math.max(heldBytesMin, caller.heldBytesMax / 2)
+export const itemOverheadBytes = 128

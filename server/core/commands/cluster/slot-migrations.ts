@@ -20,7 +20,7 @@ import { slotCount } from '../../../base/topology/slots.ts'
 import { leads } from '../../../base/topology/view.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
-import { refusalReply } from './shard-changes.ts'
+import { refusalReply } from './varve-shards.ts'
 
 const noCluster = errorReply('This instance has cluster support disabled')
 const argumentsMax = 4_096

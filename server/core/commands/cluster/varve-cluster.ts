@@ -1,24 +1,211 @@
-// VARVE.CLUSTER STATUS and VARVE.CLUSTER TRANSFER [member]: cluster status and leadership transfer in varve's own
-// terms, for programs and `varve cluster`.
+// VARVE.CLUSTER: the administration of a cluster in varve's own terms, for programs and `varve cluster`. It shows the
+// status, transfers the leadership, drains a member, changes the members and the cluster version, and compares their
+// data.
 
-import { arrayReply, errorReply, integerReply, missing, type Reply, textValue } from '../../../base/protocol/reply.ts'
-import type { OpenInvitation, Recovery } from '../../../base/topology/membership.ts'
+import { randomBytes } from 'node:crypto'
+import { type Arguments, argument } from '../../../base/protocol/description.ts'
+import {
+  arrayReply,
+  errorReply,
+  integerReply,
+  missing,
+  ok,
+  type Reply,
+  textValue
+} from '../../../base/protocol/reply.ts'
+import {
+  ChangeRefused,
+  type InvitationRequest,
+  type MembershipControl,
+  type OpenInvitation,
+  type Recovery
+} from '../../../base/topology/membership.ts'
+import type { MemberDigest } from '../../../base/topology/verification.ts'
 import {
   type ClusterMember,
   type ClusterView,
   lastLeaderOf,
   leaderOf,
+  leads,
   memberOf,
   ownOf
 } from '../../../base/topology/view.ts'
 import type { Caller, ServedCluster } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
-import { drain } from './drain.ts'
-import { notClustered, unlessLeader } from './leader-only.ts'
-import { memberCommands } from './members.ts'
+import { syntaxError } from '../base/expiry.ts'
 import { isOnline, lagOfMember } from './replicas.ts'
-import { digests, verify } from './verify.ts'
+
+const notClustered = errorReply('this server runs alone: it is no member of a cluster')
+
+/** Returns undefined on the leader. */
+function unlessLeader(view: ClusterView): Reply | undefined {
+  const leader = leaderOf(view)
+  if (leader === undefined) return errorReply('no leader is known', 'NO_LEADER')
+  return leads(view)
+    ? undefined
+    : errorReply(`${leader.name} is the leader; send the command to ${leader.host}:${leader.port}`)
+}
+
+const drain: Command = {
+  name: 'VARVE.CLUSTER DRAIN',
+  arity: -3,
+  flags: ['admin', 'dangerous', 'alone'],
+  group: 'varve',
+  usage: 'member [CANCEL]',
+  summary: 'Prepares a member for a stop, unless another one is drained or the majority needs it.',
+  serve: (caller, args) => {
+    const [name = '', ...words] = args.map(String)
+    if (words.length > 0 && words.join(' ').toUpperCase() !== 'CANCEL') return syntaxError
+    return run(caller, words.length > 0 ? 'cancel' : 'drain', name)
+  }
+}
+
+async function run({ server: { cluster } }: Caller, action: 'drain' | 'cancel', name: string): Promise<Reply> {
+  if (cluster?.view.drains === undefined) return notClustered
+  try {
+    await cluster.view.drains[action](name)
+    return ok
+  } catch (error) {
+    const isMember = cluster.view.members.some((member) => member.name === name)
+    if (error instanceof ChangeRefused) return errorReply(error.message, isMember ? 'BUSY' : 'ERR')
+    throw error
+  }
+}
+
+const defaultSeconds = 3_600
+const secondsMax = 7 * 24 * 3_600
+const administrative = { flags: ['admin', 'dangerous', 'alone'], group: 'varve' } as const
+
+async function change(
+  { server: { cluster } }: Caller,
+  make: (control: MembershipControl) => Promise<void>,
+  reply: Reply = ok
+): Promise<Reply> {
+  if (cluster?.view.membership === undefined) return notClustered
+  const refusal = unlessLeader(cluster.view)
+  if (refusal !== undefined) return refusal
+  try {
+    await make(cluster.view.membership)
+    return reply
+  } catch (error) {
+    if (error instanceof ChangeRefused) return errorReply(error.message)
+    throw error
+  }
+}
+
+function invite(caller: Caller, args: Arguments, role: InvitationRequest['as']): Reply | Promise<Reply> {
+  const [name = '', ...words] = args.map(String)
+  if (!/^[1-9]\d{0,9}$/.test(name)) return errorReply('the name of a member is its node.id, a number from 1 on')
+  let [as, seconds] = [role, defaultSeconds]
+  for (let word = words.shift(); word !== undefined; word = words.shift()) {
+    if (word.toUpperCase() === 'REPLICA' && role === 'voter') as = 'replica'
+    else if (word.toUpperCase() === 'EX') seconds = Number(/^\d+$/.exec(words.shift() ?? '')?.[0])
+    else return errorReply('syntax error')
+  }
+  if (!(seconds >= 1 && seconds <= secondsMax))
+    return errorReply(`a join token is valid for 1 to ${secondsMax} seconds`)
+  const token = `join-${randomBytes(24).toString('hex')}`
+  return change(caller, (control) => control.invite({ name, as, token, validMs: seconds * 1_000 }), textValue(token))
+}
+
+const memberCommands: readonly Command[] = [
+  {
+    ...administrative,
+    name: 'VARVE.CLUSTER ADD',
+    arity: -3,
+    usage: 'member [REPLICA] [EX seconds]',
+    summary: 'Returns a token with which a new node can join once. A replica serves reads and never votes.',
+    serve: (caller, args) => invite(caller, args, 'voter')
+  },
+  {
+    ...administrative,
+    name: 'VARVE.CLUSTER REPLACE',
+    arity: -3,
+    usage: 'member [EX seconds]',
+    summary: 'Returns a token with which an empty node takes the place of a stopped member.',
+    serve: (caller, args) => invite(caller, args, 'successor')
+  },
+  {
+    ...administrative,
+    name: 'VARVE.CLUSTER REMOVE',
+    arity: 3,
+    usage: 'member',
+    summary: 'Begins to remove a member other than the leader, or withdraws its join token.',
+    serve: (caller, [name]) => change(caller, (control) => control.remove(String(name)))
+  },
+  {
+    ...administrative,
+    name: 'VARVE.CLUSTER PROMOTE',
+    arity: 3,
+    usage: 'member',
+    summary: 'Lets a replica vote once it has caught up.',
+    serve: (caller, [name]) => change(caller, (control) => control.promote(String(name)))
+  },
+  {
+    ...administrative,
+    name: 'VARVE.CLUSTER FINALIZE',
+    arity: -2,
+    usage: '[FORCE]',
+    summary: 'Raises the cluster version after all members were upgraded. FORCE ignores members that are offline.',
+    serve: (caller, args) => {
+      const words = args.map(String).join(' ').toUpperCase()
+      if (args.length > 0 && words !== 'FORCE') return errorReply('syntax error')
+      return change(caller, async (control) => {
+        const { store } = caller.server
+        const isShard = store.shard?.ownership !== undefined
+        if (store.indexes.areUnmaintained)
+          await store.decide({
+            keys: [],
+            decide: ({ workspace }) => store.indexes.markUnmaintained(workspace, isShard)
+          })
+        await control.finalize(words === 'FORCE')
+      })
+    }
+  }
+]
+
+const standAlone = errorReply('this server runs alone: check it with varve verify')
+
+/** Starts a comparison of the data of all members, and returns the id of the run. */
+const verify: Command = {
+  name: 'VARVE.CLUSTER VERIFY',
+  arity: 2,
+  flags: ['admin', 'dangerous', 'alone'],
+  group: 'varve',
+  summary: 'Makes all members compute a digest of their data, and returns the id of the run. Send it to the leader.',
+  serve: async ({ server }) => {
+    const verification = server.cluster?.view.verification
+    return verification === undefined ? standAlone : textValue(await verification.start())
+  }
+}
+
+/** Returns how far each member is in a run of VERIFY, and in the end its digest. */
+const digests: Command = {
+  name: 'VARVE.CLUSTER DIGESTS',
+  arity: 3,
+  flags: ['admin', 'dangerous', 'alone'],
+  group: 'varve',
+  usage: 'run',
+  summary: 'The progress or the digest of each member in a run of VERIFY.',
+  serve: async ({ server }, args) => {
+    const verification = server.cluster?.view.verification
+    const run = argument(args, 0).toString('latin1', 0, runBytesMax)
+    return verification === undefined ? standAlone : arrayReply((await verification.state(run)).map(digestReply))
+  }
+}
+
+const runBytesMax = 64
+
+const digestReply = (digest: MemberDigest): Reply => ({
+  kind: 'map',
+  pairs: Object.entries(digest)
+    .filter(([, value]) => value !== undefined)
+    .map(([name, value]) => [
+      textValue(name),
+      typeof value === 'number' ? integerReply(value) : textValue(String(value))
+    ])
+})
 
 const transferring = new WeakSet<Caller>()
 

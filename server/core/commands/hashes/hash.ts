@@ -1,5 +1,7 @@
-// The commands of hashes, as in Redis.
+// The commands of hashes, as in Redis. A write may come between the expiry of fields and their removal
+// (services/field-expiry.ts).
 import type { Pair } from '../../../../lib/internal/base.ts'
+import { endsWithFields, ownerValue, type StoredHash, sizeOf, trailerOf } from '../../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply, valueOrMissing, valueReply } from '../../../base/protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
@@ -18,7 +20,6 @@ import { notANumber } from '../base/expiry.ts'
 import type { Keyspace, ReplyOrSteps } from '../base/keyspace.ts'
 import { formatLongDouble, longDoubleOf, sumOf } from '../base/long-double.ts'
 import { addIntegers, bytesOfNumber, integerOf } from '../base/number.ts'
-import { removeExpired, reportEnd } from './expired-fields.ts'
 
 const two = ([field, value]: Pair) => [valueReply(field), valueReply(value)] as const
 const zero = Buffer.from('0')
@@ -242,3 +243,28 @@ export const hashCommands: readonly Command[] = [
     singles(([, value]) => valueReply(value))
   )
 ]
+
+const removedMax = 16
+
+/** Removes a few expired fields, so that their events precede those of the command. REQUIRES: its arguments are valid. */
+export function removeExpired(db: Keyspace, hash: StoredHash): void {
+  if (hash.hiddenCount > 0) {
+    hash.removeExpired(removedMax)
+    save(db, hash)
+  } else reportEnd(db, hash)
+}
+
+/** Reports a former hash at this key that has ended with its last field. Its timer exists until that is done. */
+function reportEnd(db: Keyspace, { store, key, isStored }: StoredHash): void {
+  const { server } = db.caller
+  if (isStored || server.store.databases.dataFormat < 4) return
+  const head = server.store.databases.expiredHead(db.workspace.beneath(db.database).space, key)
+  if (head === undefined || !endsWithFields(head) || (head.expiresAt as number) > store.nowMs + (store.leadMs ?? 0))
+    return
+  const timer = trailerOf(head)?.timer as Buffer
+  // A RENAME that is not stored yet may have given the timer to another key.
+  if (store.getSubEntry(timer, true)?.equals(ownerValue(store.spaceName, key)) !== true) return
+  store.delSubEntry(timer)
+  server.activity.fieldExpiry.report(sizeOf(head.value), key, db)
+  db.notify('del', key)
+}

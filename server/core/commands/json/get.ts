@@ -1,4 +1,4 @@
-// JSON.GET, JSON.MGET and JSON.TYPE, as in RedisJSON.
+// JSON.GET, JSON.MGET, JSON.TYPE, JSON.OBJKEYS and JSON.OBJLEN: read documents, as in RedisJSON.
 import { noBytes } from '../../../../lib/internal/base.ts'
 import { fetched } from '../../../../lib/internal/collections.ts'
 import {
@@ -9,18 +9,20 @@ import {
   JsonError,
   type JsonPath,
   type Layout,
+  Meter,
   parseDocument,
   rootNode,
-  TextOutput
+  TextOutput,
+  unquoted
 } from '../../../../lib/internal/json.ts'
 import { allButLast, argument, wordOf } from '../../../base/protocol/description.ts'
 import { errorReply, missing, type Reply, textValue, valueOrMissing, valueReply } from '../../../base/protocol/reply.ts'
 import { refuse } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
-import type { Steps } from '../base/keyspace.ts'
+import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { stringAt, valueBytesMax } from '../base/strings.ts'
 import { type Call, callOn, jsonCommand, noFormat, noPath, pathOf, readDocument, wrongArity } from './documents.ts'
-import { arrayOf } from './matches.ts'
+import { arrayOf, expected, noPathOr, readMatches, readSizes, replyToEach } from './matches.ts'
 
 /** A compiled path takes over a hundred times the memory of its text. */
 const pathsMax = { count: 10_000, bytes: 256 * 2 ** 10 } as const
@@ -139,3 +141,44 @@ function typeReply(document: JsonDocument, node: number): Reply {
 }
 
 export const jsonReads: readonly Command[] = [get, mget, type]
+
+const noObject = noPathOr('not an object')
+
+const objkeys = jsonCommand({
+  name: 'JSON.OBJKEYS',
+  arity: -2,
+  flags: ['read'],
+  summary: 'The names in the objects at a path.',
+  usage: 'key [path]',
+  *run(call, args) {
+    const path = pathOf(call, args[1])
+    const legacy = { noMatch: missing, otherType: noObject }
+    const [document, nodes] = yield* readMatches(call, path, { type: 'object', legacy })
+    return yield* replyToEach(call.db, path, nodes, (node) => namesOf(call.db, document, node))
+  }
+})
+
+function* namesOf(db: Keyspace, document: JsonDocument, object: number): Steps<Reply> {
+  // A part of the reply may have been sent, so this work has no limit.
+  const meter = new Meter(db.collections, Number.POSITIVE_INFINITY)
+  const names = db.array(document.sizeOf(object))
+  for (let member = object + 1; member < document.after(object); member = document.after(member)) {
+    names.add(valueReply(yield* unquoted(document.nameOf(member), meter)))
+    if (meter.add(1_000)) yield
+  }
+  return names.end()
+}
+
+const objlen = jsonCommand({
+  name: 'JSON.OBJLEN',
+  arity: -2,
+  flags: ['read'],
+  summary: 'The numbers of members of the objects at a path.',
+  usage: 'key [path]',
+  run: (call, args) => {
+    const legacy = { noMatch: missing, otherType: expected('object') }
+    return readSizes(call, pathOf(call, args[1]), { type: 'object', noKey: noObject, legacy })
+  }
+})
+
+export const jsonObjects: readonly Command[] = [objkeys, objlen]

@@ -1,13 +1,14 @@
-// DEL and UNLINK key … remove keys and return how many existed. FLUSHDB and FLUSHALL [ASYNC | SYNC] remove all keys of
-// the selected database or of all databases, as in Redis.
-
+// The commands that remove keys. DEL and UNLINK return how many existed, and FLUSHDB and FLUSHALL empty the selected
+// database or all databases, as in Redis. DELEX of Redis and DELIFEQ of Valkey depend on the value of the key.
 import { deleteSubEntriesAt } from '../../../../lib/internal/collections.ts'
-import { allKeys, argument, wordOf } from '../../../base/protocol/description.ts'
-import { ok } from '../../../base/protocol/reply.ts'
+import { allKeys, argument, oneKey, wordOf } from '../../../base/protocol/description.ts'
+import { errorReply, integerReply, ok } from '../../../base/protocol/reply.ts'
 import { databaseIndexes } from '../../store/store.ts'
 import type { Command } from '../base/command.ts'
 import { syntaxError } from '../base/expiry.ts'
 import { countEach, type Keyspace } from '../base/keyspace.ts'
+import { refusalOfOption } from '../base/refused-options.ts'
+import { hasValue, isCollection } from '../base/strings.ts'
 
 /** Removes a key of any type, and returns whether it existed. */
 export function deleteKey(db: Keyspace, key: Buffer): boolean {
@@ -59,3 +60,43 @@ function flushCommand(name: string, summary: string, databases?: readonly number
 
 export const flushdb = flushCommand('FLUSHDB', 'Removes all keys of the selected database.')
 export const flushall = flushCommand('FLUSHALL', 'Removes all keys of all databases.', databaseIndexes)
+
+export const delex: Command = {
+  name: 'DELEX',
+  arity: -2,
+  flags: ['write', 'fast', 'allow_oom'],
+  keyFlags: ['RW delete variable_flags'],
+  keyFlagsIn: (args) => [args.length > 1 ? 'RW delete' : 'RM delete'],
+  keys: oneKey,
+  group: 'string',
+  summary: 'Removes a key if its value equals a given one, or differs from it.',
+  usage: 'key [IFEQ ifeq-value | IFNE ifne-value]',
+  run: (db, args) => {
+    const key = argument(args, 0)
+    if (args.length === 1) return integerReply(Number(deleteKey(db, key)))
+    if (args.length !== 3) return errorReply("wrong number of arguments for 'delex' command")
+    const word = wordOf(argument(args, 1))
+    const refusal = refusalOfOption('DELEX', word)
+    if (refusal !== undefined) return refusal
+    const entry = db.getAny(key)
+    if (entry === undefined) return integerReply(0)
+    if (isCollection(entry)) return errorReply('Key should be of string type if conditions are specified')
+    if (word !== 'IFEQ' && word !== 'IFNE') return errorReply('Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE')
+    return integerReply(Number(hasValue(db, key, entry, argument(args, 2)) === (word === 'IFEQ') && deleteKey(db, key)))
+  }
+}
+
+export const delifeq: Command = {
+  name: 'DELIFEQ',
+  arity: 3,
+  flags: ['write', 'fast', 'allow_oom'],
+  keyFlags: ['RM delete'],
+  keys: oneKey,
+  group: 'string',
+  summary: 'Removes a key if it has a given value.',
+  usage: 'key value',
+  run: (db, args) => {
+    const key = argument(args, 0)
+    return integerReply(Number(hasValue(db, key, db.getAny(key), argument(args, 1)) && deleteKey(db, key)))
+  }
+}

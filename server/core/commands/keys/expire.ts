@@ -1,11 +1,11 @@
-// EXPIRE, PEXPIRE, EXPIREAT, PEXPIREAT key time [NX | XX | GT | LT] set the expiry time of a key, and PERSIST key
-// removes it. The conditions and errors are those of Redis; a time in the past deletes the key.
-
+// The commands that set, remove and return the expiry time of a key: EXPIRE, PERSIST, TTL, EXPIRETIME and their
+// relatives. The conditions and errors are those of Redis, and a time in the past deletes the key. A reply of -1 means
+// that the key does not expire, and -2 that it does not exist.
 import { keyExpiryOf } from '../../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, shownText, wordOf } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply, type Reply } from '../../../base/protocol/reply.ts'
 import type { Command } from '../base/command.ts'
-import { expireAt, expiryAfter, invalidExpiry, notANumber, timeOf } from '../base/expiry.ts'
+import { expireAt, expiryAfter, invalidExpiry, notANumber, ownExpiryOf, timeOf } from '../base/expiry.ts'
 import type { Keyspace } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
 
@@ -120,3 +120,29 @@ export const persist: Command = {
     return integerReply(1)
   }
 }
+
+function ttlCommand(name: string, summary: string, of: (expiresAt: number, nowMs: number) => number): Command {
+  return {
+    name,
+    arity: 2,
+    flags: ['read', 'fast', 'no_touch'],
+    keys: oneKey,
+    group: 'generic',
+    summary,
+    usage: 'key',
+    run: (db, args) => {
+      const entry = db.read(argument(args, 0), false)
+      if (entry === undefined) return integerReply(-2)
+      const expiresAt = ownExpiryOf(db, argument(args, 0), entry)
+      return integerReply(expiresAt === undefined ? -1 : of(expiresAt, db.nowMs))
+    }
+  }
+}
+
+const seconds = (ms: number): number => Math.floor((ms + 500) / 1_000)
+const left = (expiresAt: number, nowMs: number): number => Math.max(expiresAt - nowMs, 0)
+
+export const ttl = ttlCommand('TTL', 'In how many seconds a key expires.', (at, now) => seconds(left(at, now)))
+export const pttl = ttlCommand('PTTL', 'In how many milliseconds a key expires.', left)
+export const expiretime = ttlCommand('EXPIRETIME', 'When a key expires, in seconds since 1970.', seconds)
+export const pexpiretime = ttlCommand('PEXPIRETIME', 'When a key expires, in milliseconds since 1970.', (at) => at)

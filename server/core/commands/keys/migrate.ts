@@ -2,10 +2,13 @@
 // deleted only if it still has the entry that was sent. The server connects to an address that the client names, so the
 // command is for administrators. It is not forwarded: the address may mean another machine at the leader, and the
 // command may take longer than a follower waits.
-
+import { connect, type Socket } from 'node:net'
 import { collectionOf, deleteAllSubEntries, fetched, idOf, keyExpiryOf } from '../../../../lib/internal/collections.ts'
+import { bareHost } from '../../../base/net/addresses.ts'
+import { withKeepAlive } from '../../../base/net/keep-alive.ts'
 import { type Arguments, argument, shownText } from '../../../base/protocol/description.ts'
 import { errorReply, ok, type Reply } from '../../../base/protocol/reply.ts'
+import { encodeRequest, type RequestArgument } from '../../../base/protocol/resp-requests.ts'
 import { PinnedDatabase } from '../../store/reading.ts'
 import { ownershipIn } from '../../store/shard-state.ts'
 import { type DecisionView, type Entry, StoreError, systemDatabase } from '../../store/store.ts'
@@ -18,7 +21,58 @@ import { wholeNumberOf } from '../base/number.ts'
 import { checkKeys, pastFence, SlotError } from '../base/slots.ts'
 import { valueBytesMax } from '../base/strings.ts'
 import { encodeDump } from './dump-format.ts'
-import { MigrateTarget, TargetError } from './migrate-target.ts'
+
+class TargetError extends Error {
+  readonly code: 'ERR' | 'IOERR'
+
+  constructor(code: 'ERR' | 'IOERR', message: string) {
+    super(message)
+    this.code = code
+  }
+}
+
+const lineLengthMax = 4_096
+
+/** The connection of MIGRATE to the other server. All its requests have replies of one line. */
+export class MigrateTarget {
+  readonly #socket: Socket
+  readonly #chunks: AsyncIterator<string>
+  readonly #timeoutMs: number
+
+  constructor(host: string, port: number, timeoutMs: number) {
+    const socket = withKeepAlive(connect({ host: bareHost(host), port, noDelay: true })).setEncoding('latin1')
+    // The iterator reports errors.
+    socket.on('error', () => {}).on('timeout', () => socket.destroy(new Error(`no answer within ${timeoutMs} ms`)))
+    this.#socket = socket
+    this.#chunks = socket[Symbol.asyncIterator]()
+    this.#timeoutMs = timeoutMs
+  }
+
+  /** Rejects with a TargetError unless the reply is OK. */
+  async call(...args: readonly RequestArgument[]): Promise<void> {
+    this.#socket.setTimeout(this.#timeoutMs).write(encodeRequest(args))
+    const line = await this.#readLine().catch((error: Error) => {
+      throw new TargetError('IOERR', `error or timeout reading from target instance: ${error.message}`)
+    })
+    this.#socket.setTimeout(0)
+    if (line.startsWith('-')) throw new TargetError('ERR', `Target instance replied with error: ${line.slice(1)}`)
+    if (line !== '+OK') throw new TargetError('IOERR', 'the target instance does not speak the Redis protocol')
+  }
+
+  close(): void {
+    this.#socket.destroy()
+  }
+
+  async #readLine(): Promise<string> {
+    let text = ''
+    while (!text.includes('\n') && text.length < lineLengthMax) {
+      const { done, value } = await this.#chunks.next()
+      if (done) throw new Error('the connection has ended')
+      text += value
+    }
+    return text.slice(0, lineLengthMax).split(/[\r\n]/, 1)[0] ?? ''
+  }
+}
 
 interface Options {
   readonly keys: Arguments

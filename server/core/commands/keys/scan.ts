@@ -1,17 +1,26 @@
-// SCAN cursor [MATCH pattern] [COUNT n] [TYPE type] [WITHTYPE]: returns the next cursor and some keys. Cursor 0 starts
-// a scan, and a returned 0 ends it.
+// SCAN, KEYS, DBSIZE and RANDOMKEY: the commands that walk over many keys, as in Redis. Cursor 0 starts a scan, and a
+// returned 0 ends it.
 //
 // As in Redis, a scan returns every key that exists during the whole scan. Here each key is returned once and in order.
 // If the pattern begins with literal bytes, only keys with that prefix are read.
-
 import { keyAfter, noBytes, rangeOfPrefix } from '../../../../lib/internal/base.ts'
+import { BulkStrings } from '../../../base/protocol/bulk-strings.ts'
 import { argument } from '../../../base/protocol/description.ts'
-import { arrayReply, errorReply, type Reply, textValue, valueReply } from '../../../base/protocol/reply.ts'
+import { globOf } from '../../../base/protocol/glob.ts'
+import {
+  arrayReply,
+  errorReply,
+  integerReply,
+  type Reply,
+  textValue,
+  valueOrMissing,
+  valueReply
+} from '../../../base/protocol/reply.ts'
+import { requestSetting } from '../../../base/protocol/request.ts'
 import { typeNameOf } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
-import type { Keyspace, Steps, Walk } from '../base/keyspace.ts'
-import { eachKey, eachPage } from '../base/keyspace.ts'
-import { cursorOf, invalidCursor, type ScanOptions, scanOptionsOf } from '../base/scan-options.ts'
+import { eachKey, eachPage, type Keyspace, type Steps, type Walk } from '../base/keyspace.ts'
+import { cursorOf, invalidCursor, isAll, type ScanOptions, scanOptionsOf } from '../base/scan-options.ts'
 
 export const scan: Command = {
   name: 'SCAN',
@@ -54,10 +63,92 @@ function* scanFrom(db: Keyspace, cursor: string, { count, glob, type, hasTypes }
   return arrayReply([textValue(on), arrayReply(found)])
 }
 
-export function* someKeys(db: Keyspace, walk: Walk): Steps<Buffer[]> {
+function* someKeys(db: Keyspace, walk: Walk): Steps<Buffer[]> {
   const found: Buffer[] = []
   yield* eachPage(db, { ...walk, values: false, collections: true }, (entries) =>
     found.push(...entries.map(([key]) => key))
   )
   return found
+}
+
+export const keys: Command = {
+  name: 'KEYS',
+  arity: 2,
+  flags: ['read', 'dangerous'],
+  group: 'generic',
+  summary: 'All keys that match a pattern, in order.',
+  usage: 'pattern',
+  *run(db, args) {
+    const glob = isAll(argument(args, 0)) ? undefined : globOf(argument(args, 0))
+    const found = new BulkStrings()
+    const isWhole = yield* eachPage(
+      db,
+      { ...rangeOfPrefix(glob?.prefix ?? noBytes), values: false, collections: true },
+      (entries) => {
+        for (const [key] of entries) if (glob === undefined || glob.matches(key)) found.add(key)
+        return found.bytes <= db.caller.heldBytesMax
+      }
+    )
+    if (!isWhole)
+      return errorReply(`there are too many such keys for one reply, use SCAN or raise ${requestSetting}`, 'TOO_LARGE')
+    return { kind: 'bulk-strings', values: found }
+  }
+}
+
+export const dbsize: Command = {
+  name: 'DBSIZE',
+  arity: 1,
+  flags: ['read'],
+  group: 'server',
+  category: 'keyspace',
+  summary: 'Counts the keys of the database.',
+  *run(db) {
+    return integerReply(yield* db.count())
+  }
+}
+
+export const randomkey: Command = {
+  name: 'RANDOMKEY',
+  arity: 1,
+  flags: ['read'],
+  group: 'generic',
+  summary: 'A random key. Above 1 000 keys, those after a gap are more likely.',
+  run: randomKeyOf
+}
+
+const fewKeys = 1_000
+/**
+ * The number of keys after a random position from which one is drawn. This compensates for uneven gaps between keys.
+ */
+const candidatesMax = 64
+
+function* randomKeyOf(db: Keyspace): Steps<Reply> {
+  const { random } = db.caller.server
+  const oneOf = (keys: readonly Buffer[]): Reply => valueOrMissing(keys[Math.floor(random() * keys.length)])
+  const first = yield* someKeys(db, { limit: fewKeys })
+  const lowest = first[0]
+  if (lowest === undefined || first.length < fewKeys) return oneOf(first)
+  const [highest = lowest] = yield* someKeys(db, { limit: 1, reverse: true })
+  const near = yield* someKeys(db, { limit: candidatesMax, gte: between(lowest, highest, random) })
+  return oneOf(near.length > 0 ? near : first)
+}
+
+/**
+ * A random position between two keys: their common prefix followed by six bytes that are drawn between those of the
+ * keys.
+ */
+function between(first: Buffer, last: Buffer, random: () => number): Buffer {
+  let common = 0
+  while (common < first.length && first[common] === last[common]) common++
+  const from = sixBytes(first, common)
+  const number = from + Math.floor(random() * (sixBytes(last, common) - from + 1))
+  const tail = Buffer.alloc(6)
+  tail.writeUIntBE(number, 0, 6)
+  return Buffer.concat([first.subarray(0, common), tail])
+}
+
+function sixBytes(key: Buffer, at: number): number {
+  const bytes = Buffer.alloc(6)
+  key.copy(bytes, 0, at, at + 6)
+  return bytes.readUIntBE(0, 6)
 }

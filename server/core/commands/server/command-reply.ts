@@ -1,13 +1,78 @@
 // Descriptions of commands in the format of COMMAND INFO and COMMAND DOCS, with Redis's names for flags, categories and
-// key positions.
-
-import type { CommandDescription } from '../../../base/protocol/description.ts'
-import { displayNameOf, type KeyPositions } from '../../../base/protocol/description.ts'
+// key positions. Proxies and clients read these flags; varve does not act on them.
+import {
+  type CommandDescription,
+  displayNameOf,
+  type Flag,
+  type KeyPositions
+} from '../../../base/protocol/description.ts'
 import { arrayReply, integerReply, type Reply, textValue } from '../../../base/protocol/reply.ts'
 import { categoriesOf } from '../../auth/categories.ts'
 import { flagsAt, keyFlagsOf } from '../../auth/key-flags.ts'
-import { redisFlagsOf, tipsOf } from './redis-flags.ts'
 import { argumentsOf, type DocsArgument } from './usage-arguments.ts'
+
+const subscribing = 'SUBSCRIBE PSUBSCRIBE SSUBSCRIBE UNSUBSCRIBE PUNSUBSCRIBE SUNSUBSCRIBE'
+const scripts = 'EVAL EVALSHA EVAL_RO EVALSHA_RO FCALL FCALL_RO'
+const ofConnection = 'AUTH HELLO QUIT RESET MULTI DISCARD WATCH UNWATCH'
+const ofServer = `ACL CLIENT CONFIG DEBUG EXEC LATENCY MONITOR ROLE SHUTDOWN ${ofConnection} ${subscribing}`
+const withoutData = `${ofServer} HELP COMMAND ECHO INFO LASTSAVE PUBLISH SPUBLISH PUBSUB READONLY READWRITE SELECT SLOWLOG TIME`
+
+type Test = (command: CommandDescription) => boolean
+
+const has =
+  (flag: Flag): Test =>
+  (command) =>
+    command.flags.includes(flag)
+
+/** A name includes its subcommands, except HELP. */
+function among(list: string): Test {
+  const names = new Set(list.split(' '))
+  return ({ name }) => names.has(name.endsWith(' HELP') ? 'HELP' : name.replace(/ .*/, ''))
+}
+
+/** In the order of Redis. */
+const commandFlags: Readonly<Record<string, Test>> = {
+  write: has('write'),
+  readonly: has('read'),
+  denyoom: ({ flags, addsData }) => flags.includes('write') && !flags.includes('allow_oom') && addsData === undefined,
+  admin: has('admin'),
+  pubsub: has('pubsub'),
+  noscript: among(`${ofServer} ${scripts} SCRIPT FUNCTION BGSAVE SAVE SYNC REPLCONF FAILOVER MODULE`),
+  blocking: has('blocking'),
+  loading: among(withoutData),
+  stale: among(`${withoutData} ${scripts} CLUSTER`),
+  fast: has('fast'),
+  no_auth: has('noauth'),
+  movablekeys: ({ keysIn }) => keysIn !== undefined,
+  allow_busy: among(`${ofConnection} SHUTDOWN`)
+}
+
+const redisFlagsOf = (command: CommandDescription): string[] =>
+  command.subcommands === undefined ? Object.keys(commandFlags).filter((flag) => commandFlags[flag]?.(command)) : []
+
+const named =
+  (names: RegExp): Test =>
+  ({ name }) =>
+    names.test(name)
+
+/** `multi_shard` is left out: clients would split an MSET that is atomic in a cluster without shards. */
+const tips: Readonly<Record<string, Test>> = {
+  'request_policy:all_nodes': named(/^SCRIPT (LOAD|FLUSH)$/),
+  'request_policy:all_shards': named(
+    /^(KEYS|DBSIZE|WAITAOF|FLUSH(DB|ALL)|SCRIPT (EXISTS|KILL)|FUNCTION (LOAD|DELETE|FLUSH|RESTORE|KILL))$/
+  ),
+  'response_policy:all_succeeded': named(/^(FLUSH(DB|ALL)|(SCRIPT|FUNCTION) (LOAD|DELETE|FLUSH|RESTORE))$/),
+  'response_policy:one_succeeded': named(/^(SCRIPT|FUNCTION) KILL$/),
+  'response_policy:agg_logical_and': named(/^SCRIPT EXISTS$/),
+  'response_policy:agg_min': among('WAITAOF'),
+  'response_policy:agg_sum': among('DBSIZE'),
+  nondeterministic_output: among(
+    'HPTTL HRANDFIELD HSCAN HTTL SPOP SRANDMEMBER SSCAN XADD XAUTOCLAIM XCLAIM XPENDING XTRIM ZRANDMEMBER ZSCAN'
+  ),
+  nondeterministic_output_order: among('HGETALL HKEYS HVALS KEYS SDIFF SINTER SMEMBERS SUNION')
+}
+
+const tipsOf = (command: CommandDescription): string[] => Object.keys(tips).filter((tip) => tips[tip]?.(command))
 
 const simple = (text: string): Reply => ({ kind: 'simple', text })
 export const setOf = (texts: readonly string[]): Reply => ({ kind: 'set', items: texts.map(simple) })

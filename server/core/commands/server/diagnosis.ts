@@ -1,13 +1,13 @@
-// SLOWLOG (GET, LEN, RESET) and LATENCY (LATEST, HISTORY, GRAPH, RESET, DOCTOR, HISTOGRAM): slow commands and the distribution
-// of execution times, in the reply formats of Redis.
-
+// SLOWLOG, LATENCY and MONITOR: slow commands, the distribution of execution times, and a line for each request that
+// the server accepts (services/monitors.ts), in the reply formats of Redis.
 import { type Arguments, argument, displayNameOf, shownText } from '../../../base/protocol/description.ts'
 import { arrayReply, errorReply, integerReply, ok, type Reply, textValue } from '../../../base/protocol/reply.ts'
+import { canMonitor } from '../../auth/access.ts'
 import type { LatencySpikes, Spike } from '../../services/latency-spikes.ts'
 import type { SlowEntry } from '../../services/slow-log.ts'
 import type { Tally } from '../../services/statistics/statistics.ts'
 import type { Caller } from '../base/caller.ts'
-import type { Command } from '../base/command.ts'
+import { type Command, notInTransaction } from '../base/command.ts'
 import { container } from '../base/container.ts'
 import { wholeNumberOf } from '../base/number.ts'
 
@@ -93,7 +93,7 @@ function graphOf(caller: Caller, args: Arguments): Reply {
   return { kind: 'text', text: title + lines.join('') }
 }
 
-const monitor: readonly Command[] = [
+const latencyEvents: readonly Command[] = [
   {
     ...forAdmins,
     name: 'LATENCY LATEST',
@@ -175,6 +175,20 @@ function histogramReply({ calls, durations }: Readonly<Tally>): Reply {
 }
 
 export const latency = container({ name: 'LATENCY', group: 'server', summary: 'The times of commands.' }, [
-  ...monitor,
+  ...latencyEvents,
   histogram
 ])
+
+export const monitor: Command = {
+  name: 'MONITOR',
+  arity: 1,
+  flags: ['admin', 'dangerous', 'no_multi'],
+  group: 'server',
+  summary: 'Shows the requests of all clients of this server as they arrive.',
+  serve: (caller) => {
+    if (caller.transaction !== undefined) return notInTransaction
+    if (!canMonitor(caller.access)) return errorReply('MONITOR needs grants for all keys and channels', 'NOPERM')
+    caller.server.activity.monitors.clients.add(caller)
+    return ok
+  }
+}

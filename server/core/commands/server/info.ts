@@ -3,18 +3,147 @@
 
 import { readFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
-import type { Arguments } from '../../../base/protocol/description.ts'
+import type { ArchiveStats } from '../../../../lib/index.ts'
+import { type Arguments, displayNameOf } from '../../../base/protocol/description.ts'
 import { redisVersion } from '../../../base/protocol/redis-version.ts'
 import { canAccessRange } from '../../auth/access.ts'
 import { hasRole } from '../../auth/command-rules.ts'
+import type { Tally } from '../../services/statistics/statistics.ts'
 import type { Caller, ServerView } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { backupFields } from './backup.ts'
-import { clusterFields, replication } from './info-cluster.ts'
-import { commandStatistics, errorStatistics, latencyStatistics, statistics } from './info-counts.ts'
-import { engine } from './info-engine.ts'
-import { shardFields } from './info-shards.ts'
+import { clusterFields, replication, shardFields } from './info-cluster.ts'
 import { type Fields, type Section, textOfSections } from './info-text.ts'
+
+function statistics({ statistics: { counts, samples, expiring }, broker, trackingTable }: ServerView): Fields {
+  expiring.countDue()
+  const tracked = trackingTable.sizes
+  return [
+    ['total_connections_received', counts.connectionsReceived],
+    ['total_commands_processed', counts.commands],
+    ['instantaneous_ops_per_sec', Math.round(samples.perSecond('commands'))],
+    ['total_net_input_bytes', counts.bytesReceived],
+    ['total_net_output_bytes', counts.bytesSent],
+    ['instantaneous_input_kbps', (samples.perSecond('bytesReceived') / 1_024).toFixed(2)],
+    ['instantaneous_output_kbps', (samples.perSecond('bytesSent') / 1_024).toFixed(2)],
+    ['rejected_connections', counts.connectionsRejected],
+    ['client_output_buffer_limit_disconnections', counts.subscribersCut],
+    ['expired_subkeys', counts.fieldsExpired],
+    ['expired_subkeys_active', counts.fieldsExpiredInBackground],
+    ['expired_keys', counts.keysExpired],
+    ['evicted_keys', counts.keysEvicted],
+    ['evicted_clients', counts.connectionsEvicted],
+    ['total_eviction_exceeded_time', samples.exceededMs],
+    ['current_eviction_exceeded_time', samples.exceededNowMs],
+    ['keyspace_hits', counts.hits],
+    ['keyspace_misses', counts.misses],
+    ['pubsub_channels', broker.channelCount],
+    ['pubsub_patterns', broker.patternCount],
+    ['pubsubshard_channels', broker.shardChannelCount],
+    ['messages_published', counts.messagesPublished],
+    ['migrate_cached_sockets', 0],
+    ['tracking_total_keys', tracked.keys],
+    ['tracking_total_items', tracked.items],
+    ['tracking_total_prefixes', tracked.prefixes],
+    ['total_error_replies', counts.errors],
+    ['total_reads_processed', counts.socketReads],
+    ['total_writes_processed', counts.socketWrites]
+  ]
+}
+
+function commandStatistics({ statistics: { tallies, scriptCalls } }: ServerView): Fields {
+  return [...new Set([...tallies.keys(), ...scriptCalls.keys()])].map((name) => {
+    const { calls: sent = 0, micros = 0, rejected = 0, failed = 0 } = tallies.get(name) ?? {}
+    const calls = sent + (scriptCalls.get(name) ?? 0)
+    const usec = Math.round(micros)
+    const mean = sent === 0 ? 0 : micros / sent
+    return [
+      `cmdstat_${displayNameOf({ name })}`,
+      `calls=${calls},usec=${usec},usec_per_call=${mean.toFixed(2)},rejected_calls=${rejected},failed_calls=${failed}`
+    ]
+  })
+}
+
+const errorStatistics = ({ statistics: { errors } }: ServerView): Fields =>
+  [...errors].map(([code, count]) => [`errorstat_${code}`, `count=${count}`])
+
+function latencyStatistics({ statistics: { tallies, latency } }: ServerView): Fields {
+  if (!latency.isShown) return []
+  return [...tallies]
+    .filter(([, { calls }]) => calls > 0)
+    .map(([name, tally]) => [
+      `latency_percentiles_usec_${displayNameOf({ name })}`,
+      latency.percentiles.map((percent) => `p${percent}=${percentileOf(tally, percent).toFixed(3)}`).join(',')
+    ])
+}
+
+/** The upper bound of the bucket, in microseconds. */
+function percentileOf({ durations }: Readonly<Tally>, percent: number): number {
+  let left = Math.max(1, Math.ceil((durations.reduce((sum, count) => sum + count, 0) * percent) / 100))
+  for (const [bucket, count] of durations.entries()) {
+    left -= count
+    if (left <= 0) return 2 ** bucket
+  }
+  return 2 ** (durations.length - 1)
+}
+
+/** The section Varve: the state of the node, and statistics of the engine if it runs in this process. */
+function engine(view: ServerView): Fields {
+  const { role, term, commitIndex } = view.status()
+  const node: Fields = [
+    ['varve_version', view.version],
+    ['node_id', view.nodeId],
+    ['node_role', role.toLowerCase()],
+    ['term', term],
+    ['commit_index', commitIndex],
+    ['disk_stalled', view.stalls?.reason === undefined ? 0 : 1],
+    ['member_stale', view.cluster?.freshness?.isStale === true ? 1 : 0]
+  ]
+  const stats = view.engineStats()
+  if (stats === undefined) return node
+  const { health, disk, log, writes, background, levels, memory, snapshots, iterators } = stats
+  const sum = (count: (level: { readonly tables: number; readonly bytes: number }) => number) =>
+    levels.reduce((total, level) => total + count(level), 0)
+  return [
+    ...node,
+    ['health', health],
+    ['disk_free_bytes', disk.freeBytes ?? ''],
+    ['log_last_sequence', log.lastSequence],
+    ['log_synced_index', log.syncedIndex],
+    ['log_bytes_appended', log.bytesAppended],
+    ['log_syncs', log.syncs],
+    ['write_operations', writes.operations],
+    ['write_records', writes.records],
+    ['write_stalls', writes.stalls],
+    ['write_is_stalled', writes.isStalled ? 1 : 0],
+    ['write_amplification', writes.amplification.toFixed(2)],
+    ['flushes', background.flushes],
+    ['compactions', background.compactions],
+    ['tables', sum(({ tables }) => tables)],
+    ['table_bytes', sum(({ bytes }) => bytes)],
+    ...levels.map(({ tables, bytes }, level) => [`level${level}`, `tables=${tables},bytes=${bytes}`] as const),
+    ['memtable_bytes', memory.memtableBytes],
+    ['frozen_memtables', memory.frozen],
+    ['pinned_bytes', memory.pinnedBytes],
+    ['cache_bytes', memory.cacheBytes],
+    ['snapshots_open', snapshots.count],
+    ['iterators_open', iterators.count],
+    ...archiveFields(stats.archive)
+  ]
+}
+
+function archiveFields(archive: ArchiveStats | undefined): Fields {
+  if (archive === undefined) return [['archive_state', 'off']]
+  return [
+    ['archive_state', archive.state],
+    ['archive_lag_ms', Math.round(archive.lagMs)],
+    ['archive_sequence', archive.sequence],
+    ['archive_failures', archive.failures],
+    ['archive_gaps', archive.gaps],
+    ['archive_losses', archive.losses ?? 0],
+    ['archive_last_base_time', Math.floor((archive.lastBaseMs ?? 0) / 1000)]
+  ]
+}
 
 /**
  * A member plays all three roles of Redis, and reports the one in which this connection uses it. StackExchange.Redis, for

@@ -1,12 +1,21 @@
-// ROLE, TIME, MODULE, DEBUG and LOLWUT: information about this node as in Redis, and answers for features that varve
-// does not have.
+// ROLE, TIME, MODULE, DEBUG, LOLWUT and SHUTDOWN: the commands about this node, as in Redis, and answers for features
+// that varve does not have.
 
-import { arrayReply, emptyArray, integerReply, type Reply, textValue } from '../../../base/protocol/reply.ts'
+import { wordOf } from '../../../base/protocol/description.ts'
+import {
+  arrayReply,
+  emptyArray,
+  errorReply,
+  integerReply,
+  type Reply,
+  textValue
+} from '../../../base/protocol/reply.ts'
 import { lastLeaderOf, leaderOf, leads } from '../../../base/topology/view.ts'
-import type { ServedCluster } from '../base/caller.ts'
-import type { Command } from '../base/command.ts'
-import { alsoInScripts, refusedCommand } from '../base/command.ts'
+import type { Caller, ServedCluster } from '../base/caller.ts'
+import { alsoInScripts, type Command, refusedCommand } from '../base/command.ts'
 import { container } from '../base/container.ts'
+import { syntaxError } from '../base/expiry.ts'
+import { unknownOption } from '../base/refused-options.ts'
 import { isOnline, offsetOf, replicasOf } from '../cluster/replicas.ts'
 
 export const role: Command = {
@@ -81,4 +90,30 @@ export const lolwut: Command = {
     kind: 'text',
     text: `~~~~~~~~\n========\n~~~~~~~~\nvarve ver. ${server.version}\n`
   })
+}
+
+/**
+ * Stops the server like SIGTERM. The options choose whether Redis saves its data and waits for replicas. Every stop of
+ * varve keeps all data, so they are only checked.
+ */
+export const shutdown: Command = {
+  name: 'SHUTDOWN',
+  arity: -1,
+  flags: ['admin', 'dangerous', 'alone', 'allow_busy'],
+  group: 'server',
+  usage: '[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]',
+  summary: 'Stops the server after it has answered the requests that it has received.',
+  serve: (caller, args) => run(args.map(wordOf), caller)
+}
+
+function run(words: readonly string[], caller: Caller): Reply {
+  if (words.join() === 'ABORT') return errorReply('No shutdown in progress.')
+  const unknown = words.find((word) => !['NOSAVE', 'SAVE', 'NOW', 'FORCE'].includes(word))
+  if (unknown !== undefined) return unknownOption('SHUTDOWN', unknown)
+  if (words.includes('SAVE') && words.includes('NOSAVE')) return syntaxError
+  if (caller.server.shutDown === undefined) return errorReply('this server is stopped by the program that contains it')
+  caller.server.shutDown(caller.user)
+  // Clients take the end of the connection for the success.
+  caller.link.close()
+  return { kind: 'many', replies: [] }
 }

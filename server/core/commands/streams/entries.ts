@@ -1,16 +1,26 @@
-// The commands that add, read and remove the entries of a stream, as in Redis.
+// The commands that add, read and remove the entries of a stream, as in Redis, and varve's XIMPORT. XDELEX and XACKDEL
+// take account of the groups that refer to an entry.
 import {
+  acknowledgeEach,
   addAndTrim,
+  addElement,
   compareIds,
+  each,
+  elementAt,
   excessOf,
   fewIdsMax,
+  findGroup,
   highestId,
   idAtTime,
   idInMillisecond,
   isLowest,
   limitedRanks,
   parseId,
+  type ReferencePolicy,
+  type Removal,
+  removeEach,
   removeExcess,
+  repeat,
   type StoredStream,
   type StreamId,
   type Trim
@@ -18,15 +28,27 @@ import {
 import { type Arguments, argument, oneKey, wordOf } from '../../../base/protocol/description.ts'
 import { emptyArray, integerReply, missing, missingArray, ok, type Reply } from '../../../base/protocol/reply.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
-import { integerAt, refuse } from '../base/arguments.ts'
+import { atLeast, integerAt, refuse } from '../base/arguments.ts'
 import { change, save, saveInSlices, streams } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWith } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
 import type { Keyspace, ReplyOrSteps, Steps } from '../base/keyspace.ts'
 import { refusalOfOption } from '../base/refused-options.ts'
-import { entries, idOf, idReply, idTextOf, intervalEndOf, invalidId, isSign } from './ids.ts'
-import { changeAll, isPolicy, policyUsage } from './streams.ts'
+import {
+  changeAll,
+  entries,
+  idOf,
+  idReply,
+  idsPerPart,
+  idTextOf,
+  intervalEndOf,
+  invalidId,
+  isPolicy,
+  isSign,
+  leadingIds,
+  policyUsage
+} from './streams.ts'
 
 interface Options {
   readonly trim: Trim | undefined
@@ -244,3 +266,121 @@ export const streamEntries: readonly Command[] = [
   rangeCommand('XREVRANGE', true),
   xsetid
 ]
+
+interface DeleteOptions {
+  readonly policy: ReferencePolicy
+  /** The positions of the ids among the arguments. */
+  readonly start: number
+  readonly end: number
+}
+
+/** [policy] IDS numids id …, in any order */
+function deleteOptionsOf(args: Arguments, from: number): DeleteOptions {
+  let policy: ReferencePolicy | undefined
+  let [start, end] = [0, 0]
+  for (let at = from; at < args.length; at++) {
+    const word = wordOf(argument(args, at))
+    if (word === 'IDS' && at + 1 < args.length) {
+      start = at + 2
+      end = start + atLeast(1, args, at + 1, 'Number of IDs must be a positive integer')
+      if (end > args.length) refuse('The `numids` parameter must match the number of arguments')
+      at = end - 1
+    } else policy = policy === undefined && isPolicy(word) ? word : refuse(syntaxError)
+  }
+  return { policy: policy ?? 'KEEPREF', start, end }
+}
+
+const replies: Readonly<Record<Removal, Reply>> = {
+  missing: integerReply(-1),
+  removed: integerReply(1),
+  referenced: integerReply(2)
+}
+
+function* allMissing(db: Keyspace, { start, end }: DeleteOptions): Steps<Reply> {
+  const array = db.array()
+  yield* each(db.collections, { length: end - start }, () => array.add(replies.missing))
+  return array.end()
+}
+
+function* removeInParts(
+  db: Keyspace,
+  stream: StoredStream,
+  { args, start, end }: DeleteOptions & { readonly args: Arguments },
+  remove: (ids: StreamId[]) => Steps<Removal[]>
+): Steps<Reply> {
+  // An invalid id has to be found before the first change.
+  yield* each(db.collections, { length: end - start }, (_, i) => idOf(argument(args, start + i)))
+  const [array, { size }] = [db.array(), stream]
+  for (let at = start; at < end; at += idsPerPart) {
+    const ids = yield* leadingIds(db, args, at, Math.min(end, at + idsPerPart))
+    for (const removal of yield* remove(ids)) array.add(replies[removal])
+  }
+  yield* saveInSlices(db, stream, stream.size < size ? 'xdel' : undefined)
+  return array.end()
+}
+
+export const xdelex: Command = {
+  name: 'XDELEX',
+  arity: -5,
+  flags: ['write', 'allow_oom', 'fast'],
+  keyFlags: ['RW delete'],
+  keys: oneKey,
+  group: 'stream',
+  summary: 'Removes entries of a stream with regard to its groups, and tells what has become of each.',
+  usage: `key ${policyUsage} IDS numids id [id ...]`,
+  run: (db, args) => {
+    const [stream, options] = [streams.get(db, argument(args, 0)), deleteOptionsOf(args, 1)]
+    if (!stream.exists) return allMissing(db, options)
+    return removeInParts(db, stream, { args, ...options }, (ids) => removeEach(stream, ids, options.policy))
+  }
+}
+
+export const xackdel: Command = {
+  name: 'XACKDEL',
+  arity: -6,
+  flags: ['write', 'allow_oom', 'fast'],
+  keyFlags: ['RW update delete'],
+  keys: oneKey,
+  group: 'stream',
+  summary: 'Acknowledges entries of a group and removes them, and tells what has become of each.',
+  usage: `key group ${policyUsage} IDS numids id [id ...]`,
+  run: (db, args) => {
+    const [stream, options] = [streams.get(db, argument(args, 0)), deleteOptionsOf(args, 2)]
+    const group = findGroup(stream, argument(args, 1))
+    if (group === undefined) return allMissing(db, options)
+    return removeInParts(db, stream, { args, ...options }, (ids) => acknowledgeEach(group, ids, options.policy))
+  }
+}
+
+/**
+ * Adds what ELEMENTS has returned of a stream. The commands of Redis cannot set all of that: the time at which a
+ * consumer was seen, or a pending entry that is gone from the stream.
+ */
+export const ximport: Command = {
+  flags: ['write'],
+  keyFlags: ['RW insert'],
+  keys: oneKey,
+  group: 'varve',
+  category: ['stream', 'varve'],
+  name: 'XIMPORT',
+  arity: -2,
+  summary: 'Adds what ELEMENTS has returned of a stream, and returns the number of its entries.',
+  usage: 'key [element ...]',
+  *run(db, args) {
+    const stream = streams.get(db, argument(args, 0))
+    if (!stream.exists) stream.create()
+    let at = 1
+    yield* repeat(db.collections, () => {
+      if (at === args.length) return false
+      const found = elementAt(args, at)
+      const [element, end] = typeof found === 'string' ? refuse(found) : found
+      const fault = addElement(stream, element)
+      if (fault !== undefined) refuse(fault)
+      db.collections.spend(2)
+      at = end
+      return true
+    })
+    yield* saveInSlices(db, stream, 'xchange')
+    return integerReply(stream.size)
+  }
+}

@@ -8,8 +8,7 @@ import { save, saveInSlices, streams } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
 import type { Keyspace } from '../base/keyspace.ts'
-import { boundOf, idOf, isSign } from './ids.ts'
-import { managedGroupOf } from './streams.ts'
+import { boundOf, idOf, isSign, managedGroupOf } from './streams.ts'
 
 export const badSubcommand = (name: string, word: string): string =>
   `unknown subcommand or wrong number of arguments for '${word}'. Try ${name} HELP.`

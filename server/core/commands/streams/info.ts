@@ -27,9 +27,8 @@ import { container } from '../base/container.ts'
 import { replyWith } from '../base/elements.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { badSubcommand } from './groups.ts'
-import { entries, entryReply, idReply } from './ids.ts'
 import { deliveriesReply } from './pending.ts'
-import { managedGroupOf } from './streams.ts'
+import { entries, entryReply, idReply, managedGroupOf } from './streams.ts'
 
 type Fields = Readonly<Record<string, Reply>>
 

@@ -33,8 +33,7 @@ import { replyWithAll, singles } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { bytesOfNumber } from '../base/number.ts'
-import { entryReply, idOf, idReply, intervalEndOf, leadingIds } from './ids.ts'
-import { changeAll, groupOf, meet } from './streams.ts'
+import { changeAll, entryReply, groupOf, idOf, idReply, intervalEndOf, leadingIds, meet } from './streams.ts'
 
 const xack: Command = {
   name: 'XACK',

@@ -33,9 +33,8 @@ import { replyWith } from '../base/elements.ts'
 import { syntaxError } from '../base/expiry.ts'
 import { CommandRefusal, isSteps, type Keyspace, type ReplyOrSteps, type Steps } from '../base/keyspace.ts'
 import { bytesOfNumber } from '../base/number.ts'
-import { entries, entryReply, idOf, idReply, isSign } from './ids.ts'
 import { deliveriesReply } from './pending.ts'
-import { groupOf, meet } from './streams.ts'
+import { entries, entryReply, groupOf, idOf, idReply, isSign, meet } from './streams.ts'
 
 interface Read {
   readonly countMax: number

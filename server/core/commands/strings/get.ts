@@ -1,11 +1,13 @@
-// GET key and MGET key … return values, with nil for missing keys, as in Redis.
+// GET and MGET return values, with nil for missing keys. GETSET, GETDEL and GETEX then replace the value, delete it or
+// change its expiry time. All behave as in Redis.
 import { announce } from '../../../../lib/internal/collections.ts'
 import { allKeys, argument, oneKey } from '../../../base/protocol/description.ts'
-import { valueOrMissing } from '../../../base/protocol/reply.ts'
+import { missing, valueOrMissing, valueReply } from '../../../base/protocol/reply.ts'
 import type { Command } from '../base/command.ts'
-import { eachKey } from '../base/keyspace.ts'
+import { expireAt, expiryOfOptions, noExpiryOptions, syntaxError, takeExpiryOption, timeOf } from '../base/expiry.ts'
+import { eachKey, wrongType } from '../base/keyspace.ts'
 import { readTogether } from '../base/read-together.ts'
-import { bitmapOf, bytesReply, lengthOf, stringAt } from '../base/strings.ts'
+import { bitmapOf, bytesReply, isCollection, lengthOf, stringAt } from '../base/strings.ts'
 
 export const get: Command = {
   name: 'GET',
@@ -40,5 +42,64 @@ export const mget: Command = {
       values.add(valueOrMissing(value === null ? stringAt(db, key) : value))
     })
     return values.end()
+  }
+}
+
+export const getset: Command = {
+  name: 'GETSET',
+  arity: 3,
+  flags: ['write', 'fast'],
+  keys: oneKey,
+  group: 'string',
+  summary: 'Stores a value, and returns the previous one.',
+  usage: 'key value',
+  run: (db, args) => {
+    const before = db.read(argument(args, 0))
+    db.put(argument(args, 0), argument(args, 1))
+    return valueOrMissing(before?.value)
+  }
+}
+
+export const getdel: Command = {
+  name: 'GETDEL',
+  arity: 2,
+  flags: ['write', 'fast', 'allow_oom'],
+  keyFlags: ['RW access delete'],
+  keys: oneKey,
+  group: 'string',
+  summary: 'The value of a key, which is removed.',
+  usage: 'key',
+  run: (db, args) => {
+    const before = db.read(argument(args, 0))
+    if (before !== undefined) db.del(argument(args, 0))
+    return valueOrMissing(before?.value)
+  }
+}
+
+export const getex: Command = {
+  name: 'GETEX',
+  arity: -2,
+  flags: ['write', 'fast', 'allow_oom'],
+  keys: oneKey,
+  group: 'string',
+  summary: 'Returns the value of a key, and changes its expiry time.',
+  usage: 'key [EX seconds | PX milliseconds | EXAT seconds | PXAT milliseconds | PERSIST]',
+  run: (db, args) => {
+    const key = argument(args, 0)
+    const options = noExpiryOptions()
+    for (let i = 1; i < args.length; ) {
+      const taken = takeExpiryOption(args, i, 'PERSIST', options)
+      if (taken === 0) return syntaxError
+      i += taken
+    }
+    const expiry = expiryOfOptions(options, 'getex')
+    const entry = db.readAny(key)
+    if (entry === undefined) return missing
+    if (isCollection(entry)) return wrongType
+    if (expiry !== undefined && 'kind' in expiry) return expiry
+    const { value } = db.whole(key, entry)
+    if (expiry !== undefined) expireAt(db, key, entry, timeOf(expiry, db.nowMs))
+    else if (options.hasKeyword && entry.expiresAt !== undefined) expireAt(db, key, entry, undefined)
+    return valueReply(value)
   }
 }

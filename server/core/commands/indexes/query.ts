@@ -1,20 +1,31 @@
-// VARVE.QUERY: one page of a query. It ends at its limit or its size, and its cursor is that of the library.
+// VARVE.QUERY, VARVE.COUNT and VARVE.EXPLAIN run their clauses with the library's planner. VARVE.QUERY returns one
+// page, which ends at its limit or its size, and its cursor is that of the library. The other two keep no entries.
 
+import type { Explanation } from '../../../../lib/index.ts'
 import { bytesOf } from '../../../../lib/internal/base.ts'
 import { fetched } from '../../../../lib/internal/collections.ts'
 import {
+  type AnyQuery,
   cursorAfter,
+  explain as explainPlanned,
+  fieldEncodings,
   HashDocument,
   type Match,
   type PlannedQuery,
+  plannedOf,
   type QueryReader,
-  runQuery
+  readerOn,
+  runQuery,
+  type StoredIndex,
+  totalOf
 } from '../../../../lib/internal/indexes.ts'
 import { defaultPageEntries, queryLimits } from '../../../base/protocol/queries.ts'
 import {
   arrayReply,
   doubleReply,
   errorReply,
+  integerReply,
+  mapReply,
   missing,
   type Reply,
   textValue,
@@ -25,8 +36,45 @@ import { refuse } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { mergedRows, type Part, queryCommand, type Ranked } from '../base/queries.ts'
-import { type Clauses, clausesUsage, parseClauses, usedIndexes } from './clauses.ts'
-import { withPlanned } from './planning.ts'
+import { indexNamed, readsAllKeys } from './access.ts'
+import { type Clauses, clausesUsage, parseClauses, refuseInvalid, usedIndexes } from './arguments.ts'
+
+function fieldIndexNamed(db: Keyspace, name: string): StoredIndex {
+  const index = indexNamed(db, name)
+  if (index.definition.fields !== undefined) return index
+  return refuse(errorReply(`The index '${name}' was made by FT.CREATE. Read it with FT.SEARCH.`, 'BADQUERY'))
+}
+
+/** The query covers only the keys that the user may read and that the shard owns. */
+function* withPlanned<Result>(
+  db: Keyspace,
+  { query, eachTerm }: Clauses,
+  run: (reader: QueryReader, planned: PlannedQuery) => Steps<Result>
+): Steps<Result> {
+  const source = yield* db.indexes.open()
+  try {
+    const { where, keys, order, nearest, reverse, limit, after } = yield* fetched(db.collections, () =>
+      plannedOf(query as AnyQuery, (name) => fieldIndexNamed(db, name), fieldEncodings.keyEncoding)
+    )
+    // A spread that adds properties is slow in V8.
+    const { acceptsKey } = db.indexes
+    const planned = {
+      where,
+      keys,
+      order,
+      nearest,
+      reverse,
+      limit,
+      after,
+      eachTerm,
+      acceptsKey,
+      bytesMax: queryLimits.pageBytes
+    }
+    return yield* run(readerOn(source, db.collections), planned)
+  } catch (error) {
+    return refuseInvalid(error)
+  }
+}
 
 type Fields = (readonly [name: Buffer, value: Buffer])[]
 
@@ -156,4 +204,63 @@ export const query: Command = {
   summary: 'A cursor, and a page of the entries that meet conditions on indexes.',
   usage: clausesUsage,
   ...queryCommand({ parse: parseClauses, usedIndexes, part: pagePart, reply: pageReply })
+}
+
+const description = { arity: -1, flags: ['read'], group: 'varve', usage: clausesUsage } as const
+
+export const count: Command = {
+  name: 'VARVE.COUNT',
+  summary: 'The number of entries on all pages of a query.',
+  ...description,
+  ...queryCommand({
+    parse: parseClauses,
+    usedIndexes,
+    *part(db, clauses) {
+      const total = yield* withPlanned(db, clauses, (reader, planned) =>
+        totalOf(reader, { ...planned, after: undefined, limit: undefined })
+      )
+      return { rows: [], summary: total }
+    },
+    reply: (parts) => integerReply(parts.reduce((sum, { summary }) => sum + summary, 0))
+  })
+}
+
+/** The numbers of index keys would tell whether some forbidden entry has a value. */
+const withheld = {
+  reason: 'Only a user who may read all keys can see the reason and the costs.',
+  entriesRead: 0,
+  keysVisited: 0
+}
+
+export const explain: Command = {
+  name: 'VARVE.EXPLAIN',
+  summary: 'Runs a query, and returns its plan and cost.',
+  ...description,
+  ...queryCommand({
+    parse: parseClauses,
+    usedIndexes,
+    *part(db, clauses) {
+      const plan = yield* withPlanned(db, clauses, explainPlanned)
+      return { rows: [], summary: readsAllKeys(db) ? plan : { ...plan, ...withheld } }
+    },
+    reply: (parts, clauses) =>
+      planReply(
+        parts.map(({ summary }) => summary),
+        clauses
+      )
+  })
+}
+
+function planReply(plans: readonly Explanation[], { query }: Clauses): Reply {
+  const sum = (name: 'entriesRead' | 'keysVisited' | 'results'): number =>
+    plans.reduce((all, plan) => all + plan[name], 0)
+  const { reason } = plans.reduce((costliest, plan) => (plan.entriesRead > costliest.entriesRead ? plan : costliest))
+  return mapReply({
+    indexes: arrayReply([...new Set(plans.flatMap(({ indexes }) => indexes))].map(textValue)),
+    sorts: integerReply(plans.some(({ sorts }) => sorts) ? 1 : 0),
+    reason: textValue(plans.length === 1 ? reason : `In the busiest of ${plans.length} shards: ${reason}`),
+    entries_read: integerReply(sum('entriesRead')),
+    keys_visited: integerReply(sum('keysVisited')),
+    results: integerReply(Math.min(sum('results'), query.limit ?? Number.POSITIVE_INFINITY))
+  })
 }

@@ -1,23 +1,117 @@
+// VARVE.INDEX CREATE, DROP, LIST and VERIFY: manage the library's indexes (docs/server/indexes.md). An index costs
+// every write, and a unique one can refuse any, so CREATE and DROP need a grant to write all keys.
+
 import type { IndexVerification } from '../../../../lib/index.ts'
 import { fetched } from '../../../../lib/internal/collections.ts'
-import { type IndexStatus, markIn, statusOf, statusOfFunction, verifyIndex } from '../../../../lib/internal/indexes.ts'
-import { indexKeyText } from '../../../base/protocol/queries.ts'
+import {
+  checkedDeclaration,
+  type FieldDeclaration,
+  type IndexStatus,
+  markIn,
+  statusOf,
+  statusOfFunction,
+  verifyIndex
+} from '../../../../lib/internal/indexes.ts'
+import type { Arguments } from '../../../base/protocol/description.ts'
+import { indexKeyText, queryLimits } from '../../../base/protocol/queries.ts'
 import {
   arrayReply,
   integerReply,
   mapReply,
   missing,
+  ok,
   type Reply,
   textValue,
   valueReply
 } from '../../../base/protocol/reply.ts'
+import type { ArgumentReader } from '../base/argument-reader.ts'
 import { refuse } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
+import { container } from '../base/container.ts'
 import { syntaxError } from '../base/expiry.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
-import { type Part, queryCommand, type Ranked } from '../base/queries.ts'
+import { declaringCommand, type Part, queryCommand, type Ranked } from '../base/queries.ts'
 import { indexNamed, readsAllKeys, refuseMissing } from './access.ts'
-import { nameIn } from './words.ts'
+import {
+  nameIn,
+  readerOf,
+  readInteger,
+  readText,
+  readValue,
+  readWord,
+  refuseAbove,
+  refuseInvalid,
+  refuseLast
+} from './arguments.ts'
+
+const metrics = new Map((['cosine', 'l2', 'ip'] as const).map((metric) => [metric.toUpperCase(), metric]))
+
+const parsers = new Map(
+  Object.entries<(reader: ArgumentReader, earlier: FieldDeclaration) => Partial<FieldDeclaration>>({
+    ON: (reader) => ({ fields: readText(reader, 'a field') }),
+    COLUMNS(reader) {
+      const length = readInteger(reader, 1)
+      refuseAbove(queryLimits.columnsMax, length, 'columns')
+      return { fields: Array.from({ length }, () => readText(reader, 'a field')) }
+    },
+    UNIQUE: () => ({ unique: true }),
+    HASHES: (reader) => ({ hashes: reader.take('JSON') !== undefined ? 'json' : true }),
+    NUMERIC: (reader, { numeric = [] }) => ({ numeric: [...numeric, readText(reader, 'a field')] }),
+    VECTOR: (reader) => ({
+      vector: { dimensions: readInteger(reader, 1), metric: readWord(reader, metrics, 'a metric') }
+    }),
+    VERSION(reader) {
+      const version = readValue(reader, 'a version')
+      const isValid = typeof version === 'string' || (typeof version === 'number' && Number.isFinite(version))
+      return isValid ? { version } : refuseLast(reader, 'A version is a string or a number.')
+    }
+  })
+)
+
+function parseDeclaration(args: Arguments): [name: string, declaration: FieldDeclaration] {
+  const reader = readerOf(args, queryLimits.declarationBytesMax)
+  const name = readText(reader, 'a name')
+  let given: FieldDeclaration = { fields: name }
+  while (!reader.isAtEnd) given = { ...given, ...readWord(reader, parsers, 'an option')(reader, given) }
+  try {
+    return [name, checkedDeclaration(name, given)]
+  } catch (error) {
+    return refuseInvalid(error)
+  }
+}
+
+const create: Command = {
+  name: 'VARVE.INDEX CREATE',
+  arity: -3,
+  flags: ['write'],
+  rangesIn: () => [{}],
+  group: 'varve',
+  summary: 'Declares an index by field, or replaces one with another declaration.',
+  usage:
+    'name [ON field | COLUMNS n field ...] [UNIQUE] [HASHES [JSON]] [NUMERIC field ...] [VECTOR dimensions metric] [VERSION version]',
+  ...declaringCommand({
+    rebuiltIndex: nameIn,
+    *run(db, args) {
+      yield* db.indexes.declare(...parseDeclaration(args))
+      return ok
+    }
+  })
+}
+
+const drop: Command = {
+  name: 'VARVE.INDEX DROP',
+  arity: 3,
+  flags: ['write', 'allow_oom'],
+  rangesIn: () => [{}],
+  group: 'varve',
+  summary: 'Removes an index, but not its documents.',
+  usage: 'name',
+  ...declaringCommand({
+    *run(db, args) {
+      return integerReply((yield* db.indexes.drop(nameIn(args))) ? 1 : 0)
+    }
+  })
+}
 
 type StatusRow = IndexStatus & Ranked
 
@@ -71,7 +165,7 @@ const statusReply = ({ name, kind, declaration, state, done, total, error }: Ind
     error: error === null ? missing : textValue(error)
   })
 
-export const list: Command = {
+const list: Command = {
   name: 'VARVE.INDEX LIST',
   arity: -2,
   flags: ['read'],
@@ -111,7 +205,7 @@ function* verifyPart(db: Keyspace, name: string): Steps<Part<DuplicateRow, Index
 const duplicateReply = ({ rank, keys }: DuplicateRow): Reply =>
   arrayReply([textValue(rank), ...keys.map((key) => valueReply(Buffer.from(key, 'latin1')))])
 
-export const verify: Command = {
+const verify: Command = {
   name: 'VARVE.INDEX VERIFY',
   arity: 3,
   flags: ['read'],
@@ -135,3 +229,10 @@ export const verify: Command = {
     }
   })
 }
+
+export const varveIndex: Command = container({ name: 'VARVE.INDEX', group: 'varve', summary: 'Secondary indexes.' }, [
+  create,
+  drop,
+  list,
+  verify
+])
