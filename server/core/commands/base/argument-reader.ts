@@ -2,8 +2,7 @@
 // invalid argument throws a CommandRefusal, which becomes a reply only in `run`. So `serve` and `keysIn` check `left`
 // before they read. SET, ZADD and XADD use plain indexes, so that a request without options allocates no reader.
 import { type Arguments, argument, wordOf } from '../../../base/protocol/description.ts'
-import { atLeast, integerAt, refuse } from './arguments.ts'
-import { notANumber, syntaxError } from './expiry.ts'
+import { atLeast, integerAt, notANumber, refuse, syntaxError } from './arguments.ts'
 import { wholeNumberOf } from './number.ts'
 
 /** Refuses a request that ends too early. `expected` describes the missing argument, if the parser has named it. */

@@ -3,9 +3,11 @@
 import { type Arguments, argument, type CommandDescription, wordOf } from '../../../base/protocol/description.ts'
 import { errorReply, type Reply } from '../../../base/protocol/reply.ts'
 import { databaseIndexes } from '../../store/store.ts'
-import { notANumber, syntaxError } from './expiry.ts'
 import { CommandRefusal } from './keyspace.ts'
 import { smallNumberOf, wholeNumberOf } from './number.ts'
+
+export const syntaxError = errorReply('syntax error')
+export const notANumber = errorReply('value is not an integer or out of range')
 
 export function refuse(reason: Reply | string): never {
   throw new CommandRefusal(typeof reason === 'string' ? errorReply(reason) : reason)

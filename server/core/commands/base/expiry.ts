@@ -5,11 +5,9 @@ import { deleteSubEntriesAt, keyExpiryOf, withKeyExpiry } from '../../../../lib/
 import { type Arguments, argument, wordOf } from '../../../base/protocol/description.ts'
 import { errorReply, type Reply } from '../../../base/protocol/reply.ts'
 import type { Entry, Key } from '../../store/store.ts'
+import { notANumber } from './arguments.ts'
 import type { Keyspace } from './keyspace.ts'
 import { isInt64, smallNumberOf, wholeNumberOf } from './number.ts'
-
-export const syntaxError = errorReply('syntax error')
-export const notANumber = errorReply('value is not an integer or out of range')
 
 export interface Expiry {
   readonly ms: number

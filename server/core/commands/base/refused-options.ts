@@ -1,6 +1,6 @@
 // The options of Redis 8.8 and Valkey 9 that varve refuses. docs/server/redis.md has the same table.
 import { errorReply, type Reply } from '../../../base/protocol/reply.ts'
-import { syntaxError } from './expiry.ts'
+import { syntaxError } from './arguments.ts'
 
 interface RefusedOptions {
   readonly commands: readonly string[]

@@ -3,8 +3,7 @@ import { type Arguments, wordOf } from '../../../base/protocol/description.ts'
 import { type Glob, globOf } from '../../../base/protocol/glob.ts'
 import { errorReply } from '../../../base/protocol/reply.ts'
 import { ArgumentReader } from './argument-reader.ts'
-import { refuse } from './arguments.ts'
-import { syntaxError } from './expiry.ts'
+import { refuse, syntaxError } from './arguments.ts'
 
 export interface ScanOptions {
   count: number

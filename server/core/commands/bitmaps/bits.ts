@@ -14,9 +14,8 @@ import {
 } from '../../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, wordOf } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply } from '../../../base/protocol/reply.ts'
-import { integerAt, isSecondOf, refuse } from '../base/arguments.ts'
+import { integerAt, isSecondOf, refuse, syntaxError } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
-import { syntaxError } from '../base/expiry.ts'
 import { smallNumberOf } from '../base/number.ts'
 import { bitmapOf, entryForBits, prepareBits, saveBits } from '../base/strings.ts'
 

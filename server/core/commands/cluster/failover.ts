@@ -4,8 +4,8 @@
 import { type Arguments, argument, shownText, wordOf } from '../../../base/protocol/description.ts'
 import { errorReply, ok, type Reply } from '../../../base/protocol/reply.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
+import { notANumber, syntaxError } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
-import { notANumber, syntaxError } from '../base/expiry.ts'
 import { wholeNumberOf } from '../base/number.ts'
 import { runTransfer } from './varve-cluster.ts'
 

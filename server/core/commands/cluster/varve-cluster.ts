@@ -30,10 +30,10 @@ import {
   memberOf,
   ownOf
 } from '../../../base/topology/view.ts'
+import { syntaxError } from '../base/arguments.ts'
 import type { Caller, ServedCluster } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
-import { syntaxError } from '../base/expiry.ts'
 import { isOnline, lagOfMember } from './replicas.ts'
 
 const notClustered = errorReply('this server runs alone: it is no member of a cluster')

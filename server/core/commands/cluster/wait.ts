@@ -10,9 +10,9 @@ import { isDeepStrictEqual } from 'node:util'
 import { type Arguments, argument } from '../../../base/protocol/description.ts'
 import { arrayReply, errorReply, integerReply, type Reply } from '../../../base/protocol/reply.ts'
 import { leads } from '../../../base/topology/view.ts'
+import { notANumber } from '../base/arguments.ts'
 import type { Caller, Forwarding, ServedCluster } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
-import { notANumber } from '../base/expiry.ts'
 import { wholeNumberOf } from '../base/number.ts'
 
 const lookEveryMs = 5

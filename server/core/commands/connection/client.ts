@@ -2,9 +2,9 @@
 // PAUSE hold back the replies of one connection or the requests of all, and UNBLOCK ends the wait of a connection.
 import { argument, wordOf } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply, missing, ok, type Reply, textValue } from '../../../base/protocol/reply.ts'
+import { notANumber, syntaxError } from '../base/arguments.ts'
 import { type Command, notInTransaction } from '../base/command.ts'
 import { container } from '../base/container.ts'
-import { notANumber, syntaxError } from '../base/expiry.ts'
 import { wholeNumberOf } from '../base/number.ts'
 import { clientInfo, clientKill, clientList } from './client-list.ts'
 import { trackingCommands } from './client-tracking.ts'

@@ -4,7 +4,7 @@ import type { Pair } from '../../../../lib/internal/base.ts'
 import { endsWithFields, ownerValue, type StoredHash, sizeOf, trailerOf } from '../../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply, valueOrMissing, valueReply } from '../../../base/protocol/reply.ts'
-import { refuse } from '../base/arguments.ts'
+import { notANumber, refuse } from '../base/arguments.ts'
 import { change, changed, hashes, save } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import {
@@ -16,7 +16,6 @@ import {
   scanReply,
   singles
 } from '../base/elements.ts'
-import { notANumber } from '../base/expiry.ts'
 import type { Keyspace, ReplyOrSteps } from '../base/keyspace.ts'
 import { formatLongDouble, longDoubleOf, sumOf } from '../base/long-double.ts'
 import { addIntegers, bytesOfNumber, integerOf } from '../base/number.ts'

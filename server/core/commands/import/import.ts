@@ -15,11 +15,11 @@ import {
   releasedTime
 } from '../../store/import-record.ts'
 import { systemDatabase } from '../../store/store.ts'
-import { countAt, databaseOf, refuse } from '../base/arguments.ts'
+import { countAt, databaseOf, refuse, syntaxError } from '../base/arguments.ts'
 import { hashes, saveInSlices } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
-import { expireAt, syntaxError } from '../base/expiry.ts'
+import { expireAt } from '../base/expiry.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { smallNumberOf } from '../base/number.ts'
 

@@ -25,10 +25,9 @@ import {
   valueReply
 } from '../../../base/protocol/reply.ts'
 import type { ArgumentReader } from '../base/argument-reader.ts'
-import { refuse } from '../base/arguments.ts'
+import { refuse, syntaxError } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
-import { syntaxError } from '../base/expiry.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { declaringCommand, type Part, queryCommand, type Ranked } from '../base/queries.ts'
 import { indexNamed, readsAllKeys, refuseMissing } from './access.ts'

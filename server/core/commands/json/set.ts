@@ -12,9 +12,8 @@ import {
 } from '../../../../lib/internal/json.ts'
 import { type Arguments, argument, wordOf } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply, missing, ok, type Reply } from '../../../base/protocol/reply.ts'
-import { refuse } from '../base/arguments.ts'
+import { refuse, syntaxError } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
-import { syntaxError } from '../base/expiry.ts'
 import { eachKey, type Steps } from '../base/keyspace.ts'
 import { valueBytesMax } from '../base/strings.ts'
 import {

@@ -4,10 +4,9 @@ import { collectionOf, copyPagedTo, copyTo, isPaged, trailerOf } from '../../../
 import { type Arguments, argument, oneKey } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply } from '../../../base/protocol/reply.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
-import { databaseOf, noSuchDatabase, refuse } from '../base/arguments.ts'
+import { databaseOf, noSuchDatabase, refuse, syntaxError } from '../base/arguments.ts'
 import { putMovedEntry } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
-import { syntaxError } from '../base/expiry.ts'
 import { bitmapOf } from '../base/strings.ts'
 
 const sameObject = errorReply('source and destination objects are the same')

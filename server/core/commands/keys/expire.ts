@@ -4,8 +4,9 @@
 import { keyExpiryOf } from '../../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, shownText, wordOf } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply, type Reply } from '../../../base/protocol/reply.ts'
+import { notANumber } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
-import { expireAt, expiryAfter, invalidExpiry, notANumber, ownExpiryOf, timeOf } from '../base/expiry.ts'
+import { expireAt, expiryAfter, invalidExpiry, ownExpiryOf, timeOf } from '../base/expiry.ts'
 import type { Keyspace } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
 

@@ -3,11 +3,10 @@
 import { type Arguments, argument, oneKey } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply, missing, ok, valueOrMissing } from '../../../base/protocol/reply.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
-import { integerAt, isSecondOf, refuse, signedAt } from '../base/arguments.ts'
+import { integerAt, isSecondOf, refuse, signedAt, syntaxError } from '../base/arguments.ts'
 import { changed, lists, save, saveInSlices } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWith, replyWithAll, singles, values } from '../base/elements.ts'
-import { syntaxError } from '../base/expiry.ts'
 import type { Steps } from '../base/keyspace.ts'
 
 const unlimited = Number.POSITIVE_INFINITY

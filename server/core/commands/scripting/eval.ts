@@ -3,9 +3,9 @@
 import { type Arguments, argument, type CommandRequest } from '../../../base/protocol/description.ts'
 import { errorReply, type Reply } from '../../../base/protocol/reply.ts'
 import { type Script, scriptText } from '../../lua/cache.ts'
+import { notANumber } from '../base/arguments.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
-import { notANumber } from '../base/expiry.ts'
 import type { Keyspace, ReplyOrSteps } from '../base/keyspace.ts'
 import { smallNumberOf, wholeNumberOf } from '../base/number.ts'
 

@@ -30,9 +30,9 @@ import { refusalOf } from '../../auth/permission.ts'
 import { rulesByKind, rulesOf } from '../../auth/rules.ts'
 import type { User } from '../../auth/user.ts'
 import type { Users } from '../../auth/users.ts'
+import { notANumber } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
-import { notANumber } from '../base/expiry.ts'
 import { wholeNumberOf } from '../base/number.ts'
 
 const nameIn = (args: Arguments): string => argument(args, 0).toString()

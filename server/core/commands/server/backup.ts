@@ -4,10 +4,10 @@
 import { type Arguments, wordOf } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply, textValue } from '../../../base/protocol/reply.ts'
 import type { BackupStatus, Backups } from '../../backup/backups.ts'
+import { syntaxError } from '../base/arguments.ts'
 import type { Caller, ServerView } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
-import { syntaxError } from '../base/expiry.ts'
 import { unknownOption } from '../base/refused-options.ts'
 import type { Fields } from './info-text.ts'
 

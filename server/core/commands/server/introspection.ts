@@ -24,10 +24,10 @@ import {
 } from '../../../base/protocol/reply.ts'
 import { categoriesOf } from '../../auth/categories.ts'
 import { flagsAt, keyFlagsOf } from '../../auth/key-flags.ts'
+import { syntaxError } from '../base/arguments.ts'
 import type { ServerView } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
-import { syntaxError } from '../base/expiry.ts'
 import { docsOf, infoOf, setOf } from './command-reply.ts'
 
 const common = { flags: [], group: 'server' } as const

@@ -11,10 +11,10 @@ import {
   textValue
 } from '../../../base/protocol/reply.ts'
 import { lastLeaderOf, leaderOf, leads } from '../../../base/topology/view.ts'
+import { syntaxError } from '../base/arguments.ts'
 import type { Caller, ServedCluster } from '../base/caller.ts'
 import { alsoInScripts, type Command, refusedCommand } from '../base/command.ts'
 import { container } from '../base/container.ts'
-import { syntaxError } from '../base/expiry.ts'
 import { unknownOption } from '../base/refused-options.ts'
 import { isOnline, offsetOf, replicasOf } from '../cluster/replicas.ts'
 

@@ -11,11 +11,10 @@ import {
 import { allKeys, argument } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply, valueReply } from '../../../base/protocol/reply.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
-import { atLeast, keysAfterCount } from '../base/arguments.ts'
+import { atLeast, keysAfterCount, syntaxError } from '../base/arguments.ts'
 import { openAll, sets, store } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWithAll, singles } from '../base/elements.ts'
-import { syntaxError } from '../base/expiry.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 
 const members = singles<Scored>(({ member }) => valueReply(member), 'set')

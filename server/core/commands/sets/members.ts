@@ -1,11 +1,10 @@
 // The commands that add, remove and read the members of a set, as in Redis.
 import { argument, oneKey } from '../../../base/protocol/description.ts'
 import { integerReply, valueOrMissing, valueReply } from '../../../base/protocol/reply.ts'
-import { countAt } from '../base/arguments.ts'
+import { countAt, syntaxError } from '../base/arguments.ts'
 import { changed, save, sets } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { randomReply, replyForEach, replyWithTable, scanReply, singles, values } from '../base/elements.ts'
-import { syntaxError } from '../base/expiry.ts'
 
 const sadd: Command = {
   name: 'SADD',

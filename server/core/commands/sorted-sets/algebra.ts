@@ -14,11 +14,10 @@ import {
 import { type Arguments, argument, oneKey, wordOf } from '../../../base/protocol/description.ts'
 import { integerReply } from '../../../base/protocol/reply.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
-import { integerAt, keysAfterCount, refuse } from '../base/arguments.ts'
+import { integerAt, keysAfterCount, refuse, syntaxError } from '../base/arguments.ts'
 import { openAll, sortedSets, store } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWith } from '../base/elements.ts'
-import { syntaxError } from '../base/expiry.ts'
 import { type Keyspace, type Steps, wrongType } from '../base/keyspace.ts'
 import { formOf, scoreOf } from './scores.ts'
 

@@ -13,11 +13,10 @@ import {
   textValue,
   valueReply
 } from '../../../base/protocol/reply.ts'
-import { refuse } from '../base/arguments.ts'
+import { refuse, syntaxError } from '../base/arguments.ts'
 import { changed, save, sortedSets } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { type Form, flatPairs, randomReply, replyForEach, scanReply } from '../base/elements.ts'
-import { syntaxError } from '../base/expiry.ts'
 import { isSteps, type Keyspace, type ReplyOrSteps, type Steps } from '../base/keyspace.ts'
 import { scoreOf, two } from './scores.ts'
 

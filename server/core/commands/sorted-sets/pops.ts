@@ -2,12 +2,11 @@
 import type { Scored, StoredSortedSet } from '../../../../lib/internal/collections.ts'
 import { type Arguments, allButLast, argument, oneKey } from '../../../base/protocol/description.ts'
 import { arrayReply, emptyArray, missingArray, type Reply, valueReply } from '../../../base/protocol/reply.ts'
-import { countAt, keysAfterCount, multiPopOf } from '../base/arguments.ts'
+import { countAt, keysAfterCount, multiPopOf, syntaxError } from '../base/arguments.ts'
 import { atOnce, blockingPop, type Pop } from '../base/blocking.ts'
 import { firstFilled, save, saveInSlices, sortedSets } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { type Form, singles } from '../base/elements.ts'
-import { syntaxError } from '../base/expiry.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { formOf, two } from './scores.ts'
 

@@ -3,11 +3,10 @@ import { announce, limitedRanks, type Ranks, type StoredSortedSet } from '../../
 import { type Arguments, argument, oneKey } from '../../../base/protocol/description.ts'
 import { emptyArray, integerReply } from '../../../base/protocol/reply.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
-import { integerAt, refuse } from '../base/arguments.ts'
+import { integerAt, refuse, syntaxError } from '../base/arguments.ts'
 import { saveInSlices, sortedSets, store } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWith } from '../base/elements.ts'
-import { syntaxError } from '../base/expiry.ts'
 import { formOf, memberBoundOf, scoreBoundOf } from './scores.ts'
 
 type By = 'rank' | 'score' | 'member'

@@ -28,11 +28,10 @@ import {
 import { type Arguments, argument, oneKey, wordOf } from '../../../base/protocol/description.ts'
 import { emptyArray, integerReply, missing, missingArray, ok, type Reply } from '../../../base/protocol/reply.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
-import { atLeast, integerAt, refuse } from '../base/arguments.ts'
+import { atLeast, integerAt, refuse, syntaxError } from '../base/arguments.ts'
 import { change, save, saveInSlices, streams } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWith } from '../base/elements.ts'
-import { syntaxError } from '../base/expiry.ts'
 import type { Keyspace, ReplyOrSteps, Steps } from '../base/keyspace.ts'
 import { refusalOfOption } from '../base/refused-options.ts'
 import {

@@ -26,11 +26,10 @@ import {
   valueReply
 } from '../../../base/protocol/reply.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
-import { integerAt, refuse } from '../base/arguments.ts'
+import { integerAt, refuse, syntaxError } from '../base/arguments.ts'
 import { change, saveInSlices, streams } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { replyWithAll, singles } from '../base/elements.ts'
-import { syntaxError } from '../base/expiry.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { bytesOfNumber } from '../base/number.ts'
 import { changeAll, entryReply, groupOf, idOf, idReply, intervalEndOf, leadingIds, meet } from './streams.ts'

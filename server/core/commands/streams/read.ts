@@ -25,12 +25,11 @@ import {
   valueReply
 } from '../../../base/protocol/reply.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
-import { integerAt, refuse } from '../base/arguments.ts'
+import { integerAt, refuse, syntaxError } from '../base/arguments.ts'
 import { holds } from '../base/blocking.ts'
 import { saveInSlices, streams } from '../base/collections.ts'
 import type { Blocking, Command } from '../base/command.ts'
 import { replyWith } from '../base/elements.ts'
-import { syntaxError } from '../base/expiry.ts'
 import { CommandRefusal, isSteps, type Keyspace, type ReplyOrSteps, type Steps } from '../base/keyspace.ts'
 import { bytesOfNumber } from '../base/number.ts'
 import { deliveriesReply } from './pending.ts'

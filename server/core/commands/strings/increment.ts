@@ -2,8 +2,8 @@
 // as in Redis. INCRBYFLOAT adds to a decimal number with the precision and number format of Redis (long-double.ts).
 import { argument, oneKey } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply, type Reply, valueReply } from '../../../base/protocol/reply.ts'
+import { notANumber } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
-import { notANumber } from '../base/expiry.ts'
 import type { Keyspace } from '../base/keyspace.ts'
 import { formatLongDouble, longDoubleOf, sumOf } from '../base/long-double.ts'
 import { addIntegers, bytesOfNumber, integerOf, isInt64 } from '../base/number.ts'

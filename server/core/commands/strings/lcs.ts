@@ -11,9 +11,8 @@ import {
   valueReply
 } from '../../../base/protocol/reply.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
-import { refuse } from '../base/arguments.ts'
+import { refuse, syntaxError } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
-import { syntaxError } from '../base/expiry.ts'
 import type { Steps } from '../base/keyspace.ts'
 import { isCollection, lengthOf } from '../base/strings.ts'
 

@@ -3,8 +3,8 @@
 
 import { argument, oneKey } from '../../../base/protocol/description.ts'
 import { errorReply, integerReply, valueReply } from '../../../base/protocol/reply.ts'
+import { notANumber } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
-import { notANumber } from '../base/expiry.ts'
 import type { Keyspace, ReplyOrSteps } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
 import { bitmapOf, bytesReply, lengthOf, tooLong, valueBytesMax, writePaged } from '../base/strings.ts'
