@@ -85,7 +85,7 @@ function modeFault({ words, prefixes }: Parsed, before: TrackingOptions['mode'] 
   return isSwitch ? switchesMode('OPTIN/OPTOUT mode') : undefined
 }
 
-interface Survey {
+interface PrefixSummary {
   /** A prefix counts once for each KiB that it begins. */
   count: number
   memoryBytes: number
@@ -94,16 +94,16 @@ interface Survey {
 }
 
 /** REQUIRES: the prefixes are sorted. */
-function* surveyOf(prefixes: readonly string[]): Steps<Survey> {
-  const survey: Survey = { count: 0, memoryBytes: 0 }
+function* summaryOf(prefixes: readonly string[]): Steps<PrefixSummary> {
+  const summary: PrefixSummary = { count: 0, memoryBytes: 0 }
   for (let i = 0; i < prefixes.length; i++) {
     const prefix = prefixes[i] as string
-    survey.count += Math.ceil(prefix.length / 1_024)
-    survey.memoryBytes += prefix.length + overheadBytes
-    if (prefixes[i + 1]?.startsWith(prefix)) survey.overlap ??= prefixes.slice(i, i + 2)
+    summary.count += Math.ceil(prefix.length / 1_024)
+    summary.memoryBytes += prefix.length + overheadBytes
+    if (prefixes[i + 1]?.startsWith(prefix)) summary.overlap ??= prefixes.slice(i, i + 2)
     if ((i + 1) % prefixesPerSlice === 0) yield
   }
-  return survey
+  return summary
 }
 
 function overlapFault(added: readonly string[], existing: readonly string[]): string | undefined {
@@ -125,7 +125,7 @@ function* prefixesAfter(
   const existing = caller.tracking?.prefixes ?? []
   const addsEmpty = words.has('BCAST') && added.length === 0 && existing[0] !== ''
   const prefixes = yield* withPrefixes(existing, addsEmpty ? [''] : added)
-  const { count, memoryBytes, overlap } = yield* surveyOf(prefixes)
+  const { count, memoryBytes, overlap } = yield* summaryOf(prefixes)
   if (count > prefixesMaxOf(caller)) return tooManyPrefixes
   const fault = overlap && (added.length <= pairedMax ? overlapFault(added, existing) : overlapFault(overlap, []))
   return fault ?? { prefixes, prefixBytes: memoryBytes }

@@ -25,8 +25,8 @@ const units = { key: 4, collection: 100, decision: 500 } as const
 /** A decision also deletes the index entries of its victims, and that work grows with their size. */
 const indexedBytesMax = 8 * 2 ** 10
 
-/** Victims of one space. */
-interface Group {
+/** The victims that one decision deletes. They are all in one space. */
+interface VictimBatch {
   readonly space: string
   readonly victims: Victim[]
   units: number
@@ -36,13 +36,13 @@ interface Group {
 /** Resolves to the number of deleted keys. */
 export async function removeVictims(context: Removal, victims: readonly Victim[]): Promise<number> {
   const { store, statistics, mayEvict } = context
-  const decisions = groupsOf(victims, store).map(async (group) => {
+  const decisions = batchesOf(victims, store).map(async (batch) => {
     const count = await store.decide({
-      database: databaseOf(store, group.space),
-      keys: group.victims.map(({ key }) => key),
-      count: group.victims.length,
-      units: group.units,
-      decide: ({ workspace }) => (mayEvict(workspace) ? remove(context, group, workspace) : 0)
+      database: databaseOf(store, batch.space),
+      keys: batch.victims.map(({ key }) => key),
+      count: batch.victims.length,
+      units: batch.units,
+      decide: ({ workspace }) => (mayEvict(workspace) ? remove(context, batch, workspace) : 0)
     })
     statistics.counts.keysEvicted += count
     return count
@@ -50,32 +50,36 @@ export async function removeVictims(context: Removal, victims: readonly Victim[]
   return (await Promise.all(decisions)).reduce((sum, count) => sum + count, 0)
 }
 
-function groupsOf(victims: readonly Victim[], store: Store): Group[] {
-  const groups: Group[] = []
+function batchesOf(victims: readonly Victim[], store: Store): VictimBatch[] {
+  const batches: VictimBatch[] = []
   for (const victim of victims) {
-    let group = groups.findLast(({ space }) => space === victim.space)
-    if (group === undefined || group.units >= units.decision || group.bytesLeft <= 0) {
+    let batch = batches.findLast(({ space }) => space === victim.space)
+    if (batch === undefined || batch.units >= units.decision || batch.bytesLeft <= 0) {
       const isIndexed = store.indexes.mayExistIn(databaseOf(store, victim.space))
-      group = {
+      batch = {
         space: victim.space,
         victims: [],
         units: 0,
         bytesLeft: isIndexed ? indexedBytesMax : Number.POSITIVE_INFINITY
       }
-      groups.push(group)
+      batches.push(batch)
     }
-    group.victims.push(victim)
-    group.bytesLeft -= victim.bytes
-    group.units += victim.hasSubEntries ? units.collection : units.key
+    batch.victims.push(victim)
+    batch.bytesLeft -= victim.bytes
+    batch.units += victim.hasSubEntries ? units.collection : units.key
   }
-  return groups
+  return batches
 }
 
 /** SWAPDB changes the result. It ends its batch, so no decision sees a swap that is not stored. */
 const databaseOf = ({ library, databases }: Store, space: string): number =>
   databaseIndexes.findIndex((database) => (library?.spaceOf(database) ?? databases.nameOf(database)) === space)
 
-function remove({ store, notifications, evictor }: Removal, { space, victims }: Group, workspace: Workspace): number {
+function remove(
+  { store, notifications, evictor }: Removal,
+  { space, victims }: VictimBatch,
+  workspace: Workspace
+): number {
   const database = databaseOf(store, space)
   const ownership = ownershipIn(workspace)
   const isServed = (key: Key): boolean => ownership?.serves(slotOf(key)) ?? true
