@@ -1,6 +1,6 @@
 // ArgumentReader: reads the arguments of a command from left to right, like the CommandParser of Kvrocks. A missing or
 // invalid argument throws a CommandRefusal, which becomes a reply only in `run`. So `serve` and `keysIn` check `left`
-// before they read. SET, ZADD and XADD use plain indexes, so that a request without options allocates no reader.
+// before they read. SET, GETEX, ZADD and XADD use plain indexes, so that they allocate no reader.
 import { type Arguments, argument, wordOf } from '../../../base/protocol/description.ts'
 import { atLeast, integerAt, notANumber, refuse, syntaxError } from './arguments.ts'
 import { wholeNumberOf } from './number.ts'

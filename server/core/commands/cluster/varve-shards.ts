@@ -1,5 +1,5 @@
-// VARVE.SHARDS: the map of a sharded cluster, and the requests of `varve shards`. Their arguments and replies are JSON,
-// with the types of topology/shards/status.ts. A request that may succeed later is refused with TRYAGAIN.
+// VARVE.SHARDS: the map of a sharded cluster, and the requests of `varve shards`. Structured arguments and replies are
+// JSON, most with the types of topology/shards/status.ts. A request that may succeed later is refused with TRYAGAIN.
 import { type Fields, fieldsOf } from '../../../../lib/internal/base.ts'
 import { type Arguments, argument } from '../../../base/protocol/description.ts'
 import { errorReply, missing, ok, type Reply, textValue } from '../../../base/protocol/reply.ts'

@@ -1,5 +1,5 @@
-// The commands for the expiry of hash fields, and HGETDEL, with the checks and error texts of Redis. All take `FIELDS
-// numfields field …`.
+// The commands for the expiry of hash fields, and HGETDEL, with the checks and error texts of Redis.
+// All take `FIELDS numfields field …`.
 import { announce, each, fieldExpiryMax, type StoredHash } from '../../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey, shownText, wordOf } from '../../../base/protocol/description.ts'
 import { integerReply, type Reply, valueOrMissing } from '../../../base/protocol/reply.ts'

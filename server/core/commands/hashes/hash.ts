@@ -1,5 +1,4 @@
-// The commands of hashes, as in Redis. A write may come between the expiry of fields and their removal
-// (services/field-expiry.ts).
+// The commands of hashes, as in Redis.
 import type { Pair } from '../../../../lib/internal/base.ts'
 import { endsWithFields, ownerValue, type StoredHash, sizeOf, trailerOf } from '../../../../lib/internal/collections.ts'
 import { type Arguments, argument, oneKey } from '../../../base/protocol/description.ts'
@@ -245,7 +244,11 @@ export const hashCommands: readonly Command[] = [
 
 const removedMax = 16
 
-/** Removes a few expired fields, so that their events precede those of the command. REQUIRES: its arguments are valid. */
+/**
+ * Removes a few expired fields, so that their events precede those of the command. A write may come between the expiry
+ * of fields and their removal by services/field-expiry.ts.
+ * REQUIRES: the arguments of the command are valid.
+ */
 export function removeExpired(db: Keyspace, hash: StoredHash): void {
   if (hash.hiddenCount > 0) {
     hash.removeExpired(removedMax)

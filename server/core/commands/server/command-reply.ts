@@ -1,5 +1,5 @@
 // Descriptions of commands in the format of COMMAND INFO and COMMAND DOCS, with Redis's names for flags, categories and
-// key positions. Proxies and clients read these flags; varve does not act on them.
+// key positions. Proxies and clients read Redis's flags; varve does not act on them.
 import {
   type CommandDescription,
   displayNameOf,
