@@ -13,9 +13,8 @@ import type { Shape } from '../../../base/protocol/chunks.ts'
 import { type Arguments, argument, wordOf } from '../../../base/protocol/description.ts'
 import { itemsReply } from '../../../base/protocol/held-items.ts'
 import { arrayReply, missing, type Reply, textValue, valueReply } from '../../../base/protocol/reply.ts'
-import { refuse, signedAt } from './arguments.ts'
+import { refuse, signedAt, syntaxError } from './arguments.ts'
 import type { Opener } from './collections.ts'
-import { syntaxError } from './expiry.ts'
 import type { ArrayReply, Keyspace, ReplyOrSteps, Steps } from './keyspace.ts'
 import { wholeNumberOf } from './number.ts'
 import { cursorOf, invalidCursor, type OwnScanOption, scanOptionsOf } from './scan-options.ts'
@@ -174,7 +173,6 @@ export function* scanReply<Element>(
   const from = yield* fetched(db.collections, () => opener.read(db, argument(args, 0)))
   if (from.size === 0) return arrayReply([textValue('0'), arrayReply([])])
   const options = scanOptionsOf(args, 2, own)
-  if ('kind' in options) return options
   const items: Reply[] = []
   const array = { add: (item: Reply): void => void items.push(item) }
   const form = options.isMembersOnly
