@@ -1,8 +1,8 @@
 // `varve checkpoint <dir> <target>`: makes a second data directory with the same content; tables are hard links where
 // possible.
 import { Command } from 'commander'
-import { copyingFromServed, type JsonFlag, plural } from './local/copying.ts'
-import { examples, print, printJson } from './terminal/output.ts'
+import { copyingFromServed, type JsonFlag } from './local/copying.ts'
+import { examples, plural, print, printJson } from './terminal/output.ts'
 
 export const checkpointCommand = (): Command =>
   new Command('checkpoint')

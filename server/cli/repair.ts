@@ -2,7 +2,7 @@
 import { Command } from 'commander'
 import type { DamagedFile, KeyBound, Lost, RepairedCollection } from '../../lib/index.ts'
 import { isSubEntryKey } from '../../lib/internal/collections.ts'
-import { copying, entriesOf, type JsonFlag, plural } from './local/copying.ts'
+import { copying, type JsonFlag } from './local/copying.ts'
 import {
   CollectionProgress,
   collectionJson,
@@ -11,7 +11,7 @@ import {
   keyText
 } from './terminal/damaged-collections.ts'
 import { exitCodes } from './terminal/exit.ts'
-import { examples, print, printJson, say } from './terminal/output.ts'
+import { entriesOf, examples, plural, print, printJson, say } from './terminal/output.ts'
 
 interface RepairFlags extends JsonFlag {
   readonly dryRun?: boolean

@@ -6,10 +6,10 @@ import { parseCount } from './backup.ts'
 import { setAt } from './copies/places.ts'
 import { type RestoredShard, restoreSet, type SetFlags } from './copies/restore-set.ts'
 import { addBucketFlags, type BucketFlags, bucketOptionsOf } from './local/bucket.ts'
-import { copying, type JsonFlag, plural } from './local/copying.ts'
+import { copying, type JsonFlag } from './local/copying.ts'
 import { exit, exitCodes } from './terminal/exit.ts'
 import { parseMoment } from './terminal/moment.ts'
-import { examples, print, printJson, say } from './terminal/output.ts'
+import { examples, plural, print, printJson, say } from './terminal/output.ts'
 
 interface RestoreFlags extends JsonFlag, BucketFlags, SetFlags {
   readonly backup?: number

@@ -14,8 +14,7 @@ import {
   stringsIn
 } from './connection/range.ts'
 import { withRouter } from './connection/shard-routing.ts'
-import { plural } from './local/copying.ts'
-import { examples, print, say, wrote } from './terminal/output.ts'
+import { examples, plural, print, say, wrote } from './terminal/output.ts'
 
 interface ScanFlags extends ClientFlags, RangeFlags {
   readonly keysOnly?: boolean

@@ -15,8 +15,8 @@ import { scoreText } from '../../base/protocol/printable.ts'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import { nounOf, type RedisType, redisTypes } from '../../base/protocol/type-names.ts'
 import type { Framing } from '../../base/rdb/output.ts'
-import { entriesOf, plural } from '../local/copying.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
+import { entriesOf, plural } from '../terminal/output.ts'
 
 export interface StoredCollection {
   readonly type: RedisType

@@ -16,10 +16,10 @@ import {
 import { applyAssignment, recordAt } from '../../cluster/shards/copies/directory.ts'
 import { type ClientFlags, withClient } from '../connection/address.ts'
 import { textIn } from '../connection/replies.ts'
-import { type JsonFlag, plural } from '../local/copying.ts'
+import type { JsonFlag } from '../local/copying.ts'
 import { databaseExit } from '../local/database-errors.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
-import { print, printJson, say } from '../terminal/output.ts'
+import { plural, print, printJson, say } from '../terminal/output.ts'
 import { Progress } from '../terminal/progress.ts'
 
 export interface RejoinFlags extends ClientFlags {

@@ -94,7 +94,3 @@ async function withRunningServer<Result>(
     throw error instanceof RequestError ? exit(exitCodes.failed, error.message) : error
   }
 }
-
-export const entriesOf = (count: number): string => (count === 1 ? '1 entry' : `${count} entries`)
-
-export const plural = (count: number, one: string): string => `${count} ${count === 1 ? one : `${one}s`}`

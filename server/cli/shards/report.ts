@@ -5,8 +5,7 @@ import { type ShardOperation, titleOf } from '../../base/topology/shards/operati
 import { intersectionOf, type Slots, sizeOf } from '../../base/topology/shards/slot-set.ts'
 import type { ShardStatus, ShardsStatus, Transfer } from '../../base/topology/shards/status.ts'
 import { slotCount } from '../../base/topology/slots.ts'
-import { plural } from '../local/copying.ts'
-import { alignedRows, sizeText } from '../terminal/output.ts'
+import { alignedRows, plural, sizeText } from '../terminal/output.ts'
 
 const pictureColumns = 32
 

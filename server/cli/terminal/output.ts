@@ -27,6 +27,10 @@ export function sizeText(bytes: number): string {
   return `${unit === 0 ? size : size.toFixed(1)} ${units[unit]}`
 }
 
+export const entriesOf = (count: number): string => (count === 1 ? '1 entry' : `${count} entries`)
+
+export const plural = (count: number, one: string): string => `${count} ${count === 1 ? one : `${one}s`}`
+
 /** Pads the cells so that they form columns. */
 export function alignedRows(rows: readonly (readonly string[])[]): string[] {
   const widths = rows[0]?.map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0))) ?? []

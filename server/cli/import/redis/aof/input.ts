@@ -2,9 +2,9 @@
 // anything is written, so that none of them acts on the data of the target.
 import { basename } from 'node:path'
 import { headerBytes, isRdb } from '../../../../base/rdb/read-file.ts'
-import { plural } from '../../../../cli/local/copying.ts'
 import { exit, exitCodes } from '../../../../cli/terminal/exit.ts'
 import { Progress } from '../../../../cli/terminal/progress.ts'
+import { plural } from '../../../terminal/output.ts'
 import type { Input } from '../../input.ts'
 import type { Report } from '../../report.ts'
 import { Findings, type RdbOptions } from '../rdb-check.ts'

@@ -1,6 +1,5 @@
 // Display: what a following import prints. With --json each event is one line with an object.
-import { plural } from '../../../../cli/local/copying.ts'
-import { print, printJson, sizeText } from '../../../../cli/terminal/output.ts'
+import { plural, print, printJson, sizeText } from '../../../../cli/terminal/output.ts'
 import { type Comparison, type Difference, dumpedBytesMax } from './comparison.ts'
 
 export type EventName =

@@ -1,6 +1,6 @@
 // Watch: shows the lag of the appliers, compares both sides, and decides when the import may end.
-import { plural } from '../../../../cli/local/copying.ts'
 import { exit, exitCodes, isExit } from '../../../../cli/terminal/exit.ts'
+import { plural } from '../../../terminal/output.ts'
 import type { Applier } from './applier.ts'
 import { compare } from './compare.ts'
 import type { Extent } from './comparison.ts'
