@@ -1,6 +1,7 @@
 // ChangePages: asks one group for pages of changes (CHANGES), on a connection of its own because the server holds the
 // request until there is a change.
 import { encodeToken, onAbort, type ResumePoint } from '../../lib/internal/base.ts'
+import { lacksOption } from '../base/protocol/not-executed.ts'
 import type { ReplyValue } from '../base/protocol/resp-replies.ts'
 import { encodeRequest, type RequestArgument } from '../base/protocol/resp-requests.ts'
 import { listOf, numberOf } from './answers.ts'
@@ -53,7 +54,7 @@ export class ChangePages {
         const error = caught as ClientError
         if (error.reply === 'CROSSSLOT') throw error
         // A server of version 0.2.0 refuses the syntax. It is asked again with the sequence.
-        knowsTokens = !(knowsTokens && error.reply === 'ERR' && /syntax error|SINCE takes/.test(error.message))
+        knowsTokens = !(knowsTokens && lacksOption(error.reply, error.message))
         if (!knowsTokens) continue
         const isPassing = error.code === 'UNREACHABLE' || isTransient(error)
         // Another member may have a longer history, or a later version of varve.

@@ -23,6 +23,7 @@ import {
   Stream,
   type TypedHash
 } from '../../lib/internal/client.ts'
+import { deniesCommand } from '../base/protocol/not-executed.ts'
 import type { ReplyValue } from '../base/protocol/resp-replies.ts'
 import type { RequestArgument } from '../base/protocol/resp-requests.ts'
 import {
@@ -230,7 +231,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     try {
       return (await this.#entries(keys, options)).entries.map((entry) => this.#value(entry?.value, options))
     } catch (error) {
-      if (!(error instanceof ClientError && error.reply === 'NOPERM' && /command/.test(error.message))) throw error
+      if (!(error instanceof ClientError && deniesCommand(error.reply, error.message))) throw error
     }
     // For a user who may not run ENTRIES. MGET cannot tell a collection from a missing key.
     const reply = await this.send(['MGET', ...keys.map((key) => this.#key(key, options))], true, options)

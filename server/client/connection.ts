@@ -2,6 +2,7 @@
 import type { Socket } from 'node:net'
 import { endpointText } from '../base/net/addresses.ts'
 import { withKeepAlive } from '../base/net/keep-alive.ts'
+import { lacksCommand } from '../base/protocol/not-executed.ts'
 import { ReplyError, type ReplyValue } from '../base/protocol/resp-replies.ts'
 import { encodeRequest, type RequestArgument } from '../base/protocol/resp-requests.ts'
 import { Call } from './call.ts'
@@ -173,7 +174,7 @@ export class Connection {
       this.#greetedBy(hello)
       return
     }
-    const isOld = hello.code === 'NOPROTO' || (hello.code === 'ERR' && /unknown command/i.test(hello.message))
+    const isOld = hello.code === 'NOPROTO' || lacksCommand(hello.code, hello.message)
     if (!isOld) throw errorOfReply(hello)
     if (password !== undefined) {
       const authenticated = await this.#ask(['AUTH', user, password])

@@ -1,6 +1,7 @@
 // The errors of the client: one class and a table of codes. docs/server/client.md repeats the table, and a test
 // compares them.
 import { shareClass } from '../../lib/internal/base.ts'
+import { isSlotRefusal } from '../base/protocol/not-executed.ts'
 import type { ReplyError } from '../base/protocol/resp-replies.ts'
 
 export const clientErrorCodes = {
@@ -70,8 +71,7 @@ export const busy = (queueBytesMax: number): ClientError =>
   new ClientError('BUSY', `Over ${queueBytesMax} bytes wait to be sent: await some calls before you make more.`)
 
 /** Whether a shard has refused a request because it does not serve the slot at present. @internal */
-export const isRedirect = ({ reply, message }: ClientError): boolean =>
-  reply === 'MOVED' || reply === 'TRYAGAIN' || (reply === 'CLUSTERDOWN' && message === 'Hash slot not served')
+export const isRedirect = ({ reply, message }: ClientError): boolean => isSlotRefusal(reply, message)
 
 /** Converts the refusal of a call for strings, one of whose keys holds a collection. Other errors stay. @internal */
 export function forStrings(error: unknown, keys: readonly (string | Uint8Array)[]): unknown {

@@ -1,4 +1,6 @@
 // The requests of an `increment` that gives a new key an expiry.
+
+import { lacksOption } from '../base/protocol/not-executed.ts'
 import { numberOf } from './answers.ts'
 import { type DecideOptions, type Deciding, decide } from './decide.ts'
 import { ClientError } from './errors.ts'
@@ -16,7 +18,7 @@ export async function incrementExpiring(
   try {
     return numberOf(await deciding.send(request, false, options))
   } catch (error) {
-    if (!(error instanceof ClientError && error.message.startsWith('APPLY knows no'))) throw error
+    if (!(error instanceof ClientError && lacksOption(error.reply, error.message))) throw error
   }
   // Servers up to 0.3.0 lack that word.
   return decide(

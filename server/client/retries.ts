@@ -5,6 +5,8 @@
 // 3. A write whose connection broke is *in doubt*. If it has a session, it is sent again until the session answers it.
 //    So is an idempotent write.
 // 4. A call that belongs to another shard rejects, and shards/slot-queues.ts takes it there.
+
+import { redirectIn } from '../base/protocol/not-executed.ts'
 import { ReplyError, type ReplyValue } from '../base/protocol/resp-replies.ts'
 import type { Call } from './call.ts'
 import { targetOf } from './endpoints.ts'
@@ -129,10 +131,7 @@ function settleFromSession(call: Call, list: ReplyValue): void {
   else call.resolve(reply)
 }
 
-/** The address in `REDIRECT host:port` or `MOVED slot host:port`. */
-function leaderIn({ code, message }: ReplyError): string | undefined {
-  return code === 'REDIRECT' || code === 'MOVED' ? message.split(' ').at(-1) : undefined
-}
+const leaderIn = ({ code, message }: ReplyError): string | undefined => redirectIn(code, message)?.address
 
 const lostTooOften = (cause: ClientError): ClientError =>
   new ClientError('UNREACHABLE', `The connection was lost ${triesMax} times before an answer came.`, { cause })

@@ -195,7 +195,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/cluster/member': [
     'lib',
     ...internal('base workspace collections store member indexes'),
-    ...base('files net peers topology'),
+    ...base('protocol files net peers topology'),
     ...core('store'),
     ...cluster('raft transport snapshots')
   ],

@@ -3,6 +3,7 @@
 import { writeDigits } from '../../../lib/internal/base.ts'
 import type { BulkStrings } from './bulk-strings.ts'
 import { carriageReturn, lineFeed } from './line-ends.ts'
+import { readOnlyText } from './not-executed.ts'
 import { numberText } from './number-text.ts'
 import { type ErrorCode, type Reply, textValue } from './reply.ts'
 
@@ -213,7 +214,7 @@ function reserve(bytes: number): void {
 
 /** The error codes that Redis clients know. */
 function errorText(code: ErrorCode, message: string): string {
-  if (code === 'NOT_LEADER') return `READONLY You can't write against a read only replica. The leader is ${message}.`
+  if (code === 'NOT_LEADER') return readOnlyText(message)
   if (code === '') return message
   return code === 'NO_LEADER' ? `CLUSTERDOWN ${message}` : `${code} ${message}`
 }

@@ -1,4 +1,6 @@
 // Writes at the member that the user has named. A follower refuses, unless it has `cluster.writes: forward`.
+
+import { readOnlyText } from '../../base/protocol/not-executed.ts'
 import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
 import { isReplyError, type Wire } from './wire.ts'
 
@@ -8,9 +10,7 @@ export async function writeDirectly(wire: Wire, ...request: readonly RequestArgu
   try {
     await wire.call(...request)
   } catch (error) {
-    if (isReplyError(error) && error.word === 'REDIRECT') {
-      error.message = `READONLY You can't write against a read only replica. The leader is ${error.message.split(' ').at(-1)}.`
-    }
+    if (isReplyError(error) && error.word === 'REDIRECT') error.message = readOnlyText(error.message)
     throw error
   }
 }

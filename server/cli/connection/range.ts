@@ -1,6 +1,7 @@
 // Reads key ranges of a server page by page, and formats keys and values as text.
 import { Option } from 'commander'
 import { keyAfter, noBytes, prefixEnd } from '../../../lib/internal/base.ts'
+import { lacksOption } from '../../base/protocol/not-executed.ts'
 import { printable, textOrBase64 } from '../../base/protocol/printable.ts'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
@@ -120,7 +121,7 @@ async function* portionsAt(wire: Wire, key: Buffer, ...options: string[]): Async
 
 /** Whether a server is too old for an option of PAGE. */
 export const isUnknownOption = (error: unknown): boolean =>
-  isReplyError(error) && error.message.includes('syntax error')
+  isReplyError(error) && lacksOption(error.word, error.message)
 
 /** Returns the items of a page that includes collections, unless the server is of a version without them. */
 export async function callPage(wire: Wire, ...words: readonly RequestArgument[]): Promise<readonly ReplyValue[]> {

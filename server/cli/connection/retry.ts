@@ -1,22 +1,11 @@
 // The retry loop of the command line, and the errors that it outlasts: elections, moves of slots and restarts.
 import { setTimeout as sleep } from 'node:timers/promises'
+import { wasNotExecuted } from '../../base/protocol/not-executed.ts'
 import { type Exit, type ExitCode, exit, exitCodes, isExit } from '../terminal/exit.ts'
 import { isReplyError } from './wire.ts'
 
-/** The temporary error replies, and the work that may be repeated after each. */
-const temporaryReplies: Readonly<Record<string, 'any' | 'idempotent'>> = {
-  // The server has executed nothing.
-  MOVED: 'any',
-  TRYAGAIN: 'any',
-  CLUSTERDOWN: 'any',
-  REDIRECT: 'any',
-  READONLY: 'any',
-  NOT_LEADER: 'any',
-  NO_LEADER: 'any',
-  // Other requests of the same work may have been executed, also those after a refused MULTI.
-  BUSY: 'idempotent',
-  TIMEOUT: 'idempotent'
-}
+/** The codes of temporary errors after which a part of the work may have been executed, as after a refused MULTI. */
+const uncertainCodes: readonly string[] = ['BUSY', 'TIMEOUT']
 
 /** An error that `retry` outlasts. It ends the program if the time is over. */
 export const temporaryExit = (message: string, exitCode: ExitCode = exitCodes.failed): Exit =>
@@ -27,8 +16,7 @@ export const isConnectionLost = (error: unknown): boolean => isExit(error) && er
 /** Only idempotent work may be repeated if its outcome is unknown. */
 export function isTemporary(error: unknown, { isIdempotent = false } = {}): boolean {
   if (isExit(error)) return 'isTemporary' in error || (isIdempotent && isConnectionLost(error))
-  const work = isReplyError(error) ? temporaryReplies[error.word] : undefined
-  return work === 'any' || (isIdempotent && work === 'idempotent')
+  return isReplyError(error) && (wasNotExecuted(error.word) || (isIdempotent && uncertainCodes.includes(error.word)))
 }
 
 export interface RetryPolicy {

@@ -1,6 +1,7 @@
 // Connections to all shards of a cluster, with the login and the TLS options of the first one.
 import { fieldsOf } from '../../../lib/internal/base.ts'
 import { endpointText } from '../../base/net/addresses.ts'
+import { lacksCommand } from '../../base/protocol/not-executed.ts'
 import type { OwnedRange, Shard, ShardMap, ShardMember } from '../../base/topology/shards/map.ts'
 import { parseMap, parseRanges } from '../../base/topology/shards/map-parser.ts'
 import { connectionExit, type Exit, exit, exitCodes } from '../terminal/exit.ts'
@@ -31,7 +32,7 @@ export function parseToldMap(text: string): ToldMap {
 export async function mapAt(wire: Wire): Promise<ToldMap | undefined> {
   const reply = await wire.call('VARVE.SHARDS', 'MAP').catch((error: unknown) => {
     // After NOAUTH the next request fails too. Other errors must not make one shard pass for the whole.
-    if (isReplyError(error) && (error.word === 'NOAUTH' || error.message.includes('unknown command'))) return null
+    if (isReplyError(error) && (error.word === 'NOAUTH' || lacksCommand(error.word, error.message))) return null
     throw error
   })
   const text = textIn(reply)

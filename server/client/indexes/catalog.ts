@@ -10,6 +10,7 @@ import {
   type IndexOptions,
   type IndexStatus
 } from '../../../lib/internal/client.ts'
+import { lacksCommand } from '../../base/protocol/not-executed.ts'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
 import type { CallOptions } from '../call.ts'
@@ -179,6 +180,6 @@ export class Catalog {
 }
 
 function explainOldServer(cause: ClientError): never {
-  if (cause.reply !== 'ERR' || !cause.message.startsWith('unknown command')) throw cause
-  throw new ClientError('REFUSED', serverLacksIndexes, { cause, reply: cause.reply })
+  if (!lacksCommand(cause.reply, cause.message)) throw cause
+  throw new ClientError('REFUSED', serverLacksIndexes, { cause, reply: 'ERR' })
 }

@@ -3,6 +3,7 @@
 // knew.
 
 import { type Backoff, backoffMs, sleep, WakeSignal } from '../../../lib/internal/base.ts'
+import { redirectIn } from '../../base/protocol/not-executed.ts'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import { encodeRequest } from '../../base/protocol/resp-requests.ts'
 import { hasTls, mergeMaps, rangeOf, type Shard, type ShardMap, shardOf } from '../../base/topology/shards/map.ts'
@@ -111,7 +112,7 @@ export class Directory {
 
   /** Asks for the map, and resolves when it has changed, or after a pause that grows with `tries`. */
   changed(tries: number, refusal?: ClientError): Promise<unknown> {
-    const address = refusal?.reply === 'MOVED' ? refusal.message.split(' ').at(-1) : undefined
+    const address = refusal && redirectIn(refusal.reply, refusal.message)?.address
     const named =
       address === undefined ? undefined : targetOf(address, this.#tlsFor(this.map?.shards.some(hasTls) !== false))
     if (named !== undefined) void this.#ask(named)

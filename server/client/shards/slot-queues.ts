@@ -7,6 +7,8 @@
 // 3. If the shard answers a later call instead, as after an aborted move, a read is repeated. A write has overtaken the
 //    refused writes, which therefore reject.
 // 4. A barrier holds the later calls that it covers, and with them the rest of their slots' calls.
+
+import { redirectIn } from '../../base/protocol/not-executed.ts'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import { busy, ClientError, closedBefore, isRedirect } from '../errors.ts'
 import type { RoutedRequest, ServerGroup } from '../group.ts'
@@ -153,8 +155,8 @@ export class SlotQueues {
     const isRepeatable = isRead || key !== undefined
     if (error !== undefined && (isRedirect(error) || (error.code === 'CLOSED' && !this.isClosing))) {
       // The server knows better where a command has its keys.
-      const named = error.reply === 'MOVED' ? Number.parseInt(error.message, 10) : Number.NaN
-      const next = named >= 0 ? this.#queueOf(named) : queue
+      const named = redirectIn(error.reply, error.message)?.slot
+      const next = named === undefined ? queue : this.#queueOf(named)
       job.limits.obstacle = next.refusal = error
       if (!isRepeatable) next.refused.add(job)
       this.#hold(next, job)

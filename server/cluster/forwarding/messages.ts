@@ -6,12 +6,13 @@ import { fieldsOf, isCount, isObject } from '../../../lib/internal/base.ts'
 import { encodePeerMessage, formerPeerMessageBytesMax, peerMessageBytesMax } from '../../base/peers/messages.ts'
 import { encodeInChunks, splitReplies } from '../../base/protocol/chunks.ts'
 import type { CommandRequest } from '../../base/protocol/description.ts'
+import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
 import { errorReply, type Reply } from '../../base/protocol/reply.ts'
 import { encodeResp } from '../../base/protocol/resp-encoder.ts'
 import type { ClusterView } from '../../base/topology/view.ts'
 import { databaseIndexes } from '../../core/store/store.ts'
 
-export const refused = errorReply('no leader has taken the write; try again', 'NO_LEADER')
+export const refused = errorReply(noLeaderTexts.notForwarded, 'NO_LEADER')
 
 /** The longest request or answer for a member. */
 export const messageBytesMaxTo = ({ peerMessages }: ClusterView, id: string): number =>

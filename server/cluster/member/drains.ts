@@ -9,6 +9,7 @@
 
 import { type Clock, fieldsOf } from '../../../lib/internal/base.ts'
 import type { PeerCalls } from '../../base/peers/calls.ts'
+import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
 import { ChangeRefused } from '../../base/topology/membership.ts'
 import {
   type ClusterMember,
@@ -136,8 +137,7 @@ export class Drains implements DrainControl {
       const { term } = view
       const before = await this.#committedDrain()
       const after = await decide(before)
-      if (view.term !== term || !store.leadership.isReady)
-        throw new StoreError('NO_LEADER', 'The leader has changed. Try again.')
+      if (view.term !== term || !store.leadership.isReady) throw new StoreError('NO_LEADER', noLeaderTexts.changed)
       if (after !== before)
         await (after === undefined ? store.records.del(recordKey) : store.records.put(recordKey, after))
     })

@@ -1,6 +1,8 @@
 // Leadership: which member leads, as far as this one knows, and the calls that wait until this member may decide. A
 // leader may decide only once the first entry of its term is applied: before that, it does not know all entries committed
 // in earlier terms. Calls that any leader can answer wait in store/leader-queue.ts instead, and are sent to that leader.
+
+import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
 import { StoreError } from '../../core/store/store.ts'
 import { WaitingList } from '../../core/store/waiting-list.ts'
 import { type NodeId, none, type SoftState } from '../raft/types.ts'
@@ -88,7 +90,7 @@ export class Leadership {
   }
 
   tick(): void {
-    this.#waiting.rejectLate(this.#context.nowMs(), 'There has been no leader for 2 s. Try again.')
+    this.#waiting.rejectLate(this.#context.nowMs(), noLeaderTexts.noneInTime)
   }
 
   close(error: Error): void {

@@ -8,6 +8,7 @@
 
 import { type Backoff, backoffMs } from '../../../lib/internal/base.ts'
 import type { IncomingSnapshot, Member } from '../../../lib/internal/member.ts'
+import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
 import { StoreError } from '../../core/store/store.ts'
 import { type LogIndex, type NodeId, none } from '../raft/types.ts'
 import { memberListOf } from './membership/member-list.ts'
@@ -81,7 +82,7 @@ export class TableRepair {
     const now = nowMs()
     const late = this.#waiting.filter(({ sinceMs }) => now - sinceMs >= waitMsMax)
     this.#waiting = this.#waiting.filter((one) => !late.includes(one))
-    for (const { reject } of late) reject(new StoreError('NO_LEADER', unrepaired))
+    for (const { reject } of late) reject(new StoreError('NO_LEADER', noLeaderTexts.unrepaired))
     const isNewLeader = otherLeader() !== this.#asked
     const isDue = now - this.#requestedMs >= backoffMs(this.#requestsInRow, backoff)
     if (!this.#isReceiving && (isNewLeader || isDue)) this.#request(now)
@@ -160,6 +161,3 @@ export class TableRepair {
 /** Whether a read has failed because of a damaged file. */
 export const isDamage = (error: unknown): boolean =>
   error instanceof Error && 'code' in error && error.code === 'VARVE_CORRUPTION'
-
-const unrepaired =
-  'A table of this member is damaged, and the leader has not replaced it within 10 s. Ask another member.'

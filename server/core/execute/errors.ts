@@ -8,6 +8,7 @@
 import { messageOf } from '../../../lib/internal/base.ts'
 import { isRefusal } from '../../../lib/internal/indexes.ts'
 import { keysOf } from '../../base/protocol/description.ts'
+import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
 import { errorReply, type Reply, unanswered, unknownOutcome } from '../../base/protocol/reply.ts'
 import { slotOf } from '../../base/topology/slots.ts'
 import { canAccessRange, NotGranted } from '../auth/access.ts'
@@ -65,7 +66,7 @@ function withoutKeys(message: string): string {
 }
 
 function notLeader(leader: string | undefined, asker: Caller, key?: Key): Reply {
-  if (leader === undefined) return errorReply('the leader is not known', 'NO_LEADER')
+  if (leader === undefined) return errorReply(noLeaderTexts.unknownAddress, 'NO_LEADER')
   // dispatch.ts recognizes the writes to forward by this code.
   if (asker.link.language === 'line' || asker.forwardsWrites) return errorReply(leader, 'NOT_LEADER')
   return rejection(leader, asker, key)

@@ -15,6 +15,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { CacheMiss, type Source } from '../../../lib/internal/base.ts'
 import { Workspace } from '../../../lib/internal/workspace.ts'
+import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
 import { errorReply, type Reply } from '../../base/protocol/reply.ts'
 import { drainingMsMax } from '../commands/base/caller.ts'
 import { isHeavy, isQuery } from '../commands/base/command.ts'
@@ -164,8 +165,7 @@ class SlicedExecution {
       const commit = ({ workspace }: Execution): Promise<void> => {
         const decide = (): void => {
           // The lock does not hold back the writes of another leader.
-          if (store.status().term !== term)
-            throw new StoreError('NO_LEADER', 'The leader changed while the request ran. Send it again.')
+          if (store.status().term !== term) throw new StoreError('NO_LEADER', noLeaderTexts.changedMeanwhile)
           checkIsolation()
         }
         checkCommitSize(workspace)

@@ -2,6 +2,8 @@
 // replicated and part of backups.
 //
 //   functions    {"formatVersion":1,"libraries":[{"name":"locks","code":"#!lua name=locks…","functions":[…]}]}
+
+import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
 import type { Reply } from '../../base/protocol/reply.ts'
 import { type Store, StoreError } from '../store/store.ts'
 import type { Script } from './cache.ts'
@@ -98,7 +100,7 @@ export class Libraries {
       if (status.term !== term || status.role !== 'LEADER') {
         // This call rejects with the address of the new leader, to which the request is then forwarded or redirected.
         await store.decide({ keys: [], decide: () => undefined })
-        throw new StoreError('NO_LEADER', 'The leader has changed. Try again.')
+        throw new StoreError('NO_LEADER', noLeaderTexts.changed)
       }
       await store.records.put(recordKey, { formatVersion, libraries })
       this.#read = undefined

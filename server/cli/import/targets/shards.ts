@@ -6,6 +6,7 @@
 
 import { parseEndpoint } from '../../../base/config/readers.ts'
 import { endpointText } from '../../../base/net/addresses.ts'
+import { leaderInReadOnly, redirectIn } from '../../../base/protocol/not-executed.ts'
 import { ReplyError } from '../../../base/protocol/resp-replies.ts'
 import type { ShardMap } from '../../../base/topology/shards/map.ts'
 import { slotCount, slotOf } from '../../../base/topology/slots.ts'
@@ -176,10 +177,10 @@ export class ShardsTarget implements Target {
     }).catch((error: unknown) => requests.map(() => error))
   }
 
-  /** MOVED ends with the address of the slot's owner, and READONLY with that of the leader. */
+  /** Routes the slot to the member that the error names, if it names one. */
   #follow(slot: number, error: unknown): void {
-    if (!isReplyError(error) || (error.word !== 'MOVED' && error.word !== 'READONLY')) return
-    const address = /(\S+:\d+)\.?$/.exec(error.message)?.[1]
+    if (!isReplyError(error)) return
+    const address = redirectIn(error.word, error.message)?.address ?? leaderInReadOnly(error.word, error.message)
     if (address !== undefined) this.#routes[slot] = address
   }
 

@@ -1,6 +1,7 @@
 // MembershipChanges: the leader proposes the steps of rules.ts, one at a time. All that remains to be done follows from
 // the member list, so the next leader continues where this one stops.
 import type { Member } from '../../../../lib/internal/member.ts'
+import { noLeaderTexts } from '../../../base/protocol/not-executed.ts'
 import { ChangeRefused, type InvitationRequest, type MembershipControl } from '../../../base/topology/membership.ts'
 import { StoreError } from '../../../core/store/store.ts'
 import { isJoint } from '../../raft/membership.ts'
@@ -201,4 +202,4 @@ export class MembershipChanges implements MembershipControl {
   }
 }
 
-const leaderChanged = (): StoreError => new StoreError('NO_LEADER', 'The leader has changed. Try again.')
+const leaderChanged = (): StoreError => new StoreError('NO_LEADER', noLeaderTexts.changed)

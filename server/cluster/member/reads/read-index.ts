@@ -1,6 +1,8 @@
 // ReadIndex: linearizable reads on any member. A read requests the leader's commit index after it began, and waits until
 // that entry is applied here. Only one request is in progress at a time; reads that arrive meanwhile share the next
 // one.
+
+import { noLeaderTexts } from '../../../base/protocol/not-executed.ts'
 import { StoreError } from '../../../core/store/store.ts'
 import type { LogIndex, ReadState } from '../../raft/types.ts'
 
@@ -213,5 +215,5 @@ function waitingSince(sinceMs: number): Waiting {
 }
 
 function rejectExpired(waiting: readonly Waiting[]): void {
-  for (const { reject } of waiting) reject(new StoreError('NO_LEADER', 'The leader has not answered for 2 s.'))
+  for (const { reject } of waiting) reject(new StoreError('NO_LEADER', noLeaderTexts.silent))
 }

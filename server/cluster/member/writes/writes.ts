@@ -13,6 +13,7 @@
 import { CacheMiss, type Source, type Spans } from '../../../../lib/internal/base.ts'
 import { type Batch, batchesOf, bodyOfBatch, emptyBody, type Member } from '../../../../lib/internal/member.ts'
 import { addWrite, type Workspace, type Write } from '../../../../lib/internal/workspace.ts'
+import { noLeaderTexts } from '../../../base/protocol/not-executed.ts'
 import type { Ownership } from '../../../base/topology/shards/ownership.ts'
 import { type IdOf, systemSpace, type Writes } from '../../../core/store/databases.ts'
 import { bytesOf } from '../../../core/store/decisions.ts'
@@ -226,7 +227,7 @@ export class LeaderWrites {
 
   #notReady(): StoreError {
     if (this.#leadership.leader !== 0 && !this.#leadership.isLeader) return this.#leadership.notLeader()
-    return new StoreError('NO_LEADER', 'The cluster has no leader at the moment. Try again.')
+    return new StoreError('NO_LEADER', noLeaderTexts.none)
   }
 
   async #decide(run: (source: Source) => DecidedBatch, mayBlock: boolean): Promise<void> {

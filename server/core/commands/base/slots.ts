@@ -1,5 +1,7 @@
 // What a shard answers to requests for slots that it does not serve. The words are those of Redis Cluster, because clients
 // compare them.
+
+import { handoverText, unownedSlotText } from '../../../base/protocol/not-executed.ts'
 import { errorReply, type Reply, textValue } from '../../../base/protocol/reply.ts'
 import { rangeOf, shardOf, slotsIn } from '../../../base/topology/shards/map.ts'
 import type { Ownership } from '../../../base/topology/shards/ownership.ts'
@@ -10,9 +12,9 @@ import type { Key } from '../../store/store.ts'
 import type { Caller } from './caller.ts'
 
 export const crossSlot = errorReply("Keys in request don't hash to the same slot", 'CROSSSLOT')
-export const tryAgain = errorReply('Slots are being handed over to another shard. Send the request again.', 'TRYAGAIN')
+export const tryAgain = errorReply(handoverText, 'TRYAGAIN')
 export const notLocal = errorReply('Script attempted to access a non local key in a cluster node')
-const noOwner = errorReply('Hash slot not served', 'CLUSTERDOWN')
+const noOwner = errorReply(unownedSlotText, 'CLUSTERDOWN')
 
 /** Refuses a request whose client would take this shard's part of a range for the whole. */
 export const onlyWith = (word: string): Reply =>

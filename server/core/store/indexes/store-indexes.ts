@@ -25,6 +25,7 @@ import {
   touchCatalog
 } from '../../../../lib/internal/indexes.ts'
 import { unsorted, type Workspace, type Write } from '../../../../lib/internal/workspace.ts'
+import { noLeaderTexts } from '../../../base/protocol/not-executed.ts'
 import type { Databases } from '../databases.ts'
 import { type Key, StoreError, systemDatabase } from '../store.ts'
 import { type Catalog, indexSourceOf } from './catalog.ts'
@@ -177,8 +178,7 @@ export class StoreIndexes implements Indexes {
     if (databases.dataFormat < format) yield new CacheMiss(() => databases.prepareFormat(format))
     const isLarge = yield* retried(() => exceedsStep(workspace, database, definition))
     // A sliced execution may outlast its term. An id that it reserved before the next is ready could be taken already.
-    if (member?.leadership.isReady === false)
-      throw new StoreError('NO_LEADER', 'The leader changed while the request ran. Send it again.')
+    if (member?.leadership.isReady === false) throw new StoreError('NO_LEADER', noLeaderTexts.changedMeanwhile)
     if (replaced !== undefined) this.drop(workspace, { record: replaced })
     const spaceName = databases.nameOf(space)
     const record = newRecord(definition, { ...databases.ids.reserve(spaceName), space: spaceName })

@@ -6,6 +6,7 @@
 import { setMaxListeners } from 'node:events'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { acceptsCount, argumentsAt, type Flag, keysOf, wordOf } from '../../../base/protocol/description.ts'
+import { wasNotExecuted, wasScriptNotExecuted } from '../../../base/protocol/not-executed.ts'
 import { ReplyError, type ReplyValue } from '../../../base/protocol/resp-replies.ts'
 import { rangeOf, type ShardMap, shardOf } from '../../../base/topology/shards/map.ts'
 import { slotOf } from '../../../base/topology/slots.ts'
@@ -24,7 +25,10 @@ interface Routed {
   readonly slot: number | undefined
   /** It has no effect and does not wait. A script that only reads can still publish. */
   readonly isRead: boolean
+  readonly isScript: boolean
   reply: ReplyValue
+  /** Whether `reply` says that the command has not run. */
+  isRefused: boolean
 }
 
 /** The request's connection to this member. */
@@ -37,17 +41,14 @@ const retryMs = 50
 /** Covers an election and the handover of slots. */
 const retriesMs = 10_000
 
-/** An error with one of these codes may also be the result of a script that has run, so the text counts too. */
-const isRefused = (reply: ReplyValue): boolean =>
-  isError(reply) &&
-  ((reply.code === 'MOVED' && /^\d+ \S+:\d+$/.test(reply.message)) ||
-    (reply.code === 'CLUSTERDOWN' && /\bleader\b|^Hash slot not served$/.test(reply.message)) ||
-    (reply.code === 'TRYAGAIN' && /^(Slots are being handed over|the shard at) /.test(reply.message)))
+/** Whether the reply says that the command has not run. `isScript`: it may be an error that a script has returned. */
+const isRefusal = (reply: ReplyValue, isScript = false): boolean =>
+  isError(reply) && (isScript ? wasScriptNotExecuted(reply.code, reply.message) : wasNotExecuted(reply.code))
 
 const notRun = new ReplyError('TRYAGAIN the command has not run, because its slot or leader has moved. Send it again.')
 
-const withoutRedirection = (reply: ReplyValue): ReplyValue =>
-  isError(reply) && reply.code === 'MOVED' && isRefused(reply) ? notRun : reply
+const withoutRedirection = (reply: ReplyValue, isRefused: boolean): ReplyValue =>
+  isRefused && isError(reply) && reply.code === 'MOVED' ? notRun : reply
 
 const unrepeatableFlags: readonly Flag[] = ['write', 'may_write', 'script', 'pubsub', 'blocking']
 
@@ -87,11 +88,12 @@ export class ShardRouter implements Runner, AllShards {
       else {
         await this.#runKeyed(keyed.splice(0))
         command.reply = await (forAllShards.get(name)?.(words, this) ?? askOne(this.#here.ask, words))
+        command.isRefused = isRefusal(command.reply, command.isScript)
         await nextTurn()
       }
     }
     await this.#runKeyed(keyed)
-    return all.map(({ reply }) => withoutRedirection(reply))
+    return all.map(({ reply, isRefused }) => withoutRedirection(reply, isRefused))
   }
 
   async transaction(commands: readonly Words[]): Promise<ReplyValue> {
@@ -119,7 +121,8 @@ export class ShardRouter implements Runner, AllShards {
       const slot = key === undefined || key.length > keyBytesMax ? undefined : slotOf(key)
       const flags = command?.flags ?? []
       const isRead = flags.includes('read') && !flags.some((flag) => unrepeatableFlags.includes(flag))
-      all.push({ words, name: command?.name ?? '', slot, isRead, reply: null })
+      const isScript = flags.includes('script')
+      all.push({ words, name: command?.name ?? '', slot, isRead, isScript, reply: null, isRefused: false })
       if (slices.endsWith(key?.length ?? 0)) await nextTurn()
     }
     return all
@@ -143,7 +146,11 @@ export class ShardRouter implements Runner, AllShards {
 
   async #runGroup(id: string | undefined, group: readonly Routed[]): Promise<void> {
     const replies = await this.#on(id, (ask) => ask(group.map(({ words }) => words)))
-    for (const [i, command] of group.entries()) command.reply = isError(replies) ? replies : (replies[i] as ReplyValue)
+    for (const [i, command] of group.entries()) {
+      // A single error comes from the pool, which has then sent none of the commands.
+      command.reply = isError(replies) ? replies : (replies[i] as ReplyValue)
+      command.isRefused = isRefusal(command.reply, command.isScript && !isError(replies))
+    }
   }
 
   #ownerOf(slot: number | undefined): string | undefined {
@@ -162,7 +169,8 @@ export class ShardRouter implements Runner, AllShards {
   async #retrying(attempt: () => Promise<ReplyValue>): Promise<ReplyValue> {
     for (;;) {
       const reply = await attempt()
-      if (!isRefused(reply) || !(await this.#mayRetry())) return withoutRedirection(reply)
+      if (!isRefusal(reply)) return reply
+      if (!(await this.#mayRetry())) return withoutRedirection(reply, true)
     }
   }
 
@@ -179,8 +187,8 @@ const askOne = async (ask: Ask, words: Words): Promise<ReplyValue> => (await ask
 /** The refused commands after which only reads of their slot have run, and those reads. */
 function repeatable(commands: readonly Routed[]): Routed[] {
   const firsts = new Map<number | undefined, number>()
-  for (const [i, { slot, reply, isRead }] of commands.entries()) {
-    if (isRefused(reply)) firsts.set(slot, firsts.get(slot) ?? i)
+  for (const [i, { slot, isRefused, isRead }] of commands.entries()) {
+    if (isRefused) firsts.set(slot, firsts.get(slot) ?? i)
     else if (!isRead) firsts.delete(slot)
   }
   return commands.filter(({ slot }, i) => i >= (firsts.get(slot) ?? commands.length))

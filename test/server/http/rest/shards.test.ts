@@ -50,6 +50,37 @@ test('a command waits for an election', async () => {
   expect(await router.pipeline(wordsOf('INCR a'))).toEqual([1])
 })
 
+test.each([
+  ['INCR a', 'OUTCOME_UNKNOWN the leader gave no reply'],
+  ['INCR a', 'TIMEOUT Slots are being handed over to another shard. Send the request again.'],
+  ['INCR a', 'ERR the leader is not known'],
+  // A script can write, and then return an error with any code.
+  ['EVAL x 1 a', 'CLUSTERDOWN the leader of the team has left'],
+  ['FCALL f 1 a', 'TRYAGAIN the shard at the top is full'],
+  ['EVAL x 1 a', 'TRYAGAIN Slots are being handed over to the players'],
+  ['EVAL x 1 a', 'MOVED to another leader']
+])('%s is not repeated after %s', async (line, text) => {
+  const { router, sent } = routerWith([new ReplyError(text)], [1])
+  expect(await router.pipeline(wordsOf(line))).toEqual([new ReplyError(text)])
+  expect(sent).toHaveLength(1)
+})
+
+test.each([
+  ['INCR a', 'CLUSTERDOWN in other words'],
+  ['INCR a', 'TRYAGAIN in other words'],
+  ['EVAL x 1 a', 'CLUSTERDOWN the leader is not known'],
+  ['EVAL x 1 a', 'MOVED 15495 127.0.0.1:1']
+])('%s is repeated after %s', async (line, text) => {
+  const { router } = routerWith([new ReplyError(text)], [1])
+  expect(await router.pipeline(wordsOf(line))).toEqual([1])
+})
+
+test('a transaction is repeated by the code of its refusal, but not for an error among its replies', async () => {
+  const error = new ReplyError('CLUSTERDOWN in other words')
+  const { router } = routerWith(['OK'], ['QUEUED', error], ['OK'], ['QUEUED', [error]])
+  expect(await router.transaction(wordsOf('EVAL x 1 a'))).toEqual([error])
+})
+
 test('the retries end without a redirection', async () => {
   const { router } = routerWith([moved], [moved], [moved])
   expect(await router.transaction(wordsOf('INCR a'))).toMatchObject(notRun)

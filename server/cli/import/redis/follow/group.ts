@@ -1,6 +1,7 @@
 // Group: a connection to a server, a cluster or one shard of the target, which outlasts restarts and elections.
 
 import { endpointText } from '../../../../base/net/addresses.ts'
+import { lacksCommand } from '../../../../base/protocol/not-executed.ts'
 import type { ReplyValue } from '../../../../base/protocol/resp-replies.ts'
 import type { RequestArgument } from '../../../../base/protocol/resp-requests.ts'
 import type { ShardsStatus } from '../../../../base/topology/shards/status.ts'
@@ -140,6 +141,6 @@ function explained(error: unknown, member: Target): Error {
   const reason = withoutControls(error.message).replace(/\.$/, '')
   if (error.word === importErrors.notApplied || reason.startsWith('Protocol error')) return notApplied(reason)
   if (error.word === 'DUPLICATE') return notApplied(`a write: ${reason}`)
-  if (!reason.startsWith("unknown command 'VARVE.IMPORT'")) return connectionExit(error, member)
+  if (!lacksCommand(error.word, reason) || !reason.includes("'VARVE.IMPORT'")) return connectionExit(error, member)
   return exit(exitCodes.failed, `The target ${endpointText(member)} is no varve, or too old for --follow. Upgrade it.`)
 }

@@ -1,0 +1,84 @@
+// The error replies which say that a command was not executed, so that it may be sent again. varve/client, the command
+// line and the REST API decide with these functions.
+//
+// The code of a reply decides wherever it suffices. Where it does not, the text is in this file. Released servers send
+// these texts and released clients compare them, so they must not change.
+
+/** The codes of the replies that refuse a command because of its slot or the leader. The line protocol has the last two. */
+const refusalCodes: ReadonlySet<string> = new Set([
+  'MOVED',
+  'REDIRECT',
+  'READONLY',
+  'TRYAGAIN',
+  'CLUSTERDOWN',
+  'NOT_LEADER',
+  'NO_LEADER'
+])
+
+/** Whether the server has refused the command without an effect, and it or another member may accept it later. */
+export const wasNotExecuted = (code: string): boolean => refusalCodes.has(code)
+
+/** The text of TRYAGAIN while a slot changes its owner. */
+export const handoverText = 'Slots are being handed over to another shard. Send the request again.'
+
+/** The text of CLUSTERDOWN for a slot without an owner, as in Redis. */
+export const unownedSlotText = 'Hash slot not served'
+
+/** The texts of CLUSTERDOWN with which a member refuses a script for want of a leader. */
+export const noLeaderTexts = {
+  unknownAddress: 'the leader is not known',
+  notForwarded: 'no leader has taken the write; try again',
+  noneKnown: 'no leader is known',
+  none: 'The cluster has no leader at the moment. Try again.',
+  noneInTime: 'There has been no leader for 2 s. Try again.',
+  silent: 'The leader has not answered for 2 s.',
+  changed: 'The leader has changed. Try again.',
+  changedMeanwhile: 'The leader changed while the request ran. Send it again.',
+  unrepaired: 'A table of this member is damaged, and the leader has not replaced it within 10 s. Ask another member.'
+} as const
+
+/**
+ * `wasNotExecuted` for a script on a shard. A script can write and then return an error with any code, so only the
+ * exact replies of a server count. A refusal that is missing here is passed on to the client, which is safe.
+ */
+export function wasScriptNotExecuted(code: string, message: string): boolean {
+  if (code === 'MOVED') return /^\d+ \S+:\d+$/.test(message)
+  if (code === 'TRYAGAIN') return message === handoverText
+  return code === 'CLUSTERDOWN' && [unownedSlotText, ...Object.values(noLeaderTexts)].includes(message)
+}
+
+/** Whether the refusal concerns the slot, so that another member of the same shard would not accept the command either. */
+export const isSlotRefusal = (code: string | undefined, message: string): boolean =>
+  code === 'MOVED' || code === 'TRYAGAIN' || (code === 'CLUSTERDOWN' && message === unownedSlotText)
+
+/** Parses `MOVED slot host:port` and `REDIRECT host:port`. Returns undefined for other replies. */
+export function redirectIn(
+  code: string | undefined,
+  message: string
+): { readonly slot: number | undefined; readonly address: string } | undefined {
+  if (code !== 'MOVED' && code !== 'REDIRECT') return undefined
+  const slot = code === 'MOVED' ? Number.parseInt(message, 10) : Number.NaN
+  return { slot: slot >= 0 ? slot : undefined, address: message.slice(message.lastIndexOf(' ') + 1) }
+}
+
+/** The reply of a follower to a client that follows no redirects. */
+export const readOnlyText = (leader: string): string =>
+  `READONLY You can't write against a read only replica. The leader is ${leader}.`
+
+/** The address of the leader in the reply of `readOnlyText`. Returns undefined for other replies. */
+export const leaderInReadOnly = (code: string, message: string): string | undefined =>
+  code === 'READONLY' ? /(\S+:\d+)\.?$/.exec(message)?.[1] : undefined
+
+// After the following replies, a client sends the request in a form that the server accepts.
+
+/** Whether the server is of a release without the command. */
+export const lacksCommand = (code: string | undefined, message: string): boolean =>
+  code === 'ERR' && /^unknown command/i.test(message)
+
+/** Whether the server is of a release without an option of PAGE, CHANGES or APPLY. */
+export const lacksOption = (code: string | undefined, message: string): boolean =>
+  code === 'ERR' && /^(syntax error|SINCE takes|APPLY knows no)/.test(message)
+
+/** Whether the user may not run the command, as opposed to one of its keys. */
+export const deniesCommand = (code: string | undefined, message: string): boolean =>
+  code === 'NOPERM' && message.includes('command')
