@@ -94,7 +94,7 @@ const rules = [
   ['cli', /^server\/cli\/(habits|program|terminal\/(exit|help-flags|leading-flags|output|paths))$/],
   [
     'slots',
-    /^server\/base\/topology\/(slots|shards\/(health|map|map-parser|move-steps|operation|slot-set|status|suspension))$/
+    /^server\/base\/topology\/(slots|shards\/(health|map|map-parser|move-steps|operation|route-table|slot-set|status|suspension))$/
   ],
   // The tests of the library use these without the server.
   ['virtual-time', /^server\/cli\/simulation\/(scheduler|production\/(engine-time|stepped-disk))$/],

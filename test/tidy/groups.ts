@@ -122,7 +122,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/base/files': [],
   'server/base/net': internal('base'),
   'server/base/peers': internal('base'),
-  'server/base/topology': [...internal('base'), ...base('peers')],
+  'server/base/topology': [...internal('base'), ...base('net peers')],
   'server/base/config': [...internal('base tools'), ...base('net')],
 
   'server/core/backup': ['lib', ...internal('base'), ...base('files')],

@@ -2,7 +2,8 @@
 
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
-import { mergeMaps, rangeOf, type Shard, type ShardMap, shardOf } from '../../base/topology/shards/map.ts'
+import { type Shard, type ShardMap, shardOf } from '../../base/topology/shards/map.ts'
+import { RouteTable } from '../../base/topology/shards/route-table.ts'
 import { slotOf } from '../../base/topology/slots.ts'
 import { mergedPage, shareOf } from '../../client/shards/merged-page.ts'
 import { connectionExit, exit, exitCodes } from '../terminal/exit.ts'
@@ -24,11 +25,11 @@ type Work<T> = (wire: Wire, target: Target) => Promise<T>
 export class ShardRouter {
   readonly #wires = new Map<string, Promise<ShardWire>>()
   #server: Target
-  #map: ShardMap
+  #routes: RouteTable
 
   constructor(server: Target, map: ShardMap) {
     this.#server = server
-    this.#map = map
+    this.#routes = new RouteTable(map)
   }
 
   /** Undefined if the server is no shard. */
@@ -38,7 +39,7 @@ export class ShardRouter {
   }
 
   get map(): ShardMap {
-    return this.#map
+    return this.#routes.map
   }
 
   /** The server of the flags, or the member that has last answered in `atAnyMember`. */
@@ -48,16 +49,16 @@ export class ShardRouter {
 
   /** In the order of their names. */
   get shards(): Shard[] {
-    return this.#map.shards.toSorted((a, b) => (a.name < b.name ? -1 : 1))
+    return this.map.shards.toSorted((a, b) => (a.name < b.name ? -1 : 1))
   }
 
   /** The shards that have slots. */
   get owners(): Shard[] {
-    return this.shards.filter(({ id }) => this.#map.ranges.some(({ shardId }) => shardId === id))
+    return this.shards.filter(({ id }) => this.map.ranges.some(({ shardId }) => shardId === id))
   }
 
   ownerIdOf(key: string): string | undefined {
-    return rangeOf(this.#map.ranges, slotOf(Buffer.from(key)))?.shardId
+    return this.#routes.ownerOf(slotOf(Buffer.from(key)))
   }
 
   /** Repeats the work while a member refuses it because it is not the leader, or does not serve the slot. */
@@ -80,19 +81,19 @@ export class ShardRouter {
 
   /** Runs idempotent work at the first member of any shard that answers. `askMap` reads that member's map. */
   async atAnyMember<T>(askMap: (wire: Wire) => Promise<Membership | undefined>, work: Work<T>): Promise<T> {
-    const members = this.#map.shards.flatMap((shard) => shard.members)
+    const members = this.map.shards.flatMap((shard) => shard.members)
     let failure: unknown
     for (const target of [this.#server, ...members.map((member) => targetOfMember(member, this.#server))]) {
       try {
         return await withTarget(target, async (wire) => {
           const found = await askMap(wire)
-          if (found?.map.id !== this.#map.id || found.map.removedIds.includes(found.ownId))
+          if (found?.map.id !== this.map.id || found.map.removedIds.includes(found.ownId))
             throw exit(
               exitCodes.connection,
               'The server was removed from the sharded cluster. Name a member of another shard.'
             )
           this.#server = target
-          this.#map = found.map
+          this.#routes = new RouteTable(found.map)
           return work(wire, target)
         })
       } catch (error) {
@@ -137,7 +138,7 @@ export class ShardRouter {
   }
 
   #connect(id = ''): Promise<ShardWire> {
-    const [open, shard] = [this.#wires.get(id), shardOf(this.#map, id)]
+    const [open, shard] = [this.#wires.get(id), shardOf(this.map, id)]
     if (open !== undefined) return open
     if (shard === undefined) throw exit(exitCodes.failed, unserved)
     const opening = connectTo(shard, this.#server).then((opened) => {
@@ -151,7 +152,7 @@ export class ShardRouter {
 
   async #learnFrom(wire: Wire): Promise<void> {
     const map = (await mapAt(wire))?.map
-    if (map?.id === this.#map.id) this.#map = mergeMaps(this.#map, map)
+    if (map !== undefined) this.#routes.learn(map)
   }
 }
 

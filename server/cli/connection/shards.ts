@@ -4,6 +4,7 @@ import { endpointText } from '../../base/net/addresses.ts'
 import { lacksCommand } from '../../base/protocol/not-executed.ts'
 import type { OwnedRange, Shard, ShardMap, ShardMember } from '../../base/topology/shards/map.ts'
 import { parseMap, parseRanges } from '../../base/topology/shards/map-parser.ts'
+import { leaderFirst } from '../../base/topology/shards/route-table.ts'
 import { connectionExit, type Exit, exit, exitCodes } from '../terminal/exit.ts'
 import { type ClientFlags, targetOf, withTarget } from './address.ts'
 import { textIn } from './replies.ts'
@@ -55,9 +56,8 @@ export const targetOfMember = (
 
 /** Connects to the last known leader, or else to any member. */
 export async function connectTo(shard: Shard, server: Target): Promise<ShardWire> {
-  const rankOf = ({ id, isOnline }: ShardMember): number => (id === shard.leaderId ? 0 : isOnline ? 1 : 2)
   let fault: Exit | undefined
-  for (const member of shard.members.toSorted((a, b) => rankOf(a) - rankOf(b))) {
+  for (const member of leaderFirst(shard)) {
     const target = targetOfMember(member, server)
     let wire: Wire | undefined
     try {

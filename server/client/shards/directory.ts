@@ -6,8 +6,9 @@ import { type Backoff, backoffMs, sleep, WakeSignal } from '../../../lib/interna
 import { redirectIn } from '../../base/protocol/not-executed.ts'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import { encodeRequest } from '../../base/protocol/resp-requests.ts'
-import { hasTls, mergeMaps, rangeOf, type Shard, type ShardMap, shardOf } from '../../base/topology/shards/map.ts'
+import { hasTls, type Shard, type ShardMap, shardOf } from '../../base/topology/shards/map.ts'
 import { parseMap } from '../../base/topology/shards/map-parser.ts'
+import { leaderFirst, RouteTable } from '../../base/topology/shards/route-table.ts'
 import { slotCount } from '../../base/topology/slots.ts'
 import type { CallOptions } from '../call.ts'
 import { type Target, targetOf, unshardedId } from '../endpoints.ts'
@@ -35,7 +36,6 @@ const addressOf = ({ host, port, socket }: Target): string => socket ?? `${host}
 const mapIn = (reply: ReplyValue): ShardMap => (reply === null ? unshardedMap : parseMap(JSON.parse(String(reply)).map))
 
 export class Directory {
-  map: ShardMap | undefined
   /** Why the latest request for the map has failed. */
   lastError: Error | undefined
   readonly #settings: Settings
@@ -46,6 +46,7 @@ export class Directory {
   /** The addresses that have failed to give this cluster's map since any other gave it. */
   readonly #failed = new Set<string>()
   readonly #closed = new AbortController()
+  #routes: RouteTable | undefined
   #seeds: readonly Target[]
   #homeId: string
   #nextCandidate = 0
@@ -58,6 +59,10 @@ export class Directory {
     this.#homeId = homeId
     this.#seeds = [first, ...settings.targets]
     this.#poll()
+  }
+
+  get map(): ShardMap | undefined {
+    return this.#routes?.map
   }
 
   get openConnections(): number {
@@ -80,7 +85,7 @@ export class Directory {
 
   /** Requests without a slot go to the shard that the client has connected to, for as long as that can be reached. */
   ownerOf(slot: number): ServerGroup | undefined {
-    if (slot !== noSlot) return this.groupOf(rangeOf(this.map?.ranges ?? [], slot)?.shardId)
+    if (slot !== noSlot) return this.groupOf(this.#routes?.ownerOf(slot))
     const ids = this.shardIds
     const isUsable = (id: string): boolean => ids.includes(id) && this.#groups.get(id)?.leader.isDown !== true
     this.#homeId = [this.#homeId, ...ids].find(isUsable) ?? ids[0] ?? this.#homeId
@@ -156,9 +161,7 @@ export class Directory {
 
   /** The leader comes first. */
   #targetsOf(shard: Shard | undefined): Target[] {
-    return (shard?.members ?? [])
-      .toSorted((a, b) => Number(b.id === shard?.leaderId) - Number(a.id === shard?.leaderId))
-      .map(({ host, port, tls }) => ({ host, port, tls: this.#tlsFor(tls) }))
+    return leaderFirst(shard).map(({ host, port, tls }) => ({ host, port, tls: this.#tlsFor(tls) }))
   }
 
   /** Only a client of a Unix socket has not chosen whether to use TLS. */
@@ -225,11 +228,11 @@ export class Directory {
   #learn(told: ShardMap, mayReplace: (knownId: string) => boolean): boolean {
     const known = this.map
     if (known !== undefined && known.id !== told.id && !mayReplace(known.id)) return false
-    const map = known?.id === told.id ? mergeMaps(known, told) : told
+    if (!this.#routes?.learn(told)) this.#routes = new RouteTable(told)
+    const { map } = this.#routes
     this.#failed.clear()
     this.lastError = undefined
     if (JSON.stringify(map) === JSON.stringify(known)) return true
-    this.map = map
     for (const [id, group] of this.#groups) {
       if (shardOf(map, id) === undefined) {
         this.#groups.delete(id)

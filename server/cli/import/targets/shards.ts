@@ -1,14 +1,15 @@
 // ShardsTarget: an import writes each key to the shard of its slot, and functions to all shards.
 //
 // Each slot has at most one unanswered request. Items that arrive meanwhile follow together, as one transaction. So a
-// redirect concerns a whole request, and the writes of a key keep their order while its slot moves. The routes are a
-// table of its own, because a call of ShardRouter for each write takes noticeably more processor time.
+// redirect concerns a whole request, and the writes of a key keep their order while its slot moves. It has connections
+// of its own, because a call of ShardRouter for each write takes noticeably more processor time.
 
 import { parseEndpoint } from '../../../base/config/readers.ts'
 import { endpointText } from '../../../base/net/addresses.ts'
 import { leaderInReadOnly, redirectIn } from '../../../base/protocol/not-executed.ts'
 import { ReplyError } from '../../../base/protocol/resp-replies.ts'
 import type { ShardMap } from '../../../base/topology/shards/map.ts'
+import { RouteTable } from '../../../base/topology/shards/route-table.ts'
 import { slotCount, slotOf } from '../../../base/topology/slots.ts'
 import { itemsIn } from '../../../cli/connection/replies.ts'
 import { isTemporary, retry } from '../../../cli/connection/retry.ts'
@@ -38,8 +39,7 @@ export class ShardsTarget implements Target {
   failure: Failure | undefined
   readonly #server: Server
   readonly #shards: readonly ShardWire[]
-  /** The address for each slot, as host:port. */
-  readonly #routes: string[]
+  readonly #routes: RouteTable
   /** By address, and by the database that they have selected. */
   readonly #wires = new Map<string, Promise<Wire>[]>()
   /** For each slot of a database with an unanswered request, the writes that follow it. */
@@ -54,11 +54,9 @@ export class ShardsTarget implements Target {
     this.#shards = shards
     this.#server = (shards[0] as ShardWire).target
     this.#database = this.#server.database ?? 0
-    this.#routes = new Array<string>(slotCount)
-    for (const { shardId, first, last } of map.ranges) {
-      const { host, port } = shards.find(({ shard }) => shard.id === shardId)?.target ?? this.#server
-      this.#routes.fill(endpointText({ host, port }), first, last + 1)
-    }
+    this.#routes = new RouteTable(map)
+    // The leader that the map names may be down, so the writes begin at the members that have answered.
+    for (const { target } of shards) this.#routes.learnLeader(endpointText(target))
   }
 
   room(): Promise<void> | undefined {
@@ -155,33 +153,29 @@ export class ShardsTarget implements Target {
 
   /** Resolves to the error of each request, if it has one. */
   async #deliver(database: number, slot: number, requests: readonly WriteRequest[]): Promise<readonly unknown[]> {
-    const route = this.#routes[slot] as string
-    try {
-      return await sendTogether(await this.#wireTo(route, database), requests)
-    } catch (error) {
-      if (!isTemporary(error)) return requests.map(() => this.#explained(error, route))
-      this.#follow(slot, error)
-      return this.#deliverAgain(database, slot, requests)
-    }
-  }
-
-  #deliverAgain(database: number, slot: number, requests: readonly WriteRequest[]): Promise<readonly unknown[]> {
-    return retry(retryPolicy, async () => {
-      const route = this.#routes[slot] as string
+    const send = async (): Promise<readonly unknown[]> => {
+      const route = this.#routes.addressOf(slot) ?? endpointText(this.#server)
       try {
         return await sendTogether(await this.#wireTo(route, database), requests)
       } catch (error) {
         this.#follow(slot, error)
         throw this.#explained(error, route)
       }
-    }).catch((error: unknown) => requests.map(() => error))
+    }
+    try {
+      return await send()
+    } catch (error) {
+      // The first repetition has no pause, because a redirect names the member that accepts the requests.
+      const toEach = (last: unknown): unknown[] => requests.map(() => last)
+      return isTemporary(error) ? retry(retryPolicy, send).catch(toEach) : toEach(error)
+    }
   }
 
   /** Routes the slot to the member that the error names, if it names one. */
   #follow(slot: number, error: unknown): void {
     if (!isReplyError(error)) return
     const address = redirectIn(error.word, error.message)?.address ?? leaderInReadOnly(error.word, error.message)
-    if (address !== undefined) this.#routes[slot] = address
+    if (address !== undefined) this.#routes.learnRedirect(slot, address)
   }
 
   #explained(error: unknown, route: string): unknown {

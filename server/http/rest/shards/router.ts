@@ -8,7 +8,8 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import { acceptsCount, argumentsAt, type Flag, keysOf, wordOf } from '../../../base/protocol/description.ts'
 import { wasNotExecuted, wasScriptNotExecuted } from '../../../base/protocol/not-executed.ts'
 import { ReplyError, type ReplyValue } from '../../../base/protocol/resp-replies.ts'
-import { rangeOf, type ShardMap, shardOf } from '../../../base/topology/shards/map.ts'
+import type { ShardMap } from '../../../base/topology/shards/map.ts'
+import { RouteTable } from '../../../base/topology/shards/route-table.ts'
 import { slotOf } from '../../../base/topology/slots.ts'
 import type { ServerView } from '../../../core/commands/base/caller.ts'
 import { keyBytesMax } from '../../../core/store/store.ts'
@@ -54,16 +55,16 @@ const unrepeatableFlags: readonly Flag[] = ['write', 'may_write', 'script', 'pub
 
 export class ShardRouter implements Runner, AllShards {
   readonly #server: ServerView
-  readonly #firstMap: ShardMap
   readonly #here: Here
   readonly #pool: MemberPool
   readonly #borrower: Borrower
+  #knownRoutes: RouteTable
   /** Set by the first refusal. */
   #deadlineMs: number | undefined
 
   constructor(server: ServerView, map: ShardMap, here: Here, pool: MemberPool, borrower: Borrower) {
     this.#server = server
-    this.#firstMap = map
+    this.#knownRoutes = new RouteTable(map)
     this.#here = here
     this.#pool = pool
     this.#borrower = borrower
@@ -72,7 +73,14 @@ export class ShardRouter implements Runner, AllShards {
   }
 
   get map(): ShardMap {
-    return this.#server.cluster?.shards?.map ?? this.#firstMap
+    return this.#routes.map
+  }
+
+  /** The routes by this member's current map. */
+  get #routes(): RouteTable {
+    const map = this.#server.cluster?.shards?.map
+    if (map !== undefined && map !== this.#knownRoutes.map) this.#knownRoutes = new RouteTable(map)
+    return this.#knownRoutes
   }
 
   random(): number {
@@ -154,14 +162,13 @@ export class ShardRouter implements Runner, AllShards {
   }
 
   #ownerOf(slot: number | undefined): string | undefined {
-    return slot === undefined ? undefined : rangeOf(this.map.ranges, slot)?.shardId
+    return slot === undefined ? undefined : this.#routes.ownerOf(slot)
   }
 
   /** A follower serves its own shard only if it forwards writes. It would otherwise run the reads ahead of them. */
   #on<Result>(id: string | undefined, work: (ask: Ask) => Promise<Result>): Promise<Result | ReplyError> {
     const { cluster } = this.#server
-    const shard = shardOf(this.map, id)
-    const leader = shard?.members.find((member) => member.id === shard.leaderId) ?? shard?.members[0]
+    const [leader] = this.#routes.membersOf(id)
     const isHere = id === cluster?.shards?.ownId && (this.#here.takesWrites || leader?.id === cluster?.view.ownId)
     return leader === undefined || isHere ? work(this.#here.ask) : this.#pool.use(leader, this.#borrower, work)
   }

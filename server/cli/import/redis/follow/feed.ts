@@ -2,7 +2,7 @@
 // stored, and continues at the next byte after a broken connection or a failover.
 
 import { ReplyError } from '../../../../base/protocol/resp-replies.ts'
-import { temporaryExit } from '../../../../cli/connection/retry.ts'
+import { isTemporary, temporaryExit } from '../../../../cli/connection/retry.ts'
 import { exit, exitCodes, isExit } from '../../../../cli/terminal/exit.ts'
 import { Download } from '../download.ts'
 import { Lost, SourceConnection } from '../live/connection.ts'
@@ -143,8 +143,7 @@ export class Feed {
 }
 
 /** Whether a server may come back from this. */
-export const isPassing = (error: unknown): error is Error =>
-  isExit(error) && (error.exitCode === exitCodes.connection || 'isTemporary' in error)
+export const isPassing = (error: unknown): error is Error => isExit(error) && isTemporary(error, { isIdempotent: true })
 
 function refusal(connection: SourceConnection, error: ReplyError): Error {
   const fault = `The source ${connection.endpoint} refuses PSYNC (${connection.quote(error)})`

@@ -4,6 +4,8 @@ import { endpointText } from '../../../../base/net/addresses.ts'
 import { lacksCommand } from '../../../../base/protocol/not-executed.ts'
 import type { ReplyValue } from '../../../../base/protocol/resp-replies.ts'
 import type { RequestArgument } from '../../../../base/protocol/resp-requests.ts'
+import type { Shard } from '../../../../base/topology/shards/map.ts'
+import { leaderFirst } from '../../../../base/topology/shards/route-table.ts'
 import type { ShardsStatus } from '../../../../base/topology/shards/status.ts'
 import { itemsIn, textIn } from '../../../../cli/connection/replies.ts'
 import { isTemporary } from '../../../../cli/connection/retry.ts'
@@ -32,13 +34,8 @@ export async function groupsAt(servers: readonly Target[], context: TargetContex
       await using wire = await context.connect(server)
       const shards = (await mapAt(wire))?.map.shards
       if (shards === undefined) return [new Group([server, ...(await membersAt(wire, server))], context)]
-      return shards.map(
-        ({ members }) =>
-          new Group(
-            members.map((one) => targetOfMember(one, server)),
-            context
-          )
-      )
+      const targetsOf = (shard: Shard): Target[] => leaderFirst(shard).map((member) => targetOfMember(member, server))
+      return shards.map((shard) => new Group(targetsOf(shard), context))
     } catch (error) {
       fault ??= connectionExit(error, server)
     }
