@@ -160,7 +160,7 @@ async function run(file: string, flags: ImportFlags): Promise<void> {
   if (flags.compare !== undefined && !flags.follow && !flags.finish)
     throw exit(exitCodes.usage, '--compare needs --follow or --finish.')
   if (isServerUrl(file) && (flags.follow || flags.finish || flags.detach))
-    return (await import('./import/redis/follow/command.ts')).follow(file, flags)
+    return (await import('./import/redis/follow/import.ts')).follow(file, flags)
   if (flags.space !== undefined && flags.dir === undefined) {
     throw exit(exitCodes.usage, spaceNeedsDirectory)
   }

@@ -1,5 +1,7 @@
 // Attempt: the tasks that follow the source from one state of the target on. The first error ends all of them.
 import { setTimeout } from 'node:timers/promises'
+import { isTemporary } from '../../../connection/retry.ts'
+import { isExit } from '../../../terminal/exit.ts'
 
 /** Ends an attempt, after which the next one reads the state of the target again. Its message is a clause. */
 export class Restart extends Error {
@@ -14,6 +16,9 @@ export class Restart extends Error {
 
 /** Another process has claimed the target. */
 export class TakenOver extends Error {}
+
+/** Whether a server may come back from this. */
+export const isPassing = (error: unknown): error is Error => isExit(error) && isTemporary(error, { isIdempotent: true })
 
 /** The pause before a lost server is tried again. */
 export const reconnectMs = 200

@@ -1,19 +1,47 @@
-// Chooses the keys for a comparison: those of the source, and those of the target that the source seems to lack.
+// Compares the source with the target. It takes the keys of the source, and those of the target that the source seems
+// to lack.
+//
+// Both sides are read at the same offset, so the result is exact even for a key that is written all the time. A script
+// reads the keys and the offset at the source in one step. The applier stops at that offset until the target has been
+// read.
 
+import { createHash } from 'node:crypto'
+import { stringify } from 'safe-stable-stringify'
+import { itemsOf, type StreamElement } from '../../../../../lib/internal/collections.ts'
 import { ReplyError, type ReplyValue } from '../../../../base/protocol/resp-replies.ts'
+import { jsonTypeName } from '../../../../base/rdb/json/read-document.ts'
 import { allSlots, maskOf, parseSlots } from '../../../../base/topology/shards/slot-set.ts'
 import { slotOf } from '../../../../base/topology/slots.ts'
-import { printable } from '../../../../cli/connection/range.ts'
-import { itemsIn } from '../../../../cli/connection/replies.ts'
+import { type Expiring, releasedTime } from '../../../../core/store/import-record.ts'
+import { printable } from '../../../connection/range.ts'
+import { itemsIn } from '../../../connection/replies.ts'
+import { temporaryExit } from '../../../connection/retry.ts'
+import { plural, sizeText } from '../../../terminal/output.ts'
 import { SourceConnection } from '../live/connection.ts'
 import { keyCountsOf, pagesOfKeys } from '../live/keys.ts'
 import { infoIn } from '../live/nodes.ts'
-import type { Applier } from './applier.ts'
+import type { Applier } from './apply.ts'
 import type { Attempt } from './attempt.ts'
-import { compareKeys, type Sides } from './compare-keys.ts'
-import type { Comparison, Extent } from './comparison.ts'
-import type { Group } from './group.ts'
-import type { Writers } from './writers.ts'
+import type { Display } from './display.ts'
+import { elementsOf, valueOfDump } from './requests.ts'
+import type { Group, Writers } from './target.ts'
+
+type Difference = 'missing' | 'extra' | 'type' | 'expiry' | 'value'
+
+export type Extent = 'sample' | 'full'
+
+interface Comparison {
+  readonly extent: Extent
+  keys: number
+  /** The keys of which only the type, the length and the expiry time were compared. */
+  largeKeys: number
+  differences: number
+  /** The first differences. */
+  readonly examples: { readonly database: number; readonly key: string; readonly difference: Difference }[]
+}
+
+/** DUMP of a larger key would block the source for too long. */
+const dumpedBytesMax: number = 16 * 2 ** 20
 
 /** For each database of each master and each shard. */
 const sampleKeys = 1_000
@@ -44,7 +72,7 @@ export async function compare(
         await ask(sides.source, 'SELECT', database)
         const isWhole = extent === 'full' || (sides.counts.get(database) ?? 0) <= sampleKeys
         const pages = isWhole ? pagesOfKeys(sides.source, pageKeys) : [await randomKeys(sides.source)]
-        for await (const keys of pages) await add(result, keys, sides)
+        for await (const keys of pages) await addKeys(result, keys, sides)
       }
       for (const { group } of writers.all) await addExtraKeys(result, keysOfTarget(group, database, extent), all)
     }
@@ -98,7 +126,7 @@ async function addExtraKeys(result: Comparison, pages: AsyncIterable<readonly Bu
     for (const [at, sides] of all.entries()) {
       const keys = page.filter((key) => masks[at]?.[slotOf(key)])
       const replies = await sides.source.callAll(keys.map((key) => ['EXISTS', key]))
-      await add(
+      await addKeys(
         result,
         keys.filter((_, i) => replies[i] !== 1),
         sides
@@ -107,7 +135,7 @@ async function addExtraKeys(result: Comparison, pages: AsyncIterable<readonly Bu
   }
 }
 
-async function add(result: Comparison, keys: readonly Buffer[], sides: Sides): Promise<void> {
+async function addKeys(result: Comparison, keys: readonly Buffer[], sides: Sides): Promise<void> {
   for (let at = 0; at < keys.length; ) {
     for (const { key, difference, isLarge } of await compareKeys(keys.slice(at, at + 2 * pageKeys), sides)) {
       at++
@@ -117,4 +145,178 @@ async function add(result: Comparison, keys: readonly Buffer[], sides: Sides): P
         result.examples.push({ database: sides.database, key: printable(key), difference })
     }
   }
+}
+
+const clauses: Readonly<Record<Difference, string>> = {
+  missing: 'is missing in the target',
+  extra: 'is only in the target',
+  type: 'has another type',
+  expiry: 'has another expiry time',
+  value: 'has another value'
+}
+
+export function showComparison(comparison: Comparison, display: Display): void {
+  const { extent, keys, largeKeys, differences, examples } = comparison
+  const none = largeKeys === 0 ? 'no differences' : 'no differences in the parts that were read'
+  const outcome = differences === 0 ? none : plural(differences, 'difference')
+  const lines = [`Compared ${extent === 'full' ? 'all' : 'a sample of'} ${plural(keys, 'key')}: ${outcome}.`]
+  for (const one of examples) lines.push(`  "${one.key}" in database ${one.database} ${clauses[one.difference]}.`)
+  if (largeKeys > 0)
+    lines.push(
+      `Of ${plural(largeKeys, 'key')} over ${sizeText(dumpedBytesMax)}, only type, length and expiry were compared.`
+    )
+  display.notice('compared', lines.join('\n'), comparison)
+}
+
+interface Verdict {
+  readonly key: Buffer
+  readonly difference: Difference | undefined
+  /** Whether the length has taken the place of the value. */
+  readonly isLarge: boolean
+}
+
+interface Sides {
+  readonly attempt: Attempt
+  readonly applier: Applier
+  /** It has selected the database. */
+  readonly source: SourceConnection
+  readonly database: number
+  readonly writers: Writers
+}
+
+const pageBytes = 2 ** 20
+
+// The keys are passed as arguments, because Redis Cluster refuses declared keys of different slots.
+const script = `
+local lengths = {string = 'STRLEN', hash = 'HLEN', list = 'LLEN', set = 'SCARD', zset = 'ZCARD', stream = 'XLEN'}
+local rows, bytes = {}, 0
+for i, key in ipairs(ARGV) do
+  local kind, size = redis.call('TYPE', key).ok, redis.call('MEMORY', 'USAGE', key) or 0
+  local read = size > ${dumpedBytesMax} and lengths[kind] or 'DUMP'
+  rows[i] = {kind, math.min(redis.call('PEXPIRETIME', key), ${Number.MAX_SAFE_INTEGER}), redis.call(read, key), read}
+  bytes = bytes + size
+  if bytes > ${pageBytes} then break end
+end
+return {redis.call('INFO', 'replication'), redis.call('TIME'), rows}`
+
+/** The type, the expiry time, and the payload or length. At the source, the command that gave the last follows. */
+type Row = readonly ReplyValue[]
+
+/** Returns the verdicts on the first keys, at least one. */
+async function compareKeys(keys: readonly Buffer[], sides: Sides): Promise<Verdict[]> {
+  const { nowMs, rows, targetRows } = await readBoth(keys, sides)
+  return rows.map((row, at) => ({
+    key: keys[at] as Buffer,
+    difference: differenceOf(row, targetRows[at] as Row, nowMs),
+    isLarge: typeof row[2] === 'number'
+  }))
+}
+
+async function readBoth(keys: readonly Buffer[], { attempt, applier, source, database, writers }: Sides) {
+  const { feed } = applier
+  // What has been received is before the offset that the script will see.
+  applier.offsetMax = feed.offset
+  try {
+    const reply = await source.call('EVAL_RO', script, 0, ...keys)
+    if (reply instanceof ReplyError) throw source.refusal('the script of the comparison', reply)
+    const [text = null, time, all] = itemsIn(reply)
+    const [info, rows] = [infoIn(text), itemsIn(all).map(itemsIn)]
+    const hasFailedOver = (): boolean => info.get('master_replid') !== feed.id
+    applier.offsetMax = Number(info.get('master_repl_offset'))
+    await attempt.until(() => hasFailedOver() || feed.storedOffset() >= applier.offsetMax)
+    if (hasFailedOver()) throw temporaryExit('The source has had a failover.')
+    const targetRows: Row[] = []
+    const reads = writers.all.map(async (writer) => {
+      const own = [...keys.slice(0, rows.length).entries()].filter(([, key]) => writers.ownerOf(key) === writer)
+      const requests = own.flatMap(([at, key]) => ['TYPE', 'PEXPIRETIME', readOf(rows[at])].map((name) => [name, key]))
+      const replies = await writer.group.read(database, requests)
+      for (const [i, [at]] of own.entries()) targetRows[at] = replies.slice(3 * i, 3 * i + 3)
+    })
+    await Promise.all(reads)
+    const [seconds = 0, microseconds = 0] = itemsIn(time).map((word) => Number(String(word)))
+    return { nowMs: seconds * 1000 + microseconds / 1000, rows, targetRows }
+  } finally {
+    applier.offsetMax = Number.POSITIVE_INFINITY
+  }
+}
+
+/** The source must not choose any command for the target. */
+const readOf = (row: Row | undefined): string => /^((STR|[HLX])LEN|[SZ]CARD)$/.exec(String(row?.[3]))?.[0] ?? 'DUMP'
+
+type Content = Readonly<Record<'type' | 'expiry' | 'value', string | number>> | undefined
+
+/** What has expired by the clock of the source counts as missing, because its deletion may not have been sent yet. */
+function contentOf(
+  [type, time, read]: Row,
+  nowMs: number,
+  realTime: (ms: number, of: Expiring) => number,
+  isDocument: boolean
+): Content {
+  const expiry = realTime(Number(time), 'key')
+  if (expiry !== -1 && expiry <= nowMs) return undefined
+  if (isDocument && Buffer.isBuffer(read))
+    return { type: String(type).replace(jsonTypeName, 'string'), expiry, value: documentDigestOf(read) }
+  const value = Buffer.isBuffer(read) ? digestOf(read, nowMs, (ms) => realTime(ms, 'field')) : String(read)
+  return value === undefined ? undefined : { type: String(type), expiry, value }
+}
+
+export function differenceOf(sourceRow: Row, targetRow: Row, nowMs: number): Difference | undefined {
+  const isDocument = String(sourceRow[0]) === jsonTypeName
+  const source = contentOf(sourceRow, nowMs, (ms) => ms, isDocument)
+  const target = contentOf(targetRow, nowMs, releasedTime, isDocument)
+  if (source === undefined) return target && 'extra'
+  if (target === undefined) return 'missing'
+  return (['type', 'expiry', 'value'] as const).find((what) => source[what] !== target[what])
+}
+
+/** A shorter string is compared faster than it is hashed. */
+const plainBytesMax = 4_096
+
+/**
+ * A text that is equal for equal values; undefined if all fields have expired by `nowMs`. `realTime` is applied to the
+ * expiry times of fields.
+ */
+function digestOf(payload: Buffer, nowMs: number, realTime: (timeMs: number) => number): string | undefined {
+  const value = valueOfDump(payload)
+  if (Buffer.isBuffer(value) && value.length <= plainBytesMax) return `=${value.toString('latin1')}`
+  const digest = createHash('sha256')
+  if (Buffer.isBuffer(value)) return digest.update(value).digest('hex')
+  const texts: string[] = []
+  for (const element of elementsOf(value)) {
+    // Redis does not replicate each consumer that has no pending entries.
+    if ('kind' in element && element.kind === 'consumer') continue
+    const expiresAt = 'expiresAt' in element && element.expiresAt !== undefined ? realTime(element.expiresAt) : Infinity
+    const items = itemsOf('kind' in element ? replicatedPart(element) : element)
+    if (expiresAt > nowMs) texts.push(`${items.map(textOf).join('')}${expiresAt};`)
+  }
+  if (texts.length === 0 && value.type === 'hash') return undefined
+  for (const text of value.type === 'list' ? texts : texts.sort()) digest.update(text, 'latin1')
+  return digest.digest('hex')
+}
+
+/**
+ * `digestOf` for a JSON document. RedisJSON reorders members when it removes one, rewrites numbers, and may print an
+ * array of floats with the digits of 32 bits. So none of that counts.
+ */
+function documentDigestOf(payload: Buffer): string {
+  const rounded = (_: string, value: unknown): unknown =>
+    typeof value === 'number' && !Number.isSafeInteger(value) ? Math.fround(value) : value
+  try {
+    const json: unknown = JSON.parse(String(valueOfDump(payload)), rounded)
+    return createHash('sha256')
+      .update(String(stringify(json)))
+      .digest('hex')
+  } catch (error) {
+    if (error instanceof SyntaxError) return 'no JSON'
+    throw error
+  }
+}
+
+const textOf = (item: Buffer | number): string =>
+  typeof item === 'number' ? `${item},` : `${item.length}:${item.toString('latin1')}`
+
+/** Without the statistics of groups, in which the replicas of Redis differ from their master too. */
+function replicatedPart(element: StreamElement): StreamElement {
+  if (element.kind === 'group') return { ...element, entriesRead: undefined }
+  return element.kind === 'pending' ? { ...element, deliveredAt: 0, deliveries: 0n } : element
 }

@@ -1,8 +1,7 @@
 // Display: what a following import prints. With --json each event is one line with an object.
 import { plural, print, printJson, sizeText } from '../../../../cli/terminal/output.ts'
-import { type Comparison, type Difference, dumpedBytesMax } from './comparison.ts'
 
-export type EventName =
+type EventName =
   | 'copying'
   | 'copied'
   | 'resumed'
@@ -14,7 +13,7 @@ export type EventName =
   | 'replaced'
   | 'warning'
 
-export interface Status {
+interface Status {
   readonly lagMs: number
   readonly lagBytes: number
   readonly writesPerSecond: number
@@ -22,13 +21,6 @@ export interface Status {
   readonly ready: boolean
 }
 
-const clauses: Readonly<Record<Difference, string>> = {
-  missing: 'is missing in the target',
-  extra: 'is only in the target',
-  type: 'has another type',
-  expiry: 'has another expiry time',
-  value: 'has another value'
-}
 /** A log gets every tenth status, and each cause of a wait once in this time. */
 const statusesPerLine = 10
 const repeatMs = 10_000
@@ -60,19 +52,6 @@ export class Display {
     if (this.#isJson) printJson({ event: 'status', ...status })
     else if (this.#hasOpenLine) process.stdout.write(`${eraseLine}${line}`)
     else if (this.#statuses++ % statusesPerLine === 0) print(line)
-  }
-
-  comparison(comparison: Comparison): void {
-    const { extent, keys, largeKeys, differences, examples } = comparison
-    const none = largeKeys === 0 ? 'no differences' : 'no differences in the parts that were read'
-    const outcome = differences === 0 ? none : plural(differences, 'difference')
-    const lines = [`Compared ${extent === 'full' ? 'all' : 'a sample of'} ${plural(keys, 'key')}: ${outcome}.`]
-    for (const one of examples) lines.push(`  "${one.key}" in database ${one.database} ${clauses[one.difference]}.`)
-    if (largeKeys > 0)
-      lines.push(
-        `Of ${plural(largeKeys, 'key')} over ${sizeText(dumpedBytesMax)}, only type, length and expiry were compared.`
-      )
-    this.notice('compared', lines.join('\n'), comparison)
   }
 
   endLine(): void {

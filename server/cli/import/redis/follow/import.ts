@@ -7,23 +7,78 @@
 //   copying     the snapshots are being written; the next attempt begins anew
 //   following   the record has the position in the stream of each master
 //   ending      the expiry times are being released; the next attempt completes that, without the source
+
 import { randomUUID } from 'node:crypto'
+import type { Socket } from 'node:net'
 import { endpointText } from '../../../../base/net/addresses.ts'
-import type { Target } from '../../../../cli/connection/wire.ts'
-import { capital, exit, exitCodes } from '../../../../cli/terminal/exit.ts'
+import { MemorySocket } from '../../../../base/net/memory-socket.ts'
+import { refuseShard } from '../../../../cluster/shards/copies/directory.ts'
 import type { ImportRecord } from '../../../../core/store/import-record.ts'
+import { DatabaseStore } from '../../../../core/store/stand-alone.ts'
+import { Server } from '../../../../start/server.ts'
+import { type ClientFlags, targetOf } from '../../../connection/address.ts'
+import { type Target, Wire } from '../../../connection/wire.ts'
+import { withDirectory } from '../../../local/directory.ts'
+import { capital, exit, exitCodes, isExit } from '../../../terminal/exit.ts'
+import { plural } from '../../../terminal/output.ts'
+import { downloadDirectory } from '../download.ts'
 import { keyCountsOf } from '../live/keys.ts'
 import { type Info, infoIn } from '../live/nodes.ts'
-import { Applier } from './applier.ts'
-import { Attempt, Restart, reconnectMs, TakenOver } from './attempt.ts'
-import type { Extent } from './comparison.ts'
-import { copy } from './copy.ts'
-import { backlogGone, Feed, isPassing, type SourceContext, slotsMoved } from './feed.ts'
-import { type Group, groupsAt, type TargetContext } from './group.ts'
-import { canContinue, knowsStream, type Master, type Position } from './masters.ts'
-import { Watch } from './watch.ts'
-import { heartbeatMs, stateOf, Writer } from './writer.ts'
-import { Writers } from './writers.ts'
+import { type SourceFlags, sourceOf } from '../live/source.ts'
+import { Applier, copy } from './apply.ts'
+import { Attempt, isPassing, Restart, reconnectMs, TakenOver } from './attempt.ts'
+import { compare, type Extent, showComparison } from './compare.ts'
+import { Display } from './display.ts'
+import {
+  backlogGone,
+  canContinue,
+  Feed,
+  knowsStream,
+  type Master,
+  Masters,
+  type Position,
+  type SourceContext,
+  slotsMoved
+} from './source.ts'
+import { type Group, groupsAt, heartbeatMs, stateOf, type TargetContext, Writer, Writers } from './target.ts'
+
+type Flags = FollowFlags & ClientFlags & SourceFlags & { readonly dir?: string }
+
+/**
+ * Starts a following import from the flags of `varve import`. A directory is written through a server in this process.
+ */
+export async function follow(url: string, flags: Flags): Promise<void> {
+  const source = await sourceOf(url, flags)
+  if (source.database !== undefined)
+    throw exit(exitCodes.usage, `--follow imports all databases: leave /${source.database} out of the URL.`)
+  const run = async (server: Target, connect: (target: Target) => Promise<Wire>): Promise<void> => {
+    const [{ path: directory, remove }, display] = [downloadDirectory(), new Display(flags.json === true)]
+    try {
+      await new FollowingImport(server, flags, { masters: new Masters(source), display, directory, connect }).run()
+    } finally {
+      display.endLine()
+      remove()
+    }
+  }
+  const { dir } = flags
+  if (dir === undefined) return run(await targetOf(flags), Wire.connect)
+  await withDirectory(dir, false, async (db) => {
+    await refuseShard(db)
+    if (db.stats().shared !== undefined)
+      throw exit(exitCodes.failed, `--follow needs ${dir} for itself. End the processes that share it.`)
+  })
+  await using store = await DatabaseStore.open(dir)
+  const server = Server.withoutListener({ store })
+  try {
+    await run({ host: '', port: 0, socket: dir }, async () => {
+      const pair = MemorySocket.pair()
+      server.accept(pair.server, 'memory')
+      return new Wire(pair.client as unknown as Socket)
+    })
+  } finally {
+    await server.stop()
+  }
+}
 
 export interface FollowFlags {
   readonly follow?: boolean
@@ -40,7 +95,7 @@ const recordsOf = (groups: readonly Group[]): Promise<Records> => Promise.all(gr
 const areEmpty = async (groups: readonly Group[]): Promise<boolean> =>
   (await Promise.all(groups.map((group) => group.isEmpty()))).every(Boolean)
 
-export class FollowingImport {
+class FollowingImport {
   readonly #flags: FollowFlags
   readonly #shared: Omit<Context, 'attempt'>
   /** The beginning of the owners of this process. */
@@ -218,5 +273,103 @@ async function awaitOwner(groups: readonly Group[], masters: readonly Master[], 
     if (last !== '') context.display.notice('waiting', 'Waiting for the running import to catch up.')
     last = batches
     changedMs = performance.now()
+  }
+}
+
+const statusMs = 1_000
+const readyLagMsMax = 1_000
+const compareMs = 60_000
+const retryMs = 5_000
+
+/** Shows the lag of the appliers, compares both sides, and decides when the import may end. */
+class Watch {
+  readonly #appliers: readonly Applier[]
+  readonly #writers: Writers
+  readonly #context: SourceContext
+  #isEqual = false
+  #isOver = false
+
+  constructor(appliers: readonly Applier[], writers: Writers, context: SourceContext) {
+    this.#appliers = appliers
+    this.#writers = writers
+    this.#context = context
+    context.attempt.spawn(() => this.#showStatus())
+  }
+
+  /** Samples follow a full comparison that has found no difference. */
+  async forever(first: Extent | 'none'): Promise<never> {
+    const { attempt, display } = this.#context
+    for (let extent = first; ; ) {
+      do await this.#catchUp()
+      while (this.#lagMs > readyLagMsMax)
+      try {
+        const wasEqual = this.#isEqual
+        this.#isEqual = await this.#compare(extent)
+        // The next sample would probably miss the keys that differ.
+        if (extent !== 'none') extent = this.#isEqual ? 'sample' : 'full'
+        if (this.#isEqual && !wasEqual)
+          display.notice(
+            'ready',
+            'Ready to switch: stop the writers of the source, then run this import with --finish.'
+          )
+        await attempt.sleep(compareMs)
+      } catch (error) {
+        attempt.check()
+        if (!isExit(error)) throw error
+        display.notice('warning', `The sides were not compared. ${error.message}`)
+        await attempt.sleep(isPassing(error) ? retryMs : compareMs)
+      }
+    }
+  }
+
+  /** Resolves when the target has caught up and is equal. Nothing more is applied then. */
+  async untilEqual(extent: Extent | 'none'): Promise<void> {
+    await this.#catchUp()
+    const before = this.#sum(({ clientWrites }) => clientWrites)
+    if (!(await this.#compare(extent)))
+      throw exit(
+        exitCodes.failed,
+        'The sides differ, so the import has not ended. --follow resumes it, and --finish --compare none ends it all the same.'
+      )
+    await this.#catchUp()
+    for (const applier of this.#appliers) applier.offsetMax = 0
+    this.#isOver = true
+    const writes = this.#sum(({ clientWrites }) => clientWrites) - before
+    const message = `The source has had ${plural(writes, 'write')} during --finish. Its later writes are not imported.`
+    if (writes > 0) this.#context.display.notice('warning', message, { writes })
+  }
+
+  get #lagMs(): number {
+    return Math.max(...this.#appliers.map(({ lag }) => lag.ms))
+  }
+
+  #sum(count: (applier: Applier) => number): number {
+    return this.#appliers.reduce((sum, applier) => sum + count(applier), 0)
+  }
+
+  #catchUp(): Promise<unknown> {
+    return Promise.all(this.#appliers.map(({ lag }) => lag.catchUp()))
+  }
+
+  async #compare(extent: Extent | 'none'): Promise<boolean> {
+    if (extent === 'none') return true
+    const comparison = await compare(extent, this.#appliers, this.#writers, this.#context.attempt)
+    showComparison(comparison, this.#context.display)
+    return comparison.differences === 0
+  }
+
+  async #showStatus(): Promise<void> {
+    for (const { attempt, display } = this.#context; ; ) {
+      const [before, startMs] = [this.#sum(({ writes }) => writes), performance.now()]
+      await attempt.sleep(statusMs)
+      if (this.#isOver) return
+      const [count, lagMs] = [this.#sum(({ writes }) => writes) - before, this.#lagMs]
+      display.status({
+        lagMs,
+        lagBytes: this.#sum(({ lag }) => lag.bytes),
+        writesPerSecond: Math.round((1000 * count) / (performance.now() - startMs)),
+        ready: this.#isEqual && lagMs <= readyLagMsMax
+      })
+    }
   }
 }

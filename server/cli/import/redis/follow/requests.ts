@@ -1,15 +1,17 @@
 // Turns the keys of a snapshot and the commands of the stream into requests for the target, with held expiry times
 // (store/import-record.ts). Redis 7.0 and later send all of these times as milliseconds since 1970.
-import { noBytes } from '../../../../../lib/internal/base.ts'
+import { atOnce, noBytes } from '../../../../../lib/internal/base.ts'
+import type { AnyElement } from '../../../../../lib/internal/collections.ts'
 import { type Arguments, type CommandRequest, wordOf } from '../../../../base/protocol/description.ts'
-import { RdbFault } from '../../../../base/rdb/fault.ts'
+import { malformed, RdbFault } from '../../../../base/rdb/fault.ts'
+import { bytesOf, RdbInput } from '../../../../base/rdb/input.ts'
+import { type RdbCollection, readValue, typeIn } from '../../../../base/rdb/read-value.ts'
 import { printable } from '../../../../cli/connection/range.ts'
 import { type Exit, exit, exitCodes } from '../../../../cli/terminal/exit.ts'
 import { type Expiring, heldTime, isHeld } from '../../../../core/store/import-record.ts'
 import { type FileEntry, shown } from '../../entry.ts'
 import { requestsOf } from '../../targets/server.ts'
 import { type RdbVersion, translate } from '../aof/translate.ts'
-import { elementsOf, valueOfDump } from './dumps.ts'
 
 export const notApplied = (what: string): Exit =>
   exit(
@@ -96,4 +98,18 @@ function restoring(request: CommandRequest): readonly CommandRequest[] {
   } catch (error) {
     throw error instanceof RdbFault ? refusalOf(request, error.message) : error
   }
+}
+
+const footerBytes = 10
+const valueBytesMax = 512 * 2 ** 20
+
+/** @throws RdbFault */
+export function valueOfDump(payload: Buffer): Buffer | RdbCollection {
+  if (payload.length <= footerBytes) malformed('its payload is too short')
+  const input = new RdbInput(bytesOf(payload.subarray(0, -footerBytes)), { bytesMax: valueBytesMax })
+  return readValue(input, typeIn(payload.readUInt16LE(payload.length - footerBytes), input.byte()))
+}
+
+export function* elementsOf(value: RdbCollection): Generator<AnyElement> {
+  while (!value.isRead) yield* atOnce(value.read())
 }

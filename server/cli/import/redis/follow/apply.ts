@@ -1,0 +1,201 @@
+// Applies the data of the source to the target: first the snapshot of each master, and then its replication stream.
+import { randomUUID } from 'node:crypto'
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
+import { endpointText } from '../../../../base/net/addresses.ts'
+import type { CommandRequest } from '../../../../base/protocol/description.ts'
+import { exit, exitCodes, isExit } from '../../../terminal/exit.ts'
+import { plural } from '../../../terminal/output.ts'
+import { Progress } from '../../../terminal/progress.ts'
+import { isLastPart } from '../../entry.ts'
+import type { Input } from '../../input.ts'
+import { isEntry } from '../../read.ts'
+import { Report } from '../../report.ts'
+import type { RdbVersion } from '../aof/translate.ts'
+import type { Info } from '../live/nodes.ts'
+import { OpenFile } from '../open-file.ts'
+import { RdbWalk } from '../rdb-check.ts'
+import { openRdb, type RdbOptions } from '../rdb-file.ts'
+import { isIndexCommand, searchIndexesNote } from '../search-indexes.ts'
+import { type Attempt, Restart } from './attempt.ts'
+import type { Display } from './display.ts'
+import { requestsOfCommand, requestsOfEntry } from './requests.ts'
+import { type Feed, Lag, type Position, type SourceContext, slotsMoved } from './source.ts'
+import { type Unit, UnitReader } from './stream.ts'
+import { forAllKeys, type Routed, type Writers } from './target.ts'
+
+/** `claim` is called once the source has proved usable. The writers then have the positions of the snapshots. */
+export async function copy(
+  feeds: readonly Feed[],
+  claim: () => Promise<Writers>,
+  context: SourceContext
+): Promise<Writers> {
+  // Keys that have expired are copied too, because the clock of the source decides.
+  const options = { report: new Report(), nowMs: Number.NEGATIVE_INFINITY, isOfServer: true }
+  const snapshots = feeds.map((feed) => ({ feed, path: join(context.directory, `${randomUUID()}.rdb`) }))
+  const positions: Record<string, Position> = {}
+  const inputs: Input[] = []
+  try {
+    for (const { feed, path } of snapshots) {
+      const offset = await feed.beginWithSnapshot(path)
+      const name = `The data of ${endpointText(feed.master.source)}`
+      inputs.push(await openRdb(path, { ...options, name }).catch(withAdvice))
+      positions[feed.master.name] = { id: feed.id, offset, database: streamDatabaseIn(path, options) }
+    }
+    const writers = await claim()
+    for (const writer of writers.all) writer.add(0, { name: 'FLUSHALL', args: [] })
+    await writers.enter('copying')
+    await writers.changeFunctions({ name: 'FUNCTION', args: [Buffer.from('FLUSH')] })
+    const keys = await load(inputs, writers, context)
+    await writers.enter('following', positions)
+    context.display.notice('copied', [`Copied ${plural(keys, 'key')}.`, ...options.report.sentences].join(' '), {
+      keys
+    })
+    return writers
+  } finally {
+    await Promise.all(inputs.map((input) => input.close()))
+    for (const { path } of snapshots) rmSync(path, { force: true })
+  }
+}
+
+function withAdvice(error: unknown): never {
+  if (!isExit(error) || !error.message.includes('--skip-unsupported')) throw error
+  throw exit(exitCodes.failed, `${error.message} --follow cannot leave anything out, so remove it at the source.`)
+}
+
+/** A replica passes on the stream of its master, which selects no database after the snapshot. */
+function streamDatabaseIn(path: string, options: RdbOptions): number {
+  const file = new OpenFile(path, path)
+  try {
+    const walk = new RdbWalk(file, path, options)
+    for (let record = walk.next(); record?.kind === 'field'; record = walk.next())
+      if (record.name === 'repl-stream-db') return Math.max(0, Number(String(record.value)))
+    return 0
+  } finally {
+    file.close()
+  }
+}
+
+/** Returns the number of keys. */
+async function load(inputs: readonly Input[], writers: Writers, { attempt }: SourceContext): Promise<number> {
+  const progress = new Progress('import')
+  const total = inputs.reduce((sum, input) => sum + (input.total ?? 0), 0)
+  let count = 0
+  try {
+    for (const input of inputs) {
+      for await (const items of input.items()) {
+        for (const item of items) {
+          if ('code' in item)
+            await writers.changeFunctions({ name: 'FUNCTION', args: [Buffer.from('LOAD'), item.code] })
+          if (!isEntry(item)) continue
+          const writer = writers.ownerOf(item.key as Buffer)
+          if (!writer.hasRoom) await attempt.until(() => writer.hasRoom)
+          for (const request of requestsOfEntry(item)) {
+            writer.add(item.db ?? 0, request)
+            writer.commit()
+          }
+          if (isLastPart(item)) count++
+        }
+        progress.update({ done: inputs.reduce((sum, one) => sum + one.done(), 0), total, count })
+        await setImmediate()
+      }
+    }
+    progress.update({ done: total, total, count })
+    return count
+  } finally {
+    progress.end()
+  }
+}
+
+/** The writes of this time share their batches. */
+const pauseMs = 5
+const unitsPerTurn = 500
+
+/** The streams of two masters have no common order, so the deletion of a key that moves could follow its arrival. */
+const ofMoves: ReadonlySet<string> = new Set(['RESTORE-ASKING', 'CLUSTER', 'TRIMSLOTS', 'SFLUSH'])
+/** Redis sends these for what expires, also when no client writes. */
+const ofExpiry: ReadonlySet<string> = new Set(['DEL', 'UNLINK', 'HDEL'])
+
+/** The version of RDB by which `translate` knows the server. */
+function versionOf(info: Info): RdbVersion {
+  const release = Number.parseFloat(info.get('redis_version') ?? '')
+  return info.has('valkey_version') ? 80 : release >= 8 ? 12 : release >= 7.2 ? 11 : 10
+}
+
+/**
+ * Passes the units of one master from its spool to the writers. Each shard of the target stores its own position, so
+ * after a restart the stream begins at the earliest, and a shard skips the units that it has.
+ */
+export class Applier {
+  readonly feed: Feed
+  readonly lag: Lag
+  writes = 0
+  /** The number of writes that cannot be the result of an expiry. */
+  clientWrites = 0
+  /** No unit after this offset is applied. */
+  offsetMax = Number.POSITIVE_INFINITY
+  readonly #writers: Writers
+  readonly #attempt: Attempt
+  readonly #display: Display
+  readonly #version: RdbVersion
+  #database: number
+
+  /** `start` is where the spool begins. */
+  constructor(feed: Feed, start: Position, writers: Writers, context: SourceContext) {
+    const { name, info } = feed.master
+    feed.storedOffset = () => Math.min(...writers.all.map(({ stored }) => stored.positions[name]?.offset ?? 0))
+    this.feed = feed
+    this.lag = new Lag(feed, context)
+    this.#writers = writers
+    this.#attempt = context.attempt
+    this.#display = context.display
+    this.#version = versionOf(info)
+    this.#database = start.database
+    context.attempt.spawn(() => this.#run(new UnitReader(feed.spool, start.offset)))
+  }
+
+  async #run(reader: UnitReader): Promise<never> {
+    for (let count = 1; ; count++) {
+      const unit = reader.next()
+      if (unit === undefined) {
+        await this.#attempt.sleep(pauseMs)
+        continue
+      }
+      for (const command of unit.commands) if (command.name === 'FUNCTION') await this.#writers.changeFunctions(command)
+      while (unit.offset > this.offsetMax || !this.#writers.hasRoom) await this.#attempt.sleep(pauseMs)
+      this.#apply(unit)
+      if (count % unitsPerTurn === 0) await setImmediate()
+    }
+  }
+
+  #apply({ commands, offset }: Unit): void {
+    // A command that is refused must leave nothing of its unit in a writer.
+    const routed = commands.flatMap((command) => this.#routed(command))
+    const { id, master } = this.feed
+    for (const writer of this.#writers.all) {
+      const { positions } = writer.state
+      if ((positions[master.name] as Position).offset >= offset) continue
+      for (const one of routed) if (one.writer === writer) writer.add(one.database, one.request)
+      positions[master.name] = { id, offset, database: this.#database }
+      writer.commit()
+    }
+  }
+
+  #routed(command: CommandRequest): Routed[] {
+    const { name, args } = command
+    if (name === 'SELECT') this.#database = Number(String(args[0]))
+    if (name === 'SELECT' || name === 'FUNCTION') return []
+    if (this.feed.master.isInCluster && (ofMoves.has(name) || forAllKeys.has(name)))
+      throw new Restart(ofMoves.has(name) ? slotsMoved : 'a master of the source was flushed', { needsCopy: true })
+    const requests = requestsOfCommand(name === 'RESTORE-ASKING' ? { name: 'RESTORE', args } : command, this.#version)
+    if (requests.length === 0) {
+      if (isIndexCommand(name)) this.#display.notice('warning', searchIndexesNote)
+      return []
+    }
+    this.writes++
+    if (!ofExpiry.has(name)) this.clientWrites++
+    const database = name === 'FLUSHALL' ? 0 : this.#database
+    return requests.flatMap((request) => this.#writers.route(database, request))
+  }
+}

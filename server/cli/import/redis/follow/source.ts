@@ -1,0 +1,353 @@
+// The source of a following import: it finds the masters, receives the replication stream of each, and measures the lag.
+import { endpointText } from '../../../../base/net/addresses.ts'
+import { ReplyError } from '../../../../base/protocol/resp-replies.ts'
+import { temporaryExit } from '../../../connection/retry.ts'
+import { exit, exitCodes, isExit } from '../../../terminal/exit.ts'
+import { Download } from '../download.ts'
+import { Lost, SourceConnection } from '../live/connection.ts'
+import { type Info, infoIn, type Node, nodesOf, partOf, productOf } from '../live/nodes.ts'
+import { headOf, introduce, isUnlinked, receive } from '../live/replica.ts'
+import { nodeAt, type Source } from '../live/source.ts'
+import { type Attempt, isPassing, Restart, reconnectMs } from './attempt.ts'
+import type { Display } from './display.ts'
+import { Spool } from './stream.ts'
+
+export interface Master extends Node {
+  /** Its slots as CLUSTER NODES lists them, or `all`. A failover keeps this name. */
+  readonly name: string
+}
+
+/** A point in the replication stream of a master. */
+export interface Position {
+  /** The replication id. */
+  readonly id: string
+  readonly offset: number
+  /** The database that the stream has selected there. */
+  readonly database: number
+}
+
+const withoutFollow = 'Without --follow, the import copies it once, while its writers are stopped.'
+
+/** False after most restarts of the node, and for another server. */
+export const knowsStream = (info: Info, id: string | undefined): boolean =>
+  id === info.get('master_replid') || id === info.get('master_replid2')
+
+/** Whether the node's history includes the position, and its backlog has all that came later. */
+export function canContinue(info: Info, { id, offset }: Omit<Position, 'database'>): boolean {
+  const number = (name: string): number => Number(info.get(name))
+  const isInHistory =
+    id === info.get('master_replid') || (id === info.get('master_replid2') && offset < number('second_repl_offset'))
+  const isKept = number('repl_backlog_active') === 1 && offset + 1 >= number('repl_backlog_first_byte_offset')
+  return isInHistory && isKept && offset <= number('master_repl_offset')
+}
+
+const othersMax = 16
+
+const distinct = (all: readonly Source[]): Source[] => [...new Map(all.map((one) => [endpointText(one), one])).values()]
+
+/** Finds the nodes to follow, also after a failover, for which it remembers their replicas. */
+export class Masters {
+  readonly #url: Source
+  #last: Source
+  #others: readonly Source[] = []
+  /** The latest replication id, if the source is no cluster. */
+  #id: string | undefined
+
+  constructor(url: Source) {
+    this.#url = this.#last = url
+  }
+
+  async find(): Promise<readonly Master[]> {
+    let fault: unknown
+    for (const source of distinct([this.#last, ...this.#others, this.#url])) {
+      try {
+        const nodes = await nodesOf(source)
+        const isTrusted = [this.#url, this.#last].map(endpointText).includes(endpointText(source))
+        if (!isTrusted && !this.#isSuccessor(nodes[0] as Node)) continue
+        const masters = await Promise.all(nodes.map((node) => this.#named(node)))
+        this.#last = source
+        return masters
+      } catch (error) {
+        if (!isExit(error)) throw error
+        fault ??= error
+      }
+    }
+    throw fault
+  }
+
+  /** Takes INFO of a source that is no cluster. */
+  noteReplicas(info: Info): void {
+    const replicas = [...info].filter(([name]) => /^slave\d+$/.test(name))
+    this.#id = info.get('master_replid')
+    this.#note(replicas.map(([, value]) => [partOf(value, 'ip'), partOf(value, 'port')]))
+  }
+
+  /** The `name` that a node of a cluster has at present. Slots that are moving follow in brackets. */
+  async nameAt(connection: SourceConnection): Promise<string> {
+    const reply = await connection.call('CLUSTER', 'NODES')
+    if (reply instanceof ReplyError) throw connection.refusal('CLUSTER NODES', reply)
+    this.#note([...String(reply).matchAll(/^\w+ ([\w.:-]+):(\d+)@/gm)].map((match) => match.slice(1)))
+    return /\bmyself\b.* connected(.*)/.exec(String(reply))?.[1]?.trim() ?? ''
+  }
+
+  #note(addresses: readonly (string | undefined)[][]): void {
+    // An import is a replica with the port 0.
+    const others = addresses.flatMap(([host, port]) =>
+      host && Number(port) > 0 ? nodeAt(this.#url, host, Number(port)) : []
+    )
+    // A replica leaves its master when it is promoted, so former ones are kept.
+    this.#others = distinct([...others, ...this.#others]).slice(0, othersMax)
+  }
+
+  #isSuccessor({ info, isInCluster }: Node): boolean {
+    if (this.#id === undefined) return isInCluster
+    return info.get('role') === 'master' && info.get('master_replid2') === this.#id
+  }
+
+  async #named(node: Node): Promise<Master> {
+    const [{ info }, endpoint] = [node, endpointText(node.source)]
+    const obstacle = obstacleIn(info)
+    if (obstacle !== undefined)
+      throw exit(exitCodes.failed, `The source ${endpoint} cannot be followed: ${obstacle}. ${withoutFollow}`)
+    if (info.get('master_link_status') === 'down')
+      throw temporaryExit(`The source ${endpoint} is a replica without its master.`)
+    if (!node.isInCluster) return { ...node, name: 'all' }
+    using connection = await SourceConnection.open(node.source)
+    const name = await this.nameAt(connection)
+    if (name === '' || name.includes('[')) throw temporaryExit(`Slots of the source ${endpoint} are moving.`)
+    return { ...node, name }
+  }
+}
+
+function obstacleIn(info: Info): string | undefined {
+  if (info.has('varve_version')) return 'it is varve, whose PSYNC sends no writes after the snapshot'
+  if (!info.has('master_repl_offset')) return 'it forbids INFO, or shows no offset for PSYNC there'
+  if (Number.parseInt(info.get('redis_version') ?? '', 10) >= 7) return undefined
+  return `it is ${productOf(info)}, and versions before 7.0 send no exact expiry times to replicas`
+}
+
+export interface SourceContext {
+  readonly attempt: Attempt
+  readonly masters: Masters
+  readonly display: Display
+  /** For temporary files. */
+  readonly directory: string
+}
+
+export const backlogGone = 'the backlog of the source does not reach back to the last write that was imported'
+export const slotsMoved = 'slots of the source have moved'
+
+const acknowledgeMs = 100
+
+/**
+ * The connection to one master as its replica. It puts the stream into a spool, acknowledges what the target has
+ * stored, and continues at the next byte after a broken connection or a failover.
+ */
+export class Feed {
+  readonly spool: Spool
+  master: Master
+  id = ''
+  readonly startMs: number = performance.now()
+  /** The offset of the last byte that was received. */
+  offset = 0
+  /** What it acknowledges. WAIT and a shutdown of the source rely on it. */
+  storedOffset: () => number = () => 0
+  readonly #context: SourceContext
+  #connection: SourceConnection | undefined
+
+  constructor(master: Master, context: SourceContext) {
+    this.master = master
+    this.#context = context
+    this.spool = new Spool(context.directory)
+    context.attempt.onEnd(() => {
+      this.disconnect()
+      this.spool.close()
+    })
+  }
+
+  /** Stores a snapshot, and returns its offset. */
+  async beginWithSnapshot(path: string): Promise<number> {
+    const connection = await this.#connect()
+    const onResync = (id: string, offset: number): void => {
+      this.id = id
+      this.offset = offset
+    }
+    const head = await headOf(connection, ['PSYNC', '?', '-1'], onResync).catch((error: unknown) => {
+      // This is how some proxies refuse a command.
+      if (error instanceof Lost && !error.isSilence && this.id === '') return new ReplyError(error.reason)
+      throw error
+    })
+    if (head instanceof ReplyError) throw refusal(connection, head)
+    if (this.id === '') throw refusal(connection, new ReplyError('its snapshot has no offset'))
+    using download = new Download(path)
+    await receive(connection, head, download)
+    const { offset } = this
+    this.#context.attempt.spawn(() => this.#run())
+    return offset
+  }
+
+  async beginAt(id: string, offset: number): Promise<void> {
+    this.id = id
+    this.offset = offset
+    await this.#continue()
+    this.#context.attempt.spawn(() => this.#run())
+  }
+
+  /** Unless the attempt has ended, the feed then looks for its master again. */
+  disconnect(): void {
+    this.#connection?.close()
+  }
+
+  async #connect(): Promise<SourceConnection> {
+    this.disconnect()
+    const connection = await SourceConnection.open(this.master.source)
+    this.#connection = connection
+    this.#context.attempt.check()
+    // With this capability, the source names its new id after a failover.
+    await introduce(connection, ['capa', 'psync2']).catch((error: unknown) => {
+      throw error instanceof Lost && this.id === '' ? refusal(connection, new ReplyError(error.reason)) : error
+    })
+    return connection
+  }
+
+  async #continue(): Promise<void> {
+    // A PSYNC that fails would make the source write a snapshot.
+    if (!canContinue(this.master.info, this)) throw new Restart(backlogGone, { needsCopy: false })
+    const connection = await this.#connect()
+    connection.send(['PSYNC', this.id, this.offset + 1])
+    const line = await connection.line()
+    if (line.startsWith('-')) throw refusal(connection, new ReplyError(line.slice(1)))
+    const [word, id = this.id] = line.split(' ')
+    if (word !== '+CONTINUE') throw new Restart(backlogGone, { needsCopy: true })
+    this.id = id
+    this.#context.display.notice('resumed', `Following ${connection.endpoint} from offset ${this.offset}.`)
+  }
+
+  async #run(): Promise<never> {
+    const { attempt, display, masters } = this.#context
+    for (let isConnected = true; ; isConnected = false) {
+      try {
+        if (!isConnected) {
+          const master = (await masters.find()).find(({ name }) => name === this.master.name)
+          if (master === undefined) throw new Restart(slotsMoved, { needsCopy: true })
+          this.master = master
+          await this.#continue()
+        }
+        await this.#receive(this.#connection as SourceConnection)
+      } catch (error) {
+        attempt.check()
+        if (!isPassing(error)) throw error
+        display.notice('waiting', `${error.message} Trying again.`)
+        if (!isConnected) await attempt.sleep(reconnectMs)
+      }
+    }
+  }
+
+  async #receive(connection: SourceConnection): Promise<never> {
+    const timer = setInterval(() => connection.send(['REPLCONF', 'ACK', this.storedOffset()]), acknowledgeMs)
+    try {
+      for (;;) {
+        while (!this.spool.hasRoom) await this.#context.attempt.sleep(acknowledgeMs)
+        const chunk = await connection.chunk()
+        this.spool.append(chunk)
+        this.offset += chunk.length
+        // Each write of the source would otherwise cost a read and a write here.
+        if (chunk.length < 2 ** 14) await this.#context.attempt.sleep(2)
+      }
+    } finally {
+      clearInterval(timer)
+    }
+  }
+}
+
+function refusal(connection: SourceConnection, error: ReplyError): Error {
+  const fault = `The source ${connection.endpoint} refuses PSYNC (${connection.quote(error)})`
+  if (isUnlinked(error) || error.code === 'BUSY') return temporaryExit(`${fault}.`)
+  return exit(
+    exitCodes.failed,
+    `${fault}, which --follow needs. Allow PSYNC and REPLCONF for the user. ${withoutFollow}`
+  )
+}
+
+interface Sample {
+  readonly askedMs: number
+  readonly offset: number
+}
+
+const sampleMs = 100
+const samplesMax = 1_024
+const slotsCheckMs = 1_000
+
+/**
+ * Asks a master for its offset ten times a second. The stream has no times, so the lag is the age of the latest answer
+ * that the target has reached: the target has every write that is older.
+ */
+export class Lag {
+  readonly #feed: Feed
+  readonly #context: SourceContext
+  /** The answers that the target has not reached. */
+  #samples: Sample[] = []
+  #reachedMs: number
+  #slotsDueMs = 0
+  #connection: SourceConnection | undefined
+
+  constructor(feed: Feed, context: SourceContext) {
+    this.#feed = feed
+    this.#context = context
+    this.#reachedMs = feed.startMs
+    context.attempt.onEnd(() => this.#connection?.close())
+    context.attempt.spawn(() => this.#run())
+  }
+
+  get ms(): number {
+    return Math.round(performance.now() - this.#advance())
+  }
+
+  get bytes(): number {
+    return Math.max(0, Math.max(this.#samples.at(-1)?.offset ?? 0, this.#feed.offset) - this.#feed.storedOffset())
+  }
+
+  /** Resolves when the target has all that the master had written at the call. */
+  catchUp(): Promise<void> {
+    const nowMs = performance.now()
+    this.#slotsDueMs = 0
+    return this.#context.attempt.until(() => this.#advance() > nowMs)
+  }
+
+  #advance(): number {
+    const stored = this.#feed.storedOffset()
+    const reached = this.#samples.splice(0, this.#samples.findLastIndex(({ offset }) => offset <= stored) + 1)
+    this.#reachedMs = reached.at(-1)?.askedMs ?? this.#reachedMs
+    return this.#reachedMs
+  }
+
+  async #run(): Promise<never> {
+    for (const { attempt } = this.#context; ; await attempt.sleep(sampleMs)) {
+      try {
+        const { master } = this.#feed
+        using connection = await SourceConnection.open(master.source)
+        this.#connection = connection
+        for (; this.#feed.master === master; await attempt.sleep(sampleMs)) await this.#sample(connection)
+      } catch (error) {
+        // The feed reports a lost source. Without answers, the lag grows.
+        if (!isExit(error)) throw error
+      }
+    }
+  }
+
+  async #sample(connection: SourceConnection): Promise<void> {
+    const [feed, { masters }, askedMs] = [this.#feed, this.#context, performance.now()]
+    const info = infoIn(await connection.call('INFO', 'replication'))
+    if (info.get('master_replid') !== feed.id || info.get('master_link_status') === 'down') return
+    if (!feed.master.isInCluster) masters.noteReplicas(info)
+    else if (askedMs >= this.#slotsDueMs) {
+      this.#slotsDueMs = askedMs + slotsCheckMs
+      if ((await masters.nameAt(connection)) !== feed.master.name) {
+        this.#slotsDueMs = 0
+        return feed.disconnect()
+      }
+    }
+    if (this.#samples.length >= samplesMax) this.#samples = this.#samples.filter((_, i) => i % 2 === 0)
+    this.#samples.push({ askedMs, offset: Number(info.get('master_repl_offset')) })
+  }
+}

@@ -1,0 +1,355 @@
+// The target of a following import: a connection and a writer for each shard. A server or a cluster without shards
+// counts as one shard.
+import { endpointText } from '../../../../base/net/addresses.ts'
+import { type CommandRequest, keysOf, wordOf } from '../../../../base/protocol/description.ts'
+import { lacksCommand } from '../../../../base/protocol/not-executed.ts'
+import type { ReplyValue } from '../../../../base/protocol/resp-replies.ts'
+import type { RequestArgument } from '../../../../base/protocol/resp-requests.ts'
+import type { Shard } from '../../../../base/topology/shards/map.ts'
+import { leaderFirst } from '../../../../base/topology/shards/route-table.ts'
+import { parseSlots, sizeOf } from '../../../../base/topology/shards/slot-set.ts'
+import type { ShardsStatus } from '../../../../base/topology/shards/status.ts'
+import { slotCount, slotOf } from '../../../../base/topology/slots.ts'
+import { commands } from '../../../../core/commands/table.ts'
+import { type ImportPhase, type ImportRecord, importErrors } from '../../../../core/store/import-record.ts'
+import { databaseIndexes } from '../../../../core/store/store.ts'
+import { itemsIn, textIn } from '../../../connection/replies.ts'
+import { isTemporary } from '../../../connection/retry.ts'
+import { mapAt, targetOfMember } from '../../../connection/shards.ts'
+import { isReplyError, type Target, type Wire } from '../../../connection/wire.ts'
+import { connectionExit, exit, exitCodes } from '../../../terminal/exit.ts'
+import { commandsBySlot } from '../../read-redis.ts'
+import { loadOf } from '../../targets/target.ts'
+import { withoutControls } from '../live/connection.ts'
+import { type Attempt, isPassing, Restart, reconnectMs, TakenOver } from './attempt.ts'
+import type { Display } from './display.ts'
+import { notApplied, refusalOf } from './requests.ts'
+import type { Position } from './source.ts'
+
+export interface TargetContext {
+  readonly attempt: Attempt
+  readonly display: Display
+  readonly connect: (target: Target) => Promise<Wire>
+}
+
+/** Asks the first of the servers that answers. */
+export async function groupsAt(servers: readonly Target[], context: TargetContext): Promise<Group[]> {
+  let fault: unknown
+  for (const server of servers) {
+    try {
+      await using wire = await context.connect(server)
+      const shards = (await mapAt(wire))?.map.shards
+      if (shards === undefined) return [new Group([server, ...(await membersAt(wire, server))], context)]
+      const targetsOf = (shard: Shard): Target[] => leaderFirst(shard).map((member) => targetOfMember(member, server))
+      return shards.map((shard) => new Group(targetsOf(shard), context))
+    } catch (error) {
+      fault ??= connectionExit(error, server)
+    }
+  }
+  throw fault
+}
+
+/** Empty unless the server has peers. */
+async function membersAt(wire: Wire, server: Target): Promise<Target[]> {
+  const nodes = await wire.call('CLUSTER', 'NODES').catch((error) => (isReplyError(error) ? '' : Promise.reject(error)))
+  const members = [...String(nodes).matchAll(/^\w+ (\S+):(\d+)@/gm)]
+  // A Unix socket does not tell whether the members have TLS, without which the password must not go to them.
+  if (members.length < 2 || server.socket !== undefined) return []
+  return members.map(([, host = '', port]) => ({ ...server, host, port: Number(port) }))
+}
+
+/** A connection to a server, a cluster or one shard of the target, which outlasts restarts and elections. */
+export class Group {
+  readonly members: readonly Target[]
+  readonly #context: TargetContext
+  #failures = 0
+  #wire: Promise<Wire> | undefined
+
+  constructor(members: readonly Target[], context: TargetContext) {
+    if (members.length === 0) throw exit(exitCodes.connection, 'A shard of the target has not told its addresses yet.')
+    this.members = members
+    this.#context = context
+    context.attempt.onEnd(() => this.#disconnect())
+  }
+
+  /** Repeats the work, at one member after the other, until it succeeds or is refused. */
+  async use<Result>(work: (wire: Wire) => Promise<Result>): Promise<Result> {
+    const { attempt, connect, display } = this.#context
+    for (let tries = 1; ; tries++) {
+      attempt.check()
+      const member = this.members[this.#failures % this.members.length] as Target
+      this.#wire ??= connect(member)
+      const wire = this.#wire
+      try {
+        return await work(await wire)
+      } catch (error) {
+        attempt.check()
+        const fault = explained(error, member)
+        if (!isPassing(fault) && !isTemporary(error, { isIdempotent: true })) throw fault
+        if (wire === this.#wire) this.#disconnect()
+        if (tries % this.members.length !== 0) continue
+        display.notice('waiting', `${fault.message} Trying again.`)
+        await attempt.sleep(reconnectMs)
+      }
+    }
+  }
+
+  /** REQUIRES: the request may be repeated. */
+  call(...words: readonly RequestArgument[]): Promise<ReplyValue> {
+    return this.use((wire) => wire.request(words))
+  }
+
+  /** An error that concerns only one key gives null. */
+  read(database: number, requests: readonly (readonly RequestArgument[])[]): Promise<ReplyValue[]> {
+    const orNull = (error: unknown) =>
+      isReplyError(error) && ['WRONGTYPE', 'TOO_LARGE'].includes(error.word) ? null : Promise.reject(error)
+    return this.use(async (wire) => {
+      const replies = [['SELECT', database], ...requests].map((words) => wire.request(words).catch(orNull))
+      return (await Promise.all(replies)).slice(1)
+    })
+  }
+
+  async record(): Promise<ImportRecord | undefined> {
+    const text = textIn(await this.call('VARVE.IMPORT', 'STATE'))
+    return text === undefined ? undefined : (JSON.parse(text) as ImportRecord)
+  }
+
+  /** Whether the shards of the target are in an operation such as a rebalance. */
+  isMovingSlots(): Promise<boolean> {
+    return this.use(async (wire) => {
+      if ((await mapAt(wire)) === undefined) return false
+      return (JSON.parse(String(await wire.call('VARVE.SHARDS', 'STATUS'))) as ShardsStatus).operation !== undefined
+    })
+  }
+
+  async filledDatabases(): Promise<number[]> {
+    const keys = await Promise.all(databaseIndexes.map((database) => this.read(database, [['RANDOMKEY']])))
+    return databaseIndexes.filter((_, at) => keys[at]?.[0] !== null)
+  }
+
+  async isEmpty(): Promise<boolean> {
+    return (await this.filledDatabases()).length + itemsIn(await this.call('FUNCTION', 'LIST')).length === 0
+  }
+
+  #disconnect(): void {
+    this.#wire?.then((wire) => wire.close()).catch(() => undefined)
+    this.#wire = undefined
+    this.#failures++
+  }
+}
+
+function explained(error: unknown, member: Target): Error {
+  if (!isReplyError(error)) return connectionExit(error, member)
+  if (error.word === importErrors.notOwner) return new TakenOver()
+  if (error.word === importErrors.outdated) return new Restart(error.message, { needsCopy: false })
+  const reason = withoutControls(error.message).replace(/\.$/, '')
+  if (error.word === importErrors.notApplied || reason.startsWith('Protocol error')) return notApplied(reason)
+  if (error.word === 'DUPLICATE') return notApplied(`a write: ${reason}`)
+  if (!lacksCommand(error.word, reason) || !reason.includes("'VARVE.IMPORT'")) return connectionExit(error, member)
+  return exit(exitCodes.failed, `The target ${endpointText(member)} is no varve, or too old for --follow. Upgrade it.`)
+}
+
+/** It is stored as JSON in `ImportRecord.state`. */
+interface State {
+  readonly phase: ImportPhase
+  /** The `ImportRecord.stamp` at the copy. The positions say nothing about keys that have arrived from another shard. */
+  readonly stamp: string
+  /** By the name of the master. */
+  readonly positions: Record<string, Position>
+}
+
+export const stateOf = (record: ImportRecord | undefined): State | undefined =>
+  record?.state ? (JSON.parse(record.state) as State) : undefined
+
+interface Batch {
+  readonly words: readonly RequestArgument[]
+  readonly bytes: number
+  readonly state: State
+}
+
+/** The server executes a batch of this size in one turn, without taking its write lock. */
+const batchMax = { words: 1_000, bytes: 2 ** 18 } as const
+const unsentMax = { batches: 32, bytes: 4 * 2 ** 20 } as const
+/** An idle writer sends empty batches, by which it learns that it has been replaced. */
+export const heartbeatMs = 500
+
+/**
+ * Sends commands to one group of the target in numbered batches, each with the state after it. A batch is kept until
+ * it is acknowledged, and the server skips one that it has, so each command is executed once.
+ */
+export class Writer {
+  readonly group: Group
+  readonly record: ImportRecord
+  /** The state after the commands that were added, and the one that the group has acknowledged. */
+  state: State
+  stored: State
+  readonly #attempt: Attempt
+  readonly #batches: Batch[] = []
+  #queuedBytes = 0
+  #number: number
+  #words: RequestArgument[] = []
+  #bytes = 0
+  #database = 0
+  #isChanged = false
+  #isSending = false
+
+  /** `record` is the reply to CLAIM. */
+  constructor(group: Group, record: ImportRecord, attempt: Attempt) {
+    this.group = group
+    this.record = record
+    this.#attempt = attempt
+    this.#number = record.batch
+    this.stored = stateOf(record) ?? { phase: 'copying', stamp: record.stamp, positions: {} }
+    this.state = structuredClone(this.stored)
+    attempt.spawn(async () => {
+      for (; this.state.phase !== 'ending'; await attempt.sleep(heartbeatMs)) if (this.isIdle) this.commit()
+    })
+  }
+
+  get hasRoom(): boolean {
+    return this.#batches.length < unsentMax.batches && this.#queuedBytes < unsentMax.bytes
+  }
+
+  get isIdle(): boolean {
+    return !this.#isSending
+  }
+
+  /** `commit` has to follow without an await in between. */
+  add(database: number, { name, args }: CommandRequest): void {
+    if (database !== this.#database) this.#words.push(2, 'SELECT', database)
+    this.#database = database
+    this.#words.push(1 + args.length, name)
+    for (const word of args) {
+      this.#words.push(word)
+      this.#bytes += word.length
+    }
+  }
+
+  /** The commands since the last call will be stored together, and with `state`. */
+  commit(): void {
+    this.#isChanged = true
+    if (this.#words.length >= batchMax.words || this.#bytes >= batchMax.bytes) this.#seal()
+    if (this.#isSending) return
+    this.#isSending = true
+    this.#attempt.spawn(() => this.#send())
+  }
+
+  /** Gives all keys and fields their real expiry times. */
+  async release(): Promise<void> {
+    for (const database of databaseIndexes) {
+      for (let place: readonly unknown[] = ['', '']; place.length > 0; ) {
+        const words = ['VARVE.IMPORT', 'RELEASE', this.record.owner, database, ...(place as Buffer[])]
+        place = itemsIn((await this.group.call(...words)) ?? [])
+      }
+    }
+  }
+
+  #seal(): void {
+    const state = { ...this.state, positions: { ...this.state.positions } }
+    const head: RequestArgument[] = ['VARVE.IMPORT', 'APPLY', this.record.owner, ++this.#number, JSON.stringify(state)]
+    this.#batches.push({ words: head.concat(this.#words), bytes: this.#bytes, state })
+    this.#queuedBytes += this.#bytes
+    this.#words = []
+    this.#bytes = this.#database = 0
+    this.#isChanged = false
+  }
+
+  async #send(): Promise<void> {
+    while (this.#isChanged || this.#batches.length > 0) {
+      await this.group.use(async (wire) => {
+        if (this.#isChanged && this.hasRoom) this.#seal()
+        const replies = this.#batches.map(({ words }) => wire.request(words))
+        // Only the first error counts, because it causes those after it.
+        void Promise.allSettled(replies)
+        for (const reply of replies) {
+          await reply
+          const { bytes, state } = this.#batches.shift() as Batch
+          this.#queuedBytes -= bytes
+          this.stored = state
+        }
+      })
+    }
+    this.#isSending = false
+  }
+}
+
+export interface Routed {
+  readonly writer: Writer
+  readonly database: number
+  readonly request: CommandRequest
+}
+
+export const forAllKeys: ReadonlySet<string> = new Set(['FLUSHALL', 'FLUSHDB', 'SWAPDB'])
+
+/** The writers of all groups of the target, and which of them gets a command. */
+export class Writers {
+  readonly all: readonly Writer[]
+  readonly #bySlot = new Array<Writer | undefined>(slotCount)
+  readonly #attempt: Attempt
+
+  constructor(all: readonly Writer[], attempt: Attempt) {
+    this.all = all
+    this.#attempt = attempt
+    let claimed = 0
+    for (const writer of all) {
+      const slots = parseSlots(writer.record.slots)
+      for (const [first, last] of slots) this.#bySlot.fill(writer, first, last + 1)
+      claimed += sizeOf(slots)
+    }
+    if (claimed !== slotCount || this.#bySlot.includes(undefined))
+      throw new Restart('slots of the target are moving', { needsCopy: false })
+  }
+
+  get hasRoom(): boolean {
+    return this.all.every(({ hasRoom }) => hasRoom)
+  }
+
+  ownerOf(key: Uint8Array): Writer {
+    return this.#bySlot[this.all.length === 1 ? 0 : slotOf(key)] as Writer
+  }
+
+  route(database: number, request: CommandRequest): Routed[] {
+    const { name } = request
+    if (this.all.length === 1 || forAllKeys.has(name)) return this.all.map((writer) => ({ writer, database, request }))
+    const owner = this.#ownerOfAll(request)
+    if (owner !== undefined) return [{ writer: owner, database, request }]
+    return [...commandsBySlot({ line: 0, words: [Buffer.from(name), ...request.args] }).values()].map((words) => {
+      const part = { name, args: words.slice(1) }
+      const writer = this.#ownerOfAll(part)
+      if (writer === undefined) throw refusalOf(request, 'its keys are on different shards; give them one hash tag')
+      return { writer, database, request: part }
+    })
+  }
+
+  /** Resolves when all groups have stored all commands and the new state. */
+  async enter(phase: State['phase'], positions: Readonly<Record<string, Position>> = {}): Promise<void> {
+    for (const writer of this.all) {
+      writer.state = { phase, stamp: writer.record.stamp, positions: { ...positions } }
+      writer.commit()
+    }
+    await this.#attempt.until(() => this.all.every(({ isIdle }) => isIdle))
+  }
+
+  /** FUNCTION cannot be a part of a batch. It is sent before its offset is stored, in a form that may be repeated. */
+  async changeFunctions(request: CommandRequest): Promise<void> {
+    const { args } = request
+    const [word, last] = [args[0], args.at(-1)].map((one) => one && wordOf(one))
+    let words: (string | Buffer)[] = ['FUNCTION', ...args]
+    if (word === 'LOAD') words = loadOf(args.at(-1) as Buffer)
+    else if (word === 'RESTORE' && last !== 'FLUSH') words = [...words.slice(0, 3), 'REPLACE']
+    const explain = (error: unknown): void => {
+      if (!isReplyError(error) || error.word !== 'ERR') throw error
+      if (error.message !== 'Library not found') throw refusalOf(request, error.message)
+    }
+    for (const { group } of this.all) await group.use((wire) => wire.request(words).catch(explain))
+  }
+
+  /** For a command that varve lacks it is any writer, whose server then gives the reason. */
+  #ownerOfAll({ name, args }: CommandRequest): Writer | undefined {
+    const found = commands.get(name)
+    const command = (args[0] && found?.subcommands?.get(wordOf(args[0]))) ?? found
+    const keys = command === undefined ? args.slice(0, 1) : keysOf(command, args)
+    const [first = this.all[0], ...others] = keys.map((key) => this.ownerOf(key))
+    return others.every((other) => other === first) ? first : undefined
+  }
+}
