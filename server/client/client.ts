@@ -51,7 +51,7 @@ import {
 import { ChangeFeed, type ChangesOptions, type CollectionChange } from './changes.ts'
 import { type ClearOptions, clear } from './clear.ts'
 import { ClientBackend, coderOf } from './collections.ts'
-import { type DecideOptions, type Deciding, decide } from './decide.ts'
+import { type DecideOptions, type Deciding, decide, incrementExpiring } from './decide.ts'
 import {
   decodeKey,
   decodeValue,
@@ -65,7 +65,6 @@ import {
   type ValueOf
 } from './encoding.ts'
 import { ClientError, forStrings, invalid } from './errors.ts'
-import { incrementExpiring } from './increment.ts'
 import { Catalog } from './indexes/catalog.ts'
 import { countMatches, RemoteQuery } from './indexes/query.ts'
 import { Index } from './indexes/remote-index.ts'

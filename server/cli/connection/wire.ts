@@ -1,17 +1,16 @@
 // Wire: the connection of the command line to a server. It sends no HELLO, so replies have the types of RESP2 and a
 // server that requires a login still answers. Callers that send many requests await `room()` before each, which bounds
 // the unanswered bytes. It does not reconnect.
-import type { Socket } from 'node:net'
-import { connect } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
 import { connectOptionsOf, endpointText, socketPathFault } from '../../base/net/addresses.ts'
 import { withKeepAlive } from '../../base/net/keep-alive.ts'
+import { certificateCause, handshakeCause } from '../../base/net/tls-causes.ts'
 import { ReplyError, type ReplyValue } from '../../base/protocol/resp-replies.ts'
 import { encodeRequest, type RequestArgument } from '../../base/protocol/resp-requests.ts'
 import { Channel, ChannelError, type EndReason } from '../../client/channel.ts'
 import { realClock } from '../../client/clock.ts'
-import { exit, exitCodes } from '../terminal/exit.ts'
-import { connectTls, handshakeExit } from './tls.ts'
+import { codeOf, type Exit, exit, exitCodes, messageOf } from '../terminal/exit.ts'
 
 export interface Target {
   readonly host: string
@@ -184,3 +183,33 @@ export const replyError = ({ code, message }: ReplyError): ReplyFault =>
 
 export const isReplyError = (error: unknown): error is ReplyFault =>
   error instanceof Error && 'code' in error && error.code === 'ERR_REPLY'
+
+async function connectTls(options: ConnectionOptions): Promise<Socket> {
+  const { connect, createSecureContext } = await import('node:tls')
+  let secureContext: ReturnType<typeof createSecureContext>
+  try {
+    secureContext = createSecureContext(options)
+  } catch (error) {
+    throw exit(
+      exitCodes.usage,
+      `--cert and --key are not a certificate and its private key in PEM format (${messageOf(error)}).`
+    )
+  }
+  return connect({ ...options, secureContext })
+}
+
+/** For an error between the TCP connection and the end of the handshake. */
+function handshakeExit(error: Error, socket: Socket, endpoint: string): Exit {
+  const code = codeOf(error)
+  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
+    const cause = `is issued for other hosts (${handshakeCause(error)})`
+    return exit(exitCodes.connection, `The certificate of ${endpoint} ${cause}. Name one of them with --host.`)
+  }
+  if ('authorizationError' in socket && socket.authorizationError) {
+    return exit(exitCodes.connection, `The certificate of ${endpoint} ${certificateCause(code, '--ca')}.`)
+  }
+  return exit(
+    exitCodes.connection,
+    `The TLS handshake with ${endpoint} failed: ${handshakeCause(error)}. Check the port, and whether the server has tls.cert.`
+  )
+}
