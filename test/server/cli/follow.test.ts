@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { encodeRequest } from '../../../server/base/protocol/resp-requests.ts'
 import { Wire } from '../../../server/cli/connection/wire.ts'
 import { requestsOfCommand } from '../../../server/cli/import/redis/follow/requests.ts'
-import { Spool, UnitReader } from '../../../server/cli/import/redis/follow/stream.ts'
+import { Spool, TransactionReader } from '../../../server/cli/import/redis/follow/stream.ts'
 import { heldTime } from '../../../server/core/store/import-record.ts'
 import { serve } from '../../../server/start/index.ts'
 import { scratch } from '../../support/directory.ts'
@@ -109,12 +109,12 @@ test('a transaction is read as a whole, wherever the stream pauses', () => {
     ['PING', 'MULTI', 'SET a 1', 'DEL b', 'EXEC'].map((line) => encodeRequest(line.split(' ')))
   )
   const spool = new Spool(scratch())
-  const reader = new UnitReader(spool, 100)
-  const units = [...stream].flatMap((byte) => {
+  const reader = new TransactionReader(spool, 100)
+  const transactions = [...stream].flatMap((byte) => {
     spool.append(Buffer.of(byte))
     return reader.next() ?? []
   })
-  expect(units).toMatchObject([
+  expect(transactions).toMatchObject([
     { commands: [{ name: 'PING' }], offset: 114 },
     { commands: [{ name: 'SET' }, { name: 'DEL' }], offset: 100 + stream.length }
   ])

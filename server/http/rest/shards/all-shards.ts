@@ -15,12 +15,13 @@ type Spread = (words: Words, shards: AllShards) => Promise<ReplyValue>
 
 const ownersIn = ({ ranges }: ShardMap): string[] => [...new Set(ranges.map(({ shardId }) => shardId))]
 
-/** Six digits that change when a slot moves. */
+/** A hash of the slots and their epochs, as six digits. It changes when a slot moves. */
 const stampOf = ({ ranges }: ShardMap): string => {
   const text = ranges.map(({ first, epoch }) => [first, epoch]).join()
   return String(100_000 + (createHash('sha256').update(text).digest().readUInt32LE() % 900_000))
 }
 
+/** Sends a command to each shard in turn, and merges the replies. It fails if slots have moved meanwhile. */
 const merged =
   <Reply extends ReplyValue>(merge: (replies: Reply[], shards: AllShards) => ReplyValue | undefined): Spread =>
   async (words, shards) => {
@@ -35,7 +36,10 @@ const merged =
     return new ReplyError('TRYAGAIN slots have moved while the command ran on one shard after the other')
   }
 
-/** A cursor consists of the stamp of the map, the index of a shard in five digits, and the cursor of that shard. */
+/**
+ * Scans one shard after the other. Its cursor consists of the stamp of the map, the index of a shard in five digits,
+ * and the cursor of that shard.
+ */
 const scan: Spread = async (words, shards) => {
   const [owners, stamp] = [ownersIn(shards.map), stampOf(shards.map)]
   const cursorOf = (index: number, own: string): string => `${stamp}${String(index).padStart(5, '0')}${own}`
@@ -50,6 +54,7 @@ const scan: Spread = async (words, shards) => {
   return [own !== '0' ? cursorOf(index, own) : index + 1 < owners.length ? cursorOf(index + 1, '0') : '0', reply[1]]
 }
 
+/** Sends a command to all shards, and answers with the reply of the first. */
 const same = merged(([first]) => first)
 
 export const forAllShards: ReadonlyMap<string, Spread> = new Map(

@@ -105,7 +105,10 @@ export class MemberPool {
   }
 }
 
-/** No command is sent before the member has answered, so a failure up to here can be retried. */
+/**
+ * Logs in on a new connection, or sends PING if there are no credentials. Returns an error if that fails. No command
+ * has been sent by then, so a member that cannot be reached gives TRYAGAIN.
+ */
 async function greet(
   connection: RespConnection,
   member: ShardMember,
@@ -123,7 +126,7 @@ async function greet(
   return new ReplyError(`${reply.code} ${shard} refuses the login: ${reply.message}`)
 }
 
-/** Before the first probe, and between two. */
+/** The pause before the first probe, and between two probes. */
 const pauseMs = 5_000
 const answerMs = 10_000
 
@@ -161,7 +164,10 @@ class MemberProbes {
     }
   }
 
-  /** An error is an answer too. A refused connection gets the whole time, in which a stopping member can finish. */
+  /**
+   * Sends PING on a new connection. Any reply counts as an answer, even an error. After a refused connection it waits
+   * the whole time too, so that a stopping member can finish its commands.
+   */
   #probe(member: ShardMember, watch: Watch): void {
     const socket = this.#dial(member)
     const finish = (): void => {

@@ -1,5 +1,5 @@
 // ShardRouter: sends the commands of one request to the shards that own their keys, because clients over HTTP follow
-// no MOVED. It goes by this member's map, and waits for a newer one after a refusal.
+// no MOVED. It uses this member's map, and waits for a newer one after a refusal.
 //
 // 1. The commands of a slot run in their order. A command without keys runs after all earlier ones, and before all later.
 // 2. A command is sent again only if it has not run, or if it only reads.
@@ -21,10 +21,12 @@ import type { Borrower, MemberPool } from './member-pool.ts'
 
 interface Routed {
   readonly words: Words
-  /** Empty if the command is unknown or malformed. This member then answers it. */
+  /** The name of the command. It is empty for an unknown or malformed command, which this member answers itself. */
   readonly name: string
   readonly slot: number | undefined
-  /** It has no effect and does not wait. A script that only reads can still publish. */
+  /**
+   * Whether the command has no effect and does not block. A read-only script does not count, because it can publish.
+   */
   readonly isRead: boolean
   readonly isScript: boolean
   reply: ReplyValue
@@ -35,19 +37,21 @@ interface Routed {
 /** The request's connection to this member. */
 interface Here {
   readonly ask: Ask
+  /** Whether this member forwards writes to its leader while it is a follower. */
   readonly takesWrites: boolean
 }
 
 const retryMs = 50
-/** Covers an election and the handover of slots. */
+/** How long a request repeats refused commands. The time covers an election and a handover of slots. */
 const retriesMs = 10_000
 
-/** Whether the reply says that the command has not run. `isScript`: it may be an error that a script has returned. */
+/** Whether the reply says that the command has not run. The reply of a script may be an error of its own. */
 const isRefusal = (reply: ReplyValue, isScript = false): boolean =>
   isError(reply) && (isScript ? wasScriptNotExecuted(reply.code, reply.message) : wasNotExecuted(reply.code))
 
 const notRun = new ReplyError('TRYAGAIN the command has not run, because its slot or leader has moved. Send it again.')
 
+/** Replaces MOVED, which a client over HTTP cannot follow. */
 const withoutRedirection = (reply: ReplyValue, isRefused: boolean): ReplyValue =>
   isRefused && isError(reply) && reply.code === 'MOVED' ? notRun : reply
 
@@ -59,7 +63,7 @@ export class ShardRouter implements Runner, AllShards {
   readonly #pool: MemberPool
   readonly #borrower: Borrower
   #knownRoutes: RouteTable
-  /** Set by the first refusal. */
+  /** The time at which the retries of this request end. The first refusal sets it. */
   #deadlineMs: number | undefined
 
   constructor(server: ServerView, map: ShardMap, here: Here, pool: MemberPool, borrower: Borrower) {
@@ -68,7 +72,7 @@ export class ShardRouter implements Runner, AllShards {
     this.#here = here
     this.#pool = pool
     this.#borrower = borrower
-    // Each shard adds a listener.
+    // The connection to each shard listens to the signal, so there may be more listeners than Node.js expects.
     setMaxListeners(0, borrower.signal)
   }
 
@@ -139,22 +143,22 @@ export class ShardRouter implements Runner, AllShards {
   async #runKeyed(commands: readonly Routed[]): Promise<void> {
     let pending = commands
     do {
-      const groups = new Map<string | undefined, Routed[]>()
+      const byShard = new Map<string | undefined, Routed[]>()
       for (const command of pending) {
         const id = this.#ownerOf(command.slot)
-        if (!groups.has(id)) groups.set(id, [])
-        groups.get(id)?.push(command)
+        if (!byShard.has(id)) byShard.set(id, [])
+        byShard.get(id)?.push(command)
       }
-      // No group may take memory after the request has released its share.
-      const outcomes = await Promise.allSettled([...groups].map(([id, group]) => this.#runGroup(id, group)))
+      // All shards must finish before an error is thrown. A late reply would take memory that is never released.
+      const outcomes = await Promise.allSettled([...byShard].map(([id, part]) => this.#runOn(id, part)))
       for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
       pending = repeatable(pending)
     } while (pending.length > 0 && (await this.#mayRetry()))
   }
 
-  async #runGroup(id: string | undefined, group: readonly Routed[]): Promise<void> {
-    const replies = await this.#on(id, (ask) => ask(group.map(({ words }) => words)))
-    for (const [i, command] of group.entries()) {
+  async #runOn(id: string | undefined, part: readonly Routed[]): Promise<void> {
+    const replies = await this.#on(id, (ask) => ask(part.map(({ words }) => words)))
+    for (const [i, command] of part.entries()) {
       // A single error comes from the pool, which has then sent none of the commands.
       command.reply = isError(replies) ? replies : (replies[i] as ReplyValue)
       command.isRefused = isRefusal(command.reply, command.isScript && !isError(replies))
@@ -165,7 +169,11 @@ export class ShardRouter implements Runner, AllShards {
     return slot === undefined ? undefined : this.#routes.ownerOf(slot)
   }
 
-  /** A follower serves its own shard only if it forwards writes. It would otherwise run the reads ahead of them. */
+  /**
+   * Runs the work on a connection to the leader of the shard, or to this member if there is no shard or leader. A
+   * follower takes the commands of its own shard only if it forwards writes. Otherwise it would refuse the writes and
+   * run later reads ahead of them.
+   */
   #on<Result>(id: string | undefined, work: (ask: Ask) => Promise<Result>): Promise<Result | ReplyError> {
     const { cluster } = this.#server
     const [leader] = this.#routes.membersOf(id)
@@ -173,6 +181,7 @@ export class ShardRouter implements Runner, AllShards {
     return leader === undefined || isHere ? work(this.#here.ask) : this.#pool.use(leader, this.#borrower, work)
   }
 
+  /** Repeats a refused attempt. REQUIRES: an error of a script is at most an item of the reply, as with EXEC. */
   async #retrying(attempt: () => Promise<ReplyValue>): Promise<ReplyValue> {
     for (;;) {
       const reply = await attempt()
@@ -181,6 +190,7 @@ export class ShardRouter implements Runner, AllShards {
     }
   }
 
+  /** Pauses before each retry but the first. Returns false if the time is over or the request has ended. */
   async #mayRetry(): Promise<boolean> {
     const nowMs = this.#server.monotonicMs()
     if (this.#deadlineMs === undefined) this.#deadlineMs = nowMs + retriesMs
@@ -191,7 +201,10 @@ export class ShardRouter implements Runner, AllShards {
 
 const askOne = async (ask: Ask, words: Words): Promise<ReplyValue> => (await ask([words]))[0] as ReplyValue
 
-/** The refused commands after which only reads of their slot have run, and those reads. */
+/**
+ * Selects the commands to send again. A refused command is repeated unless a later write of its slot has run, because
+ * the writes would then change their order. The reads of its slot after it are repeated too, so that they see it.
+ */
 function repeatable(commands: readonly Routed[]): Routed[] {
   const firsts = new Map<number | undefined, number>()
   for (const [i, { slot, isRefused, isRead }] of commands.entries()) {

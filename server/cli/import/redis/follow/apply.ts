@@ -22,10 +22,13 @@ import { type Attempt, Restart } from './attempt.ts'
 import type { Display } from './display.ts'
 import { requestsOfCommand, requestsOfEntry } from './requests.ts'
 import { type Feed, Lag, type Position, type SourceContext, slotsMoved } from './source.ts'
-import { type Unit, UnitReader } from './stream.ts'
+import { type Transaction, TransactionReader } from './stream.ts'
 import { forAllKeys, type Routed, type Writers } from './target.ts'
 
-/** `claim` is called once the source has proved usable. The writers then have the positions of the snapshots. */
+/**
+ * Replaces all data of the target by snapshots of the masters. It calls `claim` only after all snapshots have been
+ * checked. The returned writers have the positions of the snapshots.
+ */
 export async function copy(
   feeds: readonly Feed[],
   claim: () => Promise<Writers>,
@@ -64,7 +67,10 @@ function withAdvice(error: unknown): never {
   throw exit(exitCodes.failed, `${error.message} --follow cannot leave anything out, so remove it at the source.`)
 }
 
-/** A replica passes on the stream of its master, which selects no database after the snapshot. */
+/**
+ * The database that the stream has selected at the snapshot. A replica relays the stream of its master, so no SELECT
+ * follows its snapshot.
+ */
 function streamDatabaseIn(path: string, options: RdbOptions): number {
   const file = new OpenFile(path, path)
   try {
@@ -77,7 +83,7 @@ function streamDatabaseIn(path: string, options: RdbOptions): number {
   }
 }
 
-/** Returns the number of keys. */
+/** Writes the keys and functions of the snapshots to the target. Returns the number of keys. */
 async function load(inputs: readonly Input[], writers: Writers, { attempt }: SourceContext): Promise<number> {
   const progress = new Progress('import')
   const total = inputs.reduce((sum, input) => sum + (input.total ?? 0), 0)
@@ -108,13 +114,16 @@ async function load(inputs: readonly Input[], writers: Writers, { attempt }: Sou
   }
 }
 
-/** The writes of this time share their batches. */
+/** The pause of an applier that has to wait. The writes that arrive meanwhile share their batches. */
 const pauseMs = 5
-const unitsPerTurn = 500
+const transactionsPerTurn = 500
 
-/** The streams of two masters have no common order, so the deletion of a key that moves could follow its arrival. */
+/**
+ * The commands that show a move of slots at the source. They need a new copy: the streams of two masters have no common
+ * order, so the deletion of a moved key could be applied after its arrival.
+ */
 const ofMoves: ReadonlySet<string> = new Set(['RESTORE-ASKING', 'CLUSTER', 'TRIMSLOTS', 'SFLUSH'])
-/** Redis sends these for what expires, also when no client writes. */
+/** The commands that Redis sends for expired keys and fields, also while no client writes. */
 const ofExpiry: ReadonlySet<string> = new Set(['DEL', 'UNLINK', 'HDEL'])
 
 /** The version of RDB by which `translate` knows the server. */
@@ -124,8 +133,9 @@ function versionOf(info: Info): RdbVersion {
 }
 
 /**
- * Passes the units of one master from its spool to the writers. Each shard of the target stores its own position, so
- * after a restart the stream begins at the earliest, and a shard skips the units that it has.
+ * Passes the transactions of one master from its spool to the writers. Each shard of the target stores its own
+ * position. So after a restart the stream begins at the earliest position, and each shard skips the transactions that
+ * it has.
  */
 export class Applier {
   readonly feed: Feed
@@ -133,7 +143,7 @@ export class Applier {
   writes = 0
   /** The number of writes that cannot be the result of an expiry. */
   clientWrites = 0
-  /** No unit after this offset is applied. */
+  /** The offset at which the applier pauses. It applies no transaction that ends later. */
   offsetMax = Number.POSITIVE_INFINITY
   readonly #writers: Writers
   readonly #attempt: Attempt
@@ -141,7 +151,7 @@ export class Applier {
   readonly #version: RdbVersion
   #database: number
 
-  /** `start` is where the spool begins. */
+  /** `start` is the position after which the spool begins. */
   constructor(feed: Feed, start: Position, writers: Writers, context: SourceContext) {
     const { name, info } = feed.master
     feed.storedOffset = () => Math.min(...writers.all.map(({ stored }) => stored.positions[name]?.offset ?? 0))
@@ -152,25 +162,26 @@ export class Applier {
     this.#display = context.display
     this.#version = versionOf(info)
     this.#database = start.database
-    context.attempt.spawn(() => this.#run(new UnitReader(feed.spool, start.offset)))
+    context.attempt.spawn(() => this.#run(new TransactionReader(feed.spool, start.offset)))
   }
 
-  async #run(reader: UnitReader): Promise<never> {
+  async #run(reader: TransactionReader): Promise<never> {
     for (let count = 1; ; count++) {
-      const unit = reader.next()
-      if (unit === undefined) {
+      const transaction = reader.next()
+      if (transaction === undefined) {
         await this.#attempt.sleep(pauseMs)
         continue
       }
-      for (const command of unit.commands) if (command.name === 'FUNCTION') await this.#writers.changeFunctions(command)
-      while (unit.offset > this.offsetMax || !this.#writers.hasRoom) await this.#attempt.sleep(pauseMs)
-      this.#apply(unit)
-      if (count % unitsPerTurn === 0) await setImmediate()
+      for (const command of transaction.commands)
+        if (command.name === 'FUNCTION') await this.#writers.changeFunctions(command)
+      while (transaction.offset > this.offsetMax || !this.#writers.hasRoom) await this.#attempt.sleep(pauseMs)
+      this.#apply(transaction)
+      if (count % transactionsPerTurn === 0) await setImmediate()
     }
   }
 
-  #apply({ commands, offset }: Unit): void {
-    // A command that is refused must leave nothing of its unit in a writer.
+  #apply({ commands, offset }: Transaction): void {
+    // All commands are routed first, so that a refused one leaves no part of its transaction in a writer.
     const routed = commands.flatMap((command) => this.#routed(command))
     const { id, master } = this.feed
     for (const writer of this.#writers.all) {

@@ -3,9 +3,12 @@ import { setTimeout } from 'node:timers/promises'
 import { isTemporary } from '../../../connection/retry.ts'
 import { isExit } from '../../../terminal/exit.ts'
 
-/** Ends an attempt, after which the next one reads the state of the target again. Its message is a clause. */
+/**
+ * An error that ends an attempt, after which the next one reads the state of the target again. Its message is the
+ * reason, as a part of a sentence.
+ */
 export class Restart extends Error {
-  /** Whether the stream cannot bring the target up to date, whatever its state says. */
+  /** Whether the next attempt has to copy the source again, even if the import records allow it to resume. */
   readonly needsCopy: boolean
 
   constructor(reason: string, { needsCopy }: { readonly needsCopy: boolean }) {
@@ -14,10 +17,10 @@ export class Restart extends Error {
   }
 }
 
-/** Another process has claimed the target. */
+/** The error that ends the import when another process has claimed the target. */
 export class TakenOver extends Error {}
 
-/** Whether a server may come back from this. */
+/** Whether the error is a lost connection or another temporary fault, so that the server should be tried again. */
 export const isPassing = (error: unknown): error is Error => isExit(error) && isTemporary(error, { isIdempotent: true })
 
 /** The pause before a lost server is tried again. */
@@ -52,7 +55,10 @@ export class Attempt {
     this.#tasks.add(task)
   }
 
-  /** The cleanup has to end what the tasks may wait for. It runs again when they have ended. */
+  /**
+   * Registers a cleanup, which has to release all that the tasks may wait for. It runs when the attempt ends, and again
+   * after its last task.
+   */
   onEnd(cleanup: () => void): void {
     this.#cleanups.push(cleanup)
   }

@@ -24,7 +24,7 @@ import type { Applier } from './apply.ts'
 import type { Attempt } from './attempt.ts'
 import type { Display } from './display.ts'
 import { elementsOf, valueOfDump } from './requests.ts'
-import type { Group, Writers } from './target.ts'
+import type { TargetConnection, Writers } from './target.ts'
 
 type Difference = 'missing' | 'extra' | 'type' | 'expiry' | 'value'
 
@@ -33,17 +33,17 @@ export type Extent = 'sample' | 'full'
 interface Comparison {
   readonly extent: Extent
   keys: number
-  /** The keys of which only the type, the length and the expiry time were compared. */
+  /** The number of keys for which only the type, the length and the expiry time were compared. */
   largeKeys: number
   differences: number
   /** The first differences. */
   readonly examples: { readonly database: number; readonly key: string; readonly difference: Difference }[]
 }
 
-/** DUMP of a larger key would block the source for too long. */
+/** The size of the largest key whose value is compared. DUMP of a larger one would block the source for too long. */
 const dumpedBytesMax: number = 16 * 2 ** 20
 
-/** For each database of each master and each shard. */
+/** The number of keys in a sample, for each database of each master and each shard. */
 const sampleKeys = 1_000
 const pageKeys = 250
 const examplesMax = 10
@@ -65,7 +65,7 @@ export async function compare(
       await source.call('CLIENT', 'NO-TOUCH', 'ON')
       masters.push({ applier, source, counts: keyCountsOf(infoIn(await ask(source, 'INFO', 'keyspace'))) })
     }
-    const filled = await Promise.all(writers.all.map(({ group }) => group.filledDatabases()))
+    const filled = await Promise.all(writers.all.map(({ connection }) => connection.filledDatabases()))
     for (const database of new Set([...masters.flatMap(({ counts }) => [...counts.keys()]), ...filled.flat()])) {
       const all = masters.map((master) => ({ ...master, attempt, database, writers }))
       for (const sides of all) {
@@ -74,7 +74,8 @@ export async function compare(
         const pages = isWhole ? pagesOfKeys(sides.source, pageKeys) : [await randomKeys(sides.source)]
         for await (const keys of pages) await addKeys(result, keys, sides)
       }
-      for (const { group } of writers.all) await addExtraKeys(result, keysOfTarget(group, database, extent), all)
+      for (const { connection } of writers.all)
+        await addExtraKeys(result, keysOfTarget(connection, database, extent), all)
     }
     return result
   } finally {
@@ -94,8 +95,12 @@ async function randomKeys(source: SourceConnection): Promise<Buffer[]> {
   return [...new Map(replies.filter(Buffer.isBuffer).map((key) => [key.toString('latin1'), key])).values()]
 }
 
-async function* keysOfTarget(group: Group, database: number, extent: Extent): AsyncGenerator<readonly Buffer[]> {
-  const [random] = extent === 'sample' ? await group.read(database, [['RANDOMKEY']]) : []
+async function* keysOfTarget(
+  connection: TargetConnection,
+  database: number,
+  extent: Extent
+): AsyncGenerator<readonly Buffer[]> {
+  const [random] = extent === 'sample' ? await connection.read(database, [['RANDOMKEY']]) : []
   // A sample is the page after a random key, filled up with the first keys. A key as the cursor is valid on any member.
   let left = extent === 'sample' ? sampleKeys : Number.POSITIVE_INFINITY
   const ranges =
@@ -107,7 +112,7 @@ async function* keysOfTarget(group: Group, database: number, extent: Extent): As
       : [['', '']]
   for (let [from = '', to = ''] of ranges) {
     for (let hasMore = true; hasMore && left > 0; ) {
-      const [reply] = await group.read(database, [['PAGE', from, to, 'KEYS', 'COLLECTIONS', 'WITHSLOTS']])
+      const [reply] = await connection.read(database, [['PAGE', from, to, 'KEYS', 'COLLECTIONS', 'WITHSLOTS']])
       const [more, ...items] = itemsIn(reply).slice(0, -1)
       const keys = items.map((item) => (Array.isArray(item) ? item[0] : item) as Buffer)
       yield keys
@@ -118,6 +123,7 @@ async function* keysOfTarget(group: Group, database: number, extent: Extent): As
   }
 }
 
+/** Compares the keys of the target that the source does not have. */
 async function addExtraKeys(result: Comparison, pages: AsyncIterable<readonly Buffer[]>, all: readonly Sides[]) {
   const masks = all.map(({ applier: { feed } }) =>
     maskOf(feed.master.isInCluster ? parseSlots(feed.master.name) : allSlots)
@@ -171,14 +177,14 @@ export function showComparison(comparison: Comparison, display: Display): void {
 interface Verdict {
   readonly key: Buffer
   readonly difference: Difference | undefined
-  /** Whether the length has taken the place of the value. */
+  /** Whether only the length of the value was compared. */
   readonly isLarge: boolean
 }
 
 interface Sides {
   readonly attempt: Attempt
   readonly applier: Applier
-  /** It has selected the database. */
+  /** A connection to the master, on which `database` is selected. */
   readonly source: SourceConnection
   readonly database: number
   readonly writers: Writers
@@ -199,10 +205,13 @@ for i, key in ipairs(ARGV) do
 end
 return {redis.call('INFO', 'replication'), redis.call('TIME'), rows}`
 
-/** The type, the expiry time, and the payload or length. At the source, the command that gave the last follows. */
+/**
+ * The replies for one key: its type, its expiry time, and its payload or length. A row of the source also names the
+ * command that has read the payload or length.
+ */
 type Row = readonly ReplyValue[]
 
-/** Returns the verdicts on the first keys, at least one. */
+/** Compares as many of the first keys as fit into one reply, and at least one. */
 async function compareKeys(keys: readonly Buffer[], sides: Sides): Promise<Verdict[]> {
   const { nowMs, rows, targetRows } = await readBoth(keys, sides)
   return rows.map((row, at) => ({
@@ -214,7 +223,7 @@ async function compareKeys(keys: readonly Buffer[], sides: Sides): Promise<Verdi
 
 async function readBoth(keys: readonly Buffer[], { attempt, applier, source, database, writers }: Sides) {
   const { feed } = applier
-  // What has been received is before the offset that the script will see.
+  // The applier may apply what has been received, because the script will see a later or equal offset.
   applier.offsetMax = feed.offset
   try {
     const reply = await source.call('EVAL_RO', script, 0, ...keys)
@@ -229,7 +238,7 @@ async function readBoth(keys: readonly Buffer[], { attempt, applier, source, dat
     const reads = writers.all.map(async (writer) => {
       const own = [...keys.slice(0, rows.length).entries()].filter(([, key]) => writers.ownerOf(key) === writer)
       const requests = own.flatMap(([at, key]) => ['TYPE', 'PEXPIRETIME', readOf(rows[at])].map((name) => [name, key]))
-      const replies = await writer.group.read(database, requests)
+      const replies = await writer.connection.read(database, requests)
       for (const [i, [at]] of own.entries()) targetRows[at] = replies.slice(3 * i, 3 * i + 3)
     })
     await Promise.all(reads)
@@ -240,12 +249,17 @@ async function readBoth(keys: readonly Buffer[], { attempt, applier, source, dat
   }
 }
 
-/** The source must not choose any command for the target. */
+/**
+ * The command that reads the key at the target. Only known names pass, so the source cannot run other commands there.
+ */
 const readOf = (row: Row | undefined): string => /^((STR|[HLX])LEN|[SZ]CARD)$/.exec(String(row?.[3]))?.[0] ?? 'DUMP'
 
 type Content = Readonly<Record<'type' | 'expiry' | 'value', string | number>> | undefined
 
-/** What has expired by the clock of the source counts as missing, because its deletion may not have been sent yet. */
+/**
+ * The comparable content of a key, or undefined if it is missing. A key that has expired by the clock of the source
+ * counts as missing, because the source may not have sent its deletion yet.
+ */
 function contentOf(
   [type, time, read]: Row,
   nowMs: number,
@@ -269,12 +283,12 @@ export function differenceOf(sourceRow: Row, targetRow: Row, nowMs: number): Dif
   return (['type', 'expiry', 'value'] as const).find((what) => source[what] !== target[what])
 }
 
-/** A shorter string is compared faster than it is hashed. */
+/** The length up to which a string is its own digest, because comparing it is faster than hashing it. */
 const plainBytesMax = 4_096
 
 /**
- * A text that is equal for equal values; undefined if all fields have expired by `nowMs`. `realTime` is applied to the
- * expiry times of fields.
+ * Returns a text that is equal for equal values, whose payloads may differ between servers. It is undefined for a hash
+ * whose fields have all expired by `nowMs`. `realTime` converts the expiry times of fields.
  */
 function digestOf(payload: Buffer, nowMs: number, realTime: (timeMs: number) => number): string | undefined {
   const value = valueOfDump(payload)
@@ -315,7 +329,7 @@ function documentDigestOf(payload: Buffer): string {
 const textOf = (item: Buffer | number): string =>
   typeof item === 'number' ? `${item},` : `${item.length}:${item.toString('latin1')}`
 
-/** Without the statistics of groups, in which the replicas of Redis differ from their master too. */
+/** Removes the statistics of consumer groups from an element, because even the replicas of Redis differ in them. */
 function replicatedPart(element: StreamElement): StreamElement {
   if (element.kind === 'group') return { ...element, entriesRead: undefined }
   return element.kind === 'pending' ? { ...element, deliveredAt: 0, deliveries: 0n } : element

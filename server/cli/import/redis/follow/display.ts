@@ -17,12 +17,13 @@ interface Status {
   readonly lagMs: number
   readonly lagBytes: number
   readonly writesPerSecond: number
-  /** The last comparison has found no difference, and the lag is short. */
+  /** Whether the last comparison has found no difference, and the lag is short. */
   readonly ready: boolean
 }
 
-/** A log gets every tenth status, and each cause of a wait once in this time. */
+/** Output that is no terminal gets one line for so many statuses. */
 const statusesPerLine = 10
+/** The same reason for a wait is printed only once in this time. */
 const repeatMs = 10_000
 const eraseLine = '\r\x1b[K'
 

@@ -1,8 +1,9 @@
 // FollowingImport: `varve import <url>` with --follow, --finish or --detach. Read this file first.
 //
-//   master ─▶ feed ─▶ spool ─▶ applier ─▶ writer ─▶ group (a server, a cluster or a shard)
+//   master ─▶ Feed ─▶ Spool ─▶ Applier ─▶ Writer ─▶ a server, a cluster or a shard
+//             source  stream   apply      target
 //
-// All that has to survive is in the records of the groups, which go through three phases:
+// All state that has to survive is in the import record of each shard of the target, which has one of three phases:
 //
 //   copying     the snapshots are being written; the next attempt begins anew
 //   following   the record has the position in the stream of each master
@@ -40,7 +41,15 @@ import {
   type SourceContext,
   slotsMoved
 } from './source.ts'
-import { type Group, groupsAt, heartbeatMs, stateOf, type TargetContext, Writer, Writers } from './target.ts'
+import {
+  connectionsAt,
+  heartbeatMs,
+  stateOf,
+  type TargetConnection,
+  type TargetContext,
+  Writer,
+  Writers
+} from './target.ts'
 
 type Flags = FollowFlags & ClientFlags & SourceFlags & { readonly dir?: string }
 
@@ -91,19 +100,21 @@ type Context = SourceContext & TargetContext
 type Records = readonly (ImportRecord | undefined)[]
 
 const failed = (message: string): Error => exit(exitCodes.failed, message)
-const recordsOf = (groups: readonly Group[]): Promise<Records> => Promise.all(groups.map((group) => group.record()))
-const areEmpty = async (groups: readonly Group[]): Promise<boolean> =>
-  (await Promise.all(groups.map((group) => group.isEmpty()))).every(Boolean)
+const recordsOf = (connections: readonly TargetConnection[]): Promise<Records> =>
+  Promise.all(connections.map((connection) => connection.record()))
+const areEmpty = async (connections: readonly TargetConnection[]): Promise<boolean> =>
+  (await Promise.all(connections.map((connection) => connection.isEmpty()))).every(Boolean)
 
 class FollowingImport {
   readonly #flags: FollowFlags
   readonly #shared: Omit<Context, 'attempt'>
-  /** The beginning of the owners of this process. */
+  /** A random name of this process. Each of its claims names an owner that begins with it. */
   readonly #name = randomUUID()
   #claims = 0
   #hasClaimed = false
+  /** The server of the flags, and the members of the target that the last attempt has found. */
   #servers: readonly Target[]
-  /** A reason for a copy that the records do not show. */
+  /** Why the next attempt has to copy the source again, if the import records do not show that. */
   #copyReason: string | undefined
   #isEnding: boolean
 
@@ -130,7 +141,7 @@ class FollowingImport {
           if (this.#flags.finish || this.#flags.detach) throw failed(message)
           return display.notice('replaced', message)
         }
-        // At the start, a server that does not answer is more likely a wrong address.
+        // Before the first claim, a silent server more likely means a wrong address, so the import does not wait for it.
         if (!(error instanceof Restart || (this.#hasClaimed && isPassing(error)))) throw error
         if (error instanceof Restart && error.needsCopy) this.#copyReason = error.message
         display.notice('waiting', `${capital(error.message).replace(/\.?$/, '.')} Trying again.`)
@@ -139,54 +150,55 @@ class FollowingImport {
     }
   }
 
-  /** The end has an attempt of its own, so that nothing that happens at the source can disturb it. */
+  /** Runs one attempt. The import ends in an attempt of its own, so that no event at the source can disturb its end. */
   async #attempt(context: Context): Promise<void> {
-    const groups = await groupsAt(this.#servers, context)
-    this.#servers = [this.#servers[0] as Target, ...groups.flatMap(({ members }) => members)]
-    const records = await recordsOf(groups)
-    await this.#checkTarget(groups, records)
-    if (this.#isEnding) return this.#end(await this.#claim(groups, records, context), context)
+    const connections = await connectionsAt(this.#servers, context)
+    this.#servers = [this.#servers[0] as Target, ...connections.flatMap(({ members }) => members)]
+    const records = await recordsOf(connections)
+    await this.#checkTarget(connections, records)
+    if (this.#isEnding) return this.#end(await this.#claim(connections, records, context), context)
     if (!records.some((record) => stateOf(record)?.phase === 'ending')) {
-      const watch = await this.#follow(groups, records, context)
+      const watch = await this.#follow(connections, records, context)
       const { finish, compare = 'sample' } = this.#flags
       await (finish ? watch.untilEqual(compare) : watch.forever(compare))
     }
     this.#isEnding = true
   }
 
-  async #checkTarget(groups: readonly Group[], records: Records): Promise<void> {
+  async #checkTarget(connections: readonly TargetConnection[], records: Records): Promise<void> {
     const owners = records.flatMap((record) => record?.owner ?? [])
     if (this.#hasClaimed && (owners.length === 0 || owners.some((owner) => !owner.startsWith(this.#name))))
       throw new TakenOver()
     if (owners.length > 0) return
     if (!this.#flags.follow) throw failed('The target has no import to end. --follow begins one.')
-    if (!(await areEmpty(groups)))
+    if (!(await areEmpty(connections)))
       throw failed('The target has keys or functions, and --follow would replace them all. Name an empty target.')
   }
 
-  async #claim(groups: readonly Group[], records: Records, { attempt }: Context): Promise<Writers> {
-    // A download may have taken long since the last check.
-    await this.#checkTarget(groups, records)
+  /** Makes this process the owner of the import record of each shard. */
+  async #claim(connections: readonly TargetConnection[], records: Records, { attempt }: Context): Promise<Writers> {
+    // The target is checked again, because the download of the snapshots may have taken long.
+    await this.#checkTarget(connections, records)
     const writers: Writer[] = []
-    for (const [at, group] of groups.entries()) {
-      const reply = await group.call(
+    for (const [at, connection] of connections.entries()) {
+      const reply = await connection.call(
         'VARVE.IMPORT',
         'CLAIM',
         `${this.#name}/${this.#claims++}`,
         records[at]?.owner ?? ''
       )
-      writers.push(new Writer(group, JSON.parse(String(reply)) as ImportRecord, attempt))
+      writers.push(new Writer(connection, JSON.parse(String(reply)) as ImportRecord, attempt))
     }
     this.#hasClaimed = true
     return new Writers(writers, attempt)
   }
 
-  async #follow(groups: readonly Group[], records: Records, context: Context): Promise<Watch> {
+  async #follow(connections: readonly TargetConnection[], records: Records, context: Context): Promise<Watch> {
     // A copy would abort the move under way, and the next move would undo the copy.
-    if (await groups[0]?.isMovingSlots()) throw new Restart('slots of the target are moving', { needsCopy: false })
-    const claim = () => this.#claim(groups, records, context)
+    if (await connections[0]?.isMovingSlots()) throw new Restart('slots of the target are moving', { needsCopy: false })
+    const claim = () => this.#claim(connections, records, context)
     const isNew = records.every((record) => record === undefined)
-    if (!isNew && !this.#hasClaimed) await awaitOwner(groups, await context.masters.find(), context)
+    if (!isNew && !this.#hasClaimed) await awaitOwner(connections, await context.masters.find(), context)
     const claimed = isNew ? undefined : await claim()
     const masters = await context.masters.find()
     const feeds = masters.map((master) => new Feed(master, context))
@@ -207,6 +219,7 @@ class FollowingImport {
     return new Watch(appliers, writers, context)
   }
 
+  /** Throws if the flags forbid another copy, or if it could destroy the only copy of the data. */
   async #checkCopy(reason: string, writers: Writers, masters: readonly Master[]): Promise<void> {
     const keep = '--detach ends the import with the data that the target has.'
     if (!this.#flags.follow)
@@ -223,7 +236,7 @@ class FollowingImport {
     await writers.enter('ending')
     display.notice('releasing', 'The target has stopped following. Setting its expiry times.')
     await Promise.all(writers.all.map((writer) => writer.release()))
-    for (const { group, record } of writers.all) await group.call('VARVE.IMPORT', 'END', record.owner)
+    for (const { connection, record } of writers.all) await connection.call('VARVE.IMPORT', 'END', record.owner)
     display.notice('finished', 'The import has ended. Clients can use the target.')
   }
 }
@@ -231,12 +244,17 @@ class FollowingImport {
 const keysIn = (infos: readonly Info[]): number =>
   infos.flatMap((info) => [...keyCountsOf(info).values()]).reduce((sum, count) => sum + count, 0)
 
-/** Returns a clause if the target may have the only copy. A Redis that has lost its data does not stay empty for long. */
+/**
+ * Describes the evidence that the source has lost its data, or returns undefined. Another copy would then delete the
+ * only remaining data. A Redis that has lost its data soon gets new keys, so a much smaller source counts too.
+ */
 async function signOfLoss({ all }: Writers, masters: readonly Master[]): Promise<string | undefined> {
-  const groups = all.map(({ group }) => group)
-  if (await areEmpty(groups)) return undefined
+  const connections = all.map(({ connection }) => connection)
+  if (await areEmpty(connections)) return undefined
   if (keysIn(masters.map(({ info }) => info)) === 0) return 'The source is empty'
-  const infos = await Promise.all(groups.map(async (group) => infoIn(await group.call('INFO', 'keyspace'))))
+  const infos = await Promise.all(
+    connections.map(async (connection) => infoIn(await connection.call('INFO', 'keyspace')))
+  )
   const share = keysIn(infos) / masters.length
   const shrunk = masters.find(
     ({ name, info }) => !knowsStream(info, all[0]?.stored.positions[name]?.id) && keysIn([info]) < share / 2
@@ -244,7 +262,7 @@ async function signOfLoss({ all }: Writers, masters: readonly Master[]): Promise
   return shrunk && `The source ${endpointText(shrunk.source)} has a new history and far fewer keys than the target`
 }
 
-/** Returns a clause, or undefined if the streams can bring the target up to date. */
+/** Says why the replication streams cannot bring the target up to date. Returns undefined if they can. */
 function obstacleToResuming({ all }: Writers, masters: readonly Master[]): string | undefined {
   if (all.some(({ stored, record }) => stored.stamp !== record.stamp)) return 'slots of the target have moved'
   if (all.some(({ stored }) => stored.phase !== 'following')) return 'the last copy is not complete'
@@ -257,8 +275,15 @@ function obstacleToResuming({ all }: Writers, masters: readonly Master[]): strin
   return undefined
 }
 
-/** Lets a running import catch up before it is replaced, because its spool may have more than the source's backlog. */
-async function awaitOwner(groups: readonly Group[], masters: readonly Master[], context: Context): Promise<void> {
+/**
+ * Waits until the running import has caught up or stopped, before this process replaces it. Its spool may hold writes
+ * that have left the backlog of the source.
+ */
+async function awaitOwner(
+  connections: readonly TargetConnection[],
+  masters: readonly Master[],
+  context: Context
+): Promise<void> {
   const hasCaughtUp = (record: ImportRecord | undefined): boolean =>
     masters.every(({ name, info }) => {
       const position = stateOf(record)?.positions[name]
@@ -266,7 +291,7 @@ async function awaitOwner(groups: readonly Group[], masters: readonly Master[], 
       return canContinue(info, position) || position.offset >= Number(info.get('master_repl_offset'))
     })
   for (let [last, changedMs] = ['', 0]; ; await context.attempt.sleep(reconnectMs)) {
-    const records = await recordsOf(groups)
+    const records = await recordsOf(connections)
     const batches = records.map((record) => record?.batch).join()
     if (records.every(hasCaughtUp) || (batches === last && performance.now() - changedMs > 4 * heartbeatMs)) return
     if (batches === last) continue
@@ -286,6 +311,7 @@ class Watch {
   readonly #appliers: readonly Applier[]
   readonly #writers: Writers
   readonly #context: SourceContext
+  /** Whether the last comparison has found no difference. */
   #isEqual = false
   #isOver = false
 
@@ -296,7 +322,7 @@ class Watch {
     context.attempt.spawn(() => this.#showStatus())
   }
 
-  /** Samples follow a full comparison that has found no difference. */
+  /** Compares both sides at intervals. It takes a sample after a comparison without differences, and else all keys. */
   async forever(first: Extent | 'none'): Promise<never> {
     const { attempt, display } = this.#context
     for (let extent = first; ; ) {
@@ -322,7 +348,7 @@ class Watch {
     }
   }
 
-  /** Resolves when the target has caught up and is equal. Nothing more is applied then. */
+  /** Waits until the target has caught up, and then stops the appliers. Throws if the sides differ. */
   async untilEqual(extent: Extent | 'none'): Promise<void> {
     await this.#catchUp()
     const before = this.#sum(({ clientWrites }) => clientWrites)

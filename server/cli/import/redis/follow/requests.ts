@@ -49,12 +49,12 @@ function withHeldTimes(request: CommandRequest): CommandRequest {
     case 'HSETEX':
     case 'HGETEX':
       return withHeldOption(request, 1, 'field')
-    // The condition has held at the source, and held times of keys do not keep their order.
+    // NX, XX, GT and LT are dropped. The source has checked them, and held times of keys may compare differently.
     case 'PEXPIREAT':
       return { name, args: heldAt(request, 1, 'key').slice(0, 2) }
     case 'HPEXPIREAT':
       return { name, args: heldAt(request, 1, 'field') }
-    // Valkey also sets a field that has expired and is not deleted yet.
+    // The source has set the field. Valkey does that also for an expired one, which the target still holds.
     case 'HSETNX':
       return { name: 'HSET', args }
     default:
@@ -63,7 +63,10 @@ function withHeldTimes(request: CommandRequest): CommandRequest {
   }
 }
 
-/** REQUIRES: the options come before the fields, and only expiry options have values, as after `translate`. */
+/**
+ * Replaces the time of a PXAT option by its held time. REQUIRES: the options come before the fields, and only expiry
+ * options have values, as after `translate`.
+ */
 function withHeldOption(request: CommandRequest, from: number, of: Expiring): CommandRequest {
   const { name, args } = request
   for (let at = from; at < args.length; at++) {
@@ -83,7 +86,10 @@ function heldAt(request: CommandRequest, at: number, of: Expiring): Arguments {
   throw refusalOf(request, `it expires in the year ${year}, which the import uses to hold other expiry times`)
 }
 
-/** The payload of a hash may have the expiry times of fields, so that is written like a key of the snapshot. */
+/**
+ * The requests for RESTORE. A hash is written like a key of the snapshot, because its payload may contain expiry times
+ * of fields, which have to be held too.
+ */
 function restoring(request: CommandRequest): readonly CommandRequest[] {
   const [key = noBytes, time, payload = noBytes, ...options] = request.args
   const expiresAt = Number(String(time)) || undefined
@@ -103,7 +109,7 @@ function restoring(request: CommandRequest): readonly CommandRequest[] {
 const footerBytes = 10
 const valueBytesMax = 512 * 2 ** 20
 
-/** @throws RdbFault */
+/** Decodes the payload of DUMP or RESTORE. Throws an RdbFault if it is malformed. */
 export function valueOfDump(payload: Buffer): Buffer | RdbCollection {
   if (payload.length <= footerBytes) malformed('its payload is too short')
   const input = new RdbInput(bytesOf(payload.subarray(0, -footerBytes)), { bytesMax: valueBytesMax })

@@ -13,7 +13,7 @@ import type { Display } from './display.ts'
 import { Spool } from './stream.ts'
 
 export interface Master extends Node {
-  /** Its slots as CLUSTER NODES lists them, or `all`. A failover keeps this name. */
+  /** The slots of the master as CLUSTER NODES lists them, or `all` outside of a cluster. A failover keeps this name. */
   readonly name: string
 }
 
@@ -28,7 +28,7 @@ export interface Position {
 
 const withoutFollow = 'Without --follow, the import copies it once, while its writers are stopped.'
 
-/** False after most restarts of the node, and for another server. */
+/** Whether the node has or had this replication id. Most restarts give it a new one. */
 export const knowsStream = (info: Info, id: string | undefined): boolean =>
   id === info.get('master_replid') || id === info.get('master_replid2')
 
@@ -48,9 +48,11 @@ const distinct = (all: readonly Source[]): Source[] => [...new Map(all.map((one)
 /** Finds the nodes to follow, also after a failover, for which it remembers their replicas. */
 export class Masters {
   readonly #url: Source
+  /** The node at which the masters were last found. */
   #last: Source
+  /** The other known nodes, any of which may become a master. */
   #others: readonly Source[] = []
-  /** The latest replication id, if the source is no cluster. */
+  /** The latest replication id of a source that is no cluster. A promoted replica is recognised by it. */
   #id: string | undefined
 
   constructor(url: Source) {
@@ -75,14 +77,14 @@ export class Masters {
     throw fault
   }
 
-  /** Takes INFO of a source that is no cluster. */
+  /** Remembers the replicas and the replication id in the INFO of a source that is no cluster. */
   noteReplicas(info: Info): void {
     const replicas = [...info].filter(([name]) => /^slave\d+$/.test(name))
     this.#id = info.get('master_replid')
     this.#note(replicas.map(([, value]) => [partOf(value, 'ip'), partOf(value, 'port')]))
   }
 
-  /** The `name` that a node of a cluster has at present. Slots that are moving follow in brackets. */
+  /** Asks a node of a cluster for its current `Master.name`. The name lists slots that are moving in brackets. */
   async nameAt(connection: SourceConnection): Promise<string> {
     const reply = await connection.call('CLUSTER', 'NODES')
     if (reply instanceof ReplyError) throw connection.refusal('CLUSTER NODES', reply)
@@ -130,7 +132,7 @@ export interface SourceContext {
   readonly attempt: Attempt
   readonly masters: Masters
   readonly display: Display
-  /** For temporary files. */
+  /** The directory for the snapshots and the spools. */
   readonly directory: string
 }
 
@@ -146,11 +148,15 @@ const acknowledgeMs = 100
 export class Feed {
   readonly spool: Spool
   master: Master
+  /** The replication id of the stream. It is empty until the stream has begun. */
   id = ''
   readonly startMs: number = performance.now()
   /** The offset of the last byte that was received. */
   offset = 0
-  /** What it acknowledges. WAIT and a shutdown of the source rely on it. */
+  /**
+   * Returns the offset that the target has stored. The feed acknowledges only this offset, because WAIT and a shutdown
+   * of the source rely on it.
+   */
   storedOffset: () => number = () => 0
   readonly #context: SourceContext
   #connection: SourceConnection | undefined
@@ -165,7 +171,9 @@ export class Feed {
     })
   }
 
-  /** Stores a snapshot, and returns its offset. */
+  /**
+   * Downloads a snapshot to the path, and begins to receive the stream after it. Returns the offset of the snapshot.
+   */
   async beginWithSnapshot(path: string): Promise<number> {
     const connection = await this.#connect()
     const onResync = (id: string, offset: number): void => {
@@ -173,7 +181,7 @@ export class Feed {
       this.offset = offset
     }
     const head = await headOf(connection, ['PSYNC', '?', '-1'], onResync).catch((error: unknown) => {
-      // This is how some proxies refuse a command.
+      // Some proxies refuse a command by closing the connection.
       if (error instanceof Lost && !error.isSilence && this.id === '') return new ReplyError(error.reason)
       throw error
     })
@@ -193,7 +201,7 @@ export class Feed {
     this.#context.attempt.spawn(() => this.#run())
   }
 
-  /** Unless the attempt has ended, the feed then looks for its master again. */
+  /** Closes the connection. Unless the attempt has ended, the feed then looks for its master and connects again. */
   disconnect(): void {
     this.#connection?.close()
   }
@@ -251,7 +259,7 @@ export class Feed {
         const chunk = await connection.chunk()
         this.spool.append(chunk)
         this.offset += chunk.length
-        // Each write of the source would otherwise cost a read and a write here.
+        // The pause gathers small writes of the source, each of which would otherwise cost two system calls.
         if (chunk.length < 2 ** 14) await this.#context.attempt.sleep(2)
       }
     } finally {
@@ -285,9 +293,11 @@ const slotsCheckMs = 1_000
 export class Lag {
   readonly #feed: Feed
   readonly #context: SourceContext
-  /** The answers that the target has not reached. */
+  /** The offsets that the master has reported and the target has not stored yet. */
   #samples: Sample[] = []
+  /** When the master was asked for the latest offset that the target has stored. */
   #reachedMs: number
+  /** When the slots of a master in a cluster are next checked for a change. */
   #slotsDueMs = 0
   #connection: SourceConnection | undefined
 
@@ -314,6 +324,7 @@ export class Lag {
     return this.#context.attempt.until(() => this.#advance() > nowMs)
   }
 
+  /** Drops the samples that the target has reached, and returns `#reachedMs`. */
   #advance(): number {
     const stored = this.#feed.storedOffset()
     const reached = this.#samples.splice(0, this.#samples.findLastIndex(({ offset }) => offset <= stored) + 1)

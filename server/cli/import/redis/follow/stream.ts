@@ -15,7 +15,7 @@ interface Segment {
 
 const segmentBytes = 32 * 2 ** 20
 const segmentsMax = 256
-/** The target may use the same disk. */
+/** The free space that the spool leaves on its disk, which the target may use too. */
 const reserveBytes = 2 ** 30
 
 /**
@@ -51,7 +51,7 @@ export class Spool {
     }
   }
 
-  /** Undefined if it is empty. */
+  /** Removes the next bytes and returns them. Returns undefined if the spool is empty. */
   take(bytesMax: number): Buffer | undefined {
     if (this.bytes === 0) return undefined
     const segment = this.#segments[0] as Segment
@@ -77,45 +77,46 @@ export class Spool {
   }
 }
 
-export interface Unit {
+export interface Transaction {
   readonly commands: readonly CommandRequest[]
-  /** The offset of its last byte, as Redis counts. */
+  /** The replication offset of the last byte of the transaction. */
   readonly offset: number
 }
 
 const chunkBytes = 2 ** 16
-/** A unit is in memory as a whole. The bytes leave room for the longest string of Redis. */
-const unitMax = { bytes: 576 * 2 ** 20, words: 2 ** 22 } as const
+/** The limits of a transaction, which is held in memory as a whole. They leave room for the longest string of Redis. */
+const transactionMax = { bytes: 576 * 2 ** 20, words: 2 ** 22 } as const
 const star = 0x2a
 
-/** Divides the replication stream into *units*: single commands, and all commands between MULTI and EXEC. */
-export class UnitReader {
+/** Divides the replication stream into transactions. A command outside of MULTI and EXEC is a transaction by itself. */
+export class TransactionReader {
   readonly #spool: Pick<Spool, 'take'>
   readonly #parser = new ArrayParser((what) => this.#fault(what))
   #bytes: Buffer = noBytes
   #at = 0
-  /** What has been taken since `#bytes` were found to end within a command. */
+  /** The chunks that were taken from the spool to complete the command at the end of `#bytes`. */
   #chunks: Buffer[] = []
   #missingBytes = 0
   #offset: number
-  #unitStart: number
-  #transaction: CommandRequest[] | undefined
+  #startOffset: number
+  /** The commands since MULTI; undefined outside of MULTI and EXEC. */
+  #queued: CommandRequest[] | undefined
   #words = 0
 
   constructor(spool: Pick<Spool, 'take'>, offset: number) {
     this.#spool = spool
-    this.#offset = this.#unitStart = offset
+    this.#offset = this.#startOffset = offset
   }
 
-  /** Undefined if the spool has no complete one. */
-  next(): Unit | undefined {
+  /** Returns the next transaction, or undefined if the spool does not have all of it yet. */
+  next(): Transaction | undefined {
     for (let command = this.#command(); command !== undefined; command = this.#command()) {
-      if (command.name === 'MULTI') this.#transaction ??= []
-      else if (this.#transaction !== undefined && command.name !== 'EXEC') this.#transaction.push(command)
+      if (command.name === 'MULTI') this.#queued ??= []
+      else if (this.#queued !== undefined && command.name !== 'EXEC') this.#queued.push(command)
       else {
-        const commands = this.#transaction ?? [command]
-        this.#transaction = undefined
-        this.#unitStart = this.#offset
+        const commands = this.#queued ?? [command]
+        this.#queued = undefined
+        this.#startOffset = this.#offset
         this.#words = 0
         return { commands, offset: this.#offset }
       }
@@ -142,7 +143,7 @@ export class UnitReader {
     return undefined
   }
 
-  /** Returns whether there are bytes that may be a whole command. */
+  /** Takes bytes from the spool until `#bytes` may hold a whole command. Returns false if the spool has too few. */
   #fill(): boolean {
     const rest = this.#bytes.length - this.#at
     if (rest > 0 && this.#missingBytes <= 0) return true
@@ -160,8 +161,13 @@ export class UnitReader {
   }
 
   #checkSize(comingBytes: number, comingWords: number): void {
-    if (this.#offset - this.#unitStart + comingBytes > unitMax.bytes || this.#words + comingWords > unitMax.words)
-      throw this.#fault(`a transaction may have ${unitMax.bytes / 2 ** 20} MiB and ${unitMax.words} arguments`)
+    if (
+      this.#offset - this.#startOffset + comingBytes > transactionMax.bytes ||
+      this.#words + comingWords > transactionMax.words
+    )
+      throw this.#fault(
+        `a transaction may have ${transactionMax.bytes / 2 ** 20} MiB and ${transactionMax.words} arguments`
+      )
   }
 
   #fault(what: string): Error {

@@ -32,16 +32,16 @@ export interface TargetContext {
   readonly connect: (target: Target) => Promise<Wire>
 }
 
-/** Asks the first of the servers that answers. */
-export async function groupsAt(servers: readonly Target[], context: TargetContext): Promise<Group[]> {
+/** Returns a connection for each shard of the target. It learns the shards from the first server that answers. */
+export async function connectionsAt(servers: readonly Target[], context: TargetContext): Promise<TargetConnection[]> {
   let fault: unknown
   for (const server of servers) {
     try {
       await using wire = await context.connect(server)
       const shards = (await mapAt(wire))?.map.shards
-      if (shards === undefined) return [new Group([server, ...(await membersAt(wire, server))], context)]
+      if (shards === undefined) return [new TargetConnection([server, ...(await membersAt(wire, server))], context)]
       const targetsOf = (shard: Shard): Target[] => leaderFirst(shard).map((member) => targetOfMember(member, server))
-      return shards.map((shard) => new Group(targetsOf(shard), context))
+      return shards.map((shard) => new TargetConnection(targetsOf(shard), context))
     } catch (error) {
       fault ??= connectionExit(error, server)
     }
@@ -49,7 +49,7 @@ export async function groupsAt(servers: readonly Target[], context: TargetContex
   throw fault
 }
 
-/** Empty unless the server has peers. */
+/** The members of the cluster that the server belongs to. The list is empty for a single server. */
 async function membersAt(wire: Wire, server: Target): Promise<Target[]> {
   const nodes = await wire.call('CLUSTER', 'NODES').catch((error) => (isReplyError(error) ? '' : Promise.reject(error)))
   const members = [...String(nodes).matchAll(/^\w+ (\S+):(\d+)@/gm)]
@@ -59,7 +59,7 @@ async function membersAt(wire: Wire, server: Target): Promise<Target[]> {
 }
 
 /** A connection to a server, a cluster or one shard of the target, which outlasts restarts and elections. */
-export class Group {
+export class TargetConnection {
   readonly members: readonly Target[]
   readonly #context: TargetContext
   #failures = 0
@@ -94,12 +94,12 @@ export class Group {
     }
   }
 
-  /** REQUIRES: the request may be repeated. */
+  /** Sends a request until a member answers it. REQUIRES: the request is idempotent. */
   call(...words: readonly RequestArgument[]): Promise<ReplyValue> {
     return this.use((wire) => wire.request(words))
   }
 
-  /** An error that concerns only one key gives null. */
+  /** Sends reads to a database. The reply is null for a key of the wrong type or with a value that is too large. */
   read(database: number, requests: readonly (readonly RequestArgument[])[]): Promise<ReplyValue[]> {
     const orNull = (error: unknown) =>
       isReplyError(error) && ['WRONGTYPE', 'TOO_LARGE'].includes(error.word) ? null : Promise.reject(error)
@@ -138,6 +138,7 @@ export class Group {
   }
 }
 
+/** Converts an error of the target to the error that ends or restarts the import. */
 function explained(error: unknown, member: Target): Error {
   if (!isReplyError(error)) return connectionExit(error, member)
   if (error.word === importErrors.notOwner) return new TakenOver()
@@ -149,12 +150,15 @@ function explained(error: unknown, member: Target): Error {
   return exit(exitCodes.failed, `The target ${endpointText(member)} is no varve, or too old for --follow. Upgrade it.`)
 }
 
-/** It is stored as JSON in `ImportRecord.state`. */
+/** The progress of the import in one shard. It is stored as JSON in `ImportRecord.state`. */
 interface State {
   readonly phase: ImportPhase
-  /** The `ImportRecord.stamp` at the copy. The positions say nothing about keys that have arrived from another shard. */
+  /**
+   * The `ImportRecord.stamp` of the shard at the time of the copy. Another stamp means that slots have moved, and the
+   * positions do not hold for keys that came from another shard.
+   */
   readonly stamp: string
-  /** By the name of the master. */
+  /** The position in the stream of each master, by `Master.name`. */
   readonly positions: Record<string, Position>
 }
 
@@ -167,25 +171,27 @@ interface Batch {
   readonly state: State
 }
 
-/** The server executes a batch of this size in one turn, without taking its write lock. */
+/** The size at which a batch is complete. The server executes such a batch in one turn, without its write lock. */
 const batchMax = { words: 1_000, bytes: 2 ** 18 } as const
 const unsentMax = { batches: 32, bytes: 4 * 2 ** 20 } as const
-/** An idle writer sends empty batches, by which it learns that it has been replaced. */
+/** The interval at which an idle writer sends an empty batch, to learn whether another process has replaced it. */
 export const heartbeatMs = 500
 
 /**
- * Sends commands to one group of the target in numbered batches, each with the state after it. A batch is kept until
+ * Sends commands to one shard of the target in numbered batches, each with the state after it. A batch is kept until
  * it is acknowledged, and the server skips one that it has, so each command is executed once.
  */
 export class Writer {
-  readonly group: Group
+  readonly connection: TargetConnection
   readonly record: ImportRecord
-  /** The state after the commands that were added, and the one that the group has acknowledged. */
+  /** The state after all commands that were added. */
   state: State
+  /** The state that the shard has acknowledged. */
   stored: State
   readonly #attempt: Attempt
   readonly #batches: Batch[] = []
   #queuedBytes = 0
+  /** The number of the last sealed batch. */
   #number: number
   #words: RequestArgument[] = []
   #bytes = 0
@@ -194,8 +200,8 @@ export class Writer {
   #isSending = false
 
   /** `record` is the reply to CLAIM. */
-  constructor(group: Group, record: ImportRecord, attempt: Attempt) {
-    this.group = group
+  constructor(connection: TargetConnection, record: ImportRecord, attempt: Attempt) {
+    this.connection = connection
     this.record = record
     this.#attempt = attempt
     this.#number = record.batch
@@ -214,7 +220,7 @@ export class Writer {
     return !this.#isSending
   }
 
-  /** `commit` has to follow without an await in between. */
+  /** Adds a command to the open batch. REQUIRES: `commit` follows without an await in between. */
   add(database: number, { name, args }: CommandRequest): void {
     if (database !== this.#database) this.#words.push(2, 'SELECT', database)
     this.#database = database
@@ -225,7 +231,9 @@ export class Writer {
     }
   }
 
-  /** The commands since the last call will be stored together, and with `state`. */
+  /**
+   * Ends a transaction. The commands that were added since the last call are stored atomically, together with `state`.
+   */
   commit(): void {
     this.#isChanged = true
     if (this.#words.length >= batchMax.words || this.#bytes >= batchMax.bytes) this.#seal()
@@ -239,11 +247,12 @@ export class Writer {
     for (const database of databaseIndexes) {
       for (let place: readonly unknown[] = ['', '']; place.length > 0; ) {
         const words = ['VARVE.IMPORT', 'RELEASE', this.record.owner, database, ...(place as Buffer[])]
-        place = itemsIn((await this.group.call(...words)) ?? [])
+        place = itemsIn((await this.connection.call(...words)) ?? [])
       }
     }
   }
 
+  /** Closes the open batch, and queues it for sending. */
   #seal(): void {
     const state = { ...this.state, positions: { ...this.state.positions } }
     const head: RequestArgument[] = ['VARVE.IMPORT', 'APPLY', this.record.owner, ++this.#number, JSON.stringify(state)]
@@ -256,7 +265,7 @@ export class Writer {
 
   async #send(): Promise<void> {
     while (this.#isChanged || this.#batches.length > 0) {
-      await this.group.use(async (wire) => {
+      await this.connection.use(async (wire) => {
         if (this.#isChanged && this.hasRoom) this.#seal()
         const replies = this.#batches.map(({ words }) => wire.request(words))
         // Only the first error counts, because it causes those after it.
@@ -281,7 +290,9 @@ export interface Routed {
 
 export const forAllKeys: ReadonlySet<string> = new Set(['FLUSHALL', 'FLUSHDB', 'SWAPDB'])
 
-/** The writers of all groups of the target, and which of them gets a command. */
+/**
+ * The writers of all shards of the target. It routes a command by the slots that each shard had when it was claimed.
+ */
 export class Writers {
   readonly all: readonly Writer[]
   readonly #bySlot = new Array<Writer | undefined>(slotCount)
@@ -321,7 +332,7 @@ export class Writers {
     })
   }
 
-  /** Resolves when all groups have stored all commands and the new state. */
+  /** Begins a phase, and resolves when all shards have stored it and all earlier commands. */
   async enter(phase: State['phase'], positions: Readonly<Record<string, Position>> = {}): Promise<void> {
     for (const writer of this.all) {
       writer.state = { phase, stamp: writer.record.stamp, positions: { ...positions } }
@@ -330,7 +341,10 @@ export class Writers {
     await this.#attempt.until(() => this.all.every(({ isIdle }) => isIdle))
   }
 
-  /** FUNCTION cannot be a part of a batch. It is sent before its offset is stored, in a form that may be repeated. */
+  /**
+   * Sends a FUNCTION command to all shards. It cannot be a part of a batch, so it is sent before its offset is stored,
+   * in an idempotent form.
+   */
   async changeFunctions(request: CommandRequest): Promise<void> {
     const { args } = request
     const [word, last] = [args[0], args.at(-1)].map((one) => one && wordOf(one))
@@ -341,10 +355,13 @@ export class Writers {
       if (!isReplyError(error) || error.word !== 'ERR') throw error
       if (error.message !== 'Library not found') throw refusalOf(request, error.message)
     }
-    for (const { group } of this.all) await group.use((wire) => wire.request(words).catch(explain))
+    for (const { connection } of this.all) await connection.use((wire) => wire.request(words).catch(explain))
   }
 
-  /** For a command that varve lacks it is any writer, whose server then gives the reason. */
+  /**
+   * Returns the writer for all keys of the request, or undefined if they are on several shards. An unknown command is
+   * routed by its first argument, so that the server gives the reason for its refusal.
+   */
   #ownerOfAll({ name, args }: CommandRequest): Writer | undefined {
     const found = commands.get(name)
     const command = (args[0] && found?.subcommands?.get(wordOf(args[0]))) ?? found
