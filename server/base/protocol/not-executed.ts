@@ -15,8 +15,15 @@ const refusalCodes: ReadonlySet<string> = new Set([
   'NO_LEADER'
 ])
 
-/** Whether the server has refused the command without an effect, and it or another member may accept it later. */
+/**
+ * Whether the server has refused the command without an effect. This does not hold for the error of a script, or for
+ * TRYAGAIN after a request to change the shards, which the controller may have recorded.
+ */
 export const wasNotExecuted = (code: string): boolean => refusalCodes.has(code)
+
+/** Whether a shard refuses all slots until an operator acts, because it is suspended or cannot read its record. */
+export const isLastingRefusal = (code: string, message: string): boolean =>
+  code === 'CLUSTERDOWN' && /serves no slots\.|^This member cannot read the record/.test(message)
 
 /** The text of TRYAGAIN while a slot changes its owner. */
 export const handoverText = 'Slots are being handed over to another shard. Send the request again.'

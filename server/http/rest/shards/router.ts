@@ -6,7 +6,7 @@
 import { setMaxListeners } from 'node:events'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { acceptsCount, argumentsAt, type Flag, keysOf, wordOf } from '../../../base/protocol/description.ts'
-import { wasNotExecuted, wasScriptNotExecuted } from '../../../base/protocol/not-executed.ts'
+import { isLastingRefusal, wasNotExecuted, wasScriptNotExecuted } from '../../../base/protocol/not-executed.ts'
 import { ReplyError, type ReplyValue } from '../../../base/protocol/resp-replies.ts'
 import type { ShardMap } from '../../../base/topology/shards/map.ts'
 import { RouteTable } from '../../../base/topology/shards/route-table.ts'
@@ -30,7 +30,6 @@ interface Routed {
   readonly isRead: boolean
   readonly isScript: boolean
   reply: ReplyValue
-  /** Whether `reply` says that the command has not run. */
   isRefused: boolean
 }
 
@@ -45,9 +44,11 @@ const retryMs = 50
 /** How long a request repeats refused commands. The time covers an election and a handover of slots. */
 const retriesMs = 10_000
 
-/** Whether the reply says that the command has not run. The reply of a script may be an error of its own. */
-const isRefusal = (reply: ReplyValue, isScript = false): boolean =>
-  isError(reply) && (isScript ? wasScriptNotExecuted(reply.code, reply.message) : wasNotExecuted(reply.code))
+/** Whether the reply says that the command has not run, and that another attempt may succeed. */
+function isRefusal(reply: ReplyValue, isScript = false): boolean {
+  if (!isError(reply) || isLastingRefusal(reply.code, reply.message)) return false
+  return isScript ? wasScriptNotExecuted(reply.code, reply.message) : wasNotExecuted(reply.code)
+}
 
 const notRun = new ReplyError('TRYAGAIN the command has not run, because its slot or leader has moved. Send it again.')
 

@@ -4,6 +4,8 @@ import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { expect, test, vi } from 'vitest'
 import { ReplyError, type ReplyValue } from '../../../../server/base/protocol/resp-replies.ts'
 import type { ShardMember } from '../../../../server/base/topology/shards/map.ts'
+import { Ownership } from '../../../../server/base/topology/shards/ownership.ts'
+import { suspensionAdvice } from '../../../../server/base/topology/shards/suspension.ts'
 import { commands as table } from '../../../../server/core/commands/table.ts'
 import { Share } from '../../../../server/http/rest/limits.ts'
 import type { Ask } from '../../../../server/http/rest/runner.ts'
@@ -73,6 +75,17 @@ test.each([
 ])('%s is repeated after %s', async (line, text) => {
   const { router } = routerWith([new ReplyError(text)], [1])
   expect(await router.pipeline(wordsOf(line))).toEqual([1])
+})
+
+test.each([
+  ...(['removed', 'replaced', 'copy'] as const).map((cause) =>
+    suspensionAdvice(cause, { map: { shards: [] }, shardId: 'a' } as never)
+  ),
+  new Ownership('no JSON').refusal
+])('a refusal that needs an operator is passed on at once: %s', async (text) => {
+  const error = new ReplyError(`CLUSTERDOWN ${text}`)
+  expect(await routerWith([error], [1]).router.pipeline(wordsOf('INCR a'))).toEqual([error])
+  expect(await routerWith([error], [1]).router.askShard('a', [Buffer.from('DBSIZE')])).toEqual(error)
 })
 
 test('a transaction is repeated by the code of its refusal, but not for an error among its replies', async () => {
