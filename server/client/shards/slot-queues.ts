@@ -8,13 +8,13 @@
 //    refused writes, which therefore reject.
 // 4. A barrier holds the later calls that it covers, and with them the rest of their slots' calls.
 
-import { redirectIn } from '../../base/protocol/not-executed.ts'
+import { redirectIn, wasScriptNotExecuted } from '../../base/protocol/not-executed.ts'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import { busy, ClientError, closedBefore, isRedirect } from '../errors.ts'
 import type { RoutedRequest, ServerGroup } from '../group.ts'
 import type { Settings } from '../options.ts'
 import type { Directory } from './directory.ts'
-import { firstKeyOf, slotOfKey } from './keys.ts'
+import { firstKeyOf, slotOfKey, wordOf } from './keys.ts'
 import { Limits } from './limits.ts'
 
 export type CallOutcome = { readonly reply: ReplyValue; readonly error?: undefined } | { readonly error: ClientError }
@@ -153,7 +153,8 @@ export class SlotQueues {
     const { error } = outcome
     const { isRead, key, order } = job.request
     const isRepeatable = isRead || key !== undefined
-    if (error !== undefined && (isRedirect(error) || (error.code === 'CLOSED' && !this.isClosing))) {
+    const isOwnError = error !== undefined && isRedirect(error) && isErrorOfScript(job.request, error)
+    if (error !== undefined && !isOwnError && (isRedirect(error) || (error.code === 'CLOSED' && !this.isClosing))) {
       // The server knows better where a command has its keys.
       const named = redirectIn(error.reply, error.message)?.slot
       const next = named === undefined ? queue : this.#queueOf(named)
@@ -169,7 +170,7 @@ export class SlotQueues {
       this.#hold(queue, job)
       return
     }
-    if (error === undefined || ['OUTCOME_UNKNOWN', 'REPLY_LOST', 'REFUSED'].includes(error.code))
+    if (error === undefined || isOwnError || ['OUTCOME_UNKNOWN', 'REPLY_LOST', 'REFUSED'].includes(error.code))
       for (const earlier of passed) this.#drop(queue, earlier, overtaken())
     job.settle(outcome)
   }
@@ -228,3 +229,7 @@ const crossSlot = (cause: ClientError): ClientError =>
     `In a sharded cluster, the keys of one atomic call must be in one slot. Give them the same hash tag, as in {user:1}:name and {user:1}:mail, and delete ranges in calls of their own. The server said: ${cause.message}`,
     { cause, reply: 'CROSSSLOT' }
   )
+
+/** Whether a script has returned this redirect itself, so that it may have written. */
+const isErrorOfScript = ({ args }: RoutedRequest, { reply = '', message }: ClientError): boolean =>
+  /^(EVAL|EVALSHA|FCALL)(_RO)?$/.test(wordOf(args[0])) && !wasScriptNotExecuted(reply, message)

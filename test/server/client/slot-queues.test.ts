@@ -2,6 +2,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { keysOf, withSubcommands } from '../../../server/base/protocol/description.ts'
+import { handoverText } from '../../../server/base/protocol/not-executed.ts'
 import { ReplyError } from '../../../server/base/protocol/resp-replies.ts'
 import { errorOfReply } from '../../../server/client/errors.ts'
 import type { RoutedRequest } from '../../../server/client/group.ts'
@@ -60,6 +61,15 @@ test('a read that overtakes a refused write is repeated, and a write makes it re
   expect(await answer('TRYAGAIN later', 'TRYAGAIN later', 'OK')).toEqual(['a: GET b'])
   await answer('OK')
   expect(await Promise.all(calls)).toEqual(['REFUSED', 'OK', 'OK'])
+})
+
+test.each(['TRYAGAIN later', 'MOVED to another list'])('a script that returns %s is not repeated', async (text) => {
+  const { call, answer } = scripted()
+  const outcome = call('eval x 1 b')
+  for (const refusal of [`TRYAGAIN ${handoverText}`, 'MOVED 3300 b:1', 'CLUSTERDOWN Hash slot not served'])
+    expect(await answer(refusal)).toEqual(['a: eval x 1 b'])
+  expect(await answer(text)).toEqual([])
+  expect(await outcome).toBe(errorOfReply(new ReplyError(text)).code)
 })
 
 test('held calls keep their limits', async () => {
