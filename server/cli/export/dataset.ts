@@ -1,6 +1,7 @@
 // What an RDB file holds: all databases of a server or data directory at one moment, and its function libraries.
 import { isDeepStrictEqual } from 'node:util'
 import type { Database } from '../../../lib/index.ts'
+import { lacksCommand } from '../../base/protocol/not-executed.ts'
 import { filledDatabases } from '../../cli/connection/databases.ts'
 import { type KeyRange, pagesOf, printable } from '../../cli/connection/range.ts'
 import { bytesIn, itemsIn } from '../../cli/connection/replies.ts'
@@ -69,7 +70,7 @@ async function librariesOf(wire: Wire): Promise<Buffer[] | undefined> {
     const libraries = itemsIn(await wire.call('FUNCTION', 'LIST', 'WITHCODE')).map((library) => itemsIn(library))
     return libraries.map((items) => bytesIn(items.at(-1)) as Buffer)
   } catch (error) {
-    if (!isReplyError(error) || (error.word !== 'NOPERM' && !error.message.includes('unknown command'))) throw error
+    if (!isReplyError(error) || (error.word !== 'NOPERM' && !lacksCommand(error.word, error.message))) throw error
     if (error.word === 'NOPERM') say('The file gets no libraries of functions, because this user may not list them.')
     return undefined
   }

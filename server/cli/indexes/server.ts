@@ -1,5 +1,6 @@
 // The indexes of a server. Any member answers for its cluster, and for all shards.
 import { setTimeout as sleep } from 'node:timers/promises'
+import { lacksCommand } from '../../base/protocol/not-executed.ts'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
 import { progressReporter } from '../../client/indexes/progress.ts'
@@ -28,7 +29,7 @@ function explain(error: unknown): never {
   const word = isReplyError(error) ? error.word : codeOf(error)
   if (word === 'BADQUERY' || word === 'INVALID_ARGUMENT') throw exit(exitCodes.usage, messageOf(error))
   if (word === 'NOINDEX') throw exit(exitCodes.failed, messageOf(error))
-  if (word === 'ERR' && messageOf(error).startsWith('unknown command')) throw exit(exitCodes.failed, serverLacksIndexes)
+  if (lacksCommand(word, messageOf(error))) throw exit(exitCodes.failed, serverLacksIndexes)
   throw error
 }
 
