@@ -1,7 +1,6 @@
 // Optimistic decisions: reads entries, computes operations from them, and writes these only if the entries are
 // unchanged; otherwise it starts again. A retry means that another write succeeded, so the system as a whole makes
 // progress.
-
 import { lacksOption } from '../base/protocol/not-executed.ts'
 import type { ReplyValue } from '../base/protocol/resp-replies.ts'
 import type { RequestArgument } from '../base/protocol/resp-requests.ts'

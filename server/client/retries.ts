@@ -5,7 +5,6 @@
 // 3. A write whose connection broke is *in doubt*. If it has a session, it is sent again until the session answers it.
 //    So is an idempotent write.
 // 4. A call that belongs to another shard rejects, and shards/slot-queues.ts takes it there.
-
 import { redirectIn } from '../base/protocol/not-executed.ts'
 import { ReplyError, type ReplyValue } from '../base/protocol/resp-replies.ts'
 import type { Call } from './call.ts'

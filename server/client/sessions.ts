@@ -1,6 +1,5 @@
 // Sessions: decides in which session a write is sent. It opens one before the first write, and another when that has
 // ended. If the server cannot open any, writes are sent without.
-
 import { lacksCommand } from '../base/protocol/not-executed.ts'
 import { ReplyError, type ReplyValue } from '../base/protocol/resp-replies.ts'
 import { encodeRequest } from '../base/protocol/resp-requests.ts'

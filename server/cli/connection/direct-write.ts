@@ -1,5 +1,4 @@
 // Writes at the member that the user has named. A follower refuses, unless it has `cluster.writes: forward`.
-
 import { readOnlyText } from '../../base/protocol/not-executed.ts'
 import type { RequestArgument } from '../../base/protocol/resp-requests.ts'
 import { isReplyError, type Wire } from './wire.ts'

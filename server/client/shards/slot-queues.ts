@@ -7,7 +7,6 @@
 // 3. If the shard answers a later call instead, as after an aborted move, a read is repeated. A write has overtaken the
 //    refused writes, which therefore reject.
 // 4. A barrier holds the later calls that it covers, and with them the rest of their slots' calls.
-
 import { redirectIn, wasScriptNotExecuted } from '../../base/protocol/not-executed.ts'
 import type { ReplyValue } from '../../base/protocol/resp-replies.ts'
 import { busy, ClientError, closedBefore, isRedirect } from '../errors.ts'

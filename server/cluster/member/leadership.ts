@@ -1,7 +1,6 @@
 // Leadership: which member leads, as far as this one knows, and the calls that wait until this member may decide. A
 // leader may decide only once the first entry of its term is applied: before that, it does not know all entries committed
 // in earlier terms. Calls that any leader can answer wait in store/leader-queue.ts instead, and are sent to that leader.
-
 import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
 import { StoreError } from '../../core/store/store.ts'
 import { WaitingList } from '../../core/store/waiting-list.ts'

@@ -2,7 +2,6 @@
 // replicated and part of backups.
 //
 //   functions    {"formatVersion":1,"libraries":[{"name":"locks","code":"#!lua name=locks…","functions":[…]}]}
-
 import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
 import type { Reply } from '../../base/protocol/reply.ts'
 import { type Store, StoreError } from '../store/store.ts'

@@ -1,7 +1,6 @@
 // LeaderQueue: calls for the leader, whichever member that is. They are made, in order, as soon as any leader is known.
 // Writes that a follower forwards pass through it (forwarding/forwarding.ts). Calls that only this member can answer wait
 // in cluster/member/leadership.ts instead, and are refused if another member leads.
-
 import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
 import { StoreError } from './store.ts'
 import { WaitingList } from './waiting-list.ts'

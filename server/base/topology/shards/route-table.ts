@@ -22,12 +22,10 @@ export class RouteTable {
     return this.#map
   }
 
-  /** The id of the shard that owns the slot. */
   ownerOf(slot: number): string | undefined {
     return rangeOf(this.#map.ranges, slot)?.shardId
   }
 
-  /** The members of the shard, with its leader first. */
   membersOf(shardId: string | undefined): ShardMember[] {
     return leaderFirst(shardOf(this.#map, shardId))
   }

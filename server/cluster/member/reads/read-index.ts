@@ -1,7 +1,6 @@
 // ReadIndex: linearizable reads on any member. A read requests the leader's commit index after it began, and waits until
 // that entry is applied here. Only one request is in progress at a time; reads that arrive meanwhile share the next
 // one.
-
 import { noLeaderTexts } from '../../../base/protocol/not-executed.ts'
 import { StoreError } from '../../../core/store/store.ts'
 import type { LogIndex, ReadState } from '../../raft/types.ts'

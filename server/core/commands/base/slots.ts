@@ -1,6 +1,5 @@
 // What a shard answers to requests for slots that it does not serve. The words are those of Redis Cluster, because clients
 // compare them.
-
 import { handoverText, unownedSlotText } from '../../../base/protocol/not-executed.ts'
 import { errorReply, type Reply, textValue } from '../../../base/protocol/reply.ts'
 import { rangeOf, shardOf, slotsIn } from '../../../base/topology/shards/map.ts'

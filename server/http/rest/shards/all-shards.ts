@@ -36,10 +36,7 @@ const merged =
     return new ReplyError('TRYAGAIN slots have moved while the command ran on one shard after the other')
   }
 
-/**
- * Scans one shard after the other. Its cursor consists of the stamp of the map, the index of a shard in five digits,
- * and the cursor of that shard.
- */
+/** A cursor consists of the stamp of the map, the index of a shard in five digits, and the cursor of that shard. */
 const scan: Spread = async (words, shards) => {
   const [owners, stamp] = [ownersIn(shards.map), stampOf(shards.map)]
   const cursorOf = (index: number, own: string): string => `${stamp}${String(index).padStart(5, '0')}${own}`
@@ -54,7 +51,6 @@ const scan: Spread = async (words, shards) => {
   return [own !== '0' ? cursorOf(index, own) : index + 1 < owners.length ? cursorOf(index + 1, '0') : '0', reply[1]]
 }
 
-/** Sends a command to all shards, and answers with the reply of the first. */
 const same = merged(([first]) => first)
 
 export const forAllShards: ReadonlyMap<string, Spread> = new Map(

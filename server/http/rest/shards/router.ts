@@ -24,9 +24,7 @@ interface Routed {
   /** The name of the command. It is empty for an unknown or malformed command, which this member answers itself. */
   readonly name: string
   readonly slot: number | undefined
-  /**
-   * Whether the command has no effect and does not block. A read-only script does not count, because it can publish.
-   */
+  /** Whether the command has no effect and does not block. Even a read-only script can publish. */
   readonly isRead: boolean
   readonly isScript: boolean
   reply: ReplyValue
@@ -36,7 +34,6 @@ interface Routed {
 /** The request's connection to this member. */
 interface Here {
   readonly ask: Ask
-  /** Whether this member forwards writes to its leader while it is a follower. */
   readonly takesWrites: boolean
 }
 
@@ -81,7 +78,6 @@ export class ShardRouter implements Runner, AllShards {
     return this.#routes.map
   }
 
-  /** The routes by this member's current map. */
   get #routes(): RouteTable {
     const map = this.#server.cluster?.shards?.map
     if (map !== undefined && map !== this.#knownRoutes.map) this.#knownRoutes = new RouteTable(map)

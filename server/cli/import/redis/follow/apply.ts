@@ -83,7 +83,7 @@ function streamDatabaseIn(path: string, options: RdbOptions): number {
   }
 }
 
-/** Writes the keys and functions of the snapshots to the target. Returns the number of keys. */
+/** Returns the number of keys. */
 async function load(inputs: readonly Input[], writers: Writers, { attempt }: SourceContext): Promise<number> {
   const progress = new Progress('import')
   const total = inputs.reduce((sum, input) => sum + (input.total ?? 0), 0)

@@ -177,7 +177,6 @@ export function showComparison(comparison: Comparison, display: Display): void {
 interface Verdict {
   readonly key: Buffer
   readonly difference: Difference | undefined
-  /** Whether only the length of the value was compared. */
   readonly isLarge: boolean
 }
 
@@ -249,9 +248,7 @@ async function readBoth(keys: readonly Buffer[], { attempt, applier, source, dat
   }
 }
 
-/**
- * The command that reads the key at the target. Only known names pass, so the source cannot run other commands there.
- */
+/** The command that reads the key at the target. Only known names pass, because they come from the source. */
 const readOf = (row: Row | undefined): string => /^((STR|[HLX])LEN|[SZ]CARD)$/.exec(String(row?.[3]))?.[0] ?? 'DUMP'
 
 type Content = Readonly<Record<'type' | 'expiry' | 'value', string | number>> | undefined

@@ -8,7 +8,6 @@
 //   copying     the snapshots are being written; the next attempt begins anew
 //   following   the record has the position in the stream of each master
 //   ending      the expiry times are being released; the next attempt completes that, without the source
-
 import { randomUUID } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { endpointText } from '../../../../base/net/addresses.ts'
@@ -53,9 +52,7 @@ import {
 
 type Flags = FollowFlags & ClientFlags & SourceFlags & { readonly dir?: string }
 
-/**
- * Starts a following import from the flags of `varve import`. A directory is written through a server in this process.
- */
+/** Runs a following import. A directory is written through a server in this process. */
 export async function follow(url: string, flags: Flags): Promise<void> {
   const source = await sourceOf(url, flags)
   if (source.database !== undefined)
@@ -175,7 +172,6 @@ class FollowingImport {
       throw failed('The target has keys or functions, and --follow would replace them all. Name an empty target.')
   }
 
-  /** Makes this process the owner of the import record of each shard. */
   async #claim(connections: readonly TargetConnection[], records: Records, { attempt }: Context): Promise<Writers> {
     // The target is checked again, because the download of the snapshots may have taken long.
     await this.#checkTarget(connections, records)

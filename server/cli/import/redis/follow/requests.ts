@@ -109,7 +109,6 @@ function restoring(request: CommandRequest): readonly CommandRequest[] {
 const footerBytes = 10
 const valueBytesMax = 512 * 2 ** 20
 
-/** Decodes the payload of DUMP or RESTORE. Throws an RdbFault if it is malformed. */
 export function valueOfDump(payload: Buffer): Buffer | RdbCollection {
   if (payload.length <= footerBytes) malformed('its payload is too short')
   const input = new RdbInput(bytesOf(payload.subarray(0, -footerBytes)), { bytesMax: valueBytesMax })

@@ -77,7 +77,6 @@ export class Masters {
     throw fault
   }
 
-  /** Remembers the replicas and the replication id in the INFO of a source that is no cluster. */
   noteReplicas(info: Info): void {
     const replicas = [...info].filter(([name]) => /^slave\d+$/.test(name))
     this.#id = info.get('master_replid')
@@ -132,7 +131,6 @@ export interface SourceContext {
   readonly attempt: Attempt
   readonly masters: Masters
   readonly display: Display
-  /** The directory for the snapshots and the spools. */
   readonly directory: string
 }
 
@@ -171,9 +169,7 @@ export class Feed {
     })
   }
 
-  /**
-   * Downloads a snapshot to the path, and begins to receive the stream after it. Returns the offset of the snapshot.
-   */
+  /** Downloads a snapshot to the path and returns its offset. The stream after it goes to the spool. */
   async beginWithSnapshot(path: string): Promise<number> {
     const connection = await this.#connect()
     const onResync = (id: string, offset: number): void => {
@@ -297,7 +293,6 @@ export class Lag {
   #samples: Sample[] = []
   /** When the master was asked for the latest offset that the target has stored. */
   #reachedMs: number
-  /** When the slots of a master in a cluster are next checked for a change. */
   #slotsDueMs = 0
   #connection: SourceConnection | undefined
 
@@ -324,7 +319,6 @@ export class Lag {
     return this.#context.attempt.until(() => this.#advance() > nowMs)
   }
 
-  /** Drops the samples that the target has reached, and returns `#reachedMs`. */
   #advance(): number {
     const stored = this.#feed.storedOffset()
     const reached = this.#samples.splice(0, this.#samples.findLastIndex(({ offset }) => offset <= stored) + 1)

@@ -51,7 +51,6 @@ export class Spool {
     }
   }
 
-  /** Removes the next bytes and returns them. Returns undefined if the spool is empty. */
   take(bytesMax: number): Buffer | undefined {
     if (this.bytes === 0) return undefined
     const segment = this.#segments[0] as Segment

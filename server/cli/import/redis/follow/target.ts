@@ -114,7 +114,6 @@ export class TargetConnection {
     return text === undefined ? undefined : (JSON.parse(text) as ImportRecord)
   }
 
-  /** Whether the shards of the target are in an operation such as a rebalance. */
   isMovingSlots(): Promise<boolean> {
     return this.use(async (wire) => {
       if ((await mapAt(wire)) === undefined) return false
@@ -191,7 +190,6 @@ export class Writer {
   readonly #attempt: Attempt
   readonly #batches: Batch[] = []
   #queuedBytes = 0
-  /** The number of the last sealed batch. */
   #number: number
   #words: RequestArgument[] = []
   #bytes = 0
@@ -231,9 +229,7 @@ export class Writer {
     }
   }
 
-  /**
-   * Ends a transaction. The commands that were added since the last call are stored atomically, together with `state`.
-   */
+  /** Ends a transaction. The commands added since the last call are stored atomically with `state`. */
   commit(): void {
     this.#isChanged = true
     if (this.#words.length >= batchMax.words || this.#bytes >= batchMax.bytes) this.#seal()
@@ -252,7 +248,6 @@ export class Writer {
     }
   }
 
-  /** Closes the open batch, and queues it for sending. */
   #seal(): void {
     const state = { ...this.state, positions: { ...this.state.positions } }
     const head: RequestArgument[] = ['VARVE.IMPORT', 'APPLY', this.record.owner, ++this.#number, JSON.stringify(state)]
@@ -290,9 +285,7 @@ export interface Routed {
 
 export const forAllKeys: ReadonlySet<string> = new Set(['FLUSHALL', 'FLUSHDB', 'SWAPDB'])
 
-/**
- * The writers of all shards of the target. It routes a command by the slots that each shard had when it was claimed.
- */
+/** The writers of all shards. It routes a command by the slots that each shard had when it was claimed. */
 export class Writers {
   readonly all: readonly Writer[]
   readonly #bySlot = new Array<Writer | undefined>(slotCount)
