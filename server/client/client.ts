@@ -23,6 +23,7 @@ import {
   Stream,
   type TypedHash
 } from '../../lib/internal/client.ts'
+import { deniesCommand } from '../base/protocol/not-executed.ts'
 import type { ReplyValue } from '../base/protocol/resp-replies.ts'
 import type { RequestArgument } from '../base/protocol/resp-requests.ts'
 import {
@@ -50,7 +51,7 @@ import {
 import { ChangeFeed, type ChangesOptions, type CollectionChange } from './changes.ts'
 import { type ClearOptions, clear } from './clear.ts'
 import { ClientBackend, coderOf } from './collections.ts'
-import { type DecideOptions, type Deciding, decide } from './decide.ts'
+import { type DecideOptions, type Deciding, decide, incrementExpiring } from './decide.ts'
 import {
   decodeKey,
   decodeValue,
@@ -64,7 +65,6 @@ import {
   type ValueOf
 } from './encoding.ts'
 import { ClientError, forStrings, invalid } from './errors.ts'
-import { incrementExpiring } from './increment.ts'
 import { Catalog } from './indexes/catalog.ts'
 import { countMatches, RemoteQuery } from './indexes/query.ts'
 import { Index } from './indexes/remote-index.ts'
@@ -230,7 +230,7 @@ export class Client<Key = string, Value = string, Indexes = AnyIndexes> {
     try {
       return (await this.#entries(keys, options)).entries.map((entry) => this.#value(entry?.value, options))
     } catch (error) {
-      if (!(error instanceof ClientError && error.reply === 'NOPERM' && /command/.test(error.message))) throw error
+      if (!(error instanceof ClientError && deniesCommand(error.reply, error.message))) throw error
     }
     // For a user who may not run ENTRIES. MGET cannot tell a collection from a missing key.
     const reply = await this.send(['MGET', ...keys.map((key) => this.#key(key, options))], true, options)

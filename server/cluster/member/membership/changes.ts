@@ -2,6 +2,7 @@
 // the member list, so the next leader continues where this one stops.
 
 import type { Member } from '../../../../lib/internal/member.ts'
+import { noLeaderTexts } from '../../../base/protocol/not-executed.ts'
 import { ChangeRefused, type InvitationRequest, type MembershipControl } from '../../../base/topology/membership.ts'
 import { StoreError } from '../../../core/store/store.ts'
 import { isJoint } from '../../raft/membership.ts'
@@ -201,7 +202,7 @@ export class MembershipChanges implements MembershipControl {
   }
 }
 
-const leaderChanged = (): StoreError => new StoreError('NO_LEADER', 'The leader has changed. Try again.')
+const leaderChanged = (): StoreError => new StoreError('NO_LEADER', noLeaderTexts.changed)
 
 /**
  * Tells the leader which new addresses of members it may record in the member list. The recorded address lets a node

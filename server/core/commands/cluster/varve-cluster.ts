@@ -4,6 +4,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { type Arguments, argument } from '../../../base/protocol/description.ts'
+import { noLeaderTexts } from '../../../base/protocol/not-executed.ts'
 import {
   arrayReply,
   errorReply,
@@ -41,7 +42,7 @@ const notClustered = errorReply('this server runs alone: it is no member of a cl
 /** Returns undefined on the leader. */
 function unlessLeader(view: ClusterView): Reply | undefined {
   const leader = leaderOf(view)
-  if (leader === undefined) return errorReply('no leader is known', 'NO_LEADER')
+  if (leader === undefined) return errorReply(noLeaderTexts.noneKnown, 'NO_LEADER')
   return leads(view)
     ? undefined
     : errorReply(`${leader.name} is the leader; send the command to ${leader.host}:${leader.port}`)

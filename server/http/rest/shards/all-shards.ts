@@ -15,12 +15,13 @@ type Spread = (words: Words, shards: AllShards) => Promise<ReplyValue>
 
 const ownersIn = ({ ranges }: ShardMap): string[] => [...new Set(ranges.map(({ shardId }) => shardId))]
 
-/** Six digits that change when a slot moves. */
+/** A hash of the slots and their epochs, as six digits. It changes when a slot moves. */
 const stampOf = ({ ranges }: ShardMap): string => {
   const text = ranges.map(({ first, epoch }) => [first, epoch]).join()
   return String(100_000 + (createHash('sha256').update(text).digest().readUInt32LE() % 900_000))
 }
 
+/** Sends a command to each shard in turn, and merges the replies. It fails if slots have moved meanwhile. */
 const merged =
   <Reply extends ReplyValue>(merge: (replies: Reply[], shards: AllShards) => ReplyValue | undefined): Spread =>
   async (words, shards) => {

@@ -1,13 +1,15 @@
 // ShardRouter: sends the commands of one request to the shards that own their keys, because clients over HTTP follow
-// no MOVED. It goes by this member's map, and waits for a newer one after a refusal.
+// no MOVED. It uses this member's map, and waits for a newer one after a refusal.
 //
 // 1. The commands of a slot run in their order. A command without keys runs after all earlier ones, and before all later.
 // 2. A command is sent again only if it has not run, or if it only reads.
 import { setMaxListeners } from 'node:events'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { acceptsCount, argumentsAt, type Flag, keysOf, wordOf } from '../../../base/protocol/description.ts'
+import { isLastingRefusal, wasNotExecuted, wasScriptNotExecuted } from '../../../base/protocol/not-executed.ts'
 import { ReplyError, type ReplyValue } from '../../../base/protocol/resp-replies.ts'
-import { rangeOf, type ShardMap, shardOf } from '../../../base/topology/shards/map.ts'
+import type { ShardMap } from '../../../base/topology/shards/map.ts'
+import { RouteTable } from '../../../base/topology/shards/route-table.ts'
 import { slotOf } from '../../../base/topology/slots.ts'
 import type { ServerView } from '../../../core/commands/base/caller.ts'
 import { keyBytesMax } from '../../../core/store/store.ts'
@@ -19,12 +21,14 @@ import type { Borrower, MemberPool } from './member-pool.ts'
 
 interface Routed {
   readonly words: Words
-  /** Empty if the command is unknown or malformed. This member then answers it. */
+  /** The name of the command. It is empty for an unknown or malformed command, which this member answers itself. */
   readonly name: string
   readonly slot: number | undefined
-  /** It has no effect and does not wait. A script that only reads can still publish. */
+  /** Whether the command has no effect and does not block. Even a read-only script can publish. */
   readonly isRead: boolean
+  readonly isScript: boolean
   reply: ReplyValue
+  isRefused: boolean
 }
 
 /** The request's connection to this member. */
@@ -34,44 +38,50 @@ interface Here {
 }
 
 const retryMs = 50
-/** Covers an election and the handover of slots. */
+/** How long a request repeats refused commands. The time covers an election and a handover of slots. */
 const retriesMs = 10_000
 
-/** An error with one of these codes may also be the result of a script that has run, so the text counts too. */
-const isRefused = (reply: ReplyValue): boolean =>
-  isError(reply) &&
-  ((reply.code === 'MOVED' && /^\d+ \S+:\d+$/.test(reply.message)) ||
-    (reply.code === 'CLUSTERDOWN' && /\bleader\b|^Hash slot not served$/.test(reply.message)) ||
-    (reply.code === 'TRYAGAIN' && /^(Slots are being handed over|the shard at) /.test(reply.message)))
+/** Whether the reply says that the command has not run, and that another attempt may succeed. */
+function isRefusal(reply: ReplyValue, isScript = false): boolean {
+  if (!isError(reply) || isLastingRefusal(reply.code, reply.message)) return false
+  return isScript ? wasScriptNotExecuted(reply.code, reply.message) : wasNotExecuted(reply.code)
+}
 
 const notRun = new ReplyError('TRYAGAIN the command has not run, because its slot or leader has moved. Send it again.')
 
-const withoutRedirection = (reply: ReplyValue): ReplyValue =>
-  isError(reply) && reply.code === 'MOVED' && isRefused(reply) ? notRun : reply
+/** Replaces MOVED, which a client over HTTP cannot follow. */
+const withoutRedirection = (reply: ReplyValue, isRefused: boolean): ReplyValue =>
+  isRefused && isError(reply) && reply.code === 'MOVED' ? notRun : reply
 
 const unrepeatableFlags: readonly Flag[] = ['write', 'may_write', 'script', 'pubsub', 'blocking']
 
 export class ShardRouter implements Runner, AllShards {
   readonly #server: ServerView
-  readonly #firstMap: ShardMap
   readonly #here: Here
   readonly #pool: MemberPool
   readonly #borrower: Borrower
-  /** Set by the first refusal. */
+  #knownRoutes: RouteTable
+  /** The time at which the retries of this request end. The first refusal sets it. */
   #deadlineMs: number | undefined
 
   constructor(server: ServerView, map: ShardMap, here: Here, pool: MemberPool, borrower: Borrower) {
     this.#server = server
-    this.#firstMap = map
+    this.#knownRoutes = new RouteTable(map)
     this.#here = here
     this.#pool = pool
     this.#borrower = borrower
-    // Each shard adds a listener.
+    // The connection to each shard listens to the signal, so there may be more listeners than Node.js expects.
     setMaxListeners(0, borrower.signal)
   }
 
   get map(): ShardMap {
-    return this.#server.cluster?.shards?.map ?? this.#firstMap
+    return this.#routes.map
+  }
+
+  get #routes(): RouteTable {
+    const map = this.#server.cluster?.shards?.map
+    if (map !== undefined && map !== this.#knownRoutes.map) this.#knownRoutes = new RouteTable(map)
+    return this.#knownRoutes
   }
 
   random(): number {
@@ -87,11 +97,12 @@ export class ShardRouter implements Runner, AllShards {
       else {
         await this.#runKeyed(keyed.splice(0))
         command.reply = await (forAllShards.get(name)?.(words, this) ?? askOne(this.#here.ask, words))
+        command.isRefused = isRefusal(command.reply, command.isScript)
         await nextTurn()
       }
     }
     await this.#runKeyed(keyed)
-    return all.map(({ reply }) => withoutRedirection(reply))
+    return all.map(({ reply, isRefused }) => withoutRedirection(reply, isRefused))
   }
 
   async transaction(commands: readonly Words[]): Promise<ReplyValue> {
@@ -119,7 +130,8 @@ export class ShardRouter implements Runner, AllShards {
       const slot = key === undefined || key.length > keyBytesMax ? undefined : slotOf(key)
       const flags = command?.flags ?? []
       const isRead = flags.includes('read') && !flags.some((flag) => unrepeatableFlags.includes(flag))
-      all.push({ words, name: command?.name ?? '', slot, isRead, reply: null })
+      const isScript = flags.includes('script')
+      all.push({ words, name: command?.name ?? '', slot, isRead, isScript, reply: null, isRefused: false })
       if (slices.endsWith(key?.length ?? 0)) await nextTurn()
     }
     return all
@@ -128,44 +140,54 @@ export class ShardRouter implements Runner, AllShards {
   async #runKeyed(commands: readonly Routed[]): Promise<void> {
     let pending = commands
     do {
-      const groups = new Map<string | undefined, Routed[]>()
+      const byShard = new Map<string | undefined, Routed[]>()
       for (const command of pending) {
         const id = this.#ownerOf(command.slot)
-        if (!groups.has(id)) groups.set(id, [])
-        groups.get(id)?.push(command)
+        if (!byShard.has(id)) byShard.set(id, [])
+        byShard.get(id)?.push(command)
       }
-      // No group may take memory after the request has released its share.
-      const outcomes = await Promise.allSettled([...groups].map(([id, group]) => this.#runGroup(id, group)))
+      // All shards must finish before an error is thrown. A late reply would take memory that is never released.
+      const outcomes = await Promise.allSettled([...byShard].map(([id, part]) => this.#runOn(id, part)))
       for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
       pending = repeatable(pending)
     } while (pending.length > 0 && (await this.#mayRetry()))
   }
 
-  async #runGroup(id: string | undefined, group: readonly Routed[]): Promise<void> {
-    const replies = await this.#on(id, (ask) => ask(group.map(({ words }) => words)))
-    for (const [i, command] of group.entries()) command.reply = isError(replies) ? replies : (replies[i] as ReplyValue)
+  async #runOn(id: string | undefined, part: readonly Routed[]): Promise<void> {
+    const replies = await this.#on(id, (ask) => ask(part.map(({ words }) => words)))
+    for (const [i, command] of part.entries()) {
+      // A single error comes from the pool, which has then sent none of the commands.
+      command.reply = isError(replies) ? replies : (replies[i] as ReplyValue)
+      command.isRefused = isRefusal(command.reply, command.isScript && !isError(replies))
+    }
   }
 
   #ownerOf(slot: number | undefined): string | undefined {
-    return slot === undefined ? undefined : rangeOf(this.map.ranges, slot)?.shardId
+    return slot === undefined ? undefined : this.#routes.ownerOf(slot)
   }
 
-  /** A follower serves its own shard only if it forwards writes. It would otherwise run the reads ahead of them. */
+  /**
+   * Runs the work on a connection to the leader of the shard, or to this member if there is no shard or leader. A
+   * follower takes the commands of its own shard only if it forwards writes. Otherwise it would refuse the writes and
+   * run later reads ahead of them.
+   */
   #on<Result>(id: string | undefined, work: (ask: Ask) => Promise<Result>): Promise<Result | ReplyError> {
     const { cluster } = this.#server
-    const shard = shardOf(this.map, id)
-    const leader = shard?.members.find((member) => member.id === shard.leaderId) ?? shard?.members[0]
+    const [leader] = this.#routes.membersOf(id)
     const isHere = id === cluster?.shards?.ownId && (this.#here.takesWrites || leader?.id === cluster?.view.ownId)
     return leader === undefined || isHere ? work(this.#here.ask) : this.#pool.use(leader, this.#borrower, work)
   }
 
+  /** Repeats a refused attempt. REQUIRES: an error of a script is at most an item of the reply, as with EXEC. */
   async #retrying(attempt: () => Promise<ReplyValue>): Promise<ReplyValue> {
     for (;;) {
       const reply = await attempt()
-      if (!isRefused(reply) || !(await this.#mayRetry())) return withoutRedirection(reply)
+      if (!isRefusal(reply)) return reply
+      if (!(await this.#mayRetry())) return withoutRedirection(reply, true)
     }
   }
 
+  /** Pauses before each retry but the first. Returns false if the time is over or the request has ended. */
   async #mayRetry(): Promise<boolean> {
     const nowMs = this.#server.monotonicMs()
     if (this.#deadlineMs === undefined) this.#deadlineMs = nowMs + retriesMs
@@ -176,11 +198,14 @@ export class ShardRouter implements Runner, AllShards {
 
 const askOne = async (ask: Ask, words: Words): Promise<ReplyValue> => (await ask([words]))[0] as ReplyValue
 
-/** The refused commands after which only reads of their slot have run, and those reads. */
+/**
+ * Selects the commands to send again. A refused command is repeated unless a later write of its slot has run, because
+ * the writes would then change their order. The reads of its slot after it are repeated too, so that they see it.
+ */
 function repeatable(commands: readonly Routed[]): Routed[] {
   const firsts = new Map<number | undefined, number>()
-  for (const [i, { slot, reply, isRead }] of commands.entries()) {
-    if (isRefused(reply)) firsts.set(slot, firsts.get(slot) ?? i)
+  for (const [i, { slot, isRefused, isRead }] of commands.entries()) {
+    if (isRefused) firsts.set(slot, firsts.get(slot) ?? i)
     else if (!isRead) firsts.delete(slot)
   }
   return commands.filter(({ slot }, i) => i >= (firsts.get(slot) ?? commands.length))

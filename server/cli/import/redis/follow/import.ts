@@ -1,29 +1,90 @@
 // FollowingImport: `varve import <url>` with --follow, --finish or --detach. Read this file first.
 //
-//   master ─▶ feed ─▶ spool ─▶ applier ─▶ writer ─▶ group (a server, a cluster or a shard)
+//   master ─▶ Feed ─▶ Spool ─▶ Applier ─▶ Writer ─▶ a server, a cluster or a shard
+//             source  stream   apply      target
 //
-// All that has to survive is in the records of the groups, which go through three phases:
+// All state that has to survive is in the import record of each shard of the target, which has one of three phases:
 //
 //   copying     the snapshots are being written; the next attempt begins anew
 //   following   the record has the position in the stream of each master
 //   ending      the expiry times are being released; the next attempt completes that, without the source
 import { randomUUID } from 'node:crypto'
+import type { Socket } from 'node:net'
 import { endpointText } from '../../../../base/net/addresses.ts'
-import type { Target } from '../../../../cli/connection/wire.ts'
-import { capital, exit, exitCodes } from '../../../../cli/terminal/exit.ts'
+import { MemorySocket } from '../../../../base/net/memory-socket.ts'
+import { refuseShard } from '../../../../cluster/shards/copies/directory.ts'
 import type { ImportRecord } from '../../../../core/store/import-record.ts'
+import { DatabaseStore } from '../../../../core/store/stand-alone.ts'
+import { Server } from '../../../../start/server.ts'
+import { type ClientFlags, targetOf } from '../../../connection/address.ts'
+import { type Target, Wire } from '../../../connection/wire.ts'
+import { withDirectory } from '../../../local/directory.ts'
+import { capital, exit, exitCodes, isExit } from '../../../terminal/exit.ts'
+import { plural } from '../../../terminal/output.ts'
+import { downloadDirectory } from '../download.ts'
 import { keyCountsOf } from '../live/keys.ts'
 import { type Info, infoIn } from '../live/nodes.ts'
-import { Applier } from './applier.ts'
-import { Attempt, Restart, reconnectMs, TakenOver } from './attempt.ts'
-import type { Extent } from './comparison.ts'
-import { copy } from './copy.ts'
-import { backlogGone, Feed, isPassing, type SourceContext, slotsMoved } from './feed.ts'
-import { type Group, groupsAt, type TargetContext } from './group.ts'
-import { canContinue, knowsStream, type Master, type Position } from './masters.ts'
-import { Watch } from './watch.ts'
-import { heartbeatMs, stateOf, Writer } from './writer.ts'
-import { Writers } from './writers.ts'
+import { type SourceFlags, sourceOf } from '../live/source.ts'
+import { Applier, copy } from './apply.ts'
+import { Attempt, isPassing, Restart, reconnectMs, TakenOver } from './attempt.ts'
+import { compare, type Extent, showComparison } from './compare.ts'
+import { Display } from './display.ts'
+import {
+  backlogGone,
+  canContinue,
+  Feed,
+  knowsStream,
+  type Master,
+  Masters,
+  type Position,
+  type SourceContext,
+  slotsMoved
+} from './source.ts'
+import {
+  connectionsAt,
+  heartbeatMs,
+  stateOf,
+  type TargetConnection,
+  type TargetContext,
+  Writer,
+  Writers
+} from './target.ts'
+
+type Flags = FollowFlags & ClientFlags & SourceFlags & { readonly dir?: string }
+
+/** Runs a following import. A directory is written through a server in this process. */
+export async function follow(url: string, flags: Flags): Promise<void> {
+  const source = await sourceOf(url, flags)
+  if (source.database !== undefined)
+    throw exit(exitCodes.usage, `--follow imports all databases: leave /${source.database} out of the URL.`)
+  const run = async (server: Target, connect: (target: Target) => Promise<Wire>): Promise<void> => {
+    const [{ path: directory, remove }, display] = [downloadDirectory(), new Display(flags.json === true)]
+    try {
+      await new FollowingImport(server, flags, { masters: new Masters(source), display, directory, connect }).run()
+    } finally {
+      display.endLine()
+      remove()
+    }
+  }
+  const { dir } = flags
+  if (dir === undefined) return run(await targetOf(flags), Wire.connect)
+  await withDirectory(dir, false, async (db) => {
+    await refuseShard(db)
+    if (db.stats().shared !== undefined)
+      throw exit(exitCodes.failed, `--follow needs ${dir} for itself. End the processes that share it.`)
+  })
+  await using store = await DatabaseStore.open(dir)
+  const server = Server.withoutListener({ store })
+  try {
+    await run({ host: '', port: 0, socket: dir }, async () => {
+      const pair = MemorySocket.pair()
+      server.accept(pair.server, 'memory')
+      return new Wire(pair.client as unknown as Socket)
+    })
+  } finally {
+    await server.stop()
+  }
+}
 
 export interface FollowFlags {
   readonly follow?: boolean
@@ -36,19 +97,21 @@ type Context = SourceContext & TargetContext
 type Records = readonly (ImportRecord | undefined)[]
 
 const failed = (message: string): Error => exit(exitCodes.failed, message)
-const recordsOf = (groups: readonly Group[]): Promise<Records> => Promise.all(groups.map((group) => group.record()))
-const areEmpty = async (groups: readonly Group[]): Promise<boolean> =>
-  (await Promise.all(groups.map((group) => group.isEmpty()))).every(Boolean)
+const recordsOf = (connections: readonly TargetConnection[]): Promise<Records> =>
+  Promise.all(connections.map((connection) => connection.record()))
+const areEmpty = async (connections: readonly TargetConnection[]): Promise<boolean> =>
+  (await Promise.all(connections.map((connection) => connection.isEmpty()))).every(Boolean)
 
-export class FollowingImport {
+class FollowingImport {
   readonly #flags: FollowFlags
   readonly #shared: Omit<Context, 'attempt'>
-  /** The beginning of the owners of this process. */
+  /** A random name of this process. Each of its claims names an owner that begins with it. */
   readonly #name = randomUUID()
   #claims = 0
   #hasClaimed = false
+  /** The server of the flags, and the members of the target that the last attempt has found. */
   #servers: readonly Target[]
-  /** A reason for a copy that the records do not show. */
+  /** Why the next attempt has to copy the source again, if the import records do not show that. */
   #copyReason: string | undefined
   #isEnding: boolean
 
@@ -75,7 +138,7 @@ export class FollowingImport {
           if (this.#flags.finish || this.#flags.detach) throw failed(message)
           return display.notice('replaced', message)
         }
-        // At the start, a server that does not answer is more likely a wrong address.
+        // Before the first claim, a silent server more likely means a wrong address, so the import does not wait for it.
         if (!(error instanceof Restart || (this.#hasClaimed && isPassing(error)))) throw error
         if (error instanceof Restart && error.needsCopy) this.#copyReason = error.message
         display.notice('waiting', `${capital(error.message).replace(/\.?$/, '.')} Trying again.`)
@@ -84,54 +147,54 @@ export class FollowingImport {
     }
   }
 
-  /** The end has an attempt of its own, so that nothing that happens at the source can disturb it. */
+  /** Runs one attempt. The import ends in an attempt of its own, so that no event at the source can disturb its end. */
   async #attempt(context: Context): Promise<void> {
-    const groups = await groupsAt(this.#servers, context)
-    this.#servers = [this.#servers[0] as Target, ...groups.flatMap(({ members }) => members)]
-    const records = await recordsOf(groups)
-    await this.#checkTarget(groups, records)
-    if (this.#isEnding) return this.#end(await this.#claim(groups, records, context), context)
+    const connections = await connectionsAt(this.#servers, context)
+    this.#servers = [this.#servers[0] as Target, ...connections.flatMap(({ members }) => members)]
+    const records = await recordsOf(connections)
+    await this.#checkTarget(connections, records)
+    if (this.#isEnding) return this.#end(await this.#claim(connections, records, context), context)
     if (!records.some((record) => stateOf(record)?.phase === 'ending')) {
-      const watch = await this.#follow(groups, records, context)
+      const watch = await this.#follow(connections, records, context)
       const { finish, compare = 'sample' } = this.#flags
       await (finish ? watch.untilEqual(compare) : watch.forever(compare))
     }
     this.#isEnding = true
   }
 
-  async #checkTarget(groups: readonly Group[], records: Records): Promise<void> {
+  async #checkTarget(connections: readonly TargetConnection[], records: Records): Promise<void> {
     const owners = records.flatMap((record) => record?.owner ?? [])
     if (this.#hasClaimed && (owners.length === 0 || owners.some((owner) => !owner.startsWith(this.#name))))
       throw new TakenOver()
     if (owners.length > 0) return
     if (!this.#flags.follow) throw failed('The target has no import to end. --follow begins one.')
-    if (!(await areEmpty(groups)))
+    if (!(await areEmpty(connections)))
       throw failed('The target has keys or functions, and --follow would replace them all. Name an empty target.')
   }
 
-  async #claim(groups: readonly Group[], records: Records, { attempt }: Context): Promise<Writers> {
-    // A download may have taken long since the last check.
-    await this.#checkTarget(groups, records)
+  async #claim(connections: readonly TargetConnection[], records: Records, { attempt }: Context): Promise<Writers> {
+    // The target is checked again, because the download of the snapshots may have taken long.
+    await this.#checkTarget(connections, records)
     const writers: Writer[] = []
-    for (const [at, group] of groups.entries()) {
-      const reply = await group.call(
+    for (const [at, connection] of connections.entries()) {
+      const reply = await connection.call(
         'VARVE.IMPORT',
         'CLAIM',
         `${this.#name}/${this.#claims++}`,
         records[at]?.owner ?? ''
       )
-      writers.push(new Writer(group, JSON.parse(String(reply)) as ImportRecord, attempt))
+      writers.push(new Writer(connection, JSON.parse(String(reply)) as ImportRecord, attempt))
     }
     this.#hasClaimed = true
     return new Writers(writers, attempt)
   }
 
-  async #follow(groups: readonly Group[], records: Records, context: Context): Promise<Watch> {
+  async #follow(connections: readonly TargetConnection[], records: Records, context: Context): Promise<Watch> {
     // A copy would abort the move under way, and the next move would undo the copy.
-    if (await groups[0]?.isMovingSlots()) throw new Restart('slots of the target are moving', { needsCopy: false })
-    const claim = () => this.#claim(groups, records, context)
+    if (await connections[0]?.isMovingSlots()) throw new Restart('slots of the target are moving', { needsCopy: false })
+    const claim = () => this.#claim(connections, records, context)
     const isNew = records.every((record) => record === undefined)
-    if (!isNew && !this.#hasClaimed) await awaitOwner(groups, await context.masters.find(), context)
+    if (!isNew && !this.#hasClaimed) await awaitOwner(connections, await context.masters.find(), context)
     const claimed = isNew ? undefined : await claim()
     const masters = await context.masters.find()
     const feeds = masters.map((master) => new Feed(master, context))
@@ -152,6 +215,7 @@ export class FollowingImport {
     return new Watch(appliers, writers, context)
   }
 
+  /** Throws if the flags forbid another copy, or if it could destroy the only copy of the data. */
   async #checkCopy(reason: string, writers: Writers, masters: readonly Master[]): Promise<void> {
     const keep = '--detach ends the import with the data that the target has.'
     if (!this.#flags.follow)
@@ -168,7 +232,7 @@ export class FollowingImport {
     await writers.enter('ending')
     display.notice('releasing', 'The target has stopped following. Setting its expiry times.')
     await Promise.all(writers.all.map((writer) => writer.release()))
-    for (const { group, record } of writers.all) await group.call('VARVE.IMPORT', 'END', record.owner)
+    for (const { connection, record } of writers.all) await connection.call('VARVE.IMPORT', 'END', record.owner)
     display.notice('finished', 'The import has ended. Clients can use the target.')
   }
 }
@@ -176,12 +240,17 @@ export class FollowingImport {
 const keysIn = (infos: readonly Info[]): number =>
   infos.flatMap((info) => [...keyCountsOf(info).values()]).reduce((sum, count) => sum + count, 0)
 
-/** Returns a clause if the target may have the only copy. A Redis that has lost its data does not stay empty for long. */
+/**
+ * Describes the evidence that the source has lost its data, or returns undefined. Another copy would then delete the
+ * only remaining data. A Redis that has lost its data soon gets new keys, so a much smaller source counts too.
+ */
 async function signOfLoss({ all }: Writers, masters: readonly Master[]): Promise<string | undefined> {
-  const groups = all.map(({ group }) => group)
-  if (await areEmpty(groups)) return undefined
+  const connections = all.map(({ connection }) => connection)
+  if (await areEmpty(connections)) return undefined
   if (keysIn(masters.map(({ info }) => info)) === 0) return 'The source is empty'
-  const infos = await Promise.all(groups.map(async (group) => infoIn(await group.call('INFO', 'keyspace'))))
+  const infos = await Promise.all(
+    connections.map(async (connection) => infoIn(await connection.call('INFO', 'keyspace')))
+  )
   const share = keysIn(infos) / masters.length
   const shrunk = masters.find(
     ({ name, info }) => !knowsStream(info, all[0]?.stored.positions[name]?.id) && keysIn([info]) < share / 2
@@ -189,7 +258,7 @@ async function signOfLoss({ all }: Writers, masters: readonly Master[]): Promise
   return shrunk && `The source ${endpointText(shrunk.source)} has a new history and far fewer keys than the target`
 }
 
-/** Returns a clause, or undefined if the streams can bring the target up to date. */
+/** Says why the replication streams cannot bring the target up to date. Returns undefined if they can. */
 function obstacleToResuming({ all }: Writers, masters: readonly Master[]): string | undefined {
   if (all.some(({ stored, record }) => stored.stamp !== record.stamp)) return 'slots of the target have moved'
   if (all.some(({ stored }) => stored.phase !== 'following')) return 'the last copy is not complete'
@@ -202,8 +271,15 @@ function obstacleToResuming({ all }: Writers, masters: readonly Master[]): strin
   return undefined
 }
 
-/** Lets a running import catch up before it is replaced, because its spool may have more than the source's backlog. */
-async function awaitOwner(groups: readonly Group[], masters: readonly Master[], context: Context): Promise<void> {
+/**
+ * Waits until the running import has caught up or stopped, before this process replaces it. Its spool may hold writes
+ * that have left the backlog of the source.
+ */
+async function awaitOwner(
+  connections: readonly TargetConnection[],
+  masters: readonly Master[],
+  context: Context
+): Promise<void> {
   const hasCaughtUp = (record: ImportRecord | undefined): boolean =>
     masters.every(({ name, info }) => {
       const position = stateOf(record)?.positions[name]
@@ -211,12 +287,111 @@ async function awaitOwner(groups: readonly Group[], masters: readonly Master[], 
       return canContinue(info, position) || position.offset >= Number(info.get('master_repl_offset'))
     })
   for (let [last, changedMs] = ['', 0]; ; await context.attempt.sleep(reconnectMs)) {
-    const records = await recordsOf(groups)
+    const records = await recordsOf(connections)
     const batches = records.map((record) => record?.batch).join()
     if (records.every(hasCaughtUp) || (batches === last && performance.now() - changedMs > 4 * heartbeatMs)) return
     if (batches === last) continue
     if (last !== '') context.display.notice('waiting', 'Waiting for the running import to catch up.')
     last = batches
     changedMs = performance.now()
+  }
+}
+
+const statusMs = 1_000
+const readyLagMsMax = 1_000
+const compareMs = 60_000
+const retryMs = 5_000
+
+/** Shows the lag of the appliers, compares both sides, and decides when the import may end. */
+class Watch {
+  readonly #appliers: readonly Applier[]
+  readonly #writers: Writers
+  readonly #context: SourceContext
+  /** Whether the last comparison has found no difference. */
+  #isEqual = false
+  #isOver = false
+
+  constructor(appliers: readonly Applier[], writers: Writers, context: SourceContext) {
+    this.#appliers = appliers
+    this.#writers = writers
+    this.#context = context
+    context.attempt.spawn(() => this.#showStatus())
+  }
+
+  /** Compares both sides at intervals. It takes a sample after a comparison without differences, and else all keys. */
+  async forever(first: Extent | 'none'): Promise<never> {
+    const { attempt, display } = this.#context
+    for (let extent = first; ; ) {
+      do await this.#catchUp()
+      while (this.#lagMs > readyLagMsMax)
+      try {
+        const wasEqual = this.#isEqual
+        this.#isEqual = await this.#compare(extent)
+        // The next sample would probably miss the keys that differ.
+        if (extent !== 'none') extent = this.#isEqual ? 'sample' : 'full'
+        if (this.#isEqual && !wasEqual)
+          display.notice(
+            'ready',
+            'Ready to switch: stop the writers of the source, then run this import with --finish.'
+          )
+        await attempt.sleep(compareMs)
+      } catch (error) {
+        attempt.check()
+        if (!isExit(error)) throw error
+        display.notice('warning', `The sides were not compared. ${error.message}`)
+        await attempt.sleep(isPassing(error) ? retryMs : compareMs)
+      }
+    }
+  }
+
+  /** Waits until the target has caught up, and then stops the appliers. Throws if the sides differ. */
+  async untilEqual(extent: Extent | 'none'): Promise<void> {
+    await this.#catchUp()
+    const before = this.#sum(({ clientWrites }) => clientWrites)
+    if (!(await this.#compare(extent)))
+      throw exit(
+        exitCodes.failed,
+        'The sides differ, so the import has not ended. --follow resumes it, and --finish --compare none ends it all the same.'
+      )
+    await this.#catchUp()
+    for (const applier of this.#appliers) applier.offsetMax = 0
+    this.#isOver = true
+    const writes = this.#sum(({ clientWrites }) => clientWrites) - before
+    const message = `The source has had ${plural(writes, 'write')} during --finish. Its later writes are not imported.`
+    if (writes > 0) this.#context.display.notice('warning', message, { writes })
+  }
+
+  get #lagMs(): number {
+    return Math.max(...this.#appliers.map(({ lag }) => lag.ms))
+  }
+
+  #sum(count: (applier: Applier) => number): number {
+    return this.#appliers.reduce((sum, applier) => sum + count(applier), 0)
+  }
+
+  #catchUp(): Promise<unknown> {
+    return Promise.all(this.#appliers.map(({ lag }) => lag.catchUp()))
+  }
+
+  async #compare(extent: Extent | 'none'): Promise<boolean> {
+    if (extent === 'none') return true
+    const comparison = await compare(extent, this.#appliers, this.#writers, this.#context.attempt)
+    showComparison(comparison, this.#context.display)
+    return comparison.differences === 0
+  }
+
+  async #showStatus(): Promise<void> {
+    for (const { attempt, display } = this.#context; ; ) {
+      const [before, startMs] = [this.#sum(({ writes }) => writes), performance.now()]
+      await attempt.sleep(statusMs)
+      if (this.#isOver) return
+      const [count, lagMs] = [this.#sum(({ writes }) => writes) - before, this.#lagMs]
+      display.status({
+        lagMs,
+        lagBytes: this.#sum(({ lag }) => lag.bytes),
+        writesPerSecond: Math.round((1000 * count) / (performance.now() - startMs)),
+        ready: this.#isEqual && lagMs <= readyLagMsMax
+      })
+    }
   }
 }
