@@ -1,8 +1,7 @@
 // Meter: counts the work on a document, so that its algorithms yield between slices and end within a limit.
-import type { WorkCounter } from '../collections/structures/sorting.ts'
-import { JsonError, jsonLimits } from './limits.ts'
 
-const withoutSlices: WorkCounter = { isSliceOver: false, spend: () => {} }
+import { unsliced, type WorkCounter } from '../base/slices.ts'
+import { JsonError, jsonLimits } from './limits.ts'
 
 /** Loops over bytes count their work after this many. */
 export const stepBytes: number = 8 * 2 ** 10
@@ -12,7 +11,7 @@ export class Meter {
   #unitsLeft: number
   #nanoseconds = 0
 
-  constructor(host: WorkCounter = withoutSlices, workMs: number = jsonLimits.workMs) {
+  constructor(host: WorkCounter = unsliced, workMs: number = jsonLimits.workMs) {
     this.host = host
     this.#unitsLeft = 1_000 * workMs
   }

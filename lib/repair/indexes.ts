@@ -2,6 +2,7 @@
 // or declaration builds it again.
 
 import { type DataFormat, laterFormat } from '../base/data-format.ts'
+import type { WorkCounter } from '../base/slices.ts'
 import type { Steps } from '../base/source.ts'
 import { Database } from '../database/database.ts'
 import { systemSpace } from '../engine/write/spaces/space-records.ts'
@@ -13,7 +14,7 @@ import { formatOfDeclaration } from '../indexes/model/declaration.ts'
 import type { IndexSource } from '../indexes/model/document.ts'
 import { type IndexRecord, noteOutdated } from '../indexes/model/records.ts'
 import { sinkOf } from '../indexes/model/sink.ts'
-import { type Budget, retried } from '../indexes/write/slices.ts'
+import { retried } from '../indexes/write/slices.ts'
 import { verifyIndex } from '../indexes/write/verify.ts'
 
 /** The name of an index, and that of its space, which is empty for the default space. */
@@ -69,12 +70,12 @@ async function checkIndex(
   if (definition === undefined) return { space, name, reason: 'function' }
   // The directory of a member may show a move between shards that is half done, or indexes that wait for an upgrade.
   if (components.recovered.version.member !== undefined) return { space, name, reason: 'member' }
-  function* check(at: IndexSource, budget: Budget): Steps<VerifiedIndex | UncheckedIndex> {
+  function* check(at: IndexSource, counter: WorkCounter): Steps<VerifiedIndex | UncheckedIndex> {
     // In a shared database the index may have changed since its record was read.
     const catalog = yield* retried(() => readCatalog(at.source, at.system))
     const index = catalog.find(({ record }) => record.id === id)
     if (index?.isComplete !== true) return { space, name, reason: 'unbuilt' }
-    const { missing, extra } = yield* verifyIndex(index, at, budget)
+    const { missing, extra } = yield* verifyIndex(index, at, counter)
     return { space, name, ok: missing === 0 && (extra === 0 || !index.isOrphanFree), missing, extra }
   }
   const snapshot = database.snapshot()

@@ -1,4 +1,6 @@
 // RemovalStore: the CollectionStore of a decision that only removes data, such as expired fields or evicted keys.
+
+import { SliceCounter } from '../../base/slices.ts'
 import type { Entry } from '../../base/source.ts'
 import type { Workspace } from '../../engine/write/workspace/workspace.ts'
 import { type CollectionStore, defaultThresholds } from '../structures/store.ts'
@@ -26,12 +28,11 @@ export class RemovalStore extends WorkspaceStore implements CollectionStore {
   protected readonly systemSpace: number
   space = 0
   spaceName = ''
-  readonly #sliceUnits: number
-  #units = 0
+  readonly #counter: SliceCounter
 
-  constructor({ workspace, systemSpace, leadMs }: Host, sliceUnits: number) {
+  constructor({ workspace, systemSpace, leadMs }: Host, unitsMax: number) {
     super()
-    this.#sliceUnits = sliceUnits
+    this.#counter = new SliceCounter(unitsMax)
     this.workspace = workspace
     this.systemSpace = systemSpace
     this.nowMs = workspace.nowMs
@@ -39,11 +40,11 @@ export class RemovalStore extends WorkspaceStore implements CollectionStore {
   }
 
   get isSliceOver(): boolean {
-    return this.#units >= this.#sliceUnits
+    return this.#counter.isSliceOver
   }
 
   spend(units: number): void {
-    this.#units += units
+    this.#counter.spend(units)
   }
 
   get(key: Uint8Array, wantsValue = true): Entry | undefined {
@@ -61,10 +62,10 @@ export class RemovalStore extends WorkspaceStore implements CollectionStore {
   forget(): void {}
 
   protected countRead(bytes: number): void {
-    this.#units += 2 + (bytes >>> 10)
+    this.spend(2 + (bytes >>> 10))
   }
 
   protected countWrite(bytes: number): void {
-    this.#units += 2 + (bytes >>> 10)
+    this.spend(2 + (bytes >>> 10))
   }
 }

@@ -15,8 +15,8 @@ import { type CollectionStore, defaultThresholds } from '../structures/store.ts'
 import type { CollectionsContext } from './context.ts'
 import { WorkspaceStore } from './workspace-store.ts'
 
-/** The work of one slice, in units of about a microsecond. */
-const sliceUnits = 300
+/** The work of one slice of a call. It is shorter than the usual slice (base/slices.ts). */
+const callSliceUnits = 300
 const randomNumberBytes = 6
 
 export class LocalStore extends WorkspaceStore implements CollectionStore {
@@ -48,7 +48,7 @@ export class LocalStore extends WorkspaceStore implements CollectionStore {
   }
 
   get isSliceOver(): boolean {
-    return this.units >= sliceUnits
+    return this.units >= callSliceUnits
   }
 
   spend(units: number): void {

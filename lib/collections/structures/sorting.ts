@@ -1,9 +1,9 @@
 // A stable merge sort that yields. It moves numbers in typed arrays, so it makes no work for the garbage collector.
+
+import type { WorkCounter } from '../../base/slices.ts'
 import type { Steps } from '../../base/source.ts'
 import { allocateFloats, allocateIntegers } from './memory.ts'
 import type { CollectionStore } from './store.ts'
-
-export type WorkCounter = Pick<CollectionStore, 'spend' | 'isSliceOver'>
 
 /** Compares two indexes whose keys are equal. It counts its own work. */
 type TieBreak = (one: number, other: number) => number

@@ -2,6 +2,7 @@
 // it is synchronous. A read that would have to wait throws a CacheMiss.
 
 import type { DataFormat } from '../../base/data-format.ts'
+import type { WorkCounter } from '../../base/slices.ts'
 import {
   CacheMiss,
   type Entry,
@@ -33,8 +34,11 @@ export const defaultThresholds: Thresholds = {
   streamNodeEntries: 100
 }
 
-/** One key space for the heads, and the system space for the sub-entries. `flags` are `putFlags`. */
-export interface CollectionStore {
+/**
+ * One key space for the heads, and the system space for the sub-entries. `flags` are `putFlags`. The store counts its
+ * own reads and writes, so `spend` is for other work.
+ */
+export interface CollectionStore extends WorkCounter {
   /** The name of the key space; '' for the default space. */
   readonly spaceName: string
   readonly thresholds: Thresholds
@@ -42,10 +46,6 @@ export interface CollectionStore {
   readonly nowMs: number
   /** In a cluster: how far log time, by which timers are due, is ahead of `nowMs`. */
   readonly leadMs?: number
-  /** About a millisecond of work is done since the last yield. */
-  readonly isSliceOver: boolean
-  /** Counts work other than reads and writes, in units of about a microsecond. */
-  spend(units: number): void
   /** A number from 0 to below 1. */
   random(): number
   /** Bytes that no other call returns, in any database. */

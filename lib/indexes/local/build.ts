@@ -4,13 +4,14 @@
 // duplicate has to be recorded. In both cases the build begins again with ordinary writes.
 
 import { VarveError } from '../../base/errors.ts'
+import type { WorkCounter } from '../../base/slices.ts'
 import { mayBypassLog } from '../../engine/load/context.ts'
 import { TableLoad } from '../../engine/load/table-load.ts'
 import { buildStateIn } from '../model/catalog.ts'
 import type { BuildState } from '../model/records.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import { addDocuments, type BuildOptions, type BuildStep, buildStep } from '../write/build.ts'
-import { type Budget, rangeOf } from '../write/slices.ts'
+import { rangeOf } from '../write/slices.ts'
 import type { Steps } from './steps.ts'
 
 /** About the size of an index entry in a memtable. A bulk load pays only for an index that would fill one. */
@@ -41,21 +42,21 @@ export class Build {
   }
 
   #step(loaded?: BuildState): Promise<BuildStep> {
-    return this.#steps.write((at, sink, budget) => {
-      const step = buildStep(this.#index, at, sink, { ...this.#optionsWith(budget), loaded })
+    return this.#steps.write((at, sink, counter) => {
+      const step = buildStep(this.#index, at, sink, { ...this.#optionsWith(counter), loaded })
       // The very next write has to use the new form of the index entries.
       Object.assign(this.#index.record, step.record)
       return step
     })
   }
 
-  #optionsWith(budget: Budget): BuildOptions {
+  #optionsWith(counter: WorkCounter): BuildOptions {
     const onRefusal = (error: Error): void => {
       const { isUnique, declaration } = this.#index.definition
       if (!isUnique && declaration === undefined) throw error
       this.refusal ??= error
     }
-    return { budget, total: this.#total, onRefusal }
+    return { counter, total: this.#total, onRefusal }
   }
 
   async #report({ done, total }: BuildState): Promise<void> {
@@ -104,9 +105,9 @@ export class Build {
     const isCurrent = (): boolean => this.#writes() === writes && this.#steps.mayContinue
     let step: BuildStep | undefined
     do {
-      step = await this.#steps.write((at, sink, budget) => {
+      step = await this.#steps.write((at, sink, counter) => {
         const from: BuildState | undefined = step?.state ?? buildStateIn(at.source, at.system, index.record.id)
-        return from && addDocuments(index, at, sink, from, this.#optionsWith(budget))
+        return from && addDocuments(index, at, sink, from, this.#optionsWith(counter))
       }, load)
       if (step === undefined || !isCurrent()) return undefined
       await this.#report(step.state)

@@ -220,8 +220,8 @@ export class LiveIndex implements StoredIndex {
     const { store, record } = this
     if (record.duplicates !== 'found') return
     const snapshot = store.context.snapshot(this.redeclare)
-    const duplicates = await readInSlices(store, record.spaceId, snapshot, (at, budget) =>
-      findDuplicates(this, at, budget)
+    const duplicates = await readInSlices(store, record.spaceId, snapshot, (at, counter) =>
+      findDuplicates(this, at, counter)
     ).finally(() => snapshot.close())
     this.#hasReported = duplicates.size > 0
     if (duplicates.size > 0) throw oldDuplicatesError(this.definition, duplicates)
@@ -233,8 +233,8 @@ export class LiveIndex implements StoredIndex {
   }
 
   async verify(snapshot: Snapshot, keyEncoding: Encoding): Promise<IndexVerification> {
-    const result = await readInSlices(this.store, this.record.spaceId, snapshot, (at, budget) =>
-      verifyIndex(this, at, budget)
+    const result = await readInSlices(this.store, this.record.spaceId, snapshot, (at, counter) =>
+      verifyIndex(this, at, counter)
     )
     const decoded = (key: string): unknown => decodeBytes(keyEncoding, bytesOf(key))
     const duplicates = result.duplicates?.map(({ indexKey, keys }) => ({ indexKey, keys: keys.map(decoded) }))

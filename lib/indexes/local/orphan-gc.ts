@@ -100,10 +100,10 @@ export class IndexOrphanGc {
     }
     for (let next: string | undefined = span.start; next !== undefined; ) {
       const start: string = next
-      next = await this.#steps.write((at, sink, budget, mayBlock) => {
-        if (snapshot === undefined) return sweepEntries(this.#index, at, sink, start, budget)
+      next = await this.#steps.write((at, sink, counter, mayBlock) => {
+        if (snapshot === undefined) return sweepEntries(this.#index, at, sink, start, counter)
         const before = store.sourceOf(at.documents, mayBlock, snapshot)
-        return sweepDeleted(this.#index, at, sink, { span: { ...span, start }, before, onDocument }, budget)
+        return sweepDeleted(this.#index, at, sink, { span: { ...span, start }, before, onDocument }, counter)
       })
     }
   }

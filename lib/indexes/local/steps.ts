@@ -3,6 +3,7 @@
 
 import { sleep } from '../../base/clock.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
+import { SliceCounter, type WorkCounter } from '../../base/slices.ts'
 import { CacheMiss, type Steps as Slices } from '../../base/source.ts'
 import { timers } from '../../base/timers.ts'
 import { Batch } from '../../bytes/batch.ts'
@@ -12,7 +13,6 @@ import { fetchesMax } from '../../engine/write/decisions.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { IndexSource } from '../model/document.ts'
 import { type Sink, sinkOf } from '../model/sink.ts'
-import type { Budget } from '../write/slices.ts'
 import { type IndexContext, IndexStore } from './store.ts'
 
 /** The time for which one step should hold the event loop. */
@@ -22,25 +22,25 @@ const stepUnitsMax = 2_500
 const stepWeight = 256
 
 /** The function of an index may take any time, so a step also ends by the clock. */
-class TimedBudget implements Budget {
-  #units = 0
+class TimedCounter implements WorkCounter {
+  readonly #counter = new SliceCounter(stepUnitsMax)
   #startMs = timers.monotonicMs()
 
   get isSliceOver(): boolean {
-    return this.#units >= stepUnitsMax || timers.monotonicMs() - this.#startMs > stepMs
+    return this.#counter.isSliceOver || timers.monotonicMs() - this.#startMs > stepMs
   }
 
   spend(units: number): void {
-    this.#units += units
+    this.#counter.spend(units)
   }
 
   renew(): void {
-    this.#units = 0
+    this.#counter.renew()
     this.#startMs = timers.monotonicMs()
   }
 }
 
-type Step<Result> = (at: IndexSource, sink: Sink, budget: Budget, mayBlock: boolean) => Result
+type Step<Result> = (at: IndexSource, sink: Sink, counter: WorkCounter, mayBlock: boolean) => Result
 
 export class Steps {
   readonly store: IndexStore
@@ -93,7 +93,7 @@ export class Steps {
   async #write<Result>(step: Step<Result>, mayBlock: boolean, load: TableLoad | undefined): Promise<Result> {
     let result: Result | undefined
     const fill = (batch: Batch): Batch => {
-      result = step(this.store.sourceOf(this.#space.id, mayBlock), sinkOf(batch), new TimedBudget(), mayBlock)
+      result = step(this.store.sourceOf(this.#space.id, mayBlock), sinkOf(batch), new TimedCounter(), mayBlock)
       return batch
     }
     await (load === undefined ? this.store.context.writer.batch(fill, false) : load.add(fill(new Batch())))
@@ -106,12 +106,12 @@ export async function readInSlices<Result>(
   store: IndexStore,
   space: number,
   snapshot: Snapshot,
-  read: (at: IndexSource, budget: Budget) => Slices<Result>,
+  read: (at: IndexSource, counter: WorkCounter) => Slices<Result>,
   check?: () => void
 ): Promise<Result> {
   await store.context.writer.drain()
-  const budget = new TimedBudget()
-  for (const slices = read(store.sourceOf(space, false, snapshot), budget); ; budget.renew()) {
+  const counter = new TimedCounter()
+  for (const slices = read(store.sourceOf(space, false, snapshot), counter); ; counter.renew()) {
     store.context.checkNotClosed()
     check?.()
     const { done, value } = slices.next()

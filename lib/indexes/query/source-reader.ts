@@ -1,8 +1,9 @@
 // SourceReader: the QueryReader of a server. Its source may be a workspace, whose writes must have their index entries.
 
 import { bytesOf, textOf } from '../../base/key-text.ts'
+import type { WorkCounter } from '../../base/slices.ts'
 import type { Page, PageRange, Steps } from '../../base/source.ts'
-import { countRanges, type Slices } from '../../engine/write/workspace/counting.ts'
+import { countRanges } from '../../engine/write/workspace/counting.ts'
 import { type Document, documentAt, type IndexSource } from '../model/document.ts'
 import type { Span } from '../model/spans.ts'
 import { coveredBy, indexedTermsOf, type StoredIndex, unknownTerms } from '../model/stored-index.ts'
@@ -21,8 +22,8 @@ import {
 
 export const resultLimits: ResultLimits = { matchesMax: 1_000_000, bytesMax: 256 * 2 ** 20 }
 
-export const readerOn = (source: IndexSource, slices: Slices, limits: ResultLimits = resultLimits): QueryReader =>
-  new SourceReader(source, slices, limits)
+export const readerOn = (source: IndexSource, counter: WorkCounter, limits: ResultLimits = resultLimits): QueryReader =>
+  new SourceReader(source, counter, limits)
 
 const pageBytesMax = 256 * 2 ** 10
 /** Most lookups have few matches, and a page of this size needs no memory of its own. */
@@ -42,13 +43,13 @@ class SourceReader implements QueryReader {
   readonly source: IndexSource
   readonly limits: ResultLimits
   readonly hasOwnWrites = false
-  readonly #slices: Slices
+  readonly #counter: WorkCounter
   #entriesMax = firstPageEntries
 
-  constructor(source: IndexSource, slices: Slices, limits: ResultLimits) {
+  constructor(source: IndexSource, counter: WorkCounter, limits: ResultLimits) {
     this.source = source
     this.limits = limits
-    this.#slices = slices
+    this.#counter = counter
   }
 
   *page({ index, span, reverse, limit, readsDocuments }: PageRequest): Steps<IndexPage> {
@@ -96,7 +97,7 @@ class SourceReader implements QueryReader {
     if (recalled !== undefined) return recalled
     const few = yield* this.#countUpTo(space, span, fewKeys)
     if (few <= fewKeys) return few
-    const counted = yield* countRanges(this.source.source, space, [range], this.#slices)
+    const counted = yield* countRanges(this.source.source, space, [range], this.#counter)
     return counted ?? (yield* this.#countUpTo(space, span, keysMax))
   }
 
@@ -125,7 +126,7 @@ class SourceReader implements QueryReader {
 
   document(key: string): Document | undefined {
     const document = documentAt(this.source, key)
-    this.#slices.spend(seekUnits + costOf(document))
+    this.#counter.spend(seekUnits + costOf(document))
     return document
   }
 
@@ -152,7 +153,7 @@ class SourceReader implements QueryReader {
   }
 
   spend(units: number): boolean {
-    this.#slices.spend(Math.ceil(units))
-    return this.#slices.isSliceOver
+    this.#counter.spend(Math.ceil(units))
+    return this.#counter.isSliceOver
   }
 }

@@ -2,6 +2,7 @@
 // state, and its writes have to be the next ones, as one atomic unit. If it throws a CacheMiss, it has written nothing.
 
 import { textOf } from '../../base/key-text.ts'
+import type { WorkCounter } from '../../base/slices.ts'
 import { buildStateIn } from '../model/catalog.ts'
 import { documentAt, type IndexSource } from '../model/document.ts'
 import {
@@ -16,10 +17,10 @@ import type { Sink } from '../model/sink.ts'
 import { intersection, isEmpty } from '../model/spans.ts'
 import { hasTerm, isKeyedByTerm, type StoredIndex } from '../model/stored-index.ts'
 import { entriesOfDocument, holderOf } from './entries.ts'
-import { type Budget, costOf, entryCost, passStep, rangeOf, stepBudget } from './slices.ts'
+import { costOf, entryCost, passStep, rangeOf, stepCounter } from './slices.ts'
 
 export interface BuildOptions {
-  readonly budget?: Budget
+  readonly counter?: WorkCounter
   /** The number of keys that the build will visit, which only a driver can count. It is stored with the progress. */
   readonly total?: number | undefined
   /** The state after a bulk load, which is ahead of the stored one. */
@@ -68,7 +69,7 @@ export function addDocuments(
   from: BuildState,
   options: BuildOptions
 ): BuildStep | undefined {
-  const { budget = stepBudget(), total = from.total } = options
+  const { counter = stepCounter(), total = from.total } = options
   const { definition, record } = index
   const state = { ...from, total, end: from.end ?? endOf(at) }
   const spans = definition.keys.map((one) => intersection(one, { start: state.next, end: state.end }))
@@ -90,14 +91,14 @@ export function addDocuments(
     for (const entry of entries) {
       claimed?.add(entry.term)
       sink.put(at.entriesOf(record.id), entry.key, entry.value, entry.expiresAt)
-      budget.spend(entryCost + (entry.value.length >>> 8))
+      counter.spend(entryCost + (entry.value.length >>> 8))
     }
     state.done++
-    budget.spend(costOf(document))
+    counter.spend(costOf(document))
     return true
   }
   const range = { ...rangeOf(span), values: false, collections: definition.coversHashes }
-  const next = passStep({ source: at.source, space: at.documents, range, visit }, budget) ?? following?.start
+  const next = passStep({ source: at.source, space: at.documents, range, visit }, counter) ?? following?.start
   return hasDuplicate ? undefined : { state: { ...state, next: next ?? state.end }, isDone: next === undefined }
 }
 

@@ -7,6 +7,7 @@
 // 4. The puts are shrinking: the writes of the documents decide whether a full disk accepts the unit.
 
 import { textOf } from '../../base/key-text.ts'
+import type { WorkCounter } from '../../base/slices.ts'
 import { type PageRange, putFlags, type Range, type Steps } from '../../base/source.ts'
 import { type Attribute, noTerms } from '../model/attribute.ts'
 import { type Document, documentAt, HashDocument, type IndexSource } from '../model/document.ts'
@@ -24,7 +25,7 @@ import {
 } from '../model/stored-index.ts'
 import { duplicateError } from './duplicates.ts'
 import { holderOf } from './entries.ts'
-import { type Budget, costOf, entryCost, rangeOf, retried, termCost } from './slices.ts'
+import { costOf, entryCost, rangeOf, retried, termCost } from './slices.ts'
 
 /** A put, or without a value a delete. */
 interface Planned {
@@ -93,7 +94,7 @@ export class Derivation {
     return undefined
   }
 
-  /** Takes a changed key, whose bytes the sink keeps. Returns the work in units of a budget. */
+  /** Takes a changed key, whose bytes the sink keeps. Returns the units of work. */
   key(keyBytes: Uint8Array): number {
     const key = textOf(keyBytes)
     if (!this.#mayCover(key)) return 1
@@ -115,20 +116,20 @@ export class Derivation {
   }
 
   /** The whole unit in slices. A key may be listed several times. */
-  *all(keys: Iterable<Uint8Array>, ranges: Iterable<Range>, budget: Budget): Steps<void> {
+  *all(keys: Iterable<Uint8Array>, ranges: Iterable<Range>, counter: WorkCounter): Steps<void> {
     const lists = [keys]
     for (const range of ranges) {
       lists.push((yield* retried(() => this.range(range))) ?? [])
-      budget.spend(listedKeysMax)
-      if (budget.isSliceOver) yield
+      counter.spend(listedKeysMax)
+      if (counter.isSliceOver) yield
     }
     const seen = new Set<string>()
     for (const list of lists) {
       for (const key of list) {
         const isNew = seen.size < seen.add(textOf(key)).size
-        budget.spend(isNew ? yield* retried(() => this.key(key)) : 1)
+        counter.spend(isNew ? yield* retried(() => this.key(key)) : 1)
         this.#before.source.forget()
-        if (budget.isSliceOver) yield
+        if (counter.isSliceOver) yield
       }
     }
   }

@@ -2,13 +2,14 @@
 
 import { VarveError } from '../../base/errors.ts'
 import { bytesOf, textOf } from '../../base/key-text.ts'
+import type { WorkCounter } from '../../base/slices.ts'
 import type { Steps } from '../../base/source.ts'
 import { shown } from '../../bytes/explained.ts'
 import { decodeOrdered } from '../../bytes/ordered.ts'
 import type { Definition } from '../model/definition.ts'
 import type { IndexSource } from '../model/document.ts'
 import { hasTerm, type StoredIndex, termIn } from '../model/stored-index.ts'
-import { type Budget, entryCost, retried, wholePass } from './slices.ts'
+import { entryCost, retried, wholePass } from './slices.ts'
 
 /** For each term, the primary keys of its entries. */
 export type Duplicates = Map<string, string[]>
@@ -20,13 +21,13 @@ const comparisonCost = 30
 const namedMax = 10
 
 /** The first duplicates of an index whose build has found some. REQUIRES: a snapshot. */
-export function* findDuplicates(index: StoredIndex, at: IndexSource, budget: Budget): Steps<Duplicates> {
+export function* findDuplicates(index: StoredIndex, at: IndexSource, counter: WorkCounter): Steps<Duplicates> {
   const found: Duplicates = new Map()
   let [lastTerm, holder, keys] = ['', '', 0]
   const examine = (key: string, value: Buffer): boolean => {
     const primary = textOf(value)
     const term = termIn(index, key, primary)
-    budget.spend(term === lastTerm ? comparisonCost : entryCost)
+    counter.spend(term === lastTerm ? comparisonCost : entryCost)
     // An index entry may be left over from a deleted range.
     if (term !== lastTerm || !hasTerm(index, at, holder, term)) [lastTerm, holder] = [term, primary]
     else if (hasTerm(index, at, primary, term)) {
@@ -36,7 +37,7 @@ export function* findDuplicates(index: StoredIndex, at: IndexSource, budget: Bud
     return keys < keysMax
   }
   const visit = (key: string, _: Buffer, value: Buffer): Steps<boolean> => retried(() => examine(key, value))
-  yield* wholePass({ source: at.source, space: at.entriesOf(index.record.id), range: {}, visit }, budget)
+  yield* wholePass({ source: at.source, space: at.entriesOf(index.record.id), range: {}, visit }, counter)
   return found
 }
 

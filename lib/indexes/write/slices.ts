@@ -1,28 +1,15 @@
 // How long work on an index is divided into steps and slices.
 
 import { bytesOf, textOf } from '../../base/key-text.ts'
+import { SliceCounter, type WorkCounter } from '../../base/slices.ts'
 import { CacheMiss, type PageRange, type Source, type Steps } from '../../base/source.ts'
 import type { Document } from '../model/document.ts'
 import type { Span } from '../model/spans.ts'
 
-/** Counts work in units of about a microsecond. */
-export interface Budget {
-  readonly isSliceOver: boolean
-  spend(units: number): void
-}
+/** The work of one step of a build or sweep. */
+export const stepUnits = 2_000
 
-/** The budget of one step of a build or sweep. */
-export function stepBudget(unitsMax = 2_000): Budget {
-  const budget = {
-    isSliceOver: false,
-    spend: (units: number): void => {
-      spent += units
-      budget.isSliceOver = spent >= unitsMax
-    }
-  }
-  let spent = 0
-  return budget
-}
+export const stepCounter = (): WorkCounter => new SliceCounter(stepUnits)
 
 /** The work of reading and parsing a document. */
 export const costOf = (document: Document | undefined): number => 6 + ((document?.size ?? 0) >>> 6)
@@ -50,7 +37,7 @@ const pageCost = 40
  * CacheMiss ends the step, and is thrown only if the step has done nothing. So a visit has to read before it has any
  * effect.
  */
-export function passStep({ source, space, range, visit }: Pass, budget: Budget): string | undefined {
+export function passStep({ source, space, range, visit }: Pass, counter: WorkCounter): string | undefined {
   let next: string | undefined
   try {
     for (let rest = range; ; ) {
@@ -59,13 +46,13 @@ export function passStep({ source, space, range, visit }: Pass, budget: Budget):
         const key = textOf(keyBytes)
         const goesOn = visit(key, keyBytes, value) !== false
         next = `${key}\0`
-        if (!goesOn || budget.isSliceOver) return next
+        if (!goesOn || counter.isSliceOver) return next
       }
       if (page.rest === undefined) return undefined
       rest = page.rest
       next = textOf(rest.gte as Uint8Array)
-      budget.spend(pageCost)
-      if (budget.isSliceOver) return next
+      counter.spend(pageCost)
+      if (counter.isSliceOver) return next
     }
   } catch (error) {
     if (error instanceof CacheMiss && next !== undefined) return next
@@ -88,7 +75,7 @@ export function* retried<Result>(read: () => Result): Steps<Result> {
 /** Visits all entries. A visit that reads returns its steps. REQUIRES: a snapshot. */
 export function* wholePass(
   { source, space, range, visit }: Pass<Steps<unknown> | undefined>,
-  budget: Budget
+  counter: WorkCounter
 ): Steps<void> {
   for (let rest: PageRange | undefined = range; rest !== undefined; ) {
     const asked: PageRange = rest
@@ -97,10 +84,10 @@ export function* wholePass(
       const steps = visit(textOf(key), key, value)
       if (steps !== undefined && (yield* steps) === false) return
       source.forget()
-      if (budget.isSliceOver) yield
+      if (counter.isSliceOver) yield
     }
     rest = page.rest
-    budget.spend(pageCost)
-    if (budget.isSliceOver) yield
+    counter.spend(pageCost)
+    if (counter.isSliceOver) yield
   }
 }

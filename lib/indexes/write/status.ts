@@ -1,11 +1,11 @@
 // Describes an index for the lists of a server and of the command line.
 
+import type { WorkCounter } from '../../base/slices.ts'
 import type { Steps } from '../../base/source.ts'
 import type { IndexSource } from '../model/document.ts'
 import type { IndexRecord } from '../model/records.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import { findDuplicates, oldDuplicatesError } from './duplicates.ts'
-import type { Budget } from './slices.ts'
 
 export interface IndexStatus {
   readonly name: string
@@ -21,7 +21,7 @@ export interface IndexStatus {
 }
 
 /** If the build has found duplicates, this passes over the index to see whether some are left. */
-export function* statusOf(index: StoredIndex, at: IndexSource, budget: Budget): Steps<IndexStatus> {
+export function* statusOf(index: StoredIndex, at: IndexSource, counter: WorkCounter): Steps<IndexStatus> {
   const { record, definition, isComplete, progress } = index
   const { done = 0, total, failure } = progress ?? {}
   const status: IndexStatus = {
@@ -34,7 +34,7 @@ export function* statusOf(index: StoredIndex, at: IndexSource, budget: Budget): 
     error: failure ?? null
   }
   if (!isComplete || record.duplicates !== 'found') return status
-  const duplicates = yield* findDuplicates(index, at, budget)
+  const duplicates = yield* findDuplicates(index, at, counter)
   if (duplicates.size === 0) return status
   return { ...status, state: 'duplicates', error: oldDuplicatesError(definition, duplicates).message }
 }

@@ -2,6 +2,7 @@
 // steps of a build (build.ts).
 
 import { bytesOf, textOf } from '../../base/key-text.ts'
+import type { WorkCounter } from '../../base/slices.ts'
 import { putFlags } from '../../base/source.ts'
 import { markIn } from '../model/catalog.ts'
 import { documentAt, type IndexSource } from '../model/document.ts'
@@ -10,13 +11,18 @@ import type { Sink } from '../model/sink.ts'
 import type { Span } from '../model/spans.ts'
 import { isKeyedByTerm, mayInclude, primaryOf, type StoredIndex, termIn, termsBeside } from '../model/stored-index.ts'
 import { entriesOfDocument, holderOf, type IndexEntry } from './entries.ts'
-import { type Budget, costOf, entryCost, passStep, rangeOf, stepBudget, termCost } from './slices.ts'
+import { costOf, entryCost, passStep, rangeOf, stepCounter, termCost } from './slices.ts'
 
 /** Continues at the stored position, which `noteOrphans` resets. Returns whether the index is free of orphans. */
-export function sweepStep(index: StoredIndex, at: IndexSource, sink: Sink, budget: Budget = stepBudget()): boolean {
+export function sweepStep(
+  index: StoredIndex,
+  at: IndexSource,
+  sink: Sink,
+  counter: WorkCounter = stepCounter()
+): boolean {
   const { id } = index.record
   const position = markIn(at.source, at.system, id, 'sweep')
-  const next = sweepEntries(index, at, sink, position === undefined ? '' : textOf(position), budget)
+  const next = sweepEntries(index, at, sink, position === undefined ? '' : textOf(position), counter)
   if (next === undefined) noteSwept(sink, at.system, id)
   else sink.put(at.system, bytesOf(markKey(id, 'sweep')), bytesOf(next), undefined, putFlags.shrinking)
   return next === undefined
@@ -28,7 +34,7 @@ export function sweepEntries(
   at: IndexSource,
   sink: Sink,
   start: string,
-  budget: Budget
+  counter: WorkCounter
 ): string | undefined {
   const space = at.entriesOf(index.record.id)
   const visit = (key: string, keyBytes: Buffer, value: Buffer): void => {
@@ -37,9 +43,9 @@ export function sweepEntries(
     const term = termIn(index, key, primary)
     const terms = termsBeside(index, document, term)
     if (!mayInclude(terms, term)) sink.del(space, keyBytes)
-    budget.spend(costOf(document) + termCost * terms.size + entryCost)
+    counter.spend(costOf(document) + termCost * terms.size + entryCost)
   }
-  return passStep({ source: at.source, space, range: { gte: bytesOf(start) }, visit }, budget)
+  return passStep({ source: at.source, space, range: { gte: bytesOf(start) }, visit }, counter)
 }
 
 /** A deleted range, and a snapshot that still shows its documents. */
@@ -55,7 +61,7 @@ export function sweepDeleted(
   at: IndexSource,
   sink: Sink,
   { span, before, onDocument }: Deleted,
-  budget: Budget
+  counter: WorkCounter
 ): string | undefined {
   const space = at.entriesOf(index.record.id)
   const visit = (primary: string, keyBytes: Buffer): void => {
@@ -67,8 +73,8 @@ export function sweepDeleted(
       !kept.has(term) && (!isKeyedByTerm(index) || holderOf(index, at, term) === primary)
     for (const { key } of old.filter(isOrphan)) sink.del(space, key)
     onDocument()
-    budget.spend(2 * costOf(document) + entryCost * old.length + termCost * kept.size)
+    counter.spend(2 * costOf(document) + entryCost * old.length + termCost * kept.size)
   }
   const range = { ...rangeOf(span), values: false, collections: index.definition.coversHashes }
-  return passStep({ source: before.source, space: before.documents, range, visit }, budget)
+  return passStep({ source: before.source, space: before.documents, range, visit }, counter)
 }

@@ -1,6 +1,7 @@
 // Compares an index with its documents, in both directions.
 
 import { bytesOf } from '../../base/key-text.ts'
+import type { WorkCounter } from '../../base/slices.ts'
 import type { Steps } from '../../base/source.ts'
 import { decodeOrdered } from '../../bytes/ordered.ts'
 import { documentAt, type IndexSource } from '../model/document.ts'
@@ -8,13 +9,13 @@ import { coveredBy, primaryOf, type StoredIndex } from '../model/stored-index.ts
 import type { IndexVerification } from '../model/types.ts'
 import { findDuplicates } from './duplicates.ts'
 import { entriesOfDocument, type IndexEntry, isStored } from './entries.ts'
-import { type Budget, costOf, entryCost, rangeOf, retried, termCost, wholePass } from './slices.ts'
+import { costOf, entryCost, rangeOf, retried, termCost, wholePass } from './slices.ts'
 
 /** Keys are latin1 text, also in the result. An entry with a wrong expiry or vector is both missing and extra. REQUIRES: a snapshot. */
 export function* verifyIndex(
   index: StoredIndex,
   at: IndexSource,
-  budget: Budget,
+  counter: WorkCounter,
   acceptsKey?: (key: string) => boolean
 ): Steps<IndexVerification<string>> {
   const { definition, record, isOrphanFree } = index
@@ -24,32 +25,32 @@ export function* verifyIndex(
     const document = acceptsKey?.(key) === false ? undefined : documentAt(at, key, keyBytes)
     const expected = entriesOfDocument(index, document, () => missing++)
     if (coveredBy(definition, document) !== undefined) entries++
-    budget.spend(2 * (costOf(document) + termCost * expected.length))
+    counter.spend(2 * (costOf(document) + termCost * expected.length))
     return expected
   }
   function* visit(key: string, keyBytes: Buffer): Steps<void> {
     for (const entry of yield* retried(() => read(key, keyBytes))) {
-      if (budget.isSliceOver) yield
+      if (counter.isSliceOver) yield
       if (yield* retried(() => isStored(index, at, entry))) extra--
       else missing++
-      budget.spend(2 * entryCost)
+      counter.spend(2 * entryCost)
     }
   }
   for (const span of definition.keys) {
     const range = { ...rangeOf(span), values: false, collections: definition.coversHashes }
-    yield* wholePass({ source, space: at.documents, range, visit }, budget)
+    yield* wholePass({ source, space: at.documents, range, visit }, counter)
   }
   const count = (key: string, _: Buffer, value: Buffer): undefined => {
     if (acceptsKey?.(primaryOf(index, key, value)) !== false) extra++
-    budget.spend(2)
+    counter.spend(2)
   }
   yield* wholePass(
     { source, space: at.entriesOf(record.id), range: { values: acceptsKey !== undefined }, visit: count },
-    budget
+    counter
   )
   // Until the sweep has ended, extra index entries are expected, and reads skip them.
   const result = { ok: missing === 0 && (extra === 0 || !isOrphanFree), entries, missing, extra }
-  const found = record.duplicates === 'found' ? [...(yield* findDuplicates(index, at, budget))] : []
+  const found = record.duplicates === 'found' ? [...(yield* findDuplicates(index, at, counter))] : []
   const duplicates = found.map(([term, keys]) => ({ indexKey: decodeOrdered(bytesOf(term)), keys }))
   return duplicates.length === 0 ? result : { ...result, ok: false, duplicates }
 }

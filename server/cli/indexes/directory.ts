@@ -1,6 +1,6 @@
 // The indexes of a space in a data directory, through the library.
 import type { Space } from '../../../lib/index.ts'
-import { atOnce, noop } from '../../../lib/internal/base.ts'
+import { atOnce, unsliced } from '../../../lib/internal/base.ts'
 import {
   Definition,
   type IndexSource,
@@ -21,7 +21,6 @@ import type { IndexHost, KeyQuery } from './host.ts'
 type BytesSpace = Space<Buffer, Buffer>
 
 /** Nothing else waits for the event loop. */
-const unsliced = { isSliceOver: false, spend: noop }
 
 export async function withDirectoryHost<T>(
   dir: string,

@@ -13,7 +13,7 @@
 // yields after each slice. A short attempt gives up after four slices. A sliced execution (sliced-execution.ts) lets
 // the event loop continue after each.
 
-import { CacheMiss, type Page, type PageLimits, type PageRange } from '../../../lib/internal/base.ts'
+import { CacheMiss, type Page, type PageLimits, type PageRange, sliceUnits } from '../../../lib/internal/base.ts'
 import {
   type Collection,
   type CollectionStore,
@@ -75,7 +75,6 @@ export const needsLock = new Error('The request needs the write lock.')
 export const wantsWrite = new Error('The read would like to refresh a value.')
 export const needsStreaming = new Error('The reply has to be sent in chunks.')
 
-const sliceUnits = 1_000
 const shortSlicesMax = 4
 /** A query runs many functions, so its slices take long until V8 has optimized them. */
 const shortQuerySlicesMax = 2

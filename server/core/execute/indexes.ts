@@ -1,8 +1,7 @@
 // CommandIndexes: the indexes of one database, for the commands of one client.
 import { VarveError } from '../../../lib/index.ts'
-import type { Steps } from '../../../lib/internal/base.ts'
+import type { Steps, WorkCounter } from '../../../lib/internal/base.ts'
 import {
-  type Budget,
   type Declaration,
   Definition,
   type IndexRecord,
@@ -20,7 +19,7 @@ import type { Indexes } from '../store/indexes/types.ts'
 
 /** @see DatabaseView */
 interface View extends Pick<Keyspace, 'caller' | 'workspace' | 'database' | 'ownership' | 'beforeSystemWrite'> {
-  readonly execution: Budget & { updateIndexes(): Steps<void> | undefined }
+  readonly execution: WorkCounter & { updateIndexes(): Steps<void> | undefined }
 }
 
 const uniqueInShard = errorReply(

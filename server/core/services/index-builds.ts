@@ -6,7 +6,8 @@ import {
   needsBuild,
   rangeOf,
   type StoredIndex,
-  stepBudget,
+  stepCounter,
+  stepUnits,
   sweepStep
 } from '../../../lib/internal/indexes.ts'
 import { leads } from '../../base/topology/view.ts'
@@ -21,8 +22,6 @@ interface Task {
   /** The number of keys that the build visits, once they are counted. */
   total?: number
 }
-
-const stepUnits = 2_000
 
 const hasWork = (index: StoredIndex): boolean => needsBuild(index) || !index.isOrphanFree
 
@@ -98,9 +97,9 @@ export class IndexBuilds {
     const indexes = this.#store.indexes.catalogIn(workspace).of(database)
     const index = indexes.find(({ record }) => record.id === id)
     if (index === undefined || !hasWork(index)) return false
-    const [at, budget] = [indexSourceOf(workspace, database), stepBudget(stepUnits)]
-    if (needsBuild(index)) buildStep(index, at, workspace, { budget, total })
-    else sweepStep(index, at, workspace, budget)
+    const [at, counter] = [indexSourceOf(workspace, database), stepCounter()]
+    if (needsBuild(index)) buildStep(index, at, workspace, { counter, total })
+    else sweepStep(index, at, workspace, counter)
     return true
   }
 }

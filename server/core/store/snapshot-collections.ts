@@ -1,11 +1,9 @@
 // Reads collections from a snapshot, outside of a command's execution: for MIGRATE and for exports.
 import { setImmediate } from 'node:timers/promises'
-import { CacheMiss, type Entry, type Source, type Steps } from '../../../lib/internal/base.ts'
+import { CacheMiss, type Entry, SliceCounter, type Source, type Steps } from '../../../lib/internal/base.ts'
 import { type CollectionStore, defaultThresholds } from '../../../lib/internal/collections.ts'
 import { systemDatabase } from './store.ts'
 import { WholeStrings } from './whole-strings.ts'
-
-const sliceUnits = 1_000
 
 export interface SnapshotStore extends CollectionStore {
   /** `get` returns a paged string as a plain one, and this its head. */
@@ -15,7 +13,7 @@ export interface SnapshotStore extends CollectionStore {
 /** A store that only reads. The source has the system space as `systemDatabase`. */
 export function collectionsIn(source: Source, database: number): SnapshotStore {
   const strings = new WholeStrings()
-  let units = 0
+  const counter = new SliceCounter()
   const refuse = (): never => {
     throw new TypeError('The collections of a snapshot cannot be changed.')
   }
@@ -27,13 +25,9 @@ export function collectionsIn(source: Source, database: number): SnapshotStore {
     },
     // Each reader yields when it sees this, so the next slice begins here.
     get isSliceOver() {
-      const isOver = units >= sliceUnits
-      if (isOver) units = 0
-      return isOver
+      return counter.endsWith(0)
     },
-    spend: (more) => {
-      units += more
-    },
+    spend: (units) => counter.spend(units),
     get: (key, wantsValue = true) => {
       const entry = source.get(database, key, wantsValue)
       return entry && wantsValue ? strings.of(source, key, entry) : entry

@@ -4,8 +4,9 @@
 //   ["SET", "a", 1]        [["SET", "a", 1], ["GET", "a"]]
 import { isUtf8 } from 'node:buffer'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { SliceCounter } from '../../../lib/internal/base.ts'
 import { HttpError } from '../answer.ts'
-import { commandsMax, pieceBytes, type Share, Slices, wordsMax } from './limits.ts'
+import { commandsMax, pieceBytes, type Share, unitsOfItem, wordsMax } from './limits.ts'
 
 /** The name and the arguments of a command. Clients send null for an argument that is undefined. */
 export type GivenWords = readonly (Buffer | null)[]
@@ -31,7 +32,7 @@ class Parser {
   readonly #body: Buffer
   readonly #isList: boolean
   readonly #share: Share
-  readonly #slices = new Slices()
+  readonly #slices = new SliceCounter()
   #at = 0
   #wordCount = 0
   #commandCount = 0
@@ -65,7 +66,7 @@ class Parser {
       if (this.#isAtSpace()) yield* this.#skipSpace()
       items.push(yield* item())
       if (this.#isAtSpace()) yield* this.#skipSpace()
-      if (this.#slices.endsWith(this.#at - start)) yield
+      if (this.#slices.endsWith(unitsOfItem(this.#at - start))) yield
     } while (this.#takes(','))
     if (!this.#takes(']')) throw this.#malformed()
     return items

@@ -1,4 +1,6 @@
 // The limits of the REST API: the size of one request, the memory of all, and the work in one turn of the event loop.
+
+import { sliceUnits } from '../../../lib/internal/base.ts'
 import { HttpError } from '../answer.ts'
 
 export const bodyBytesMax = 16 * 2 ** 20
@@ -53,15 +55,5 @@ export class Share {
   }
 }
 
-/** Counts the work of a loop, which has to let the event loop continue after each slice. */
-export class Slices {
-  #bytes = 0
-
-  /** Counts one item of this size, and returns whether it ends a slice. */
-  endsWith(bytes: number): boolean {
-    this.#bytes += bytes + itemBytes
-    if (this.#bytes < 2 * pieceBytes) return false
-    this.#bytes = 0
-    return true
-  }
-}
+/** The units of work for one item of this size. A slice has room for two pieces. */
+export const unitsOfItem = (bytes: number): number => ((bytes + itemBytes) * sliceUnits) / (2 * pieceBytes)

@@ -1,11 +1,12 @@
 // Reads the commands of an HTTP request from its path, its body and its query.
 import type { IncomingMessage } from 'node:http'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { SliceCounter } from '../../../lib/internal/base.ts'
 import { wordOf } from '../../base/protocol/description.ts'
 import { ReplyError } from '../../base/protocol/resp-replies.ts'
 import { HttpError } from '../answer.ts'
 import { type GivenWords, parseCommands } from './json-commands.ts'
-import { type Share, Slices } from './limits.ts'
+import { type Share, unitsOfItem } from './limits.ts'
 
 export type Words = readonly Buffer[]
 
@@ -73,11 +74,11 @@ async function bodyOf(request: IncomingMessage, share: Share): Promise<Buffer> {
   const chunks = await chunksOf(request, share)
   if (chunks.length === 1) return chunks[0] as Buffer
   const body = Buffer.allocUnsafe(chunks.reduce((sum, { length }) => sum + length, 0))
-  const slices = new Slices()
+  const slices = new SliceCounter()
   let at = 0
   for (const chunk of chunks.splice(0)) {
     at += chunk.copy(body, at)
-    if (slices.endsWith(chunk.length)) await nextTurn()
+    if (slices.endsWith(unitsOfItem(chunk.length))) await nextTurn()
   }
   return body
 }

@@ -1,8 +1,9 @@
 // RespConnection: sends the commands of a request to this server or to another shard, and reads replies on demand.
 import type { Duplex } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { SliceCounter } from '../../../lib/internal/base.ts'
 import { ReplyError, ReplyParser, type ReplyValue } from '../../base/protocol/resp-replies.ts'
-import { pieceBytes, type Share, Slices } from './limits.ts'
+import { pieceBytes, type Share, unitsOfItem } from './limits.ts'
 import type { Words } from './request.ts'
 
 /** A chunk of short items takes about a millisecond for so many bytes. */
@@ -46,7 +47,7 @@ export class RespConnection {
   }
 
   async send(commands: readonly Words[]): Promise<void> {
-    const slices = new Slices()
+    const slices = new SliceCounter()
     let text = ''
     const flush = (): void => {
       this.#socket.write(text, 'latin1')
@@ -61,7 +62,7 @@ export class RespConnection {
           this.#socket.write(word)
         } else text += word.toString('latin1')
         text += '\r\n'
-        if (!slices.endsWith(word.length)) continue
+        if (!slices.endsWith(unitsOfItem(word.length))) continue
         flush()
         await nextTurn()
       }

@@ -1,7 +1,8 @@
 // Writes the body of a response in slices, with backpressure.
 import type { ServerResponse } from 'node:http'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { Slices } from './limits.ts'
+import { SliceCounter } from '../../../lib/internal/base.ts'
+import { unitsOfItem } from './limits.ts'
 
 /** A client that reads nothing for this time is disconnected, because its replies take memory that all share. */
 const stalledMs = 30_000
@@ -22,11 +23,11 @@ export function refuse(response: ServerResponse, status: number, error: string):
 
 /** Returns early if the client is gone. */
 export async function send(response: ServerResponse, pieces: Iterable<string>, isLast: boolean): Promise<void> {
-  const slices = new Slices()
+  const slices = new SliceCounter()
   let text = ''
   for (const piece of pieces) {
     text += piece
-    if (!slices.endsWith(piece.length)) continue
+    if (!slices.endsWith(unitsOfItem(piece.length))) continue
     await write(response, text)
     await nextTurn()
     if (response.destroyed) return

@@ -1,11 +1,12 @@
 // The work for a document with many terms.
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { SliceCounter } from '../../../lib/base/slices.ts'
 import { CacheMiss } from '../../../lib/base/source.ts'
 import { open } from '../../../lib/index.ts'
 import type { Attribute } from '../../../lib/indexes/model/attribute.ts'
 import { everything } from '../../../lib/indexes/model/spans.ts'
 import { Derivation } from '../../../lib/indexes/write/derive.ts'
-import { stepBudget } from '../../../lib/indexes/write/slices.ts'
+import { stepCounter } from '../../../lib/indexes/write/slices.ts'
 import { sweepDeleted, sweepEntries } from '../../../lib/indexes/write/sweep.ts'
 import { verifyIndex } from '../../../lib/indexes/write/verify.ts'
 import { scratch } from '../../support/directory.ts'
@@ -31,7 +32,7 @@ test('verify computes the terms once, also if each index entry needs the disk', 
     if (fetched.size < fetched.add(key.join()).size) throw new CacheMiss(async () => {})
     return get(space, key, wantsValue)
   }
-  const steps = verifyIndex(live, at, stepBudget())
+  const steps = verifyIndex(live, at, stepCounter())
   let step = steps.next()
   while (step.done !== true) step = steps.next()
   expect([step.value, termsOf.mock.calls.length]).toEqual([{ ok: true, entries: 1, missing: 0, extra: 0 }, 1])
@@ -39,13 +40,13 @@ test('verify computes the terms once, also if each index entry needs the disk', 
 
 test('a step of a sweep counts the terms that it computes', async () => {
   const { live, termsOf, at, sink } = await start()
-  sweepEntries(live, at, sink, '', stepBudget(2 * count))
+  sweepEntries(live, at, sink, '', new SliceCounter(2 * count))
   expect([termsOf.mock.calls.length, sink.del.mock.calls]).toEqual([2, []])
 })
 
 test('the sweep of a deleted document that was written again computes the terms of each version once', async () => {
   const { live, termsOf, at, sink } = await start()
-  sweepDeleted(live, at, sink, { span: everything, before: at, onDocument: vi.fn() }, stepBudget())
+  sweepDeleted(live, at, sink, { span: everything, before: at, onDocument: vi.fn() }, stepCounter())
   expect([termsOf.mock.calls.length, sink.del.mock.calls]).toEqual([2, []])
 })
 

@@ -2,16 +2,10 @@
 // of it correct that.
 
 import { textOf } from '../../../base/key-text.ts'
+import type { WorkCounter } from '../../../base/slices.ts'
 import { CacheMiss, type Range, type Source, type Steps } from '../../../base/source.ts'
 import { compareKeys } from './key-index.ts'
 import { Workspace } from './workspace.ts'
-
-/** Counts the work of a command. */
-export interface Slices {
-  /** In units of about a microsecond. */
-  spend(units: number): void
-  readonly isSliceOver: boolean
-}
 
 const prefetchedKeys = 32
 
@@ -23,14 +17,14 @@ export function* countRanges(
   top: Source,
   topSpace: number,
   ranges: readonly Range[],
-  slices: Slices
+  counter: WorkCounter
 ): Steps<number | undefined> {
   const { source, space } = top instanceof Workspace ? top.beneath(topSpace) : { source: top, space: topSpace }
   if (source.count === undefined) return undefined
   const written = new Map<string, Buffer>()
   for (const write of top instanceof Workspace ? top.writes : []) {
-    slices.spend(1)
-    if (slices.isSliceOver) yield
+    counter.spend(1)
+    if (counter.isSliceOver) yield
     if (write.space !== space || write.type === 'run') continue
     if (write.type === 'deleteRange') return undefined
     if (ranges.some((range) => isIn(range, write.key))) written.set(textOf(write.key), Buffer.from(write.key))
@@ -51,8 +45,8 @@ export function* countRanges(
       const ahead = keys.slice(at + 1, at + prefetchedKeys)
       yield new CacheMiss(() => Promise.all([error.fetch(), source.prefetch(space, ahead)]), error.isLong)
     }
-    slices.spend(2)
-    if (slices.isSliceOver) yield
+    counter.spend(2)
+    if (counter.isSliceOver) yield
   }
   return count
 }

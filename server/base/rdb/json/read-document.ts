@@ -4,7 +4,7 @@
 //   version 2   the text · 0, or 1 and two strings about a search index
 //   version 3   the text
 //   version 4   from Redis 8.8 on: CBOR
-import type { Steps } from '../../../../lib/internal/base.ts'
+import { renewingCounter, type Steps } from '../../../../lib/internal/base.ts'
 import { JsonError, Meter, parseDocument } from '../../../../lib/internal/json.ts'
 import { unsupported } from '../fault.ts'
 import type { RdbInput } from '../input.ts'
@@ -26,21 +26,9 @@ const nodeTypes = {
   member: 128
 } as const
 
-/** Ends a slice after about a millisecond of work. */
-class Slices {
-  isSliceOver = false
-  #units = 0
-
-  spend(units: number): void {
-    this.#units += units
-    this.isSliceOver = this.#units >= 1_000
-    if (this.isSliceOver) this.#units = 0
-  }
-}
-
 /** The input is behind the id of the type. @throws RdbFault */
 export function* readDocument(input: RdbInput, version: number): Steps<Buffer> {
-  const meter = new Meter(new Slices(), Number.POSITIVE_INFINITY)
+  const meter = new Meter(renewingCounter(), Number.POSITIVE_INFINITY)
   try {
     const text = yield* readText(input, version, meter)
     field(input, 'end')

@@ -1,6 +1,6 @@
 // Finds the documents that the last writes of a workspace have changed, and derives their index entries in slices.
-import { CacheMiss, type Range, type Steps } from '../../../../lib/internal/base.ts'
-import { type Budget, Derivation, type StoredIndex } from '../../../../lib/internal/indexes.ts'
+import { CacheMiss, type Range, type Steps, type WorkCounter } from '../../../../lib/internal/base.ts'
+import { Derivation, type StoredIndex } from '../../../../lib/internal/indexes.ts'
 import type { Workspace, Write } from '../../../../lib/internal/workspace.ts'
 import { type Key, systemDatabase } from '../store.ts'
 import { indexSourceOf } from './catalog.ts'
@@ -19,7 +19,7 @@ const prefetchedKeys = 256
 export const changesDocuments = (write: Write): boolean =>
   write.space < systemDatabase && (write.type !== 'del' || write.expiredAt === undefined)
 
-export function* changedIn({ writes, indexedEnd }: Workspace, budget: Budget): Steps<Changed[]> {
+export function* changedIn({ writes, indexedEnd }: Workspace, budget: WorkCounter): Steps<Changed[]> {
   const all: Changed[] = []
   for (let at = indexedEnd; at < writes.length; at++) {
     const write = writes[at] as Write
@@ -49,7 +49,7 @@ export function* deriveAll(
   workspace: Workspace,
   { database, keys, ranges }: Changed,
   indexes: readonly StoredIndex[],
-  budget: Budget
+  budget: WorkCounter
 ): Steps<void> {
   let [taken, prefetched] = [0, 0]
   function* counted(): Generator<Key> {

@@ -4,9 +4,8 @@
 //    update, which adds the index entries for the later writes. So these are in the same atomic unit.
 // 2. An update precedes each declaration, so the writes of one update all have the same indexes.
 // 3. Under a single server the library maintains the indexes by function. A member marks them as outdated instead.
-import { CacheMiss, type Source, type Steps, textOf } from '../../../../lib/internal/base.ts'
+import { CacheMiss, type Source, type Steps, textOf, type WorkCounter } from '../../../../lib/internal/base.ts'
 import {
-  type Budget,
   buildStep,
   catalogKey,
   Definition,
@@ -21,7 +20,7 @@ import {
   rangeOf,
   retried,
   type StoredIndex,
-  stepBudget,
+  stepCounter,
   touchCatalog
 } from '../../../../lib/internal/indexes.ts'
 import { unsorted, type Workspace, type Write } from '../../../../lib/internal/workspace.ts'
@@ -57,7 +56,7 @@ export class StoreIndexes implements Indexes {
   readonly #cache = new CatalogCache((position) => this.#context.databases.storedIdAt(position))
   /** The catalogs beneath workspaces. */
   readonly #beneath = new WeakMap<Workspace, Catalog>()
-  readonly #unlimited: Budget = {
+  readonly #unlimited: WorkCounter = {
     isSliceOver: false,
     spend: (units) => {
       this.units += units
@@ -137,7 +136,7 @@ export class StoreIndexes implements Indexes {
     if (this.#declaredIn.size > 0 || this.#context.hasApplied()) touchCatalog(workspace, systemDatabase)
   }
 
-  update(workspace: Workspace, budget: Budget): Steps<void> | undefined {
+  update(workspace: Workspace, budget: WorkCounter): Steps<void> | undefined {
     try {
       if (this.#updateOne(workspace, budget)) return void workspace.markIndexed()
     } catch (error) {
@@ -162,7 +161,7 @@ export class StoreIndexes implements Indexes {
     return isBuiltFor(record, fingerprint) && progress?.failure === undefined
   }
 
-  *declaring(workspace: Workspace, database: number, definition: Definition, budget: Budget): Steps<StoredIndex> {
+  *declaring(workspace: Workspace, database: number, definition: Definition, budget: WorkCounter): Steps<StoredIndex> {
     const { databases, member } = this.#context
     const { name, format } = definition
     const { space } = workspace.beneath(database)
@@ -188,7 +187,7 @@ export class StoreIndexes implements Indexes {
     for (;;) {
       const index = yield* retried(current)
       if (isLarge || !needsBuild(index) || step.isSliceOver) return index
-      yield* retried(() => buildStep(index, at, workspace, { budget: step }))
+      yield* retried(() => buildStep(index, at, workspace, { counter: step }))
       // The next update has to find these index entries in the state before its writes.
       workspace.markIndexed()
       step.spend(catalogUnits * (catalog.records.length + 1))
@@ -200,7 +199,7 @@ export class StoreIndexes implements Indexes {
   }
 
   /** Most requests write one document, and need no generator. Returns false, without an effect, for the others. */
-  #updateOne(workspace: Workspace, budget: Budget): boolean {
+  #updateOne(workspace: Workspace, budget: WorkCounter): boolean {
     const { writes, indexedEnd } = workspace
     if (writes.length - indexedEnd > fewWrites) return false
     let only: Extract<Write, { key: Key }> | undefined
@@ -216,7 +215,7 @@ export class StoreIndexes implements Indexes {
     return true
   }
 
-  *#updateAll(workspace: Workspace, budget: Budget): Steps<void> {
+  *#updateAll(workspace: Workspace, budget: WorkCounter): Steps<void> {
     const savepoint = workspace.savepoint()
     try {
       for (const changed of yield* changedIn(workspace, budget)) {
@@ -262,9 +261,9 @@ const exceedsStep = (workspace: Workspace, database: number, { keys: [span] }: D
 /** The work of reading one index of the catalog. */
 const catalogUnits = 10
 
-/** The budget of one step of a build, whose work also counts in another. */
-function partOf(whole: Budget): Budget {
-  const part = stepBudget()
+/** The counter of one step of a build, whose work also counts in another. */
+function partOf(whole: WorkCounter): WorkCounter {
+  const part = stepCounter()
   return {
     get isSliceOver() {
       return part.isSliceOver

@@ -1,6 +1,6 @@
 // The indexes of a store, as its decisions and commands use them. store-indexes.ts explains how they are maintained.
-import type { Source, Steps } from '../../../../lib/internal/base.ts'
-import type { Budget, Definition, StoredIndex } from '../../../../lib/internal/indexes.ts'
+import type { Source, Steps, WorkCounter } from '../../../../lib/internal/base.ts'
+import type { Definition, StoredIndex } from '../../../../lib/internal/indexes.ts'
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
 import type { Catalog } from './catalog.ts'
 
@@ -28,7 +28,7 @@ export interface Indexes {
   /** The indexes change their databases with the spaces. */
   beforeSwap(workspace: Workspace): void
   /** Returns steps if it is not done at once. If an index refuses a document, the caller has to roll the writes back. */
-  update(workspace: Workspace, budget: Budget): Steps<void> | undefined
+  update(workspace: Workspace, budget: WorkCounter): Steps<void> | undefined
   /** `update` for a plain decision. It may throw a CacheMiss. */
   updateNow(workspace: Workspace): void
   /** `declaring` for a plain decision. It may throw a CacheMiss. */
@@ -36,6 +36,6 @@ export interface Indexes {
   /** Whether a declaration would change nothing. */
   isDeclared(index: StoredIndex, definition: Definition): boolean
   /** Replaces an index with another declaration, and makes the first step of the build. REQUIRES: an update has preceded. */
-  declaring(workspace: Workspace, database: number, definition: Definition, budget: Budget): Steps<StoredIndex>
+  declaring(workspace: Workspace, database: number, definition: Definition, budget: WorkCounter): Steps<StoredIndex>
   drop(workspace: Workspace, index: Pick<StoredIndex, 'record'>): void
 }

@@ -5,13 +5,14 @@
 // 2. A command is sent again only if it has not run, or if it only reads.
 import { setMaxListeners } from 'node:events'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { SliceCounter } from '../../../../lib/internal/base.ts'
 import { acceptsCount, argumentsAt, type Flag, keysOf, wordOf } from '../../../base/protocol/description.ts'
 import { ReplyError, type ReplyValue } from '../../../base/protocol/resp-replies.ts'
 import { rangeOf, type ShardMap, shardOf } from '../../../base/topology/shards/map.ts'
 import { slotOf } from '../../../base/topology/slots.ts'
 import type { ServerView } from '../../../core/commands/base/caller.ts'
 import { keyBytesMax } from '../../../core/store/store.ts'
-import { Slices } from '../limits.ts'
+import { unitsOfItem } from '../limits.ts'
 import type { Words } from '../request.ts'
 import { type Ask, isError, type Runner, runnerOn } from '../runner.ts'
 import { type AllShards, forAllShards } from './all-shards.ts'
@@ -108,7 +109,7 @@ export class ShardRouter implements Runner, AllShards {
   }
 
   async #route(commands: readonly Words[]): Promise<Routed[]> {
-    const slices = new Slices()
+    const slices = new SliceCounter()
     const all: Routed[] = []
     for (const words of commands) {
       const args = words.slice(1)
@@ -120,7 +121,7 @@ export class ShardRouter implements Runner, AllShards {
       const flags = command?.flags ?? []
       const isRead = flags.includes('read') && !flags.some((flag) => unrepeatableFlags.includes(flag))
       all.push({ words, name: command?.name ?? '', slot, isRead, reply: null })
-      if (slices.endsWith(key?.length ?? 0)) await nextTurn()
+      if (slices.endsWith(unitsOfItem(key?.length ?? 0))) await nextTurn()
     }
     return all
   }
