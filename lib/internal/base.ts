@@ -25,6 +25,7 @@ export {
 } from '../base/known-options.ts'
 export { availableMemoryBytes, freedBytesMin } from '../base/memory.ts'
 export { nearest } from '../base/nearest.ts'
+export { PassDriver } from '../base/pass-driver.ts'
 export { barePoint, encodeToken, type ResumePoint, resumePointOf, unnamed } from '../base/resume-token.ts'
 export { allocateKey, SlabBuffer } from '../base/slab-buffer.ts'
 export { renewingCounter, SliceCounter, sliceUnits, unsliced, type WorkCounter } from '../base/slices.ts'

@@ -1,6 +1,6 @@
 // Removes the expired fields of hashes. Each hash in which fields expire has a *timer* in the system space
-// (structures/sub-entries.ts), so the hashes that are due are one range of keys. A database (field-gc.ts) or its server
-// runs the steps as decisions.
+// (structures/sub-entries.ts), so the hashes that are due are one range of keys. A database (local-passes.ts) or its
+// server runs the steps as decisions.
 import { isCorruption } from '../../base/errors.ts'
 import { CacheMiss, type Entry } from '../../base/source.ts'
 import type { Workspace } from '../../engine/write/workspace/workspace.ts'

@@ -1,6 +1,6 @@
 // FieldExpiry: a stand-alone server, or the leader of a cluster, removes the expired fields of hashes
 // (lib/collections/calls/field-removal.ts). Its steps are decisions, so watches and tracking see them like any write.
-import type { Clock } from '../../../lib/internal/base.ts'
+import { type Clock, PassDriver } from '../../../lib/internal/base.ts'
 import {
   RemovalPass,
   type RemovalStep,
@@ -26,7 +26,7 @@ export class FieldExpiry {
   readonly #notifications: Notifications | undefined
   readonly #pause: Pause | undefined
   #stopWatchingSlots: (() => void) | undefined
-  #cancelTimer: (() => void) | undefined
+  #driver: PassDriver | undefined
   #isClosed = false
   /** The work that clients have added since the last step. */
   #addedUnits = 0
@@ -41,7 +41,7 @@ export class FieldExpiry {
   /** Does nothing while no field has ever had an expiry, so it has to be repeated. */
   start(): void {
     const store = this.#store
-    if (this.#cancelTimer !== undefined || this.#isClosed || store.databases.dataFormat < 4) return
+    if (this.#driver !== undefined || this.#isClosed || store.databases.dataFormat < 4) return
     const time = store.cluster?.time
     const pass = new RemovalPass({
       decide: (from) => this.#decide(from),
@@ -49,7 +49,9 @@ export class FieldExpiry {
       nowMs: () => (time === undefined ? this.#clock.dateMs() : time.clientMs() + time.leadMs)
     })
     this.#stopWatchingSlots = store.shard?.onChange(() => pass.restart())
-    this.#runLater(pass)
+    // The store reports a lost leadership, a full disk and a damaged table itself. A failed step is repeated.
+    this.#driver = new PassDriver(this.#clock, { step: () => this.#run(pass), retryMs: removalPauseMs })
+    this.#driver.start(removalPauseMs)
   }
 
   /** @see CollectionStore.expectRemoval */
@@ -67,26 +69,18 @@ export class FieldExpiry {
 
   close(): void {
     this.#isClosed = true
-    this.#cancelTimer?.()
+    this.#driver?.end()
     this.#stopWatchingSlots?.()
   }
 
-  #runLater(pass: RemovalPass): void {
-    if (!this.#isClosed) this.#cancelTimer = this.#clock.after(removalPauseMs, () => void this.#run(pass))
-  }
-
-  async #run(pass: RemovalPass): Promise<void> {
+  /** Makes all steps that are due, and resolves to the pause before the next. */
+  async #run(pass: RemovalPass): Promise<number> {
     const { cluster } = this.#store
     this.#addedUnits = 0
-    try {
-      if (cluster !== undefined && !leads(cluster)) pass.restart()
-      else
-        while (!this.#isClosed && this.#pause?.mode === undefined && (await pass.step()))
-          await new Promise(setImmediate)
-    } catch {
-      // The store reports a lost leadership, a full disk and a damaged table itself. The step is repeated.
-    }
-    this.#runLater(pass)
+    if (cluster !== undefined && !leads(cluster)) pass.restart()
+    else
+      while (!this.#isClosed && this.#pause?.mode === undefined && (await pass.step())) await new Promise(setImmediate)
+    return removalPauseMs
   }
 
   /** A step waits behind the writes of all clients. To keep up with them, it brings as many others as they have caused. */

@@ -2,6 +2,8 @@
 // (lib/collections/structures/orphans.ts). A decision waits for the write lock, so it never sees a collection that is
 // being built. It leaves out keys that are in transit between shards: their heads may be yet to come, or may not have
 // expired in the other shard.
+
+import { type Cancel, noop, PassDriver } from '../../../../lib/internal/base.ts'
 import { OrphanPass, type OrphanStep, orphanGcStep, type SubEntryStore } from '../../../../lib/internal/collections.ts'
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
 import { isInTransit } from '../../../base/topology/shards/move-steps.ts'
@@ -20,7 +22,8 @@ export interface LeaderOrphanGcContext {
   decide<Result>(decision: Decision<Result>): Promise<Result>
 }
 
-const passTicks = 10_000 / tickMs
+/** The pause between two passes. */
+const passMs = 10_000
 /** One step in each tick takes a few percent of a core. */
 const ownersPerStep = 128
 
@@ -38,25 +41,31 @@ export class LeaderOrphanGc {
     logPosition: () => this.#context.databases.lastApplying,
     nowMs: () => this.#context.time.nowMs()
   })
-  #ticksLeft = passTicks
+  /** The timer of the driver. It counts the ticks of the member, so it stops with them. */
+  #timer: { leftMs: number; call(): void } = { leftMs: 0, call: noop }
 
   constructor(context: LeaderOrphanGcContext) {
     this.#context = context
+    const after = (leftMs: number, call: () => void): Cancel => {
+      this.#timer = { leftMs, call }
+      return noop
+    }
+    // The member reports a lost leadership, a full disk and a damaged table itself.
+    new PassDriver({ after }, { step: () => this.#step(), retryMs: passMs }).start(passMs)
   }
 
   tick(): void {
-    if (--this.#ticksLeft > 0) return
-    const { databases, leadership, time } = this.#context
-    this.#ticksLeft = passTicks
-    if (databases.dataFormat < 3 || !leadership.isReady || !time.isSet) this.#pass.restart()
-    else if (this.#pass.isDue) void this.#step()
+    const timer = this.#timer
+    if (timer.leftMs <= 0) return
+    timer.leftMs -= tickMs
+    if (timer.leftMs <= 0) timer.call()
   }
 
-  async #step(): Promise<void> {
-    this.#ticksLeft = Number.POSITIVE_INFINITY
-    // The member reports a lost leadership, a full disk and a damaged table itself.
-    await this.#pass.step().catch(() => undefined)
-    this.#ticksLeft = this.#pass.isRunning ? 1 : passTicks
+  async #step(): Promise<number> {
+    const { databases, leadership, time } = this.#context
+    if (databases.dataFormat < 3 || !leadership.isReady || !time.isSet) this.#pass.restart()
+    else if (this.#pass.isDue) await this.#pass.step()
+    return this.#pass.isRunning ? tickMs : passMs
   }
 
   #deleteOrphans({ workspace, nowMs }: DecisionView, from: Uint8Array | undefined): OrphanStep {

@@ -1,0 +1,56 @@
+// PassDriver: runs the steps of a background pass on a timer, one at a time. A database, a server and the leader of a
+// cluster use it for the orphan GC and for the removal of expired fields.
+
+import type { Cancel, Clock } from './clock.ts'
+
+export interface DrivenPass {
+  /** Does the next part of the work. Resolves to the pause before the next step, or to undefined to stop for good. */
+  step(): Promise<number | undefined>
+  /** The pause after a step that has failed. */
+  readonly retryMs: number
+  /** Is called with the error of a failed step. */
+  onError?(error: unknown): void
+  /** The driver keeps the running step in this set, so that the owner of the set can wait for it. */
+  readonly running?: Set<Promise<void>>
+}
+
+export class PassDriver {
+  readonly #clock: Pick<Clock, 'after'>
+  readonly #pass: DrivenPass
+  #cancelTimer: Cancel | undefined
+  #isEnded = false
+
+  constructor(clock: Pick<Clock, 'after'>, pass: DrivenPass) {
+    this.#clock = clock
+    this.#pass = pass
+  }
+
+  /** Runs the first step after `pauseMs`. It has no effect after an earlier `start` or `end`. */
+  start(pauseMs: number): void {
+    if (this.#cancelTimer === undefined) this.#runAfter(pauseMs)
+  }
+
+  /** Begins no further step. A running one continues. */
+  end(): void {
+    this.#isEnded = true
+    this.#cancelTimer?.()
+  }
+
+  #runAfter(pauseMs: number | undefined): void {
+    if (pauseMs === undefined || this.#isEnded) return
+    this.#cancelTimer = this.#clock.after(pauseMs, () => {
+      const { running } = this.#pass
+      const step: Promise<void> = this.#run().then(() => void running?.delete(step))
+      running?.add(step)
+    })
+  }
+
+  async #run(): Promise<void> {
+    try {
+      this.#runAfter(await this.#pass.step())
+    } catch (error) {
+      this.#pass.onError?.(error)
+      this.#runAfter(this.#pass.retryMs)
+    }
+  }
+}

@@ -1,0 +1,152 @@
+// The background passes of a stand-alone database: one deletes the sub-entries of collections whose head is gone
+// (structures/orphans.ts), and one removes expired fields (field-removal.ts). Each step is a decision.
+
+import { noop } from '../../base/empty.ts'
+import { CacheMiss } from '../../base/source.ts'
+import { timers } from '../../base/timers.ts'
+import { tiers } from '../../engine/read/reader.ts'
+import { systemSpace } from '../../engine/write/spaces/space-records.ts'
+import { Workspace } from '../../engine/write/workspace/workspace.ts'
+import { addWrite } from '../../engine/write/workspace/write-set.ts'
+import { OrphanPass, type OrphanStep, orphanGcStep } from '../structures/orphans.ts'
+import type { CollectionsContext } from './context.ts'
+import { RemovalPass, type RemovalStep, removalPauseMs, removalStep } from './field-removal.ts'
+import { LocalStore, sourceOf } from './store.ts'
+
+/** The result of a step. `written` resolves when its writes are stored, and `spentMs` is its time on the event loop. */
+type Decided<Step> = Step & { readonly written: Promise<void> | undefined; readonly spentMs: number }
+
+/** Runs a step as a decision, and writes its workspace. Resolves to undefined if the step may not run at present. */
+function decide<Step>(
+  context: CollectionsContext,
+  mayRun: () => boolean,
+  step: (workspace: Workspace, mayBlock: boolean) => Step
+): Promise<Decided<Step> | undefined> {
+  let spentMs = 0
+  return context.decisions.run([], (tier) => {
+    if (context.isClosed || !mayRun()) return undefined
+    const startMs = timers.monotonicMs()
+    const mayBlock = tier === tiers.mayBlock
+    try {
+      const workspace = new Workspace(sourceOf(context, undefined, mayBlock ? 'blocking' : undefined))
+      return { ...step(workspace, mayBlock), written: write(context, workspace), spentMs: spentMs + since(startMs) }
+    } catch (error) {
+      if (!(error instanceof CacheMiss)) throw error
+      spentMs += since(startMs)
+      return error
+    }
+  })
+}
+
+const since = (startMs: number): number => timers.monotonicMs() - startMs
+
+function write({ spaces }: CollectionsContext, workspace: Workspace): Promise<void> | undefined {
+  if (workspace.writes.length === 0) return undefined
+  return spaces.write((batch) => {
+    for (const each of workspace.logged()) addWrite(batch, each.space, each)
+  }, false)
+}
+
+const ownersPerStep = 64
+/** The pause after a step is this many times as long as the step. */
+const pauseFactor = 30
+const pauseMsMax = 1_000
+
+export class LocalOrphanPass {
+  readonly #context: CollectionsContext
+  readonly #pass: OrphanPass
+  /** For how long the last step has occupied the event loop. */
+  #spentMs = 0
+
+  constructor(context: CollectionsContext, mayRun: () => boolean) {
+    this.#context = context
+    this.#pass = new OrphanPass({
+      decide: async (from) => {
+        const step = await decide(context, mayRun, (workspace, mayBlock) => this.#delete(workspace, from, mayBlock))
+        this.#spentMs = step?.spentMs ?? 0
+        await step?.written
+        return step
+      },
+      logPosition: () => context.writer.counts.records,
+      nowMs: context.time.now
+    })
+  }
+
+  /** Makes a step if one is due. Resolves to the pause before the next, which is `passMs` between two passes. */
+  async step(passMs: number): Promise<number> {
+    if (this.#pass.isDue && !(await this.#pass.step())) return pauseMsMax
+    return this.#pass.isRunning ? Math.min(pauseMsMax, 1 + this.#spentMs * pauseFactor) : passMs
+  }
+
+  async runWhole(): Promise<void> {
+    do await this.#pass.step()
+    while (this.#pass.isRunning)
+  }
+
+  #delete(workspace: Workspace, from: Uint8Array | undefined, mayBlock: boolean): OrphanStep {
+    const { spaces } = this.#context
+    const store = Object.assign(new LocalStore(this.#context, spaces.system, workspace), {
+      timersDueMs: workspace.nowMs,
+      entryIn: (name: string, key: Buffer, wantsValue: boolean) => {
+        const id = spaces.idOf(name)
+        return typeof id === 'number' ? workspace.get(id, key, wantsValue) : id
+      }
+    })
+    // Reads that wait for the disk take an unknown time.
+    return orphanGcStep(store, from, mayBlock ? 1 : ownersPerStep)
+  }
+}
+
+/** If each step waited for its own sync, concurrent writers could add fields faster than they are removed. */
+const unstoredMax = 16
+
+interface RemovalOwner {
+  mayRun(): boolean
+  /** Whether a server removes the expired fields of this space. */
+  isServed(spaceName: string): boolean
+}
+
+export class LocalRemovalPass {
+  readonly #context: CollectionsContext
+  readonly #owner: RemovalOwner
+  readonly #pass: RemovalPass
+  readonly #unstored: Promise<void>[] = []
+
+  constructor(context: CollectionsContext, owner: RemovalOwner) {
+    this.#context = context
+    this.#owner = owner
+    this.#pass = new RemovalPass({
+      decide: (from) => this.#decide(from),
+      logPosition: () => context.writer.counts.records,
+      nowMs: context.time.now
+    })
+  }
+
+  /** Makes a step if one is due, and resolves to the pause before the next. After an error, a whole pass follows. */
+  async step(): Promise<number> {
+    try {
+      return (await this.#pass.step()) ? 1 : removalPauseMs
+    } catch (error) {
+      this.#pass.restart()
+      throw error
+    }
+  }
+
+  async #decide(from: Uint8Array): Promise<RemovalStep | undefined> {
+    const { spaces, transactions } = this.#context
+    const spaceOf = (name: string, key: Buffer): number | undefined | 'unknown' => {
+      // A long write or a slow transaction would have to begin again after each removal.
+      const isInUse = spaces.isBlocked(name, key) || transactions.isContested(name, key)
+      return this.#owner.isServed(name) || isInUse ? 'unknown' : spaces.idOf(name)
+    }
+    const step = await decide(this.#context, this.#owner.mayRun, (workspace) =>
+      removalStep({ workspace, systemSpace, leadMs: 0, spaceOf }, from)
+    )
+    if (step?.written !== undefined) {
+      step.written.catch(noop)
+      this.#unstored.push(step.written)
+    }
+    if (step?.next === undefined || this.#unstored.length === unstoredMax) await Promise.all(this.#unstored.splice(0))
+    return step
+  }
+}
