@@ -99,6 +99,8 @@ export type { ExpiryOptions } from './engine/write/expiry.ts'
 export type { AnyOperation, BatchOperation, KeyOperation } from './engine/write/operations.ts'
 export type { TransactionOptions } from './engine/write/transactions/transactions.ts'
 export type { CacheStats } from './eviction/stats.ts'
+export type { IndexIterator } from './indexes/local/index-iterator.ts'
+export type { Index, IndexReads } from './indexes/local/secondary-index.ts'
 export type { DeclaredIndexes, IndexDeclarations } from './indexes/model/inferred-types.ts'
 export type {
   Conditions,
@@ -118,8 +120,6 @@ export type {
   QueryPage
 } from './indexes/model/types.ts'
 export type { Vector, VectorOptions } from './indexes/model/vector.ts'
-export type { IndexIterator } from './indexes/query/index-iterator.ts'
-export type { Index, IndexReads } from './indexes/query/secondary-index.ts'
 export type { ArchiveOptions } from './options/archive.ts'
 export type { BucketCredentials, BucketOptions } from './options/bucket.ts'
 export type {

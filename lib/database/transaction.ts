@@ -36,11 +36,11 @@ import {
   type Pending,
   type PendingWrites
 } from '../engine/write/transactions/pending.ts'
+import { countMatches, hasConditions, queryEntries, queryPage } from '../indexes/local/queries.ts'
+import type { Scope } from '../indexes/local/reader.ts'
+import { type Index, IndexReads } from '../indexes/local/secondary-index.ts'
 import type { AnyIndexes, Nearest, Neighbour, NeighbourPage, QueryPage } from '../indexes/model/types.ts'
 import type { AnyQuery } from '../indexes/query/options.ts'
-import { countMatches, hasConditions, queryEntries, queryPage } from '../indexes/query/query.ts'
-import type { Scope } from '../indexes/query/reading.ts'
-import { type Index, IndexReads } from '../indexes/query/secondary-index.ts'
 import type { Space } from './space.ts'
 import { type CountIn, encodingOptions, entryOptions, type QueryIn } from './space-options.ts'
 

@@ -16,7 +16,7 @@ import { isIndexed } from '../predicate.ts'
 import { fetched, type QueryReader } from '../reader.ts'
 import { Search } from '../search.ts'
 import { type Candidate, Selection } from '../selection.ts'
-import { Best, type Measured, runOf } from './best.ts'
+import { Best, type Measured, runOf } from './top-k.ts'
 import { VectorScan } from './vector-scan.ts'
 
 type Account = Omit<Explanation, 'sorts' | 'results'>

@@ -7,7 +7,7 @@ import type { Neighbours, Range, Source, Steps } from '../../../base/source.ts'
 import { prefixed, type Span } from '../../model/spans.ts'
 import { bytesOfVector } from '../../model/vector.ts'
 import { awaited, fetched, longWork, type QueryReader } from '../reader.ts'
-import { type Best, type Run, runOf } from './best.ts'
+import { type Best, type Run, runOf } from './top-k.ts'
 
 interface Part {
   readonly run: Run

@@ -107,7 +107,7 @@ export const mixedMutants: readonly MixedMutant[] = [
   mutant(
     'does not check the index ranges that a transaction has read',
     ['a transaction is serializable'],
-    'lib/indexes/query/reading.ts',
+    'lib/indexes/local/reader.ts',
     'this.#transaction.attempt.readSet.noteScan(tracked)',
     'void 0'
   ),

@@ -10,12 +10,12 @@ import { limitOf } from '../../engine/read/bounds.ts'
 import type { LiveIndex } from '../local/live-index.ts'
 import type { Document } from '../model/document.ts'
 import type { IndexRange, IndexReadOptions } from '../model/types.ts'
-import { Condition, rangeNames } from './condition.ts'
-import type { Decoded } from './entry.ts'
-import { readNames } from './options.ts'
-import { fetched, type Stored } from './reader.ts'
-import { Reading, type Scope, theRead } from './reading.ts'
-import { Scan } from './scan.ts'
+import { Condition, rangeNames } from '../query/condition.ts'
+import { readNames } from '../query/options.ts'
+import { fetched, type Stored } from '../query/reader.ts'
+import { Scan } from '../query/scan.ts'
+import type { Decoded } from './read-entry.ts'
+import { Reading, type Scope, theRead } from './reader.ts'
 
 /** @internal */
 export type AnyIndexOptions = IndexRange & IndexReadOptions & CallEncodings<KeyEncoding, ValueEncoding>

@@ -20,9 +20,7 @@ import { type Document, documentOf, type HashDocument, type IndexSource } from '
 import { markKey } from '../model/records.ts'
 import { beyond, type Span } from '../model/spans.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
-import type { Condition } from './condition.ts'
-import { type Decoded, decodeHash, ReadEntry } from './entry.ts'
-import { aheadEntriesMax, pageAhead } from './read-ahead.ts'
+import type { Condition } from '../query/condition.ts'
 import {
   awaited,
   type Extent,
@@ -31,7 +29,9 @@ import {
   type PageRequest,
   type QueryReader,
   type Stored
-} from './reader.ts'
+} from '../query/reader.ts'
+import { aheadEntriesMax, pageAhead } from './read-ahead.ts'
+import { type Decoded, decodeHash, ReadEntry } from './read-entry.ts'
 import { TrackedScan } from './tracked-scan.ts'
 
 /** Where a read is called: on a space, or in a transaction on it. */

@@ -14,10 +14,10 @@ import type { LiveIndex } from '../local/live-index.ts'
 import { asciiTermOf, termBytesOf } from '../model/spans.ts'
 import { isKeyedByTerm } from '../model/stored-index.ts'
 import type { IndexKey, IndexRange, IndexReadOptions, IndexVerification } from '../model/types.ts'
-import { rangeNames } from './condition.ts'
+import { rangeNames } from '../query/condition.ts'
 import { type AnyIndexOptions, IndexIterator } from './index-iterator.ts'
-import { countMatches } from './query.ts'
-import { Reading, type Scope } from './reading.ts'
+import { countMatches } from './queries.ts'
+import { Reading, type Scope } from './reader.ts'
 
 type LookupOptions = Pick<IndexReadOptions, 'snapshot' | 'signal'>
 

@@ -3,7 +3,7 @@
 import { bytesOf } from '../../base/key-text.ts'
 import type { RangeCheck } from '../../engine/write/checks.ts'
 import type { Scan } from '../local/store.ts'
-import type { Tracker } from './reader.ts'
+import type { Tracker } from '../query/reader.ts'
 
 export class TrackedScan implements Tracker {
   readonly #scan: Scan

@@ -8,8 +8,8 @@ import type { Encodings } from '../../bytes/encodings.ts'
 import { decodeValueAt, fromTextAt } from '../../bytes/explained.ts'
 import type { Definition } from '../model/definition.ts'
 import { type Document, type HashDocument, jsonOf } from '../model/document.ts'
+import { fetched, type QueryReader, type Stored } from '../query/reader.ts'
 import { hashValueOf } from './hash-value.ts'
-import { fetched, type QueryReader, type Stored } from './reader.ts'
 
 export type Decoded = [key: unknown, value: unknown]
 

@@ -9,7 +9,7 @@ import { type Slabs, slabValueBytesMax } from '../../engine/read/slabs.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
 import type { LiveIndex } from '../local/live-index.ts'
 import { beyond, type Span } from '../model/spans.ts'
-import type { IndexEntry, IndexPage, Stored } from './reader.ts'
+import type { IndexEntry, IndexPage, Stored } from '../query/reader.ts'
 
 export interface AheadRequest {
   readonly span: Span
