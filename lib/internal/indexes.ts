@@ -27,28 +27,25 @@ export type { Sink } from '../indexes/model/sink.ts'
 export { type Span, termOf } from '../indexes/model/spans.ts'
 export type { StoredIndex } from '../indexes/model/stored-index.ts'
 export { dimensionsMax, queryVectorOf } from '../indexes/model/vector.ts'
-export { Condition } from '../indexes/query/condition.ts'
-export { cursorAfter } from '../indexes/query/cursor.ts'
-export { expand } from '../indexes/query/expansion.ts'
-export { distance } from '../indexes/query/nearest/distance.ts'
-export { type AnyQuery, plannedOf } from '../indexes/query/options.ts'
-export type { IndexPosition, Match, Order, PlannedQuery, QueryResult } from '../indexes/query/planned.ts'
-export type { Predicate } from '../indexes/query/predicate.ts'
-export type { QueryReader } from '../indexes/query/reader.ts'
-export { explain, runQuery } from '../indexes/query/run.ts'
-export { readerOn } from '../indexes/query/source-reader.ts'
-export { totalOf } from '../indexes/query/total.ts'
+export { distance } from '../indexes/query/nearest/top-k.ts'
+export { type AnyQuery, cursorAfter, plannedOf } from '../indexes/query/options.ts'
+export {
+  Condition,
+  type IndexPosition,
+  type Match,
+  type Order,
+  type PlannedQuery,
+  type Predicate,
+  type QueryResult
+} from '../indexes/query/query.ts'
+export { type QueryReader, readerOn } from '../indexes/query/reader.ts'
+export { explain, runQuery, totalOf } from '../indexes/query/run.ts'
+export { expand } from '../indexes/query/scan.ts'
 export { type CompiledField, type CompiledSchema, compiledOf } from '../indexes/schema/attributes.ts'
 export { caseFolded } from '../indexes/schema/case-folding.ts'
 export type { FieldFlag, Schema, SchemaField, TagField, VectorField } from '../indexes/schema/schema.ts'
 export { comparedTag, decimalOf, pointsIn, tagsIn, trimmedTag } from '../indexes/schema/values.ts'
-export {
-  indexKeyOfText,
-  keyCharactersMax,
-  withoutEscapes,
-  wordSeparators,
-  wordsIn
-} from '../indexes/schema/words.ts'
+export { indexKeyOfText, keyCharactersMax, withoutEscapes, wordSeparators, wordsIn } from '../indexes/schema/words.ts'
 export { buildStep, needsBuild } from '../indexes/write/build.ts'
 export { Derivation } from '../indexes/write/derive.ts'
 export { findDuplicates, oldDuplicatesError } from '../indexes/write/duplicates.ts'

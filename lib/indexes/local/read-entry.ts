@@ -3,13 +3,12 @@
 
 import { bytesOf, isAscii } from '../../base/key-text.ts'
 import type { Steps } from '../../base/source.ts'
-import { decodeBytes } from '../../bytes/codec.ts'
+import { decodeBytes, type Encoding } from '../../bytes/codec.ts'
 import type { Encodings } from '../../bytes/encodings.ts'
 import { decodeValueAt, fromTextAt } from '../../bytes/explained.ts'
 import type { Definition } from '../model/definition.ts'
 import { type Document, type HashDocument, jsonOf } from '../model/document.ts'
 import { fetched, type QueryReader, type Stored } from '../query/reader.ts'
-import { hashValueOf } from './hash-value.ts'
 
 export type Decoded = [key: unknown, value: unknown]
 
@@ -89,4 +88,28 @@ export function* decodeHash(reader: QueryReader, document: HashDocument, encodin
     if (reader.spend(1 + scanned.elements.length)) yield
   } while (cursor !== 0)
   return [decodeBytes(encodings.keyEncoding, bytesOf(document.key)), fields]
+}
+
+/** Adds fields to an object. With the encoding 'json', text that is not JSON stays a string, as HSET may store any. */
+function hashValueOf(
+  pairs: Iterable<readonly [name: Buffer, value: Buffer]>,
+  encoding: Encoding,
+  fields: Record<string, unknown> = {}
+): Record<string, unknown> {
+  for (const [bytes, stored] of pairs) {
+    const name = bytes.toString()
+    const value = decodeField(stored, encoding)
+    if (name !== '__proto__') fields[name] = value
+    else Object.defineProperty(fields, name, { value, enumerable: true, writable: true, configurable: true })
+  }
+  return fields
+}
+
+function decodeField(stored: Buffer, encoding: Encoding): unknown {
+  try {
+    return decodeBytes(encoding, encoding.isText ? stored : Buffer.from(stored))
+  } catch (error) {
+    if (encoding.kind === 'json') return stored.toString()
+    throw error
+  }
 }

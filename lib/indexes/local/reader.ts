@@ -7,6 +7,7 @@ import { bytesOf } from '../../base/key-text.ts'
 import { CacheMiss, type Entry, type Source, type Steps } from '../../base/source.ts'
 import type { Encodings } from '../../bytes/encodings.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
+import type { RangeCheck } from '../../engine/write/checks.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import type { Accessible } from '../../engine/write/transactions/access.ts'
 import type { Attempt } from '../../engine/write/transactions/attempt.ts'
@@ -20,7 +21,7 @@ import { type Document, documentOf, type HashDocument, type IndexSource } from '
 import { markKey } from '../model/records.ts'
 import { beyond, type Span } from '../model/spans.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
-import type { Condition } from '../query/condition.ts'
+import type { Condition } from '../query/query.ts'
 import {
   awaited,
   type Extent,
@@ -28,11 +29,11 @@ import {
   type IndexPage,
   type PageRequest,
   type QueryReader,
-  type Stored
+  type Stored,
+  type Tracker
 } from '../query/reader.ts'
 import { aheadEntriesMax, pageAhead } from './read-ahead.ts'
 import { type Decoded, decodeHash, ReadEntry } from './read-entry.ts'
-import { TrackedScan } from './tracked-scan.ts'
 
 /** Where a read is called: on a space, or in a transaction on it. */
 export interface Scope {
@@ -292,4 +293,40 @@ function noteIndex(attempt: Attempt, live: LiveIndex): void {
   }
   const key = markKey(id, 'complete')
   attempt.readSet.noteKey(systemSpace, key, bytesOf(key), live.completeSequence, false)
+}
+
+/** The part of a scan that a transaction has used, which its commit checks. */
+class TrackedScan implements Tracker {
+  readonly #scan: Scan
+  readonly #sequence: number
+  #last: string | undefined
+  #entries = 0
+  #isAtEnd = false
+
+  constructor(scan: Scan, sequence: number) {
+    this.#scan = scan
+    this.#sequence = sequence
+  }
+
+  pass(key: string): void {
+    this.#last = key
+    this.#entries++
+  }
+
+  end(unreported = 0): void {
+    this.#entries += unreported
+    this.#isAtEnd = true
+  }
+
+  checks(): RangeCheck[] {
+    const { space, span, reverse, collections: withHeads = false } = this.#scan
+    let { start, end } = span
+    if (!this.#isAtEnd) {
+      if (this.#last === undefined) return []
+      if (reverse === true) start = this.#last
+      else end = `${this.#last}\0`
+    }
+    const bounds = { start: bytesOf(start), end: end === undefined ? null : bytesOf(end) }
+    return [{ type: 'range', space, ...bounds, sequence: this.#sequence, entries: this.#entries, withHeads }]
+  }
 }

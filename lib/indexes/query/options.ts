@@ -1,17 +1,28 @@
 // Checks the options of the library's queries and translates them, also for a server that has got them from a client.
+//
+// The *cursor* of a page is the position of its last entry in the order of the query. It has the primary key beside the
+// term, so the next page continues among the entries with the same index key. It refers to no snapshot, and never expires.
 
 import { invalid } from '../../base/errors.ts'
+import { encodedKeyHash } from '../../base/hash.ts'
 import { checkOptions } from '../../base/known-options.ts'
 import { describeType, type Encoding } from '../../bytes/codec.ts'
 import type { CallEncodings, KeyEncoding, ValueEncoding } from '../../bytes/encodings.ts'
+import { shown } from '../../bytes/explained.ts'
 import { limitOf } from '../../engine/read/bounds.ts'
 import { boundNames, keySpanOf } from '../model/spans.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import type { Query } from '../model/types.ts'
-import { queryVectorOf } from '../model/vector.ts'
-import { Condition } from './condition.ts'
-import { placeOf } from './cursor.ts'
-import type { PlannedNearest, PlannedQuery } from './planned.ts'
+import { bytesOfVector, queryVectorOf } from '../model/vector.ts'
+import {
+  Condition,
+  conjunctsOf,
+  type IndexPosition,
+  type PlannedNearest,
+  type PlannedQuery,
+  type Ranked
+} from './query.ts'
+import { requiredOrderOf } from './selection.ts'
 
 export type AnyQuery = Query<unknown, unknown> & CallEncodings<KeyEncoding, ValueEncoding>
 
@@ -65,5 +76,31 @@ function nearestOf(
     vector: queryVectorOf(vector, attribute.vector),
     count: Number.POSITIVE_INFINITY,
     distanceMax
+  }
+}
+
+function orderNameOf(query: PlannedQuery): string {
+  const { nearest } = query
+  if (nearest !== undefined) return `~${encodedKeyHash(bytesOfVector(nearest.vector))} ${nearest.index.record.name}`
+  const isByKey = requiredOrderOf(query, conjunctsOf(query.where))?.term !== undefined
+  return `${query.reverse === true ? '-' : '+'}${isByKey ? '' : (query.order?.index.record.name ?? '')}`
+}
+
+export const cursorAfter = (query: PlannedQuery, { rank, key }: Ranked): string =>
+  Buffer.from(JSON.stringify([orderNameOf(query), rank.slice(0, rank.length - key.length), key])).toString('base64url')
+
+function placeOf(query: PlannedQuery, cursor: unknown): IndexPosition {
+  const [found, term, key] = decodeFields(cursor)
+  if (found === orderNameOf(query) && typeof term === 'string' && typeof key === 'string') return { term, key }
+  throw invalid(
+    `The cursor ${shown(cursor)} does not belong to this query. Pass what page() has returned for the same ${query.nearest ? 'nearest' : 'orderBy and reverse'}.`
+  )
+}
+
+function decodeFields(cursor: unknown): unknown[] {
+  try {
+    return typeof cursor === 'string' ? [...JSON.parse(Buffer.from(cursor, 'base64url').toString())] : []
+  } catch {
+    return []
   }
 }

@@ -1,10 +1,15 @@
-// QueryReader: all that the planner reads. `Reading` implements it for the library, and `readerOn` for a source.
+// QueryReader: everything that the planner reads. `SourceReader` implements it for a server, and local/reader.ts for
+// the library. The source of a server may be a workspace, whose writes must already have their index entries.
 
-import { CacheMiss, type Steps } from '../../base/source.ts'
-import type { Document, IndexSource } from '../model/document.ts'
+import { bytesOf, textOf } from '../../base/key-text.ts'
+import type { WorkCounter } from '../../base/slices.ts'
+import { CacheMiss, type Page, type PageRange, type Steps } from '../../base/source.ts'
+import { countRanges } from '../../engine/write/workspace/counting.ts'
+import { type Document, documentAt, type IndexSource } from '../model/document.ts'
 import type { Span } from '../model/spans.ts'
-import type { StoredIndex } from '../model/stored-index.ts'
-import type { Condition } from './condition.ts'
+import { coveredBy, indexedTermsOf, type StoredIndex, unknownTerms } from '../model/stored-index.ts'
+import { costOf, rangeOf } from '../write/slices.ts'
+import type { Condition } from './query.ts'
 
 /** The bytes of a value. For a text encoding, ASCII may be a string instead. */
 export type Stored = Buffer | string
@@ -96,4 +101,142 @@ export function* awaited<Result>(promise: Promise<Result>): Steps<Result> {
     result = value
   })
   return result as Result
+}
+
+const resultLimits: ResultLimits = { matchesMax: 1_000_000, bytesMax: 256 * 2 ** 20 }
+
+export const readerOn = (source: IndexSource, counter: WorkCounter, limits: ResultLimits = resultLimits): QueryReader =>
+  new SourceReader(source, counter, limits)
+
+const pageBytesMax = 256 * 2 ** 10
+/** Most lookups have few matches, and a page of this size needs no memory of its own. */
+const firstPageEntries = 32
+/** A short attempt cannot read so many documents. */
+const manyDocuments = 200
+const walkedEntries = 256
+/** The work of finding a key in the tables. */
+const seekUnits = 10
+const recallUnits = 100
+/** Up to so many keys are counted on the spot. `Source.count` needs a snapshot, so a short attempt begins again for it. */
+const fewKeys = 128
+/** Larger estimates use `Source.count`, which has no bound, but remembers what it has counted. */
+const estimatedKeysMax = 2_048
+
+class SourceReader implements QueryReader {
+  readonly source: IndexSource
+  readonly limits: ResultLimits
+  readonly hasOwnWrites = false
+  readonly #counter: WorkCounter
+  #entriesMax = firstPageEntries
+
+  constructor(source: IndexSource, counter: WorkCounter, limits: ResultLimits) {
+    this.source = source
+    this.limits = limits
+    this.#counter = counter
+  }
+
+  *page({ index, span, reverse, limit, readsDocuments }: PageRequest): Steps<IndexPage> {
+    const gte = bytesOf(span.start)
+    const values = index !== undefined
+    const range: PageRange =
+      span.end === undefined
+        ? { gte, reverse, values, collections: !values }
+        : { gte, lt: bytesOf(span.end), reverse, values, collections: !values }
+    const entriesMax = Math.max(4, Math.min(limit, this.#entriesMax))
+    this.#entriesMax = Number.POSITIVE_INFINITY
+    const { entries, rest } = yield* this.#page(this.#spaceOf(index), range, entriesMax)
+    if (readsDocuments && entries.length >= manyDocuments) yield longWork
+    return {
+      entries: entries.map((entry): IndexEntry => [textOf(entry[0]), index === undefined ? '' : textOf(entry[1])]),
+      rest: rest && { start: rest.gte === undefined ? '' : textOf(rest.gte), end: rest.lt && textOf(rest.lt) }
+    }
+  }
+
+  *#page(space: number, range: PageRange, entriesMax: number): Steps<Page> {
+    const page = yield* fetched(this, () =>
+      this.source.source.page(space, range, { entriesMax, bytesMax: pageBytesMax })
+    )
+    if (this.spend(seekUnits + 3 * page.entries.length)) yield
+    return page
+  }
+
+  #spaceOf(index: StoredIndex | undefined): number {
+    return index === undefined ? this.source.documents : this.source.entriesOf(index.record.id)
+  }
+
+  estimate({ index, span }: Extent, keysMax: number): Steps<number> {
+    const space = this.#spaceOf(index)
+    return keysMax > estimatedKeysMax ? this.#count(space, span, keysMax) : this.#countUpTo(space, span, keysMax)
+  }
+
+  count(index: StoredIndex, span: Span): Steps<number> {
+    return this.#count(this.#spaceOf(index), span, Number.POSITIVE_INFINITY)
+  }
+
+  *#count(space: number, span: Span, keysMax: number): Steps<number> {
+    const range = rangeOf(span)
+    const recalled = yield* fetched(this, () => this.source.source.recallCount?.(space, range))
+    if (this.spend(recalled === undefined ? 1 : recallUnits)) yield
+    if (recalled !== undefined) return recalled
+    const few = yield* this.#countUpTo(space, span, fewKeys)
+    if (few <= fewKeys) return few
+    const counted = yield* countRanges(this.source.source, space, [range], this.#counter)
+    return counted ?? (yield* this.#countUpTo(space, span, keysMax))
+  }
+
+  *#countUpTo(space: number, span: Span, keysMax: number): Steps<number> {
+    const range = rangeOf(span)
+    const atOnce =
+      keysMax > estimatedKeysMax
+        ? undefined
+        : yield* fetched(this, () => this.source.source.countUpTo?.(space, range, keysMax))
+    if (this.spend(seekUnits + (atOnce ?? 0))) yield
+    if (atOnce !== undefined) return atOnce
+    let count = 0
+    let rest: PageRange | undefined = { ...range, values: false, collections: true }
+    while (rest !== undefined && count <= keysMax) {
+      const page: Page = yield* this.#page(space, rest, Math.min(walkedEntries, keysMax + 1 - count))
+      count += page.entries.length
+      rest = page.rest
+    }
+    return count
+  }
+
+  *isExact(index: StoredIndex): Steps<boolean> {
+    if (this.spend(1)) yield
+    return index.isOrphanFree
+  }
+
+  document(key: string): Document | undefined {
+    const document = documentAt(this.source, key)
+    this.#counter.spend(seekUnits + costOf(document))
+    return document
+  }
+
+  termsOf(document: Document, { index, attribute }: Condition): ReadonlySet<string> {
+    const terms = indexedTermsOf(attribute, coveredBy(index.definition, document))
+    // A complete index has accepted the document, so the query fails instead of leaving it out.
+    return terms === unknownTerms && index.isComplete ? attribute.termsOf(document) : terms
+  }
+
+  track(): undefined {
+    return undefined
+  }
+
+  ownKeys(): Iterable<string> {
+    return []
+  }
+
+  isOwn(): boolean {
+    return false
+  }
+
+  forget(): void {
+    this.source.source.forget()
+  }
+
+  spend(units: number): boolean {
+    this.#counter.spend(Math.ceil(units))
+    return this.#counter.isSliceOver
+  }
 }

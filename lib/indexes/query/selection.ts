@@ -4,9 +4,7 @@ import { CacheMiss, type Steps } from '../../base/source.ts'
 import type { Attribute } from '../model/attribute.ts'
 import type { Document } from '../model/document.ts'
 import { beyond, contains, everything, intersection, type Span } from '../model/spans.ts'
-import { Condition } from './condition.ts'
-import type { Match, PlannedQuery } from './planned.ts'
-import { conjunctsOf, type Predicate } from './predicate.ts'
+import { Condition, conjunctsOf, type Match, type PlannedQuery, type Predicate } from './query.ts'
 import type { QueryReader, Stored } from './reader.ts'
 
 /** A document that may belong to the result, and the index entry through which it was found. */

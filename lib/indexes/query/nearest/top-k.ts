@@ -2,14 +2,14 @@
 // still enter the result. So conditions, permissions and orphans never make the result short or inexact.
 
 import type { Steps } from '../../../base/source.ts'
+import { distanceOf } from '../../../engine/read/neighbours.ts'
 import type { Document } from '../../model/document.ts'
 import { coveredBy } from '../../model/stored-index.ts'
-import type { VectorOptions } from '../../model/vector.ts'
-import type { Match, PlannedNearest, PlannedQuery } from '../planned.ts'
+import { bytesOfVector, type VectorOptions } from '../../model/vector.ts'
+import type { Match, PlannedNearest, PlannedQuery } from '../query.ts'
 import type { QueryReader } from '../reader.ts'
 import { Results } from '../results.ts'
 import { type Candidate, Selection } from '../selection.ts'
-import { distance } from './distance.ts'
 
 /** Candidates, sorted by distance and then by key. */
 export interface Run {
@@ -160,3 +160,7 @@ export function runOf<Item extends Measured>(items: Item[], candidateOf: (item: 
     candidateAt: (i) => candidateOf(items[i] as Item)
   }
 }
+
+/** A 32-bit float, which is the same on all processors. NaN if `stored` is no vector of that length. */
+export const distance = (metric: VectorOptions['metric'], vector: Float32Array, stored: Uint8Array): number =>
+  distanceOf(metric, bytesOfVector(vector), stored)

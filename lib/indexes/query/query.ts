@@ -1,0 +1,204 @@
+// PlannedQuery: the form to which both front ends translate their queries, and its result. Its `where` is a Predicate,
+// which is a tree of Conditions. A Condition describes the terms of one attribute that a read asks for.
+
+import { invalid } from '../../base/errors.ts'
+import { checkOptions } from '../../base/known-options.ts'
+import { describeType } from '../../bytes/codec.ts'
+import { explained, shown } from '../../bytes/explained.ts'
+import type { Attribute } from '../model/attribute.ts'
+import type { Document } from '../model/document.ts'
+import { boundNames, contains, everything, prefixed, type Span, termOf, termSpanOf } from '../model/spans.ts'
+import type { StoredIndex } from '../model/stored-index.ts'
+import type { Explanation, IndexRange } from '../model/types.ts'
+
+export const rangeNames: readonly string[] = ['eq', 'in', ...boundNames]
+
+/** @see Attribute.marksSeveral */
+export const severalTermOf = ({ prefix }: Attribute): string => `${prefix}\xff`
+
+export class Condition {
+  readonly index: StoredIndex
+  readonly attribute: Attribute
+  /** The sorted terms, if the condition lists them with `eq` or `in`. */
+  readonly terms: readonly string[] | undefined
+  /** The sorted ranges of the index entries. */
+  readonly spans: readonly Span[]
+  /** The only term, if the condition is an equality. */
+  readonly term: string | undefined
+  readonly #span: Span
+  readonly #listed: ReadonlySet<string> | undefined
+
+  /** `wanted` is what `where` has for the index: an index key or a range. */
+  static of(index: StoredIndex, wanted: unknown): Condition {
+    // A Set has no bounds, and would match every entry if it counted as a range.
+    const isRange = Object.prototype.toString.call(wanted) === '[object Object]'
+    const range = (isRange ? wanted : { eq: wanted }) as IndexRange
+    checkOptions(`The condition on the index '${index.record.name}'`, range, rangeNames)
+    return new Condition(index, range)
+  }
+
+  /** `term` begins with the prefix of the attribute. */
+  static ofTerm(index: StoredIndex, attribute: Attribute, term: string): Condition {
+    return new Condition(index, term, attribute)
+  }
+
+  /** `range` has index keys, or is one term. */
+  constructor(index: StoredIndex, range: IndexRange | string, attribute = index.definition.attributes[0] as Attribute) {
+    const { prefix } = attribute
+    this.index = index
+    this.attribute = attribute
+    if (attribute.vector !== undefined)
+      throw invalid(`The index '${index.record.name}' has vectors. Query it with nearest.`)
+    try {
+      if (typeof range === 'string' || isEquality(range)) {
+        const term = typeof range === 'string' ? range : prefix + termOf(range.eq)
+        if (typeof range !== 'string') index.definition.checkWanted(range.eq)
+        this.#span = prefixed(term, everything)
+        this.term = term
+        this.terms = [term]
+        this.spans = [this.#span]
+        return
+      }
+      const { start, end } = termSpanOf(range)
+      const span = { start: prefix + start, end: end === undefined ? severalTermOf(attribute) : prefix + end }
+      const listed = listedIn(range)
+      for (const key of listed ?? []) index.definition.checkWanted(key)
+      this.#span = span
+      this.#listed = listed && new Set(listed.map((key) => prefix + termOf(key)).filter((term) => contains(span, term)))
+    } catch (error) {
+      const given = Object.fromEntries(Object.entries(range).filter(([name]) => rangeNames.includes(name)))
+      throw explained(error, `The index '${index.record.name}' was asked for ${shown(given)}.`)
+    }
+    this.terms = this.#listed && [...this.#listed].sort()
+    this.spans = this.terms?.map((term) => prefixed(term, everything)) ?? [this.#span]
+    this.term = this.terms?.length === 1 ? this.terms[0] : undefined
+  }
+
+  accepts(term: string): boolean {
+    if (this.term !== undefined) return term === this.term
+    return this.#listed?.has(term) ?? contains(this.#span, term)
+  }
+}
+
+const isEquality = (range: IndexRange): boolean =>
+  range.eq !== undefined &&
+  !('in' in range) &&
+  range.gt === undefined &&
+  range.gte === undefined &&
+  range.lt === undefined &&
+  range.lte === undefined &&
+  range.prefix === undefined
+
+function listedIn(range: IndexRange): readonly unknown[] | undefined {
+  if (!('in' in range)) return range.eq === undefined ? undefined : [range.eq]
+  if (Array.isArray(range.in)) return [...range.in]
+  throw invalid(`in takes an array of index keys, not ${describeType(range.in)}.`)
+}
+
+/** An empty `and` holds always, and an empty `or` never. A `test` has no index, and may throw a CacheMiss. */
+export type Predicate =
+  | Condition
+  | { readonly and: readonly Predicate[] }
+  | { readonly or: readonly Predicate[] }
+  | { readonly not: Predicate }
+  | { test(document: Document): boolean }
+
+export function childrenOf(predicate: Predicate): readonly Predicate[] {
+  if ('and' in predicate) return predicate.and
+  if ('or' in predicate) return predicate.or
+  return 'not' in predicate ? [predicate.not] : []
+}
+
+/** The parts that all have to hold. */
+export function conjunctsOf(predicate: Predicate | undefined, found: Predicate[] = []): Predicate[] {
+  if (predicate === undefined) return found
+  if ('and' in predicate || ('or' in predicate && predicate.or.length === 1))
+    for (const child of childrenOf(predicate)) conjunctsOf(child, found)
+  else found.push(predicate)
+  return found
+}
+
+export function conditionsIn(predicates: readonly Predicate[], found: Condition[] = []): Condition[] {
+  for (const predicate of predicates) {
+    if (predicate instanceof Condition) found.push(predicate)
+    else conditionsIn(childrenOf(predicate), found)
+  }
+  return found
+}
+
+/** Whether ranges of indexes contain every document for which it holds. */
+export function isIndexed(predicate: Predicate): boolean {
+  if (predicate instanceof Condition) return predicate.index.isComplete
+  if ('and' in predicate) return predicate.and.some(isIndexed)
+  return 'or' in predicate && predicate.or.every(isIndexed)
+}
+
+export interface Order {
+  readonly index: StoredIndex
+  readonly attribute: Attribute
+  /** Documents without a term come last, in both directions. By default they do not match. */
+  readonly includesMissing?: boolean | undefined
+  /** The index has no entries for this attribute, so the matches have to be sorted. */
+  readonly isUnindexed?: boolean | undefined
+}
+
+/** `term` is '' in the order of the keys. */
+export interface IndexPosition {
+  readonly term: string
+  readonly key: string
+}
+
+export interface PlannedNearest {
+  readonly index: StoredIndex
+  /** REQUIRES: it has vectors of the length of `vector`. */
+  readonly attribute: Attribute
+  readonly vector: Float32Array
+  /** Only the nearest so many match, before `offset` and `limit` apply. It may be Infinity. */
+  readonly count: number
+  readonly distanceMax?: number | undefined
+}
+
+export interface PlannedQuery {
+  readonly where?: Predicate | undefined
+  /** An equality that every document of a schema meets. REQUIRES: each condition of `where` implies it. */
+  readonly all?: Condition | undefined
+  readonly keys?: Span | undefined
+  /** Other keys are not read, and count for nothing. */
+  readonly acceptsKey?: ((key: string) => boolean) | undefined
+  /** Is asked only about documents that meet all other conditions. It may throw a CacheMiss. */
+  readonly filter?: ((document: Document) => boolean) | undefined
+  /** Default: the keys. */
+  readonly order?: Order | undefined
+  /** Sorts by distance, in place of `order` and `reverse`. Documents without a vector do not match. */
+  readonly nearest?: PlannedNearest | undefined
+  /** A document matches once for each term of the order, and not only for the first. */
+  readonly eachTerm?: boolean | undefined
+  readonly reverse?: boolean | undefined
+  /** Only documents behind this place match. */
+  readonly after?: IndexPosition | undefined
+  readonly offset?: number | undefined
+  readonly limit?: number | undefined
+  /** The result ends before the document that would exceed this size, unless that is its first. */
+  readonly bytesMax?: number | undefined
+  readonly wantsTotal?: boolean | undefined
+}
+
+export interface Ranked {
+  /** The result is sorted by this text: the term of the order, if there is one, and the key. */
+  readonly rank: string
+  readonly key: string
+}
+
+export interface Match extends Ranked {
+  readonly document: Document
+  readonly distance?: number
+}
+
+export interface QueryResult {
+  readonly matches: Match[]
+  /** With `wantsTotal`: the number of matches without `offset` and `limit`. */
+  readonly total: number | undefined
+  /** Whether `bytesMax` has ended the result. */
+  readonly isCut: boolean
+  readonly explanation: Explanation
+}
