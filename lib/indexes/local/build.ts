@@ -12,7 +12,7 @@ import type { BuildState } from '../model/records.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import { addDocuments, type BuildOptions, type BuildStep, buildStep } from '../write/build.ts'
 import { rangeOf } from '../write/slices.ts'
-import type { Steps } from './steps.ts'
+import type { StepRunner } from './steps.ts'
 
 /** About the size of an index entry in a memtable. A bulk load pays only for an index that would fill one. */
 const memtableEntryBytes = 64
@@ -21,16 +21,16 @@ export class Build {
   /** The error of the first document that the index has refused. */
   refusal: Error | undefined
   readonly #index: StoredIndex
-  readonly #steps: Steps
+  readonly #runner: StepRunner
   readonly #writes: () => number
   #total: number | undefined
   #reported = 0
 
   /** `writes` returns a number that changes with each write to the space. */
-  constructor(index: StoredIndex, steps: Steps, writes: () => number) {
+  constructor(index: StoredIndex, runner: StepRunner, writes: () => number) {
     this.#writes = writes
     this.#index = index
-    this.#steps = steps
+    this.#runner = runner
   }
 
   async run(): Promise<void> {
@@ -42,7 +42,7 @@ export class Build {
   }
 
   #step(loaded?: BuildState): Promise<BuildStep> {
-    return this.#steps.write((at, sink, counter) => {
+    return this.#runner.write((at, sink, counter) => {
       const step = buildStep(this.#index, at, sink, { ...this.#optionsWith(counter), loaded })
       // The very next write has to use the new form of the index entries.
       Object.assign(this.#index.record, step.record)
@@ -69,7 +69,7 @@ export class Build {
 
   /** The number of keys that the build visits. It may stop counting after `max`. */
   async #count(max: number): Promise<number> {
-    const { store } = this.#steps
+    const { store } = this.#runner
     const { definition, record } = this.#index
     let count = 0
     for (const span of definition.keys) {
@@ -81,7 +81,7 @@ export class Build {
 
   /** Indexes the next documents, usually all or none, by a bulk load. */
   async #load(): Promise<BuildState | undefined> {
-    const { context } = this.#steps.store
+    const { context } = this.#runner.store
     const entriesMin = Math.ceil(context.settings.memtableBytes / memtableEntryBytes)
     const isLarge = mayBypassLog(context) && (await this.#count(entriesMin)) > entriesMin
     if (!isLarge || !mayBypassLog(context)) return undefined
@@ -102,10 +102,10 @@ export class Build {
   async #fill(load: TableLoad): Promise<BuildState | undefined> {
     const index = this.#index
     const writes = this.#writes()
-    const isCurrent = (): boolean => this.#writes() === writes && this.#steps.mayContinue
+    const isCurrent = (): boolean => this.#writes() === writes && this.#runner.mayContinue
     let step: BuildStep | undefined
     do {
-      step = await this.#steps.write((at, sink, counter) => {
+      step = await this.#runner.write((at, sink, counter) => {
         const from: BuildState | undefined = step?.state ?? buildStateIn(at.source, at.system, index.record.id)
         return from && addDocuments(index, at, sink, from, this.#optionsWith(counter))
       }, load)

@@ -15,7 +15,7 @@ import { Condition, rangeNames } from '../query/query.ts'
 import { fetched, type Stored } from '../query/reader.ts'
 import { Scan } from '../query/scan.ts'
 import type { Decoded } from './read-entry.ts'
-import { Reading, type Scope, theRead } from './reader.ts'
+import { LocalReader, type Scope, theRead } from './reader.ts'
 
 /** @internal */
 export type AnyIndexOptions = IndexRange & IndexReadOptions & CallEncodings<KeyEncoding, ValueEncoding>
@@ -26,7 +26,7 @@ const optionNames = [...rangeNames, ...readNames]
 
 /** An iterator over entries `[key, value]`, returned by `index.iterator()`. Close it unless you read it to its end. */
 export class IndexIterator<Key, Value> {
-  readonly #reading: Promise<Reading>
+  readonly #reader: Promise<LocalReader>
   readonly #answers: AsyncGenerator<Pairs, Pairs | undefined>
   readonly #signal: AbortSignal | undefined
   /** The entries that a loop reads ahead. A transaction reads none, because their changes would be conflicts. */
@@ -47,20 +47,20 @@ export class IndexIterator<Key, Value> {
     this.#signal = options.signal
     this.#loopEntries = scope.transaction === undefined ? 16 : 1
     this.#left = limitOf(options.limit)
-    this.#reading = Reading.open(scope, [live], { snapshot: options.snapshot, signal: options.signal, encodings })
+    this.#reader = LocalReader.open(scope, [live], { snapshot: options.snapshot, signal: options.signal, encodings })
     // The first read reports the error.
-    this.#reading.catch(noop)
+    this.#reader.catch(noop)
   }
 
   // Yields the answer of each call that gets all the entries that it wants, and returns the last answer.
   async *#read(condition: Condition, reverse: boolean): AsyncGenerator<Pairs, Pairs> {
-    const reading = await this.#reading
-    const decode = (document: Document) => reading.run(fetched(reading, () => reading.decoded(document)))
+    const reader = await this.#reader
+    const decode = (document: Document) => reader.run(fetched(reader, () => reader.decoded(document)))
     try {
       if (this.#left === 0) return []
-      const own = reading.hasOwnWrites ? await reading.run(ownEntriesOf(reading, condition, reverse)) : []
-      const scan = new Scan(reading, { condition, spans: condition.spans }, reverse)
-      while (await reading.run(scan.fill(Math.min(this.#left, this.#wanted - this.#answer.length)))) {
+      const own = reader.hasOwnWrites ? await reader.run(ownEntriesOf(reader, condition, reverse)) : []
+      const scan = new Scan(reader, { condition, spans: condition.spans }, reverse)
+      while (await reader.run(scan.fill(Math.min(this.#left, this.#wanted - this.#answer.length)))) {
         for (let candidate = scan.take(); candidate !== undefined; candidate = scan.take()) {
           const { key, term = '', ahead } = candidate
           for (let next = own.at(-1); next !== undefined && next.rank < term + key !== reverse; next = own.at(-1)) {
@@ -68,14 +68,14 @@ export class IndexIterator<Key, Value> {
             if (this.#add(await decode(next.document))) yield this.#answer
             if (this.#left === 0) return this.#answer
           }
-          const pause = reading.store.context.turn.spend(4)
+          const pause = reader.store.context.turn.spend(4)
           if (pause !== undefined) await pause
           const document =
             ahead === undefined
-              ? await reading.run(fetched(reading, () => documentWith(reading, condition, key, term)))
-              : documentWith(reading, condition, key, term, ahead)
+              ? await reader.run(fetched(reader, () => documentWith(reader, condition, key, term)))
+              : documentWith(reader, condition, key, term, ahead)
           if (document === undefined) continue
-          if (this.#add(document.kind === 'value' ? reading.decoded(document) : await decode(document)))
+          if (this.#add(document.kind === 'value' ? reader.decoded(document) : await decode(document)))
             yield this.#answer
           if (this.#left === 0) return this.#answer
         }
@@ -84,7 +84,7 @@ export class IndexIterator<Key, Value> {
         if (this.#add(await decode(document))) yield this.#answer
       return this.#answer
     } finally {
-      reading.close()
+      reader.close()
     }
   }
 
@@ -133,7 +133,7 @@ export class IndexIterator<Key, Value> {
   async close(): Promise<void> {
     this.#isClosed = true
     await this.#lastCall?.catch(noop)
-    void this.#reading.then((reading) => reading.close(), noop)
+    void this.#reader.then((reader) => reader.close(), noop)
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<[Key, Value], void> {
@@ -158,28 +158,28 @@ export class IndexIterator<Key, Value> {
 
 // The index entry may be left over from a deleted range.
 function documentWith(
-  reading: Reading,
+  reader: LocalReader,
   condition: Condition,
   key: string,
   term: string,
   ahead?: Stored
 ): Document | undefined {
-  const document = reading.isOwn(key) ? undefined : reading.document(key, ahead)
-  return document !== undefined && reading.termsOf(document, condition).has(term) ? document : undefined
+  const document = reader.isOwn(key) ? undefined : reader.document(key, ahead)
+  return document !== undefined && reader.termsOf(document, condition).has(term) ? document : undefined
 }
 
 /** The entries that a transaction has put, once for each accepted term. The one to be returned first is the last. */
 function* ownEntriesOf(
-  reading: Reading,
+  reader: LocalReader,
   condition: Condition,
   reverse: boolean
 ): Steps<{ rank: string; document: Document }[]> {
   const own: { rank: string; document: Document }[] = []
-  for (const key of reading.ownKeys()) {
-    const document = reading.document(key)
-    if (reading.spend(2)) yield
+  for (const key of reader.ownKeys()) {
+    const document = reader.document(key)
+    if (reader.spend(2)) yield
     if (document === undefined) continue
-    for (const term of yield* fetched(reading, () => reading.termsOf(document, condition)))
+    for (const term of yield* fetched(reader, () => reader.termsOf(document, condition)))
       if (condition.accepts(term)) own.push({ rank: term + key, document })
   }
   return own.sort((a, b) => (a.rank < b.rank === reverse ? -1 : 1))

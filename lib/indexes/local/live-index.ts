@@ -17,7 +17,7 @@ import { verifyIndex } from '../write/verify.ts'
 import { Build } from './build.ts'
 import { hasMark, markedAt } from './catalog.ts'
 import { IndexOrphanGc } from './orphan-gc.ts'
-import { readInSlices, report, Steps } from './steps.ts'
+import { readInSlices, report, StepRunner } from './steps.ts'
 import type { IndexStore } from './store.ts'
 
 /** How an index of a shared database recovers from an error. */
@@ -50,7 +50,7 @@ export class LiveIndex implements StoredIndex {
   /** It changes with each write to the space. */
   writes = 0
   readonly orphanGc: IndexOrphanGc
-  readonly #steps: Steps
+  readonly #runner: StepRunner
   #ready: Promise<void> | undefined
   #hasReported = false
   /** Is set while the index is suspended. */
@@ -67,7 +67,7 @@ export class LiveIndex implements StoredIndex {
     this.indexReader = store.reader(record.id)
     this.spaceReader = store.reader(space.id)
     this.orphanGc = new IndexOrphanGc(this, () => this.#checkMaintained())
-    this.#steps = new Steps(context, space, () => {
+    this.#runner = new StepRunner(context, space, () => {
       // Closing finishes all accepted writes, and so the builds for which they wait.
       if (context.spaces.blocked.lastOf() === undefined) context.checkOpen()
       this.#checkMaintained()
@@ -151,10 +151,10 @@ export class LiveIndex implements StoredIndex {
   /** Writes the record after `begun`, once the manifest states its data format. Closing the database waits for that. */
   storeLater(begun: Promise<void>): Promise<void> {
     const { context } = this.store
-    const steps = new Steps(context, this.space, () => this.#checkMaintained())
+    const runner = new StepRunner(context, this.space, () => this.#checkMaintained())
     this.isStored = false
     const stored = Promise.all([begun, context.prepareFormat(this.definition.format)]).then(() =>
-      steps.write(({ system }, sink) => {
+      runner.write(({ system }, sink) => {
         putNewIndex(sink, system, this.record)
         this.isStored = true
       })
@@ -201,7 +201,7 @@ export class LiveIndex implements StoredIndex {
 
   async #build(): Promise<void> {
     const { store, record } = this
-    const build = new Build(this, this.#steps, () => this.writes)
+    const build = new Build(this, this.#runner, () => this.writes)
     await build.run()
     this.refusal = build.refusal
     if (this.refusal === undefined) {
@@ -227,7 +227,7 @@ export class LiveIndex implements StoredIndex {
     if (duplicates.size > 0) throw oldDuplicatesError(this.definition, duplicates)
     // If the note cannot be written, the next open only has to look again.
     if (store.isWriter)
-      await this.#steps
+      await this.#runner
         .write(({ system }, sink) => Object.assign(record, noteDuplicates(sink, system, record, 'removed')))
         .catch(noop)
   }

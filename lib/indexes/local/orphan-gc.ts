@@ -11,7 +11,7 @@ import { noteSwept } from '../model/records.ts'
 import { everything, type Span } from '../model/spans.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import { sweepDeleted, sweepEntries } from '../write/sweep.ts'
-import { report, Steps } from './steps.ts'
+import { report, StepRunner } from './steps.ts'
 import type { IndexStore } from './store.ts'
 
 type OpenIndex = StoredIndex & { readonly store: IndexStore; readonly space: KnownSpace }
@@ -30,7 +30,7 @@ export class IndexOrphanGc {
   /** Resolves when the orphan GC has ended, whether it has succeeded or not; undefined if it is not running. */
   running: Promise<void> | undefined
   readonly #index: OpenIndex
-  readonly #steps: Steps
+  readonly #runner: StepRunner
   #tasks: Task[] = []
   #closingEntries = 0
 
@@ -38,7 +38,7 @@ export class IndexOrphanGc {
   constructor(index: OpenIndex, check: () => void) {
     const { context } = index.store
     this.#index = index
-    this.#steps = new Steps(context, index.space, () => {
+    this.#runner = new StepRunner(context, index.space, () => {
       if (this.#tasks[0] === wholeIndex || this.#closingEntries >= closingEntriesMax) context.checkOpen()
       check()
     })
@@ -78,7 +78,7 @@ export class IndexOrphanGc {
     try {
       for (let task = this.#tasks[0]; task !== undefined; task = this.#tasks[0]) {
         await this.#sweep(task)
-        await this.#steps.write(({ system }, sink) => {
+        await this.#runner.write(({ system }, sink) => {
           this.#tasks.shift()?.snapshot?.close()
           if (this.isDone) noteSwept(sink, system, record.id)
         })
@@ -100,7 +100,7 @@ export class IndexOrphanGc {
     }
     for (let next: string | undefined = span.start; next !== undefined; ) {
       const start: string = next
-      next = await this.#steps.write((at, sink, counter, mayBlock) => {
+      next = await this.#runner.write((at, sink, counter, mayBlock) => {
         if (snapshot === undefined) return sweepEntries(this.#index, at, sink, start, counter)
         const before = store.sourceOf(at.documents, mayBlock, snapshot)
         return sweepDeleted(this.#index, at, sink, { span: { ...span, start }, before, onDocument }, counter)

@@ -14,7 +14,7 @@ import type { Match, PlannedQuery } from '../query/query.ts'
 import { fetched } from '../query/reader.ts'
 import { explain, runQuery, totalOf } from '../query/run.ts'
 import type { Decoded } from './read-entry.ts'
-import { Reading, type Scope, theRead } from './reader.ts'
+import { LocalReader, type Scope, theRead } from './reader.ts'
 
 const defaultPageEntries = 100
 
@@ -27,7 +27,7 @@ export function queryPage(scope: Scope, query: AnyQuery): Promise<QueryPage<unkn
   if (limit === 0) throw invalid('The limit of a page must be at least 1.')
   // One more entry shows whether there is a next page.
   const longer = { ...query, limit: Math.min(limit + 1, Number.MAX_SAFE_INTEGER) }
-  return read(scope, longer, (reading, planned) => pageOf(reading, planned, limit))
+  return read(scope, longer, (reader, planned) => pageOf(reader, planned, limit))
 }
 
 /** Counts the entries of all pages of a query. Its bounds may also stand beside `range`, as for other counts. */
@@ -48,7 +48,7 @@ export const hasConditions = ({ where, range, filter, orderBy, nearest }: AnyQue
 function read<Result>(
   scope: Scope,
   query: AnyQuery,
-  steps: (reading: Reading, planned: PlannedQuery) => Steps<Result>
+  steps: (reader: LocalReader, planned: PlannedQuery) => Steps<Result>
 ): Promise<Result> {
   const indexes: LiveIndex[] = []
   const named = (name: string): LiveIndex => {
@@ -59,41 +59,41 @@ function read<Result>(
   const encodings = encodingsOf(query ?? {}, scope.encodings)
   const planned = plannedOf(query, named, encodings.keyEncoding)
   const { snapshot, signal, filter } = query
-  const work = Reading.open(scope, indexes, { snapshot, signal, encodings }).then(async (reading) => {
+  const work = LocalReader.open(scope, indexes, { snapshot, signal, encodings }).then(async (reader) => {
     try {
-      return await reading.run(steps(reading, filter ? { ...planned, filter: onDecoded(reading, filter) } : planned))
+      return await reader.run(steps(reader, filter ? { ...planned, filter: onDecoded(reader, filter) } : planned))
     } finally {
-      reading.close()
+      reader.close()
     }
   })
   return unlessAborted(theRead, signal, work)
 }
 
 const onDecoded =
-  (reading: Reading, filter: (value: unknown, key: unknown) => boolean) =>
+  (reader: LocalReader, filter: (value: unknown, key: unknown) => boolean) =>
   (document: Document): boolean => {
-    const entry = reading.decoded(document)
+    const entry = reader.decoded(document)
     return filter(entry[1], entry[0])
   }
 
-function* entriesOf(reading: Reading, planned: PlannedQuery): Steps<Decoded[]> {
-  return yield* decodeAll(reading, (yield* runQuery(reading, planned)).matches)
+function* entriesOf(reader: LocalReader, planned: PlannedQuery): Steps<Decoded[]> {
+  return yield* decodeAll(reader, (yield* runQuery(reader, planned)).matches)
 }
 
-function* pageOf(reading: Reading, planned: PlannedQuery, limit: number): Steps<QueryPage<unknown, unknown>> {
-  const { matches } = yield* runQuery(reading, planned)
+function* pageOf(reader: LocalReader, planned: PlannedQuery, limit: number): Steps<QueryPage<unknown, unknown>> {
+  const { matches } = yield* runQuery(reader, planned)
   const cursor = matches.length > limit ? cursorAfter(planned, matches[limit - 1] as Match) : undefined
-  return { entries: yield* decodeAll(reading, matches.slice(0, limit)), cursor }
+  return { entries: yield* decodeAll(reader, matches.slice(0, limit)), cursor }
 }
 
-function* decodeAll(reading: Reading, matches: readonly Match[]): Steps<Decoded[]> {
+function* decodeAll(reader: LocalReader, matches: readonly Match[]): Steps<Decoded[]> {
   const entries: Decoded[] = []
   for (const { document, distance } of matches) {
     const entry =
-      document.kind === 'value' ? reading.decoded(document) : yield* fetched(reading, () => reading.decoded(document))
+      document.kind === 'value' ? reader.decoded(document) : yield* fetched(reader, () => reader.decoded(document))
     // The overloads for nearest give users the longer type.
     entries.push(distance === undefined ? entry : (entry.concat(distance) as Decoded))
-    if (reading.spend(1)) yield
+    if (reader.spend(1)) yield
   }
   return entries
 }

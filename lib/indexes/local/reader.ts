@@ -1,5 +1,5 @@
-// Reading: the QueryReader of the library. It reads a snapshot, and in a transaction it keeps the read set and shows the
-// transaction's own writes.
+// LocalReader: the QueryReader of the library. It reads a snapshot. In a transaction it keeps the read set, and shows
+// the transaction's own writes.
 
 import { checkSignal } from '../../base/abort.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
@@ -43,7 +43,7 @@ export interface Scope {
   readonly transaction?: { readonly attempt: Attempt; freeze(): Promise<FrozenWrites> }
 }
 
-interface ReadingOptions {
+interface ReaderOptions {
   readonly snapshot?: Snapshot | undefined
   readonly signal?: AbortSignal | undefined
   /** Default: those of the scope. */
@@ -57,7 +57,7 @@ const firstPageEntries = 16
 /** The cost of a page in point reads. With this weight, the clock is read before each one. */
 const pageWeight = 16
 
-export class Reading implements QueryReader {
+export class LocalReader implements QueryReader {
   readonly limits = undefined
   readonly store: IndexStore
   readonly snapshot: Snapshot
@@ -78,7 +78,7 @@ export class Reading implements QueryReader {
   readonly #indexes: readonly { readonly live: LiveIndex; readonly id: number }[]
 
   /** Without a snapshot in the options, it reads the state at the call, or at the end of the last build. */
-  static async open(scope: Scope, indexes: readonly LiveIndex[], options: ReadingOptions): Promise<Reading> {
+  static async open(scope: Scope, indexes: readonly LiveIndex[], options: ReaderOptions): Promise<LocalReader> {
     const { indexed, transaction } = scope
     const { store, space } = indexed
     if (transaction !== undefined && options.snapshot !== undefined)
@@ -94,23 +94,23 @@ export class Reading implements QueryReader {
       if (store.context.settings.attach) await store.context.writer.drain()
       if (transaction !== undefined) for (const live of indexes) noteIndex(transaction.attempt, live)
       for (const live of indexes) live.check(given)
-      const reading = new Reading(scope, indexes, options, given, own)
+      const reader = new LocalReader(scope, indexes, options, given, own)
       // Each of these steps catches up with the owner, which may have replaced an index.
-      if (indexes.every((live) => live.isComplete && live.failure === undefined)) return reading
-      reading.close()
+      if (indexes.every((live) => live.isComplete && live.failure === undefined)) return reader
+      reader.close()
     }
   }
 
   private constructor(
     scope: Scope,
     indexes: readonly LiveIndex[],
-    { signal, encodings = scope.encodings }: ReadingOptions,
+    { signal, encodings = scope.encodings }: ReaderOptions,
     given?: Snapshot,
     own?: Partial<FrozenWrites>
   ) {
     const { store, space } = scope.indexed
     this.store = store
-    this.snapshot = given ?? store.context.snapshot(Reading.open)
+    this.snapshot = given ?? store.context.snapshot(LocalReader.open)
     this.signal = signal
     this.#own = own?.pending
     this.#subEntries = own?.subEntries

@@ -17,7 +17,7 @@ import type { IndexKey, IndexRange, IndexReadOptions, IndexVerification } from '
 import { rangeNames } from '../query/query.ts'
 import { type AnyIndexOptions, IndexIterator } from './index-iterator.ts'
 import { countMatches } from './queries.ts'
-import { Reading, type Scope } from './reader.ts'
+import { LocalReader, type Scope } from './reader.ts'
 
 type LookupOptions = Pick<IndexReadOptions, 'snapshot' | 'signal'>
 
@@ -136,11 +136,11 @@ export class Index<Key = string, Value = string, Wanted = IndexKey> extends Inde
   async verify(): Promise<IndexVerification<Key>> {
     const { scope, live } = this
     await live.idle()
-    const reading = await Reading.open(scope, [live], {})
+    const reader = await LocalReader.open(scope, [live], {})
     try {
-      return (await live.verify(reading.snapshot, scope.encodings.keyEncoding)) as IndexVerification<Key>
+      return (await live.verify(reader.snapshot, scope.encodings.keyEncoding)) as IndexVerification<Key>
     } finally {
-      reading.close()
+      reader.close()
     }
   }
 }

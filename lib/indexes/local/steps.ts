@@ -1,10 +1,10 @@
-// Steps: background work on an index, in short steps. Each step reads the latest state and writes in one synchronous
-// call, so it cannot undo a concurrent write.
+// StepRunner: runs the short steps of background work on an index. Each step reads the latest state and writes in one
+// synchronous call, so it cannot undo a concurrent write.
 
 import { sleep } from '../../base/clock.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
 import { SliceCounter, type WorkCounter } from '../../base/slices.ts'
-import { CacheMiss, type Steps as Slices } from '../../base/source.ts'
+import { CacheMiss, type Steps } from '../../base/source.ts'
 import { timers } from '../../base/timers.ts'
 import { Batch } from '../../bytes/batch.ts'
 import type { TableLoad } from '../../engine/load/table-load.ts'
@@ -42,7 +42,7 @@ class TimedCounter implements WorkCounter {
 
 type Step<Result> = (at: IndexSource, sink: Sink, counter: WorkCounter, mayBlock: boolean) => Result
 
-export class Steps {
+export class StepRunner {
   readonly store: IndexStore
   readonly #space: KnownSpace
   readonly #check: () => void
@@ -106,15 +106,15 @@ export async function readInSlices<Result>(
   store: IndexStore,
   space: number,
   snapshot: Snapshot,
-  read: (at: IndexSource, counter: WorkCounter) => Slices<Result>,
+  read: (at: IndexSource, counter: WorkCounter) => Steps<Result>,
   check?: () => void
 ): Promise<Result> {
   await store.context.writer.drain()
   const counter = new TimedCounter()
-  for (const slices = read(store.sourceOf(space, false, snapshot), counter); ; counter.renew()) {
+  for (const steps = read(store.sourceOf(space, false, snapshot), counter); ; counter.renew()) {
     store.context.checkNotClosed()
     check?.()
-    const { done, value } = slices.next()
+    const { done, value } = steps.next()
     if (done === true) return value
     await (value instanceof CacheMiss ? value.fetch() : store.context.turn.spend(stepWeight))
   }

@@ -1,5 +1,5 @@
 // The steps of a build, which adds the documents that existed before an index was declared. A step reads the latest
-// state, and its writes have to be the next ones, as one atomic unit. If it throws a CacheMiss, it has written nothing.
+// state, and its writes have to be the next ones, as one atomic batch. If it throws a CacheMiss, it has written nothing.
 
 import { textOf } from '../../base/key-text.ts'
 import type { WorkCounter } from '../../base/slices.ts'

@@ -1,10 +1,10 @@
-// Derivation: adds to an atomic unit the index writes that follow from its changes of documents.
+// Derivation: adds to an atomic batch the index writes that follow from its changes of documents.
 //
-// 1. Only the states before and after the whole unit count, so two documents can exchange their unique keys.
+// 1. Only the states before and after the whole batch count, so two documents can exchange their unique keys.
 // 2. `key` and `range` read before they write, so they can be repeated after a CacheMiss. After any other error, such as
-//    VARVE_DUPLICATE_KEY, the caller has to undo the unit.
+//    VARVE_DUPLICATE_KEY, the caller has to undo the batch.
 // 3. A term that a document keeps needs no write, even during a build, which has added it or will add it.
-// 4. The puts are shrinking: the writes of the documents decide whether a full disk accepts the unit.
+// 4. The puts are shrinking: the writes of the documents decide whether a full disk accepts the batch.
 
 import { textOf } from '../../base/key-text.ts'
 import type { WorkCounter } from '../../base/slices.ts'
@@ -58,7 +58,7 @@ export class Derivation {
   readonly #after: IndexSource
   readonly #sink: Sink
   #isCleared = false
-  /** The keys that have taken a term of a unique index in this unit, by `claimOf`. */
+  /** The keys that have taken a term of a unique index in this batch, by `claimOf`. */
   #claims: Map<string, string> | undefined
 
   /** The sink has the numbers of `after`. REQUIRES: both sources have the same time. */
@@ -115,7 +115,7 @@ export class Derivation {
     return costOf(before) + costOf(after) + termCost * change.terms + entryCost * change.writes.length
   }
 
-  /** The whole unit in slices. A key may be listed several times. */
+  /** The whole batch in slices. A key may be listed several times. */
   *all(keys: Iterable<Uint8Array>, ranges: Iterable<Range>, counter: WorkCounter): Steps<void> {
     const lists = [keys]
     for (const range of ranges) {
@@ -189,7 +189,7 @@ export class Derivation {
     if (rival !== undefined && rival !== key) throw duplicateError(index.definition, term, rival, key)
   }
 
-  // Another key that has the term both before and after the unit.
+  // Another key that has the term both before and after the batch.
   #rivalOf(index: StoredIndex, term: string, key: string): string | undefined {
     const isRival = (holder: string | undefined): boolean =>
       holder !== undefined && holder !== key && hasTerm(index, this.#after, holder, term)

@@ -3,7 +3,7 @@ import { describe, expect, test, vi } from 'vitest'
 import native from '#native'
 import { CacheMiss, type Steps } from '../../../lib/base/source.ts'
 import { Workspace } from '../../../lib/engine/write/workspace/workspace.ts'
-import { Reading } from '../../../lib/indexes/local/reader.ts'
+import { LocalReader } from '../../../lib/indexes/local/reader.ts'
 import { Index } from '../../../lib/indexes/local/secondary-index.ts'
 import { Definition } from '../../../lib/indexes/model/definition.ts'
 import type { IndexSource } from '../../../lib/indexes/model/document.ts'
@@ -122,7 +122,7 @@ async function drive<Result>(steps: Steps<Result>): Promise<Result> {
 
 async function compare(index: StoredIndex, model: Model, reader: QueryReader, count = queries): Promise<void> {
   const run = (query: PlannedQuery) =>
-    reader instanceof Reading ? reader.run(runQuery(reader, query)) : drive(runQuery(reader, query))
+    reader instanceof LocalReader ? reader.run(runQuery(reader, query)) : drive(runQuery(reader, query))
   const shown = ({ matches, total }: QueryResult) => [matches.map(({ document }) => document.key), total]
   for (let i = 0; i < count; i++) {
     const [query, keys] = drawQuery(index, model)
@@ -162,7 +162,7 @@ function change(model: Model, write: (key: string, value: string | undefined) =>
 describe('the reader of the library', () => {
   test('on a snapshot', async () => {
     await using all = await filled()
-    await compare(all.live, all.model, await Reading.open(all.db.scope, [all.live], {}))
+    await compare(all.live, all.model, await LocalReader.open(all.db.scope, [all.live], {}))
   })
 
   test('in a transaction with writes', async () => {
@@ -170,7 +170,7 @@ describe('the reader of the library', () => {
     await all.db.transaction(async (tx) => {
       change(all.model, (key, value) => (value === undefined ? tx.del(key) : tx.put(key, value)))
       const { scope } = tx.index(new Index(all.db.scope, all.live))
-      await compare(all.live, all.model, await Reading.open(scope, [all.live], {}), queries / 3)
+      await compare(all.live, all.model, await LocalReader.open(scope, [all.live], {}), queries / 3)
     })
   })
 })

@@ -13,7 +13,7 @@ import { type Cover, explanationOf, Plans, Search } from '../planner.ts'
 import { isIndexed, type PlannedNearest, type PlannedQuery, type QueryResult } from '../query.ts'
 import { fetched, type QueryReader } from '../reader.ts'
 import { type Candidate, Selection } from '../selection.ts'
-import { Best, type Measured, runOf } from './top-k.ts'
+import { type Measured, runOf, TopK } from './top-k.ts'
 import { VectorScan } from './vector-scan.ts'
 
 type Account = Omit<Explanation, 'sorts' | 'results'>
@@ -25,58 +25,58 @@ const firstBound = 1_024
 const runLengthMax = 2_048
 
 export function* runNearest(reader: QueryReader, query: PlannedQuery, nearest: PlannedNearest): Steps<QueryResult> {
-  const best = new Best(reader, query, nearest)
-  const account = yield* nearest.index.isComplete ? new IndexedSearch(best).run() : readDocuments(best)
-  const matches = yield* best.finish()
+  const topK = new TopK(reader, query, nearest)
+  const account = yield* nearest.index.isComplete ? new IndexedSearch(topK).run() : readDocuments(topK)
+  const matches = yield* topK.finish()
   return {
     matches,
-    total: query.wantsTotal === true ? Math.min(best.found, nearest.count) : undefined,
-    isCut: best.results.isCut,
+    total: query.wantsTotal === true ? Math.min(topK.found, nearest.count) : undefined,
+    isCut: topK.results.isCut,
     explanation: { ...account, sorts: true, results: matches.length }
   }
 }
 
-function* readDocuments(best: Best): Steps<Account> {
-  const { reader, query } = best.selection
-  const search = new Search(new Selection(reader, { ...query, offset: 0, limit: undefined }), () => best)
+function* readDocuments(topK: TopK): Steps<Account> {
+  const { reader, query } = topK.selection
+  const search = new Search(new Selection(reader, { ...query, offset: 0, limit: undefined }), () => topK)
   const account = explanationOf(search, yield* search.run(false))
-  const { name } = best.nearest.index.record
+  const { name } = topK.nearest.index.record
   return { ...account, reason: `The index '${name}' is not complete, so the vectors were taken from the documents.` }
 }
 
 class IndexedSearch {
-  readonly #best: Best
+  readonly #topK: TopK
   readonly #plans: Plans
   readonly #scan: VectorScan
   /** Every range has more keys than this, unless `#cover` is set. */
   #bound = 0
   #cover: Cover | undefined
 
-  constructor(best: Best) {
-    this.#best = best
-    this.#plans = new Plans(best.selection)
-    this.#scan = new VectorScan(best)
+  constructor(topK: TopK) {
+    this.#topK = topK
+    this.#plans = new Plans(topK.selection)
+    this.#scan = new VectorScan(topK)
   }
 
   *run(): Steps<Account> {
-    const { selection } = this.#best
+    const { selection } = this.#topK
     yield* this.#scanAll()
     if (this.#cover !== undefined) yield* this.#lookUp(this.#cover)
     selection.reader.checkIndexes?.()
-    for (const key of selection.reader.ownKeys()) this.#best.add(yield* selection.examine({ key }))
+    for (const key of selection.reader.ownKeys()) this.#topK.add(yield* selection.examine({ key }))
     return this.#account()
   }
 
   *#scanAll(): Steps<void> {
-    const [best, scan] = [this.#best, this.#scan]
+    const [topK, scan] = [this.#topK, this.#scan]
     const givesUp = (): Steps<boolean> => this.#findsCheaperRange()
     while (!scan.isAtEnd)
-      if (best.isFinal || (yield* givesUp()) || !(yield* best.addRuns(yield* scan.next(), givesUp))) return
-    best.selection.reader.track({ index: best.nearest.index, span: scan.span }, false)?.end(scan.compared)
+      if (topK.isFinal || (yield* givesUp()) || !(yield* topK.addRuns(yield* scan.next(), givesUp))) return
+    topK.selection.reader.track({ index: topK.nearest.index, span: scan.span }, false)?.end(scan.compared)
   }
 
   *#findsCheaperRange(): Steps<boolean> {
-    const { selection, found } = this.#best
+    const { selection, found } = this.#topK
     const cost = this.#scan.compared * costs.scannedVector + (selection.entriesRead - found) * costs.document
     if (cost < 4 * this.#bound) return false
     this.#bound = Math.max(firstBound, Math.floor(cost))
@@ -85,11 +85,11 @@ class IndexedSearch {
   }
 
   *#lookUp(cover: Cover): Steps<void> {
-    const best = this.#best
+    const topK = this.#topK
     const candidates = this.#plans.candidatesOf(cover, false)
-    best.clear()
-    for (let hasMore = true; hasMore && !best.isFinal; ) {
-      const { distanceMax } = best
+    topK.clear()
+    for (let hasMore = true; hasMore && !topK.isFinal; ) {
+      const { distanceMax } = topK
       // The list `earlier` of a candidate grows as further candidates are taken.
       const near: (Measured & { candidate: Candidate; earlier: number })[] = []
       while (hasMore && near.length < runLengthMax) {
@@ -102,7 +102,7 @@ class IndexedSearch {
         const distance = yield* this.#distanceAt(key)
         if (distance <= distanceMax) near.push({ key, distance, candidate, earlier: earlier?.length ?? 0 })
       }
-      yield* best.addRuns([
+      yield* topK.addRuns([
         runOf(near, ({ candidate, earlier }) => ({ ...candidate, earlier: candidate.earlier?.slice(0, earlier) }))
       ])
     }
@@ -110,18 +110,18 @@ class IndexedSearch {
 
   /** NaN if the document has no vector. */
   *#distanceAt(key: string): Steps<number> {
-    const { reader } = this.#best.selection
-    const { index, attribute } = this.#best.nearest
+    const { reader } = this.#topK.selection
+    const { index, attribute } = this.#topK.nearest
     const start = attribute.prefix + key
     const space = reader.source.entriesOf(index.record.id)
     if (reader.spend(4)) yield
     const entry = yield* fetched(reader, () => reader.source.source.get(space, bytesOf(start), true))
     reader.track({ index, span: { start, end: `${start}\0` } }, false)?.end(entry === undefined ? 0 : 1)
-    return entry === undefined ? Number.NaN : this.#best.distanceTo(entry.value)
+    return entry === undefined ? Number.NaN : this.#topK.distanceTo(entry.value)
   }
 
   #account(): Account {
-    const { selection, nearest } = this.#best
+    const { selection, nearest } = this.#topK
     const { name } = nearest.index.record
     const { compared } = this.#scan
     const cover = this.#cover

@@ -1,4 +1,4 @@
-// Best: the nearest matches so far. It tests the documents of candidates, the nearest first, and only while they can
+// TopK: the k nearest matches so far. It tests the documents of candidates, the nearest first, and only while they can
 // still enter the result. So conditions, permissions and orphans never make the result short or inexact.
 
 import type { Steps } from '../../../base/source.ts'
@@ -37,7 +37,7 @@ function distanceIn(rank: string): number {
   return bits.readFloatBE()
 }
 
-export class Best {
+export class TopK {
   readonly nearest: PlannedNearest
   readonly metric: VectorOptions['metric']
   /** The conditions of the query, with those on the distance. */

@@ -7,7 +7,7 @@ import type { Neighbours, Range, Source, Steps } from '../../../base/source.ts'
 import { prefixed, type Span } from '../../model/spans.ts'
 import { bytesOfVector } from '../../model/vector.ts'
 import { awaited, fetched, longWork, type QueryReader } from '../reader.ts'
-import { type Best, type Run, runOf } from './top-k.ts'
+import { type Run, runOf, type TopK } from './top-k.ts'
 
 interface Part {
   readonly run: Run
@@ -25,7 +25,7 @@ export class VectorScan {
   /** Of the index entries. */
   readonly span: Span
   compared = 0
-  readonly #best: Best
+  readonly #topK: TopK
   readonly #reader: QueryReader
   readonly #source: Source
   readonly #space: number
@@ -34,12 +34,12 @@ export class VectorScan {
   /** These never reject, because the query may end without waiting for them. */
   readonly #started: Promise<[PromiseSettledResult<Neighbours>]>[] = []
 
-  constructor(best: Best) {
-    const { reader, keys } = best.selection
-    const { index, attribute } = best.nearest
+  constructor(topK: TopK) {
+    const { reader, keys } = topK.selection
+    const { index, attribute } = topK.nearest
     this.span = attribute.prefix === '' ? keys : prefixed(attribute.prefix, keys)
     const { start, end } = this.span
-    this.#best = best
+    this.#topK = topK
     this.#reader = reader
     this.#source = reader.source.source
     this.#space = reader.source.entriesOf(index.record.id)
@@ -70,7 +70,7 @@ export class VectorScan {
 
   /** Starts the next part of each range. One that no thread can scan is read at once, and added to `runs`. */
   *#start(runs: Run[]): Steps<void> {
-    const { metric, nearest, distanceMax } = this.#best
+    const { metric, nearest, distanceMax } = this.#topK
     const around = { metric, vector: bytesOfVector(nearest.vector), distanceMax }
     for (const range of this.#ranges.splice(0)) {
       const onThread = yield* fetched(this.#reader, () => this.#source.nearest?.(this.#space, range, around))
@@ -86,17 +86,17 @@ export class VectorScan {
   }
 
   #partOf({ count, distanceAt, keyAt, compared, rest }: Neighbours): Part {
-    const { length } = this.#best.nearest.attribute.prefix
+    const { length } = this.#topK.nearest.attribute.prefix
     return { run: { count, distanceAt, candidateAt: (i) => ({ key: keyAt(i).slice(length) }) }, compared, rest }
   }
 
   *#readPage(range: Range, distanceMax: number): Steps<Part> {
-    const { length } = this.#best.nearest.attribute.prefix
+    const { length } = this.#topK.nearest.attribute.prefix
     const { entries, rest } = yield* fetched(this.#reader, () => this.#source.page(this.#space, range, pageLimits))
     // Threads can scan only a snapshot.
     if (rest !== undefined && this.compared === 0) yield longWork
     const near = entries
-      .map(([key, value]) => ({ key: textOf(key).slice(length), distance: this.#best.distanceTo(value) }))
+      .map(([key, value]) => ({ key: textOf(key).slice(length), distance: this.#topK.distanceTo(value) }))
       .filter(({ distance }) => distance <= distanceMax)
     if (this.#reader.spend(8 + 2 * entries.length)) yield
     return { run: runOf(near, (item) => item), compared: entries.length, rest }
