@@ -10,7 +10,7 @@ import type { Sink } from '../model/sink.ts'
 import { Derivation } from '../write/derive.ts'
 import type { LiveIndex } from './live-index.ts'
 
-/** What a batch does to a space. */
+/** The keys and ranges that a batch changes in a space, with the states before and after it. */
 export interface Changes {
   readonly before: IndexSource
   readonly after: IndexSource
@@ -18,7 +18,7 @@ export interface Changes {
   readonly ranges: Range[]
 }
 
-/** `withHashes`: `after` also shows the sub-entries that the batch writes. */
+/** Returns the changes of a batch. With `withHashes`, `after` also shows the sub-entries that the batch writes. */
 export function changesOf(before: IndexSource, operations: readonly LoggedOperation[], withHashes: boolean): Changes {
   const workspace = new Workspace(before.source)
   const changes: Changes = { before, after: { ...before, source: workspace }, keys: [], ranges: [] }
@@ -42,7 +42,10 @@ export function changesOf(before: IndexSource, operations: readonly LoggedOperat
   return changes
 }
 
-/** The workspace lies on an older snapshot, in which the collection at the key was the same as in `before`. */
+/**
+ * Returns the changes of a write to one collection. The workspace may lie on an older snapshot, in which the collection
+ * was the same as in `before`.
+ */
 export function changesOfCollection(before: IndexSource, workspace: Workspace, key: Uint8Array): Changes {
   const latest = before.source
   const source: IndexSource['source'] = {
@@ -56,7 +59,7 @@ export function changesOfCollection(before: IndexSource, workspace: Workspace, k
   return { before, after: { ...before, source }, keys: [key], ranges: [] }
 }
 
-/** With `fetches`, a CacheMiss starts its fetch instead of being thrown, so that the disk reads for all keys at once. */
+/** Runs a read. With `fetches`, a CacheMiss starts its fetch and is not thrown, so all keys are fetched together. */
 export function fetching(fetches: Fetches | undefined, read: () => unknown): void {
   try {
     read()

@@ -14,7 +14,7 @@ import { addDocuments, type BuildOptions, type BuildStep, buildStep } from '../w
 import { rangeOf } from '../write/slices.ts'
 import type { StepRunner } from './steps.ts'
 
-/** About the size of an index entry in a memtable. A bulk load pays only for an index that would fill one. */
+/** The approximate size of an index entry in a memtable. A bulk load pays only for an index that would fill one. */
 const memtableEntryBytes = 64
 
 export class Build {
@@ -67,7 +67,7 @@ export class Build {
     if (done < this.#total) onProgress?.(done, this.#total)
   }
 
-  /** The number of keys that the build visits. It may stop counting after `max`. */
+  /** Counts the keys that the build visits. It may stop counting after `max`. */
   async #count(max: number): Promise<number> {
     const { store } = this.#runner
     const { definition, record } = this.#index
@@ -79,7 +79,7 @@ export class Build {
     return count
   }
 
-  /** Indexes the next documents, usually all or none, by a bulk load. */
+  /** Indexes the remaining documents, or as many as fit, by a bulk load. Returns undefined if it has loaded nothing. */
   async #load(): Promise<BuildState | undefined> {
     const { context } = this.#runner.store
     const entriesMin = Math.ceil(context.settings.memtableBytes / memtableEntryBytes)

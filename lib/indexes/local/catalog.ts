@@ -20,7 +20,7 @@ const recordScan = { space: systemSpace, span: prefixed(recordPrefix, everything
 const json = valueEncodingOf('json')
 const recordIn = ([key, value]: Pair): IndexRecord => recordOf(key, bytesOf(value))
 
-/** The sequence of the write that has set a mark; undefined if it is not set. */
+/** Returns the sequence of the write that has set a mark; undefined if it is not set. */
 export const markedAt = (store: IndexStore, id: number, mark: Mark): number | undefined =>
   store.entryNow(systemSpace, markKey(id, mark))?.sequence
 
@@ -49,5 +49,5 @@ export async function readRecords(store: IndexStore): Promise<IndexRecord[]> {
   return records
 }
 
-/** `readRecords` that blocks if the disk is needed. */
+/** Returns the records of all indexes, and blocks if the disk is needed. */
 export const recordsNow = (store: IndexStore): IndexRecord[] => store.pageNow(recordScan, -1).map(recordIn)

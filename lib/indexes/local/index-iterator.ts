@@ -29,10 +29,13 @@ export class IndexIterator<Key, Value> {
   readonly #reader: Promise<LocalReader>
   readonly #answers: AsyncGenerator<Pairs, Pairs | undefined>
   readonly #signal: AbortSignal | undefined
-  /** The entries that a loop reads ahead. A transaction reads none, because their changes would be conflicts. */
+  /**
+   * The number of entries that a loop reads at once. A transaction reads none ahead, because they could cause
+   * conflicts.
+   */
   readonly #loopEntries: number
   #left: number
-  /** The entries for the current call, and how many it wants. */
+  /** The entries that the current call has got so far. It asks for `#wanted` of them. */
   #answer: Pairs = []
   #wanted = 0
   #lastCall: Promise<unknown> | undefined
@@ -88,7 +91,7 @@ export class IndexIterator<Key, Value> {
     }
   }
 
-  /** Returns whether the current call has all the entries that it wants. */
+  /** Adds an entry to the answer. Returns whether the current call has all the entries that it wants. */
   #add(entry: Decoded): boolean {
     this.#left--
     return this.#answer.push(entry) === this.#wanted
@@ -156,7 +159,7 @@ export class IndexIterator<Key, Value> {
   }
 }
 
-// The index entry may be left over from a deleted range.
+// Returns the document of an index entry; undefined if the entry is an orphan, or the transaction has written the key.
 function documentWith(
   reader: LocalReader,
   condition: Condition,
@@ -168,7 +171,7 @@ function documentWith(
   return document !== undefined && reader.termsOf(document, condition).has(term) ? document : undefined
 }
 
-/** The entries that a transaction has put, once for each accepted term. The one to be returned first is the last. */
+/** Returns the entries that a transaction has put, once for each accepted term, in the reverse order of the read. */
 function* ownEntriesOf(
   reader: LocalReader,
   condition: Condition,

@@ -44,7 +44,7 @@ export class IndexedSpace implements Derived {
   readonly space: KnownSpace
   readonly #records = new Map<string, IndexRecord>()
   readonly #live = new Map<string, LiveIndex>()
-  /** The undeclared indexes by function that a put has passed, the unique ones with their warning. */
+  /** The undeclared indexes by function that a put has bypassed. Each unique one maps to its warning. */
   readonly #passed = new WeakMap<IndexRecord, string | undefined>()
   readonly #shared: Declarations | undefined
 
@@ -129,7 +129,7 @@ export class IndexedSpace implements Derived {
     return this.store.sourceOf(this.space.id, mayBlock)
   }
 
-  // The declaration of a reader works again when the writer has built the same index again.
+  // Updates an index from its record. If the writer has built the same index again, a reader switches to that build.
   #follow(live: LiveIndex): void {
     const record = this.recordFor(live.definition)
     if (record?.id === live.record.id) live.follow()
@@ -165,7 +165,7 @@ export class IndexedSpace implements Derived {
     return [...new Set([...this.#records.keys(), ...(this.#shared?.pendingOf(this.space) ?? [])])].sort()
   }
 
-  /** The record of an index, if it was built for this declaration. */
+  /** Returns the record of an index, if the index was built for this declaration. */
   recordFor({ name, fingerprint }: Pick<Definition, 'name' | 'fingerprint'>): IndexRecord | undefined {
     const record = this.#records.get(name)
     return record !== undefined && isBuiltFor(record, fingerprint) ? record : undefined
@@ -206,7 +206,9 @@ export class IndexedSpace implements Derived {
     }
   }
 
-  /** `isDeclared`: false if the definition comes from the record, and not from the program. */
+  /**
+   * Returns the index for a definition, and builds it if needed. `isDeclared` is false if the record has supplied it.
+   */
   declare(definition: Definition, isDeclared = true): LiveIndex {
     const live = this.#shared?.declare(this.space, definition, isDeclared) ?? this.#declare(definition)
     live.isDeclared ||= isDeclared
@@ -235,7 +237,8 @@ export class IndexedSpace implements Derived {
     return live
   }
 
-  // No sample can show that a function is the same as in the first part of a build, so its index starts over.
+  // Continues a stored build, if it can. An index by function starts over, because no sample can show that the function
+  // is the same as in the first part of the build.
   #resumeBuild(id: number, definition: Definition): LiveIndex | undefined {
     if (!this.store.isWriter || definition.declaration === undefined) return undefined
     // An earlier release may have opened the directory, and its writes leave the state of the build as it is.
@@ -262,7 +265,7 @@ export class IndexedSpace implements Derived {
     return agreesWithFunction(known, definition)
   }
 
-  // `reason`: why the stored index cannot be used.
+  // Creates an index in place of the stored one, and starts its build. `reason` says why the stored one is not usable.
   #create(definition: Definition, reason: string): LiveIndex {
     const { store, space } = this
     const { name } = definition
@@ -310,7 +313,10 @@ export class IndexedSpace implements Derived {
     return false
   }
 
-  /** Precedes each batch of a server, which derives the indexes with a declaration. Returns what derives the others. */
+  /**
+   * Is called before each batch of a server, which derives the indexes that have a declaration. Returns an object that
+   * derives the indexes by function, if there are any.
+   */
   forServer(): Pick<Derived, 'derive'> | undefined {
     for (const record of this.#records.values()) {
       const live = this.#live.get(record.name)
@@ -363,7 +369,7 @@ export class IndexedSpace implements Derived {
     return indexes
   }
 
-  /** A warning for each unique index that lets puts pass unchecked. */
+  /** Returns a warning for each unique index that does not check puts. */
   warnings(): string[] {
     return [...this.#records.values()].flatMap((record) => this.#passed.get(record) ?? [])
   }
@@ -382,13 +388,13 @@ export class IndexedSpace implements Derived {
       .catch(noop)
   }
 
-  // REQUIRES: the disk accepts puts, so that it has room for the build again.
+  // Starts a build again that has met a full disk or has not begun. REQUIRES: the disk accepts puts.
   #retryBuild({ name, definition }: IndexRecord, live: LiveIndex | undefined): void {
     const hasMetFullDisk = live === undefined || (live.failure as VarveError | undefined)?.code === 'VARVE_DISK_FULL'
     if (definition !== undefined && hasMetFullDisk) void Promise.resolve().then(() => this.#maintain(name))
   }
 
-  // A unique index whose build has failed cannot recognise a duplicate, so it refuses puts.
+  // Refuses a put if the index is unique, because an index whose build has failed cannot recognise a duplicate.
   #checkUnmaintained(record: IndexRecord, live: LiveIndex | undefined): void {
     const { name, definition = {} } = record
     const cause = live?.failure
@@ -411,7 +417,7 @@ export const droppedIndexError = (name: string): VarveError =>
     `The index '${name}' was dropped or replaced. Call index('${name}', …) again to get the present one.`
   )
 
-// A server has a log of its own, to which it writes the events.
+// Logs a warning. Under a server it emits an event instead, which the server writes to its own log.
 function warn(context: IndexContext, name: string, text: string): void {
   if (context.skipsUnbuiltIndexes) report(context, `maintaining the index '${name}'`, invalid(text))
   else logWarning(context.settings, text)

@@ -29,33 +29,33 @@ interface Retry {
 export class LiveIndex implements StoredIndex {
   readonly store: IndexStore
   readonly space: KnownSpace
-  /** The record and the readers change only in `adopt`. */
+  /** The stored record. Only `adopt` replaces it and the two readers. */
   record: IndexRecord
   indexReader: Reader
   spaceReader: Reader
   definition: Definition
-  /** false if the program has only used the name of a stored index by field. */
+  /** Whether the program has declared the index. It is false if the program has only named a stored index by field. */
   isDeclared = false
-  /** Settles when the build has ended. */
+  /** A promise that settles when the build has ended. */
   built: Promise<void> = Promise.resolve()
   isComplete = true
-  /** Why the index is neither maintained nor read any more. */
+  /** The error because of which the index is neither maintained nor read any more. */
   failure: Error | undefined
-  /** Why the index is not read, although it is maintained: it lacks an entry that its function refuses. */
+  /** The error for an entry that the index has refused. The index is still maintained, but it is not read. */
   refusal: Error | undefined
   /** The sequence of the mark 'complete'. Snapshots from this sequence on show the whole index. */
   completeSequence = 0
-  /** false while the record waits for the data format that it needs. */
+  /** Whether the record is written. It is false while the record waits for the data format that it needs. */
   isStored = true
-  /** It changes with each write to the space. */
+  /** A number that changes with each write to the space. A bulk load uses it to notice that it is outdated. */
   writes = 0
   readonly orphanGc: IndexOrphanGc
   readonly #runner: StepRunner
   #ready: Promise<void> | undefined
   #hasReported = false
-  /** Is set while the index is suspended. */
+  /** The way to ask the owner again. It is set while the index is suspended. */
   #retry: Retry | undefined
-  /** Only for an index that another thread or process maintains. */
+  /** Whether the mark 'swept' is set. It is updated only if another thread or process maintains the index. */
   #isMarkedOrphanFree = true
 
   constructor(store: IndexStore, space: KnownSpace, record: IndexRecord, definition: Definition) {
@@ -83,13 +83,13 @@ export class LiveIndex implements StoredIndex {
     return this.#retry !== undefined
   }
 
-  /** `built`, but a suspended index asks the owner again. */
+  /** Returns `built`. A suspended index first asks the owner again. */
   whenBuilt(): Promise<void> {
     if (this.#retry !== undefined && this.failure === undefined) this.#await(this.#retry.again(), this.#retry)
     return this.built
   }
 
-  /** `built`, but it also rejects if a unique index has duplicates. */
+  /** A promise like `built`, which also rejects if a unique index has duplicates. */
   get ready(): Promise<void> {
     const built = this.whenBuilt()
     if (this.#ready === undefined) {
@@ -100,7 +100,7 @@ export class LiveIndex implements StoredIndex {
     return this.#ready
   }
 
-  /** Takes a repeated declaration with the same terms. The next use of `ready` looks for duplicates again. */
+  /** Accepts a repeated declaration with the same terms. The next use of `ready` looks for duplicates again. */
   redeclare(definition: Definition): void {
     this.definition = definition
     if (this.#hasReported) this.#ready = undefined
@@ -170,7 +170,7 @@ export class LiveIndex implements StoredIndex {
     this.#reportFailure()
   }
 
-  /** In a shared database: lets reads wait for `building`, which calls `adopt`. */
+  /** Makes reads wait for the owner of a shared database to build the index. `building` calls `adopt` at its end. */
   awaitOwner(building: Promise<void>, retry: Retry): void {
     this.#await(building, retry)
     this.#reportFailure()

@@ -16,18 +16,22 @@ import type { IndexStore } from './store.ts'
 
 type OpenIndex = StoredIndex & { readonly store: IndexStore; readonly space: KnownSpace }
 
-/** A deleted range; without a snapshot, the whole index. */
+/**
+ * A deleted range to sweep, with a snapshot from before the delete. A task without a snapshot sweeps the whole index.
+ */
 interface Task {
   readonly span: Span
   readonly snapshot?: Snapshot
 }
 
-/** Closing the database waits for this many deleted entries, which spares the next open a pass over the whole index. */
+/**
+ * The most deleted entries that are swept while the database closes. That spares the next open a sweep of the index.
+ */
 const closingEntriesMax = 50_000
 const wholeIndex: Task = { span: everything }
 
 export class IndexOrphanGc {
-  /** Resolves when the orphan GC has ended, whether it has succeeded or not; undefined if it is not running. */
+  /** A promise that resolves when the orphan GC has ended, even after an error; undefined if it is not running. */
   running: Promise<void> | undefined
   readonly #index: OpenIndex
   readonly #runner: StepRunner
@@ -48,7 +52,7 @@ export class IndexOrphanGc {
     return this.#tasks.length === 0
   }
 
-  /** REQUIRES: the delete of the range is not applied yet. */
+  /** Schedules the sweep of a range, and takes its snapshot. REQUIRES: the delete of the range is not applied yet. */
   addRange({ gte, lt }: Range, nowMs: number): void {
     const span = { start: gte === undefined ? '' : textOf(gte), end: lt && textOf(lt) }
     const { engine, pins } = this.#index.store.context

@@ -15,15 +15,15 @@ export interface AheadRequest {
   readonly span: Span
   readonly reverse: boolean
   readonly snapshot: Snapshot
-  /** At most `aheadEntriesMax`. */
+  /** The number of entries to read, at most `aheadEntriesMax`. */
   readonly limit: number
-  /** true: ASCII values are returned as strings. */
+  /** Whether ASCII values are returned as strings. */
   readonly asText: boolean
 }
 
 export const aheadEntriesMax = 64
 
-// Each page is converted before the next native call, so all reads share these buffers.
+// The buffers of the native call. All reads share them, because each page is converted before the next call.
 const keys = Buffer.allocUnsafeSlow(16 << 10)
 const primaries = Buffer.allocUnsafeSlow(16 << 10)
 const values = Buffer.allocUnsafeSlow(aheadEntriesMax * slabValueBytesMax)
@@ -31,8 +31,8 @@ const sizes = new Uint32Array(2 * aheadEntriesMax)
 const answers = new Int32Array(aheadEntriesMax)
 
 /**
- * Returns undefined if the first entry needs the disk, is very long, or follows many deleted ones. REQUIRES: the writes
- * that the snapshot shows are applied.
+ * Reads a page with its values. Returns undefined if the first entry needs the disk, is very long, or follows many
+ * deleted ones. REQUIRES: the writes that the snapshot shows are applied.
  */
 export function pageAhead({ store, record }: LiveIndex, request: AheadRequest): IndexPage | undefined {
   const { span, snapshot, asText } = request
@@ -61,7 +61,8 @@ export function pageAhead({ store, record }: LiveIndex, request: AheadRequest): 
   return { entries, rest: isLast ? undefined : beyond(span, (entries.at(-1) as IndexEntry)[0], request.reverse) }
 }
 
-// Primary keys and values reach the user, so each is a string of its own. A substring would keep the whole page alive.
+// Converts the buffers to entries. The user gets primary keys and values, so each is a string of its own: a substring
+// would keep the whole page alive.
 function entriesOf(count: number, asText: boolean, slabs: Slabs): IndexEntry[] {
   let keysBytes = 0
   for (let i = 0; i < count; i++) keysBytes += sizes[2 * i] as number

@@ -15,7 +15,7 @@ export type Decoded = [key: unknown, value: unknown]
 export class ReadEntry implements Document {
   readonly kind = 'value'
   readonly key: string
-  /** Reads do not need it. */
+  /** The expiry is left out, because reads do not need it. */
   readonly expiresAt = undefined
   readonly #stored: Stored
   readonly #encodings: Encodings
@@ -58,7 +58,7 @@ export class ReadEntry implements Document {
     return this.#decoded
   }
 
-  /** Returns undefined unless the function can use the decoded entry. */
+  /** Returns the terms that a function gives the decoded entry; undefined if the entry is not decoded as it needs. */
   termsByFunction(definition: Definition): ReadonlySet<string> | undefined {
     const { keyEncoding, valueEncoding } = definition.encodings
     const isAlike = valueEncoding === this.#encodings.valueEncoding && keyEncoding === this.#encodings.keyEncoding
@@ -66,7 +66,7 @@ export class ReadEntry implements Document {
     return decoded && definition.termsOfDecoded(this.key, decoded[1], decoded[0])
   }
 
-  // The definition decides what bytes mean that do not fit.
+  // Returns the decoded entry; undefined if the bytes do not fit the encodings. The caller then reads the bytes itself.
   #decodedIfFitting(): Decoded | undefined {
     try {
       return this.decoded()

@@ -35,7 +35,7 @@ import {
 import { aheadEntriesMax, pageAhead } from './read-ahead.ts'
 import { type Decoded, decodeHash, ReadEntry } from './read-entry.ts'
 
-/** Where a read is called: on a space, or in a transaction on it. */
+/** The place where a read is called: a space, or a transaction on it. */
 export interface Scope {
   readonly space: Accessible
   readonly indexed: IndexedSpace
@@ -46,11 +46,11 @@ export interface Scope {
 interface ReaderOptions {
   readonly snapshot?: Snapshot | undefined
   readonly signal?: AbortSignal | undefined
-  /** Default: those of the scope. */
+  /** The encodings of the result. Default: those of the scope. */
   readonly encodings?: Encodings
 }
 
-/** Begins the message of VARVE_ABORTED. */
+/** The subject in the message of VARVE_ABORTED. */
 export const theRead = 'The read'
 
 const firstPageEntries = 16
@@ -68,16 +68,18 @@ export class LocalReader implements QueryReader {
   readonly #space: number
   readonly #encodings: Encodings
   readonly #readsHashes: boolean
-  /** The sub-entries with those that the transaction has written. */
+  /** A source of sub-entries that also shows those that the transaction has written. */
   readonly #subEntries: Source | undefined
-  /** Created for the first value that was not read ahead. */
+  /** The source of the snapshot. It is created on first use, because values that were read ahead do not need it. */
   #source: IndexSource | undefined
   #hashes: WeakMap<Document, Decoded> | undefined
   readonly #release: (() => void) | undefined
   readonly #ownsSnapshot: boolean
   readonly #indexes: readonly { readonly live: LiveIndex; readonly id: number }[]
 
-  /** Without a snapshot in the options, it reads the state at the call, or at the end of the last build. */
+  /**
+   * Waits until the indexes are built, and opens a reader. Without a given snapshot, it reads the state of that moment.
+   */
   static async open(scope: Scope, indexes: readonly LiveIndex[], options: ReaderOptions): Promise<LocalReader> {
     const { indexed, transaction } = scope
     const { store, space } = indexed
@@ -262,7 +264,9 @@ export class LocalReader implements QueryReader {
     return (definition.keysOf && (document as ReadEntry).termsByFunction(definition)) ?? attribute.termsOf(document)
   }
 
-  /** The key and the value in the encodings of the call. For a hash it throws a CacheMiss until all fields are read. */
+  /**
+   * Returns the key and value in the encodings of the call. For a hash it throws a CacheMiss until all fields are read.
+   */
   decoded(document: Document): Decoded {
     if (document instanceof ReadEntry) return document.decoded()
     const hashes = this.#hashes ?? new WeakMap<Document, Decoded>()
@@ -282,7 +286,8 @@ export class LocalReader implements QueryReader {
 const coverHashes = (indexes: readonly LiveIndex[]): boolean =>
   indexes.some(({ definition }) => definition.coversHashes)
 
-// The ranges of an index prove nothing once it is dropped or outdated, so the commit also checks its mark.
+// Adds the mark 'complete' to the read set, because the ranges of an index prove nothing once it is dropped or
+// outdated.
 function noteIndex(attempt: Attempt, live: LiveIndex): void {
   const { id, name } = live.record
   attempt.check()

@@ -16,10 +16,12 @@ import type { IndexStore } from './store.ts'
 const firstKeys = 16
 const probes = 12
 const keptEntriesMin = 8
-/** The comparison blocks the event loop, so it ends after this much of long values. */
+/** The size of values after which a sample ends, because the comparison blocks the event loop. */
 const bytesMax = 1 << 20
 
-/** A program may declare an index again for each lookup, so the sample for that is kept, and shrinks with each use. */
+/**
+ * The last sample of each index. A program may declare it for each lookup, so the sample is kept and shrinks with use.
+ */
 const keptSamples = new WeakMap<LiveIndex, { document: Document; terms: ReadonlySet<string> }[]>()
 
 /** Whether the index has the terms of the sampled entries, and with `isOrphanFree` only those. */
@@ -75,7 +77,7 @@ function* entriesOf(store: IndexStore, space: number, nowMs: number): Generator<
   }
 }
 
-// The first and last keys, and those around the middle of the gap between them. Each probe splits a gap in two.
+// Returns the first and last keys, and those around the middle of the gap between them. Each probe splits a gap in two.
 function keysOf(store: IndexStore, space: number): Set<string> {
   const sample = new Set<string>()
   const read = (span: Span, reverse: boolean, limit: number): string | undefined => {
@@ -98,7 +100,7 @@ function keysOf(store: IndexStore, space: number): Set<string> {
   return sample
 }
 
-// REQUIRES: low < high. The result is above `low` and at most `high`.
+// Returns a key above `low` and not above `high`. REQUIRES: low < high.
 function between(low: string, high: string): string {
   let at = 0
   while (low[at] === high[at]) at++

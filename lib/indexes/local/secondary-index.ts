@@ -66,7 +66,7 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
     }
   }
 
-  // Both reads happen in one turn, so they need no snapshot. Returns `diskNeeded` if an iterator has to answer.
+  // Looks a key up without waiting, or returns `diskNeeded`. Both reads happen in one turn, so they need no snapshot.
   #getNow(key: unknown): unknown {
     const live = this.#live
     const { store } = live
@@ -82,7 +82,7 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
     return live.spaceReader.get(primary as string | Buffer, valueEncoding, -1, 0, tiers.noWait) ?? diskNeeded
   }
 
-  // Returns undefined for a key that is not valid, which the iterator explains.
+  // Returns the term of an index key; undefined if the key is not valid. An iterator then reports the error.
   #termOf(key: unknown): string | Buffer | undefined {
     try {
       this.#live.definition.checkWanted(key)
@@ -92,7 +92,8 @@ export class IndexReads<Key = string, Value = string, Wanted = IndexKey> {
     }
   }
 
-  // A string is cheaper than a Buffer. It has the same bytes unless it has the replacement character.
+  // Returns the primary key of a term. It prefers a string, which is cheaper than a Buffer, and which has the same
+  // bytes unless it contains the replacement character.
   #holderOf(term: string | Uint8Array): unknown {
     const { indexReader } = this.#live
     if (this.#scope.encodings.keyEncoding.isText) {

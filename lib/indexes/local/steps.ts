@@ -21,7 +21,7 @@ const stepUnitsMax = 2_500
 /** The cost of a step in point reads. */
 const stepWeight = 256
 
-/** The function of an index may take any time, so a step also ends by the clock. */
+/** A counter whose slice also ends by the clock, because the function of an index may take any time. */
 class TimedCounter implements WorkCounter {
   readonly #counter = new SliceCounter(stepUnitsMax)
   #startMs = timers.monotonicMs()
@@ -66,13 +66,17 @@ export class StepRunner {
     }
   }
 
-  // A long request of a server derives on a snapshot, which a step would make outdated. But it may wait for this build.
+  // Whether steps have to wait for a long request of a server. That request derives its index entries on a snapshot,
+  // which a step would make outdated. Steps continue if writes wait for a build in this space, because the request may
+  // be among them.
   get #isPaused(): boolean {
     const { orphanGc, spaces, isClosed } = this.store.context
     return orphanGc.isPaused?.() === true && !isClosed && spaces.blocked.guardOf([this.#space]) === undefined
   }
 
-  /** Runs a step, again after a CacheMiss. With a `load`, its operations are added to that instead of being written. */
+  /**
+   * Runs a step, and repeats it after a CacheMiss. With a `load`, the writes of the step go to that and not to the log.
+   */
   async write<Result>(step: Step<Result>, load?: TableLoad): Promise<Result> {
     const { writer, turn } = this.store.context
     for (let fetches = 0; ; fetches++) {

@@ -28,11 +28,13 @@ import { beyond, type Span } from '../model/spans.ts'
 export interface IndexContext extends LoadContext, Omit<SourceContext, 'settings'> {
   readonly turn: Turn
   readonly pins: Pins
-  /** The running passes of the orphan GC, for which closing waits. */
+  /** The running background work, for which closing waits. */
   readonly orphanGcPasses: Set<Promise<void>>
   readonly skipsUnbuiltIndexes: boolean
   readonly emit: Emit
-  /** It is paused while a server holds its write lock. */
+  /**
+   * The orphan GC of collections. It is paused while a server holds its write lock, and the steps of indexes are too.
+   */
   readonly orphanGc: { readonly isPaused: (() => boolean) | undefined }
   readonly dataFormat: DataFormat
   prepareFormat(format: DataFormat): Promise<void>
@@ -44,19 +46,19 @@ export interface Scan {
   readonly space: number
   readonly span: Span
   readonly reverse?: boolean
-  /** false: the values are not read. */
+  /** Whether the values are read. Default: true. */
   readonly values?: boolean
-  /** true: includes the heads of collections. REQUIRES: `values` is false. */
+  /** Whether the heads of collections are included. REQUIRES: `values` is false. */
   readonly collections?: boolean
-  /** Default: the latest state. */
+  /** The snapshot to read. Default: the latest state. */
   readonly snapshot?: Snapshot
-  /** Entries that have expired by this time are left out. Default: the time of the snapshot, or the present. */
+  /** The time by which entries count as expired. Default: the time of the snapshot, or the present. */
   readonly timeMs?: number
 }
 
 export type Pair = [key: string, value: string]
 
-/** In the library, the number of a space is its id. */
+/** The numbers of spaces in the sources of the library, where the number of a space is its id. */
 export const byIds = { system: systemSpace, entriesOf: (id: number): number => id }
 
 const latin1 = { name: 'latin1', encode: bytesOf, decode: textOf }
@@ -73,7 +75,7 @@ export class IndexStore {
     this.#checkOpen = checkOpen
   }
 
-  /** false if another thread or process maintains the indexes. */
+  /** Whether this thread maintains the indexes. */
   get isWriter(): boolean {
     const { readOnly, attach } = this.context.settings
     return !readOnly && !attach
@@ -84,7 +86,9 @@ export class IndexStore {
     return this.context.entries.get(space, bytesOf(key), -1, nowMs, tiers.mayBlock, true) as StoredEntry | undefined
   }
 
-  /** The documents of a space, at a snapshot or in the latest state. REQUIRES: the writes that it shows are applied. */
+  /**
+   * Returns a source for a space, at a snapshot or in the latest state. REQUIRES: the writes that it shows are applied.
+   */
   sourceOf(documents: number, mayBlock: boolean, snapshot?: Snapshot): IndexSource {
     const { system, entriesOf } = byIds
     const mode = mayBlock ? 'blocking' : undefined
@@ -107,7 +111,7 @@ export class IndexStore {
     return source.count(space, range).finally(() => source.close())
   }
 
-  /** `page` that blocks if the disk is needed. REQUIRES: earlier writes are applied. */
+  /** Returns the first entries of a scan, and blocks if the disk is needed. REQUIRES: earlier writes are applied. */
   pageNow(scan: Scan, limit: number): Pair[] {
     return [...this.#iterator(scan, limit)]
   }
@@ -117,7 +121,7 @@ export class IndexStore {
     return { space, start: bytesOf(start), end: end === undefined ? null : bytesOf(end), nowMs, entriesMax }
   }
 
-  /** The value of the first entry whose key begins with a term, or `diskNeeded`. REQUIRES: earlier writes are applied. */
+  /** Returns the value of the first entry with a term, or `diskNeeded`. REQUIRES: earlier writes are applied. */
   firstValue(space: number, term: string | Uint8Array): string | Buffer | undefined | typeof diskNeeded {
     const { engine, time } = this.context
     const value = attempt(() => native.firstValue(engine, space, term, time.now()))
@@ -125,13 +129,13 @@ export class IndexStore {
     return value === missing ? undefined : diskNeeded
   }
 
-  /** An index entry that is left over from a deleted range may refer to a head, which this reader does not see. */
+  /** Returns a reader of a space. It skips heads, because an orphan may refer to a key that has become a collection. */
   reader(space: number): Reader {
     const { engine, slabs, time } = this.context
     return new Reader({ engine, space, slabs, clock: time.now, skipsHeads: true })
   }
 
-  /** REQUIRES: the writes that the snapshot shows are applied, as they are after `page`. */
+  /** Reads one value. REQUIRES: the writes that the snapshot shows are applied, as they are after `page`. */
   get(usual: Reader, key: string, encoding: Encoding, snapshot?: Snapshot): Promise<unknown> {
     const reader = snapshot?.engine === undefined ? usual : usual.on(snapshot.engine)
     const [bytes, sequence, nowMs] = [isAscii(key) ? key : bytesOf(key), snapshot?.check() ?? -1, snapshot?.timeMs ?? 0]

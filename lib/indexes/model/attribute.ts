@@ -4,28 +4,36 @@ import type { Document } from './document.ts'
 import type { Span } from './spans.ts'
 import type { VectorOptions } from './vector.ts'
 
-/** Its functions may throw a CacheMiss. REQUIRES, for all of them: the index covers the document. */
+/** An attribute of an index. Its functions may throw a CacheMiss. REQUIRES: the index covers the document. */
 export interface Attribute {
   readonly name: string
-  /** It begins each term, and no prefix of another attribute. Empty if the index has only this attribute. */
+  /**
+   * The first bytes of each term. No other prefix begins with them. An index with one attribute has an empty prefix.
+   */
   readonly prefix: string
-  /** The only term of a document with a vector is the prefix. */
+  /** Returns the terms of a document. For a vector, the only term is the prefix. */
   termsOf(document: Document): ReadonlySet<string>
-  /** When the document loses these terms. */
+  /** Returns the time at which the terms of the document expire. */
   expiryOf(document: Document): number | undefined
-  /** A document with several terms also has the prefix and the byte 255 as a term, so ranges can be counted by keys. */
+  /**
+   * Whether a document with several terms gets one more: the prefix and the byte 255. A count of a range uses it to
+   * find the documents that it has counted more than once.
+   */
   readonly marksSeveral?: true
   readonly vector?: VectorOptions
-  /** The value of the index entry: 32-bit floats. */
+  /** Returns the vector of the document as 32-bit floats, which is the value of its index entry. */
   vectorOf?(document: Document): Uint8Array | undefined
 }
 
-/** What an index has, and of which documents. */
+/** The attributes of an index, and the documents that it covers. */
 export interface Coverage {
   readonly attributes: readonly Attribute[]
-  /** They are sorted and disjoint. */
+  /** The ranges of keys that the index covers, sorted and disjoint. */
   readonly keys: readonly Span[]
-  /** It tests the key too. The answer must not change when a field expires, because no write would notice that. */
+  /**
+   * Whether the index covers the document and its key. The answer must not change when a field expires, because no
+   * write would update the index.
+   */
   covers(document: Document): boolean
 }
 

@@ -10,7 +10,7 @@ import type { StoredIndex } from './stored-index.ts'
 
 const limits = { entriesMax: 64, bytesMax: 2 ** 20 }
 
-/** The records of all spaces, with those of indexes by function. */
+/** Returns the records of the indexes of all spaces, including those by function. */
 export function recordsIn(source: Source, system: number): IndexRecord[] {
   const records: IndexRecord[] = []
   for (let rest: PageRange | undefined = rangeOfPrefix(bytesOf(recordPrefix)); rest !== undefined; ) {
@@ -24,7 +24,7 @@ export function recordsIn(source: Source, system: number): IndexRecord[] {
 export const markIn = (source: Source, system: number, id: number, mark: Mark): Buffer | undefined =>
   source.get(system, bytesOf(markKey(id, mark)), true)?.value
 
-/** Undefined if the index is complete or outdated. */
+/** Returns the state of the build; undefined if the index is complete or outdated. */
 export function buildStateIn(source: Source, system: number, id: number): BuildState | undefined {
   const value = markIn(source, system, id, 'build')
   const state = value && (jsonOf(value) as BuildState | undefined)
@@ -35,7 +35,7 @@ export function buildStateIn(source: Source, system: number, id: number): BuildS
 export const isOutdatedIn = (source: Source, system: number, id: number): boolean =>
   (markIn(source, system, id, 'complete') ?? markIn(source, system, id, 'build')) === undefined
 
-/** The indexes of all spaces, except those by function. It reuses the definitions of an `earlier` result. */
+/** Returns the indexes of all spaces, except those by function. It reuses the definitions of an `earlier` result. */
 export function readCatalog(source: Source, system: number, earlier: readonly StoredIndex[] = []): StoredIndex[] {
   const known = new Map(earlier.map(({ record, definition }) => [record.id, definition]))
   return recordsIn(source, system).flatMap((record) => {

@@ -14,7 +14,7 @@ export interface FieldDeclaration {
   readonly fields: IndexFields
   readonly unique?: boolean
   readonly version?: string | number
-  /** The index also covers hashes. Their values are text, or with 'json' what that encoding stores. */
+  /** Whether the index also covers hashes. With true their values are text, and with 'json' they are JSON. */
   readonly hashes?: true | 'json'
   /** The fields whose text in a hash is read as a number. */
   readonly numeric?: readonly string[]
@@ -25,7 +25,7 @@ export type Declaration = FieldDeclaration | { readonly schema: Schema }
 
 const fieldOptions = ['hashes', 'numeric', 'vector'] as const
 
-/** The data format that a directory needs before it stores the record. Undefined stands for a function. */
+/** Returns the data format that a directory needs for the record. An index by function has no declaration. */
 export function formatOfDeclaration(declaration: Declaration | undefined): DataFormat {
   if (declaration === undefined) return 1
   return 'schema' in declaration || declaration.hashes !== undefined || declaration.vector !== undefined ? 4 : 1
@@ -53,7 +53,7 @@ export function checkFunctionOptions(name: string, options: IndexOptions): void 
     throw invalid(`The option ${option} of the index '${name}' needs a field in place of the function.`)
 }
 
-/** Checks the arguments of `index`. Arguments with the same meaning give the same JSON. */
+/** Checks the arguments of `index`, and returns their declaration. Equivalent arguments give the same JSON. */
 export function declarationOf(
   name: string,
   fields: IndexFields,
@@ -86,7 +86,7 @@ export function declarationOf(
   }
 }
 
-/** `declarationOf` for a declaration that comes from a record or from a client. */
+/** Checks a declaration that comes from a record or from a client, as `declarationOf` does. */
 export function checkedDeclaration(name: string, { fields, hashes, ...others }: FieldDeclaration): FieldDeclaration {
   const kind = hashes === true ? 'utf8' : 'json'
   return declarationOf(

@@ -27,7 +27,7 @@ import type { IndexFields, IndexKeys, IndexOptions } from './types.ts'
 
 export type KeysOf = (value: unknown, key: unknown) => IndexKeys
 
-/** A declaration does not look at keys, so their encoding does not matter. */
+/** The encodings of an index by field or a schema. Neither decodes keys, so the key encoding does not matter. */
 export const fieldEncodings: Encodings = {
   keyEncoding: keyEncodingOf('buffer'),
   valueEncoding: valueEncodingOf('json')
@@ -40,11 +40,11 @@ export const isRefusal = (error: unknown): error is Error =>
 
 export class Definition implements Coverage {
   readonly name: string
-  /** Undefined for an index by function. */
+  /** The stored declaration; undefined for an index by function. */
   readonly declaration: Declaration | undefined
-  /** Only for an index by field. */
+  /** The fields of an index by field; undefined for other indexes. */
   readonly fields: IndexFields | undefined
-  /** Only for an index by function. */
+  /** The function of an index by function; undefined for other indexes. */
   readonly keysOf: KeysOf | undefined
   readonly isUnique: boolean
   readonly version: IndexOptions['version']
@@ -55,10 +55,10 @@ export class Definition implements Coverage {
   readonly attributes: readonly Attribute[]
   readonly keys: readonly Span[] = [everything]
   readonly #schema: Coverage | undefined
-  /** The last terms of a single string. The entries that a read of an index meets often share their key. */
+  /** The last index key that was a single string, with its terms. Neighbouring entries of an index often share it. */
   #last: { readonly key: string; readonly primaryBytes: number; readonly terms: ReadonlySet<string> } | undefined
 
-  /** Throws if a declaration by field is not valid. */
+  /** Returns the definition of a declaration. It throws if a declaration by field is not valid. */
   static of(name: string, declaration: Declaration, onProgress?: IndexOptions['onProgress']): Definition {
     const reporting = onProgress === undefined ? {} : { onProgress }
     if ('schema' in declaration) return new Definition(name, declaration, reporting, fieldEncodings)
@@ -66,7 +66,7 @@ export class Definition implements Coverage {
     return new Definition(name, checked, { ...checked, ...reporting }, fieldEncodings)
   }
 
-  /** From the arguments of `space.index`. */
+  /** Returns the definition for the arguments of `space.index`. */
   static declared(name: string, source: KeysOf | IndexFields, options: IndexOptions, encodings: Encodings): Definition {
     if (typeof source !== 'function')
       return new Definition(
@@ -121,17 +121,17 @@ export class Definition implements Coverage {
     return document.key.length <= schemaKeyBytesMax && this.#schema.covers(document)
   }
 
-  /** The attribute to which a term or the key of an index entry belongs. */
+  /** Returns the attribute to which a term or the key of an index entry belongs. */
   attributeAt(term: string): Attribute | undefined {
     return this.attributes.find(({ prefix }) => term.startsWith(prefix))
   }
 
-  /** A primary key as it appears in a message. */
+  /** Formats a primary key for a message. */
   shownKey(primary: string): string {
     return shownKey(bytesOf(primary), this.encodings.keyEncoding)
   }
 
-  /** The terms of a value that the caller has decoded with `encodings`. REQUIRES: it is an index by function. */
+  /** Returns the terms of a value that was decoded with `encodings`. REQUIRES: this is an index by function. */
   termsOfDecoded(primary: string, value: unknown, key: unknown): ReadonlySet<string> {
     try {
       return this.#termsOf(primary, listOf((this.keysOf as KeysOf)(value, key)))
@@ -196,7 +196,7 @@ export class Definition implements Coverage {
   }
 }
 
-/** A schema leaves out a key that has no room beside a term. */
+/** The longest key that a schema covers. A longer one would leave no room for the term in the key of an index entry. */
 const schemaKeyBytesMax = keyBytesMax - 1024
 
 const isOfRead = (error: unknown): boolean =>

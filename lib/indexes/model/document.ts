@@ -14,36 +14,39 @@ export interface IndexSource {
   readonly source: Source
   readonly documents: number
   readonly system: number
-  /** The space of the entries of the index with this id. */
+  /** Returns the space that has the entries of the index with this id. */
   entriesOf(id: number): number
 }
 
 export interface Field {
   readonly value: Buffer
-  /** When the field expires, by itself or with its key. */
+  /** The time at which the field expires, by itself or with its key. */
   readonly expiresAt: number | undefined
 }
 
-/** The reads of a hash may throw a CacheMiss, and can be repeated after it. */
+/** A value or a hash at a key. A read of a hash may throw a CacheMiss, and can be repeated after it. */
 export interface Document {
-  /** As latin1 text. */
+  /** The key, as latin1 text. */
   readonly key: string
   readonly kind: 'value' | 'hash'
-  /** A hash also expires with its last field. */
+  /** The time at which the key expires. A hash also expires with its last field. */
   readonly expiresAt: number | undefined
   /** The value, or the head of the hash. */
   readonly bytes: Buffer
   /** The length of `bytes`, and of the fields that were read. */
   readonly size: number
-  /** Undefined for a hash, and for a value that is not JSON. All callers share the result. It may throw a DocumentTooLarge. */
+  /**
+   * Returns the parsed value, which all callers share; undefined for a hash, and for a value that is not JSON. It may
+   * throw a DocumentTooLarge.
+   */
   json(): unknown
-  /** Undefined if the field is missing or has expired, and for a value. */
+  /** Returns a field of a hash; undefined if the field is missing or has expired, or if the document is a value. */
   field(name: string): Field | undefined
 }
 
 const unparsed = Symbol('unparsed')
 
-/** Undefined if the text is not JSON. */
+/** Parses JSON. Returns undefined if the text is not JSON. */
 export function jsonOf(bytes: Buffer): unknown {
   try {
     return mayBeJson(bytes[0]) ? parseJson(bytes.utf8Slice(0, bytes.length)) : undefined
@@ -52,7 +55,7 @@ export function jsonOf(bytes: Buffer): unknown {
   }
 }
 
-/** `jsonOf` for the value or a field at a key. It throws a DocumentTooLarge. */
+/** Parses the value or a field at a key, as `jsonOf` does. It throws a DocumentTooLarge if the heap is too small. */
 export function boundedJsonOf(key: string, bytes: Buffer): unknown {
   checkJsonSize(key, bytes)
   return jsonOf(bytes)
@@ -89,7 +92,9 @@ export class ValueDocument implements Document {
   }
 }
 
-/** Each write asks for the same few fields. A query may ask for any, so the cache is bounded. */
+/**
+ * The bytes of recent field names. Writes ask for the same few, but a query may ask for any, so the cache is bounded.
+ */
 const names = new Map<string, Buffer>()
 const namesMax = { count: 1024, length: 256 } as const
 
@@ -107,7 +112,9 @@ export class HashDocument implements Document {
   readonly key: string
   readonly bytes: Buffer
   readonly expiresAt: number | undefined
-  /** A read of a field has found parts of the hash missing, as during its move between shards. The field counts as missing. */
+  /**
+   * Whether a read has found parts of the hash missing, as during a move between shards. Its field counts as missing.
+   */
   isDamaged = false
   size: number
   readonly #at: Pick<IndexSource, 'source' | 'system'>
@@ -124,7 +131,7 @@ export class HashDocument implements Document {
     this.#entry = entry
   }
 
-  /** For reading all fields with `scan`. It counts no work, so the caller has to end its slices. */
+  /** Returns the stored hash, for a scan of all fields. It counts no work, so the caller has to end its own slices. */
   hash(): StoredHash {
     this.#hash ??= new StoredHash(readOnlyStore(this.#at), bytesOf(this.key), this.#entry)
     return this.#hash
@@ -152,7 +159,10 @@ export class HashDocument implements Document {
   }
 }
 
-/** Other collections and paged strings are no documents. REQUIRES: the entry was read with its value. */
+/**
+ * Returns the document of an entry; undefined for a paged string, and for a collection that is not a hash. REQUIRES:
+ * the entry was read with its value.
+ */
 export function documentOf(
   at: Pick<IndexSource, 'source' | 'system'>,
   key: string,

@@ -9,7 +9,7 @@ import { boundedJsonOf, type Document, earlier } from './document.ts'
 import type { IndexKey } from './types.ts'
 import { type VectorOptions, vectorOfBytes, vectorOfJson } from './vector.ts'
 
-/** Arrays in several columns multiply the keys of an entry. */
+/** The most index keys that one entry may have in an index of several columns, where arrays multiply them. */
 const combinationsMax = 10_000
 const decimal = /^[-+]?(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?$/i
 
@@ -18,7 +18,7 @@ class Column {
   readonly #path: readonly string[]
   readonly #isJson: boolean
   readonly #isNumeric: boolean
-  /** In a hash with JSON values, the rest of the path leads into the value of this field. */
+  /** The name of the field in a hash. If its value is JSON, the rest of the path leads into that value. */
   readonly #field: string
 
   constructor(field: string, { hashes, numeric }: FieldDeclaration) {
@@ -62,7 +62,7 @@ class Column {
   }
 }
 
-/** The index keys of a document, and when it loses them. */
+/** Computes the index keys of a document, and the time at which they expire. */
 export interface KeySource extends Pick<Attribute, 'expiryOf'> {
   keysOf(document: Document): readonly unknown[]
 }

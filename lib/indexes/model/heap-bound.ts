@@ -5,17 +5,19 @@ import { VarveError } from '../../base/errors.ts'
 import { bytesOf } from '../../base/key-text.ts'
 import { shownKey } from '../../bytes/explained.ts'
 
-/** An index refuses the document. */
+/** The error with which an index refuses a document that does not fit the heap. */
 export class DocumentTooLarge extends VarveError {}
 
 const costs = { term: 512, splitCharacter: 16, element: 16, member: 48, container: 64 } as const
-/** Any heap has room for this, so usual documents do not ask for its size. */
+/** A size for which every heap has room. Below it, the size of the heap is not looked up. */
 const harmlessBytes = 4 * 2 ** 20
 const [quote, backslash, comma, colon, openArray, openObject, closeArray, closeObject] = bytesOf('"\\,:[{]}')
 
 let bytesMax: number | undefined
 
-/** A write holds the old and the new document, so each gets a quarter of the heap. */
+/**
+ * Whether a document may take so many bytes. A write holds the old and the new one, so each gets a quarter of the heap.
+ */
 function fits(bytes: number): boolean {
   if (bytes <= harmlessBytes) return true
   bytesMax ??= process.getBuiltinModule('node:v8').getHeapStatistics().heap_size_limit / 4
@@ -33,7 +35,7 @@ export function checkTermCount(key: string, count: number): void {
   if (!fits(count * costs.term)) refuse(key, 'too many index keys')
 }
 
-/** For texts that are split into words or tags. */
+/** Throws if a text is too long to be split into words or tags. */
 export function checkTextLength(key: string, length: number): void {
   if (!fits(length * costs.splitCharacter)) refuse(key, 'too much text')
 }
@@ -42,7 +44,7 @@ export function checkJsonSize(key: string, json: Buffer): void {
   if (!fits(json.length * costs.container) && !parsedFits(json)) refuse(key, 'too many JSON values')
 }
 
-// A parser does not get beyond the first whole value.
+// Whether the parsed JSON fits the heap. Only the first whole value counts, because a parser stops after it.
 function parsedFits(json: Buffer): boolean {
   let [bytes, depth] = [0, 0]
   for (let at = 0; at < json.length; at++) {

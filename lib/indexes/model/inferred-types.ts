@@ -30,7 +30,9 @@ type KeyAt<Type, Field> = unknown extends Type
 
 type Source<Key, Value> = Path<Value> | readonly Path<Value>[] | ((value: Value, key: Key) => IndexKeys)
 
-/** The type of the values says nothing about the fields of hashes. */
+/**
+ * The declaration of an index that covers hashes. Any field is allowed, because the type of values does not list them.
+ */
 export type HashesDeclaration = IndexOptions & { readonly on: IndexFields; readonly hashes: true }
 
 /** For each name of an index: its field, fields or function, or an object that has them in `on` beside the options. */

@@ -8,7 +8,7 @@ import { formatOfDeclaration } from './declaration.ts'
 import { jsonOf } from './document.ts'
 import { type IndexRecord, recordPrefix } from './records.ts'
 
-/** Each record with a declaration contains this text. Searching for it is much faster than decoding the operations. */
+/** A text that each record with a declaration contains. A search for it is much faster than decoding the operations. */
 const telltale = bytesOf('definition":{"')
 
 export function formatOfRecords(payload: Uint8Array): DataFormat {

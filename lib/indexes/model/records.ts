@@ -40,11 +40,11 @@ export interface IndexRecord {
   readonly space: string
   readonly spaceId: number
   readonly name: string
-  /** Changes when the index entries have to be built again. */
+  /** A hash of the declaration or function. If it changes, the index has to be built again. */
   readonly fingerprint: string
-  /** Missing for an index by function. */
+  /** The declaration. An index by function has none. */
   readonly definition?: Declaration
-  /** Only for an index by function. Use `isStoredAsUnique` to read it. */
+  /** Whether an index by function is unique. Older records lack it, so read it with `isStoredAsUnique`. */
   readonly unique?: true
   readonly duplicates?: 'found' | 'removed'
 }
@@ -53,15 +53,15 @@ export interface Progress {
   /** The number of keys that the build has visited. It may exceed `total`, if keys are added meanwhile. */
   readonly done: number
   readonly total?: number | undefined
-  /** Why the build has ended without a complete index. */
+  /** The reason why the build has ended without a complete index. */
   readonly failure?: string | undefined
 }
 
 export interface BuildState extends Progress {
-  /** The keys that are left. The first step sets `end`. */
+  /** The first key that the build has not visited. It continues up to `end`, which its first step sets. */
   readonly next: string
   readonly end?: string
-  /** Why the index has refused a document. It becomes the failure at the end of the build. */
+  /** The reason why the index has refused a document. It becomes the `failure` at the end of the build. */
   readonly refusal?: string | undefined
 }
 
@@ -74,7 +74,7 @@ export const recordPrefix = 'index:'
 export const newBuild: BuildState = { next: '', done: 0 }
 export const markKey = (id: number, mark: Mark): string => `index-${mark}:${id}`
 
-/** Its value is a new Buffer each time, by which a cache recognises a change that is not stored yet. */
+/** Writes the root entry of the catalog. The value is a new Buffer, by which a cache recognises an unstored change. */
 export const touchCatalog = (sink: Sink, system: number): void =>
   sink.put(system, catalogKey, Buffer.from(JSON.stringify({ formatVersion })), undefined, putFlags.shrinking)
 
@@ -96,11 +96,11 @@ export function noteComplete(sink: Sink, system: number, id: number): void {
   put(sink, system, markKey(id, 'complete'), true)
 }
 
-/** Documents have changed without the index, so its build has to begin again. */
+/** Marks an index as outdated: documents have changed without it, so its build has to begin again. */
 export const noteOutdated = (sink: Sink, system: number, id: number): void =>
   deleteMarks(sink, system, id, 'complete', 'build')
 
-/** A sweep has to pass over the whole index, even if one is running. */
+/** Marks an index as having orphans. A sweep has to pass over all of it, even if one is already running. */
 export const noteOrphans = (sink: Sink, system: number, id: number): void =>
   deleteMarks(sink, system, id, 'swept', 'sweep')
 
@@ -134,7 +134,7 @@ export function putNewIndex(sink: Sink, system: number, record: IndexRecord): vo
 export const putRecord = (sink: Sink, system: number, { id, ...record }: IndexRecord): void =>
   put(sink, system, `${recordPrefix}${id}`, record)
 
-/** Writes and returns the changed record. */
+/** Notes in the record that duplicates were found or removed, and returns the changed record. */
 export function noteDuplicates(
   sink: Sink,
   system: number,

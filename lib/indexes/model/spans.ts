@@ -19,11 +19,11 @@ export const boundNames: readonly string[] = ['gt', 'gte', 'lt', 'lte', 'prefix'
 
 export const contains = ({ start, end }: Span, key: string): boolean => key >= start && (end === undefined || key < end)
 
-/** The part of a span that a scan reaches after `key`. */
+/** Returns the part of a span that a scan reaches after `key`. */
 export const beyond = ({ start, end }: Span, key: string, reverse: boolean): Span =>
   reverse ? { start, end: key } : { start: `${key}\0`, end }
 
-/** The keys that both spans have. */
+/** Returns the span of the keys that are in both spans. */
 export const intersection = (a: Span, b: Span): Span => ({
   start: a.start > b.start ? a.start : b.start,
   end: a.end === undefined || (b.end !== undefined && b.end < a.end) ? b.end : a.end
@@ -31,13 +31,13 @@ export const intersection = (a: Span, b: Span): Span => ({
 
 export const isEmpty = ({ start, end }: Span): boolean => end !== undefined && end <= start
 
-/** The keys that consist of `prefix` and a key of the span. */
+/** Returns the span of the keys that consist of `prefix` and a key of the given span. */
 export const prefixed = (prefix: string, { start, end }: Span): Span => ({
   start: prefix + start,
   end: end === undefined ? behind(prefix) : prefix + end
 })
 
-/** The first key after all keys with this prefix. REQUIRES: the prefix has a byte below 255. */
+/** Returns the first key after all keys with this prefix. REQUIRES: the prefix has a byte below 255. */
 export function behind(prefix: string): string {
   let last = prefix.length - 1
   while (prefix[last] === '\xff') last--
@@ -46,17 +46,17 @@ export function behind(prefix: string): string {
 
 const printable = /^[ -~]*$/
 
-/** The term of a string of printable ASCII, without the cost of a buffer; undefined for other keys. */
+/** Returns the term of a string of printable ASCII, without the cost of a buffer; undefined for other keys. */
 export const asciiTermOf = (key: unknown): string | undefined =>
   typeof key === 'string' && printable.test(key) ? `@${key}\0` : undefined
 
-/** The range of a Date reaches this far on both sides of 1970. */
+/** The largest distance of a Date from 1970. */
 const dateMsMax = 8.64e15
-/** Deeper arrays are refused by the encoding 'ordered'. */
+/** The deepest nesting of arrays that the encoding 'ordered' accepts. */
 const depthMax = 64
 
-// A Date stands for its text in JSON, so that it finds the values in which JSON has stored one. That text is in the
-// order of time only for the years 0 to 9999. Other years get texts that sort before and after them.
+// Replaces each Date by its text in JSON, so that it matches the values in which JSON has stored one. That text is in
+// the order of time only for the years 0 to 9999. Other years get texts that sort before and after them.
 function withoutDates(key: unknown, depth = 0): unknown {
   if (typeof key !== 'object' || depth > depthMax) return key
   if (Array.isArray(key)) return key.map((column) => withoutDates(column, depth + 1))
@@ -67,13 +67,13 @@ function withoutDates(key: unknown, depth = 0): unknown {
   return text.startsWith('+') ? `:${text}` : text
 }
 
-/** A term is an index key in the encoding 'ordered'. No term is a prefix of another. */
+/** Returns the term of an index key, which is its form in the encoding 'ordered'. No term is a prefix of another. */
 export const termOf = (key: unknown): string =>
   typeof key === 'number' ? orderedTextOf(key) : (asciiTermOf(key) ?? textOf(termBytesOf(key)))
 
 export const termBytesOf = (key: unknown): Buffer => encodeOrdered(withoutDates(key))
 
-/** The span of the terms that meet all bounds of a range, and of the stored keys that begin with such a term. */
+/** Returns the span of the terms that meet all bounds of a range, and of the stored keys that begin with them. */
 export function termSpanOf(range: IndexRange): Span {
   const { eq, gt, gte, lt, lte, prefix } = range
   if ('eq' in range && eq === undefined) throw invalid('An index key to look for must not be undefined.')
@@ -87,7 +87,7 @@ export function termSpanOf(range: IndexRange): Span {
   return span
 }
 
-/** The span of a range of primary keys. */
+/** Returns the span of a range of primary keys. */
 export function keySpanOf(range: RangeOptions<unknown>, encoding: Encoding): Span {
   const { start, end } = boundsOf(range, encoding)
   return { start: start === null ? '' : textOf(start), end: end === null ? undefined : textOf(end) }

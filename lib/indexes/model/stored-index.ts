@@ -10,11 +10,11 @@ import type { IndexRecord, Progress } from './records.ts'
 export interface StoredIndex {
   readonly record: IndexRecord
   readonly definition: Definition
-  /** No index entry is missing. */
+  /** Whether the index has the entries of all documents. */
   readonly isComplete: boolean
-  /** No index entry is left over from a deleted range. */
+  /** Whether the index has no orphans, which are entries that are left over from a deleted range. */
   readonly isOrphanFree: boolean
-  /** Of the build. An index that has none and is not complete is outdated, and its build begins again. */
+  /** The progress of the build. An index that has none and is not complete is outdated, and its build begins again. */
   readonly progress?: Progress | undefined
 }
 
@@ -22,11 +22,11 @@ export interface StoredIndex {
 export const isKeyedByTerm = ({ definition, record }: StoredIndex): boolean =>
   definition.isUnique && record.duplicates === undefined
 
-/** The key of an index entry. */
+/** Returns the key of an index entry. */
 export const storedKeyOf = (index: StoredIndex, term: string, primary: string): string =>
   isKeyedByTerm(index) ? term : term + primary
 
-/** `storedKeyOf` as bytes. */
+/** Returns the key of an index entry as bytes. */
 export function storedKeyBytesOf(index: StoredIndex, term: string, primary: Uint8Array): Buffer {
   const bytes = allocateKey(term.length + (isKeyedByTerm(index) ? 0 : primary.length))
   for (let i = 0; i < term.length; i++) bytes[i] = term.charCodeAt(i)
@@ -34,27 +34,27 @@ export function storedKeyBytesOf(index: StoredIndex, term: string, primary: Uint
   return bytes
 }
 
-/** The term in the key of an index entry. */
+/** Returns the term in the key of an index entry. */
 export const termIn = (index: StoredIndex, storedKey: string, primary: string): string =>
   isKeyedByTerm(index) ? storedKey : storedKey.slice(0, storedKey.length - primary.length)
 
-/** The key of the document to which an index entry refers. */
+/** Returns the key of the document to which an index entry refers. */
 export function primaryOf({ definition }: StoredIndex, storedKey: string, value: Buffer): string {
   const attribute = definition.attributeAt(storedKey)
   return attribute?.vector === undefined ? value.latin1Slice(0, value.length) : storedKey.slice(attribute.prefix.length)
 }
 
-/** The document, if the index covers it. */
+/** Returns the document if the index covers it. */
 export const coveredBy = (definition: Definition, document: Document | undefined): Document | undefined =>
   document !== undefined && definition.covers(document) ? document : undefined
 
-/** Empty, and stands for the terms of a document that is too large. A process with a larger heap may have indexed it. */
+/** An empty set that stands for the terms of a document that is too large for this process, but maybe not for others. */
 export const unknownTerms: ReadonlySet<string> = new Set()
 
 export const mayInclude = (terms: ReadonlySet<string>, term: string): boolean =>
   terms === unknownTerms || terms.has(term)
 
-/** The terms of a covered document that is already written: `unknownTerms`, or none after any other refusal. */
+/** Returns the terms of a stored document: `unknownTerms` if it is too large, and none after any other refusal. */
 export function indexedTermsOf(attribute: Attribute, document: Document | undefined): ReadonlySet<string> {
   try {
     return document === undefined ? noTerms : attribute.termsOf(document)
@@ -65,7 +65,7 @@ export function indexedTermsOf(attribute: Attribute, document: Document | undefi
   }
 }
 
-/** The terms of a document in the attribute to which `term` belongs. */
+/** Returns the terms of a document in the attribute to which `term` belongs. */
 export function termsBeside(
   { definition }: StoredIndex,
   document: Document | undefined,
@@ -79,7 +79,7 @@ export function termsBeside(
 export const hasTerm = (index: StoredIndex, at: IndexSource, primary: string, term: string): boolean =>
   mayInclude(termsBeside(index, documentAt(at, primary), term), term)
 
-/** Whether an index entry is no orphan. */
+/** Whether the document of an index entry still has its term. Otherwise the entry is an orphan. */
 export function isBacked(index: StoredIndex, at: IndexSource, storedKey: string, value: Buffer): boolean {
   const primary = primaryOf(index, storedKey, value)
   return hasTerm(index, at, primary, termIn(index, storedKey, primary))

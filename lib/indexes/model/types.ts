@@ -31,13 +31,13 @@ export interface IndexOptions {
   readonly hashes?: boolean
   /** With `hashes`: the fields whose text is read as a number, or true for all of them. */
   readonly numeric?: boolean | readonly string[]
-  /** The field has a vector, and the index answers `nearest`. */
+  /** The options of the vectors that the field has. With them, the index answers `nearest`. */
   readonly vector?: VectorOptions
   /** Called during a build with the number of indexed entries and the number of all entries. */
   readonly onProgress?: (done: number, total: number) => void
 }
 
-/** A bound need not be a possible key: it may be any string or number, or have only the first columns. */
+/** A bound of a range. It need not be a possible key: it may be any string or number, or only the first columns. */
 type Bound<Wanted> = Wanted extends string
   ? string
   : Wanted extends number
@@ -48,9 +48,9 @@ type Bound<Wanted> = Wanted extends string
 
 /** A range or a list of index keys. A key has to meet all parts that are given. */
 export interface IndexRange<Wanted = IndexKey> extends RangeOptions<Bound<Wanted>> {
-  /** Only this index key. */
+  /** The only index key that matches. */
   readonly eq?: Wanted
-  /** Only these index keys. */
+  /** The only index keys that match. */
   readonly in?: readonly Wanted[]
 }
 
@@ -81,7 +81,7 @@ export interface IndexVerification<Key = unknown> {
   readonly missing: number
   /** The number of index keys that the index has and their entries lack. */
   readonly extra: number
-  /** Only if a unique index has duplicates: the first of them, with about 1 000 keys at most. */
+  /** The first duplicates, with about 1 000 keys at most. It is missing unless a unique index has some. */
   readonly duplicates?: readonly Duplicate<Key>[]
 }
 
@@ -89,9 +89,9 @@ export interface IndexVerification<Key = unknown> {
 export interface Nearest<Name extends string = string> {
   /** The name of an index with the option `vector`. */
   readonly index: Name
-  /** Its components, or their bytes as little-endian 32-bit floats. */
+  /** The given vector: its components, or their bytes as little-endian 32-bit floats. */
   readonly vector: Vector | Uint8Array
-  /** Leaves out the entries at a greater distance. */
+  /** The greatest distance at which an entry is selected. */
   readonly distanceMax?: number | undefined
 }
 
@@ -111,7 +111,7 @@ export interface Conditions<Key, Value, Indexes = AnyIndexes> {
     : { readonly [Name in keyof Indexes]?: Indexes[Name] | IndexRange<Indexes[Name]> }
   /** A range of the keys of the space. */
   readonly range?: RangeOptions<Input<Key>>
-  /** Only the entries that have a vector, within its `distanceMax`. */
+  /** A vector. Only the entries that have a vector within its `distanceMax` are selected. */
   readonly nearest?: Nearest
   /** A condition for which there is no index. */
   filter?(value: Value, key: Key): boolean
@@ -123,14 +123,14 @@ export interface Query<Key, Value, Indexes = AnyIndexes> extends Conditions<Key,
   readonly orderBy?: keyof Indexes & string
   /** A vector, whose nearest neighbours come first. */
   readonly nearest?: Nearest<keyof Indexes & string>
-  /** Continues behind the page that has returned this cursor. */
+  /** The cursor of a page. The query continues behind that page. */
   readonly cursor?: string | undefined
 }
 
 /** The result of `page`. */
 export interface QueryPage<Key, Value> {
   readonly entries: [Key, Value][]
-  /** Pass it with the same query to get the next page; undefined on the last page. */
+  /** The cursor to pass with the same query to get the next page; undefined on the last page. */
   readonly cursor: string | undefined
 }
 

@@ -14,7 +14,7 @@ export interface VectorOptions {
   readonly metric: 'cosine' | 'l2' | 'ip'
 }
 
-/** The components are rounded to 32-bit floats. */
+/** The components of a vector. They are rounded to 32-bit floats. */
 export type Vector = readonly number[] | Float32Array | Float64Array
 
 export const dimensionsMax = 32_768
@@ -32,13 +32,13 @@ export function vectorOptionsOf(options: VectorOptions): VectorOptions {
   return { dimensions, metric }
 }
 
-/** The stored form of an array of numbers; undefined if the value is not a vector of this index. */
+/** Returns the stored form of an array of numbers; undefined if the value is not a vector of this index. */
 export function vectorOfJson(value: unknown, { dimensions }: VectorOptions): Uint8Array | undefined {
   if (!isList(value) || value.length !== dimensions || firstBadIn(value) >= 0) return undefined
   return bytesOfVector(new Float32Array(value))
 }
 
-/** The same bytes; undefined if they are not a vector of this index. */
+/** Returns the bytes if they are a vector of this index, and otherwise undefined. */
 export function vectorOfBytes(bytes: Uint8Array, { dimensions }: VectorOptions): Uint8Array | undefined {
   if (bytes.length !== dimensions * componentBytes) return undefined
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
@@ -65,7 +65,7 @@ export function queryVectorOf(given: unknown, { dimensions }: Pick<VectorOptions
   return new Float32Array(list)
 }
 
-/** The stored form, in the same memory. */
+/** Returns the stored form of a vector, which shares its memory. */
 export const bytesOfVector = (vector: Float32Array): Buffer =>
   Buffer.from(vector.buffer, vector.byteOffset, vector.byteLength)
 

@@ -29,7 +29,7 @@ export type AnyQuery = Query<unknown, unknown> & CallEncodings<KeyEncoding, Valu
 export const readNames: readonly string[] = ['reverse', 'limit', 'snapshot', 'signal', 'keyEncoding', 'valueEncoding']
 const queryNames = ['where', 'range', 'filter', 'orderBy', 'nearest', 'cursor', ...readNames]
 
-/** The caller adds `filter`, because that needs decoded entries. */
+/** Checks and translates a query. The caller adds `filter`, because that needs decoded entries. */
 export function plannedOf(
   query: AnyQuery,
   indexNamed: (name: string) => StoredIndex,

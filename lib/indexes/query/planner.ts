@@ -44,9 +44,9 @@ const isInKeyOrder = (predicate: Predicate): boolean =>
   isMergeable(predicate, false) && (!(predicate instanceof Condition) || predicate.term !== undefined)
 
 export class Plans {
-  /** The paths of which one may be the smallest. */
+  /** The paths among which the planner looks for the smallest. */
   readonly paths: readonly Path[]
-  /** The paths whose intersection is in the order of the result; none if that has no index. */
+  /** The paths whose intersection is in the order of the result; none if no index has that order. */
   readonly inOrder: readonly Path[]
   readonly #inKeyOrder: readonly Path[]
   readonly #selection: Selection
@@ -113,7 +113,10 @@ export class Plans {
     return { condition: undefined, spans: spans.filter((span) => !isEmpty(span)) }
   }
 
-  /** A document is taken from the first part that has it, so the result does not depend on remembered keys. */
+  /**
+   * Returns the candidates of a cover. A document is taken from the first part that has it, so the result does not
+   * depend on which keys the search remembers.
+   */
   candidatesOf({ parts }: Cover, readsDocuments = true): Candidates {
     const { reader, reverse } = this.#selection
     const earlier: Condition[] = []
@@ -145,11 +148,11 @@ export class Plans {
 /** Takes the matches of one plan. */
 export interface Sink {
   add(match: Match): void
-  /** It wants no more. */
+  /** Whether the sink accepts no further matches. */
   readonly isCut?: boolean
 }
 
-/** Why a plan has given the result. `tried` is the number of entries that were read in order before. */
+/** The reason for the choice of a plan. `tried` is the number of entries that were read in order before a sort. */
 export type Choice =
   | { readonly kind: 'only' }
   | { readonly kind: 'smallest' | 'ended'; readonly keys: number }
@@ -157,27 +160,27 @@ export type Choice =
 
 const firstBound = 32
 const longDocumentBytes = 512
-/** For the keys of long documents. */
+/** The most keys of long documents that a search remembers, and the longest such key. */
 const rememberedMax = { keys: 32_768, keyBytes: 256 } as const
 const unlimited = Number.POSITIVE_INFINITY
 
 export class Search<Target extends Sink> {
   readonly selection: Selection
   readonly plans: Plans
-  /** That of the present plan. */
+  /** The sink of the present plan. */
   sink: Target
   /** The number of matches that the sink has got. */
   found = 0
-  /** Whether those are all matches. */
+  /** Whether the sink has got all matches. */
   isExhausted = false
   readonly #sinkFor: (sorts: boolean) => Target
   readonly #wanted: number
   #inOrder: Candidates | undefined
   #taken = 0
-  /** The keys of long documents. A range has a document once for each of its terms, and these are not read again. */
+  /** The keys of long documents that need no second read. A range has a document once for each of its terms. */
   #remembered: Set<string> | undefined
 
-  /** A plan that takes over begins with a new sink. */
+  /** `sinkFor` creates a sink. It is called again when another plan takes over. */
   constructor(selection: Selection, sinkFor: (sorts: boolean) => Target) {
     const { offset = 0, limit = unlimited } = selection.query
     this.selection = selection
@@ -187,7 +190,7 @@ export class Search<Target extends Sink> {
     this.#wanted = limit === 0 ? 0 : offset + limit
   }
 
-  /** Without `mayRestart`, no plan is given up, so no match is reported twice. */
+  /** Chooses and runs a plan. Without `mayRestart`, no plan is given up, so no match is reported twice. */
   *run(mayRestart = true): Steps<Choice> {
     const { paths, inOrder } = this.plans
     if (this.#wanted === 0 && this.selection.query.wantsTotal === true) return { kind: 'only' }
@@ -230,7 +233,7 @@ export class Search<Target extends Sink> {
     return this.#read(this.#inOrder, this.#wanted, takenMax)
   }
 
-  // Continues until `takenMax` candidates have been taken in all. Returns whether the result is complete.
+  // Examines candidates until `takenMax` have been taken in all. Returns whether the result is complete.
   *#read(candidates: Candidates, wanted: number, takenMax: number): Steps<boolean> {
     const { selection } = this
     while (this.found < wanted && this.sink.isCut !== true && !this.isExhausted) {
@@ -258,7 +261,7 @@ export class Search<Target extends Sink> {
     if (this.#remembered.size < rememberedMax.keys && key.length <= rememberedMax.keyBytes) this.#remembered.add(key)
   }
 
-  // Only the index of the order yields a document once for each term.
+  // Whether `eachTerm` needs the match repeated. Only the index of the order yields a document once for each term.
   #repeats({ through }: Candidate): boolean {
     const { query, order } = this.selection
     return query.eachTerm === true && order !== undefined && through !== order

@@ -13,7 +13,7 @@ import type { Explanation, IndexRange } from '../model/types.ts'
 
 export const rangeNames: readonly string[] = ['eq', 'in', ...boundNames]
 
-/** @see Attribute.marksSeveral */
+/** Returns the extra term of the documents that have several terms. @see Attribute.marksSeveral */
 export const severalTermOf = ({ prefix }: Attribute): string => `${prefix}\xff`
 
 export class Condition {
@@ -28,7 +28,7 @@ export class Condition {
   readonly #span: Span
   readonly #listed: ReadonlySet<string> | undefined
 
-  /** `wanted` is what `where` has for the index: an index key or a range. */
+  /** Returns the condition for what `where` has for the index: an index key or a range. */
   static of(index: StoredIndex, wanted: unknown): Condition {
     // A Set has no bounds, and would match every entry if it counted as a range.
     const isRange = Object.prototype.toString.call(wanted) === '[object Object]'
@@ -37,12 +37,12 @@ export class Condition {
     return new Condition(index, range)
   }
 
-  /** `term` begins with the prefix of the attribute. */
+  /** Returns the equality with a term. REQUIRES: the term begins with the prefix of the attribute. */
   static ofTerm(index: StoredIndex, attribute: Attribute, term: string): Condition {
     return new Condition(index, term, attribute)
   }
 
-  /** `range` has index keys, or is one term. */
+  /** `range` is a range of index keys, or one term as a string. */
   constructor(index: StoredIndex, range: IndexRange | string, attribute = index.definition.attributes[0] as Attribute) {
     const { prefix } = attribute
     this.index = index
@@ -95,7 +95,10 @@ function listedIn(range: IndexRange): readonly unknown[] | undefined {
   throw invalid(`in takes an array of index keys, not ${describeType(range.in)}.`)
 }
 
-/** An empty `and` holds always, and an empty `or` never. A `test` has no index, and may throw a CacheMiss. */
+/**
+ * A tree of conditions. An empty `and` always holds, an empty `or` never. A `test` has no index, and may throw a
+ * CacheMiss.
+ */
 export type Predicate =
   | Condition
   | { readonly and: readonly Predicate[] }
@@ -109,7 +112,7 @@ export function childrenOf(predicate: Predicate): readonly Predicate[] {
   return 'not' in predicate ? [predicate.not] : []
 }
 
-/** The parts that all have to hold. */
+/** Returns the parts of a predicate that all have to hold. */
 export function conjunctsOf(predicate: Predicate | undefined, found: Predicate[] = []): Predicate[] {
   if (predicate === undefined) return found
   if ('and' in predicate || ('or' in predicate && predicate.or.length === 1))
@@ -126,7 +129,7 @@ export function conditionsIn(predicates: readonly Predicate[], found: Condition[
   return found
 }
 
-/** Whether ranges of indexes contain every document for which it holds. */
+/** Whether ranges of complete indexes contain every document for which the predicate holds. */
 export function isIndexed(predicate: Predicate): boolean {
   if (predicate instanceof Condition) return predicate.index.isComplete
   if ('and' in predicate) return predicate.and.some(isIndexed)
@@ -136,13 +139,13 @@ export function isIndexed(predicate: Predicate): boolean {
 export interface Order {
   readonly index: StoredIndex
   readonly attribute: Attribute
-  /** Documents without a term come last, in both directions. By default they do not match. */
+  /** Whether documents without a term match. They come last, in both directions. */
   readonly includesMissing?: boolean | undefined
-  /** The index has no entries for this attribute, so the matches have to be sorted. */
+  /** Whether the index has no entries for this attribute, so that the matches have to be sorted. */
   readonly isUnindexed?: boolean | undefined
 }
 
-/** `term` is '' in the order of the keys. */
+/** A position in the order of a query. `term` is empty if that is the order of the keys. */
 export interface IndexPosition {
   readonly term: string
   readonly key: string
@@ -150,10 +153,10 @@ export interface IndexPosition {
 
 export interface PlannedNearest {
   readonly index: StoredIndex
-  /** REQUIRES: it has vectors of the length of `vector`. */
+  /** The attribute to search. REQUIRES: its vectors have the length of `vector`. */
   readonly attribute: Attribute
   readonly vector: Float32Array
-  /** Only the nearest so many match, before `offset` and `limit` apply. It may be Infinity. */
+  /** The number of nearest documents that match, before `offset` and `limit` apply. It may be Infinity. */
   readonly count: number
   readonly distanceMax?: number | undefined
 }
@@ -163,28 +166,28 @@ export interface PlannedQuery {
   /** An equality that every document of a schema meets. REQUIRES: each condition of `where` implies it. */
   readonly all?: Condition | undefined
   readonly keys?: Span | undefined
-  /** Other keys are not read, and count for nothing. */
+  /** A test of keys. A key that fails it is not read, and counts for no limit or total. */
   readonly acceptsKey?: ((key: string) => boolean) | undefined
-  /** Is asked only about documents that meet all other conditions. It may throw a CacheMiss. */
+  /** A last test, for the documents that meet all other conditions. It may throw a CacheMiss. */
   readonly filter?: ((document: Document) => boolean) | undefined
-  /** Default: the keys. */
+  /** The order of the result. Default: the order of the keys. */
   readonly order?: Order | undefined
-  /** Sorts by distance, in place of `order` and `reverse`. Documents without a vector do not match. */
+  /** A vector by whose distance the result is sorted, in place of `order` and `reverse`. A match must have a vector. */
   readonly nearest?: PlannedNearest | undefined
-  /** A document matches once for each term of the order, and not only for the first. */
+  /** Whether a document matches once for each of its terms in the order, and not only for the first. */
   readonly eachTerm?: boolean | undefined
   readonly reverse?: boolean | undefined
-  /** Only documents behind this place match. */
+  /** The position of a cursor. Only documents behind it match. */
   readonly after?: IndexPosition | undefined
   readonly offset?: number | undefined
   readonly limit?: number | undefined
-  /** The result ends before the document that would exceed this size, unless that is its first. */
+  /** The largest size of the result. It ends before the document that would exceed this, unless that is its first. */
   readonly bytesMax?: number | undefined
   readonly wantsTotal?: boolean | undefined
 }
 
 export interface Ranked {
-  /** The result is sorted by this text: the term of the order, if there is one, and the key. */
+  /** The text by which the result is sorted: the term of the order, if there is one, and the key. */
   readonly rank: string
   readonly key: string
 }
@@ -196,7 +199,7 @@ export interface Match extends Ranked {
 
 export interface QueryResult {
   readonly matches: Match[]
-  /** With `wantsTotal`: the number of matches without `offset` and `limit`. */
+  /** The number of matches without `offset` and `limit`; undefined unless the query has `wantsTotal`. */
   readonly total: number | undefined
   /** Whether `bytesMax` has ended the result. */
   readonly isCut: boolean

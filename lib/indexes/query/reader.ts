@@ -14,11 +14,14 @@ import type { Condition } from './query.ts'
 /** The bytes of a value. For a text encoding, ASCII may be a string instead. */
 export type Stored = Buffer | string
 
-/** `ahead` is the value of the document, if it was read ahead. Among the keys of the documents, `key` is empty. */
+/**
+ * An entry of an index, or a key of the documents. `key` is the key of the document to which an index entry refers, and
+ * is otherwise empty. `ahead` is the value of that document, if it was read ahead.
+ */
 export type IndexEntry = readonly [storedKey: string, key: string, ahead?: Stored | undefined]
 
 export interface Extent {
-  /** undefined: the keys of the documents. */
+  /** The index to read; undefined for the keys of the documents. */
   readonly index: StoredIndex | undefined
   readonly span: Span
 }
@@ -37,14 +40,14 @@ export interface IndexPage {
   readonly rest: Span | undefined
 }
 
-/** Learns which part of a range a transaction depends on. */
+/** Records the part of a range on which a transaction depends. */
 export interface Tracker {
   pass(storedKey: string): void
-  /** `unreported`: the number of entries for which `pass` was not called. */
+  /** Notes the end of the range. `unreported` is the number of its entries for which `pass` was not called. */
   end(unreported?: number): void
 }
 
-/** For the matches that a query holds in memory. */
+/** The limits for the matches that a query holds in memory. */
 export interface ResultLimits {
   readonly matchesMax: number
   readonly bytesMax: number
@@ -53,21 +56,21 @@ export interface ResultLimits {
 export interface QueryReader {
   readonly source: IndexSource
   readonly limits: ResultLimits | undefined
-  /** false if `ownKeys` has none. */
+  /** Whether the read is in a transaction that has written to the space. If not, `ownKeys` is empty. */
   readonly hasOwnWrites: boolean
   page(request: PageRequest): Steps<IndexPage>
   track(extent: Extent, reverse: boolean): Tracker | undefined
-  /** About the number of keys. It may stop counting above `keysMax`. */
+  /** Estimates the number of keys. It may stop counting above `keysMax`. */
   estimate(extent: Extent, keysMax: number): Steps<number>
   /** Whether the entries of a complete index prove that their documents have their terms. */
   isExact(index: StoredIndex): Steps<boolean>
-  /** The number of index entries. REQUIRES: `isExact`. */
+  /** Counts the index entries in a span. REQUIRES: `isExact`. */
   count(index: StoredIndex, span: Span): Steps<number>
-  /** The keys of the documents that the indexes lack, because a transaction of the library has written them. */
+  /** Returns the keys that a transaction of the library has written, and which the indexes therefore lack. */
   ownKeys(): Iterable<string>
-  /** Whether index entries for this key are outdated by such a write. */
+  /** Whether the transaction has written this key, which makes its index entries outdated. */
   isOwn(key: string): boolean
-  /** This and the next may throw a CacheMiss. */
+  /** Returns the document at a key. This method and `termsOf` may throw a CacheMiss. */
   document(key: string, ahead?: Stored): Document | undefined
   termsOf(document: Document, condition: Condition): ReadonlySet<string>
   /** Throws if the entries that were read from `source` may be those of another build. */
@@ -78,7 +81,10 @@ export interface QueryReader {
   spend(units: number): boolean
 }
 
-/** To yield this ends the short attempt of a server, which then begins again on a snapshot. */
+/**
+ * A CacheMiss with nothing to fetch, which a query yields before long work. A server then gives up its short attempt,
+ * and runs the query again on a snapshot.
+ */
 export const longWork: CacheMiss = new CacheMiss(async () => {}, true)
 
 /** Repeats a read after each CacheMiss. */
@@ -109,17 +115,23 @@ export const readerOn = (source: IndexSource, counter: WorkCounter, limits: Resu
   new SourceReader(source, counter, limits)
 
 const pageBytesMax = 256 * 2 ** 10
-/** Most lookups have few matches, and a page of this size needs no memory of its own. */
+/**
+ * The most entries of a query's first page. Most lookups have few matches, and such a page needs no memory of its own.
+ */
 const firstPageEntries = 32
-/** A short attempt cannot read so many documents. */
+/** The number of documents in a page from which reading them is too long for the short attempt of a server. */
 const manyDocuments = 200
 const walkedEntries = 256
 /** The work of finding a key in the tables. */
 const seekUnits = 10
 const recallUnits = 100
-/** Up to so many keys are counted on the spot. `Source.count` needs a snapshot, so a short attempt begins again for it. */
+/**
+ * The most keys that are counted directly. `Source.count` needs a snapshot, for which a short attempt has to restart.
+ */
 const fewKeys = 128
-/** Larger estimates use `Source.count`, which has no bound, but remembers what it has counted. */
+/**
+ * The largest bound of an estimate that is counted directly. Above it, `Source.count` counts all keys and caches that.
+ */
 const estimatedKeysMax = 2_048
 
 class SourceReader implements QueryReader {

@@ -9,7 +9,9 @@ import type { Selection } from './selection.ts'
 
 /** The approximate memory of a match, without its rank and its document. */
 const matchBytes = 200
-/** Where memory is limited, a sort keeps documents of this size in all. Of further ones it keeps only the ranks. */
+/**
+ * The total size of the documents that a sort keeps if the reader has limits. Of further ones it keeps only the ranks.
+ */
 const sortedDocumentBytesMax = 2 ** 20
 
 type Held = Ranked & { readonly document?: Document }
@@ -21,7 +23,7 @@ export class Results {
   /** Whether `bytesMax` of the query has kept a match out. */
   isCut = false
   readonly #selection: Selection
-  /** undefined if the matches arrive in order. */
+  /** The heap that sorts the matches; undefined if they arrive in order. */
   readonly #ranking: Ranking<Held> | undefined
   #toSkip: number
   #bytes = 0
@@ -33,7 +35,7 @@ export class Results {
     this.#ranking = sorts ? new Ranking(offset + limit, selection.reverse) : undefined
   }
 
-  /** Of the matches that a sort holds. */
+  /** The rank of the last match that the sort holds. */
   get lastRank(): string | undefined {
     return this.#ranking?.last?.rank
   }
@@ -51,7 +53,7 @@ export class Results {
     }
   }
 
-  /** Completes `matches`. */
+  /** Moves the sorted matches to `matches`, and reads the documents that the sort has not kept. */
   *finish(): Steps<void> {
     if (this.#ranking === undefined) return
     const { reader } = this.#selection
@@ -108,7 +110,7 @@ class Ranking<Item extends Ranked> {
     return this.#heap[0]
   }
 
-  /** Returns the item that exceeds the limit, if there is one. */
+  /** Adds an item. If that exceeds the limit, it removes and returns the last item. */
   add(item: Item): Item | undefined {
     const heap = this.#heap
     for (let at = heap.push(item) - 1; at > 0 && this.#precedes((at - 1) >> 1, at); at = (at - 1) >> 1)

@@ -44,7 +44,7 @@ export function* explain(reader: QueryReader, query: PlannedQuery): Steps<Explan
   return explanationOf(search, yield* search.run())
 }
 
-/** Few callers read the explanation, so it is made on demand. */
+/** The result of a search. Few callers read the explanation, so it is made on demand. */
 class SearchResult implements QueryResult {
   readonly matches: Match[]
   readonly total: number | undefined
@@ -67,7 +67,7 @@ class SearchResult implements QueryResult {
 
 const discarding = (): Sink => ({ add: noop })
 
-/** `offset` and `limit` do not matter. */
+/** Counts the matches of a query, regardless of `offset` and `limit`. */
 export function* totalOf(reader: QueryReader, query: PlannedQuery): Steps<number> {
   if (query.nearest !== undefined)
     return (yield* runNearest(reader, { ...query, limit: 0, wantsTotal: true }, query.nearest)).total as number
@@ -89,7 +89,7 @@ function* totalByDocuments(reader: QueryReader, query: PlannedQuery): Steps<numb
   return search.found
 }
 
-/** Returns undefined if only the documents can tell. */
+/** Counts the matches by index entries. Returns undefined if the documents have to be tested. */
 function* totalByEntries(reader: QueryReader, query: PlannedQuery): Steps<number | undefined> {
   if (dependsOnOrder(query) || query.filter !== undefined) return undefined
   const selection = selectAll(reader, query)

@@ -14,18 +14,18 @@ import type { IndexEntry, IndexPage, QueryReader, Tracker } from './reader.ts'
 import type { Candidate, Selection } from './selection.ts'
 
 export interface Candidates {
-  /** Returns the next one; undefined if `fill` has to be called. */
+  /** Returns the next candidate; undefined if `fill` has to be called. */
   take(): Candidate | undefined
-  /** Reads on, for a caller that takes at least `wanted` more. Returns false at the end. */
+  /** Reads more candidates, for a caller that takes at least `wanted` of them. Returns false at the end. */
   fill(wanted: number): Steps<boolean>
 }
 
 export interface Ranges {
-  /** undefined for ranges of the keys. */
+  /** The condition whose index is read; undefined for ranges of the keys. */
   readonly condition: Condition | undefined
-  /** Sorted. */
+  /** The ranges, in ascending order. */
   readonly spans: readonly Span[]
-  /** Default: true. @see PageRequest */
+  /** Whether the caller reads the document of each entry. Default: true. */
   readonly readsDocuments?: boolean
 }
 
@@ -50,7 +50,7 @@ export class Scan implements Candidates {
     this.#earlier = earlier
   }
 
-  /** A transaction depends on an entry from the moment it is taken. */
+  /** Returns the next candidate. From this moment, a transaction depends on its entry. */
   take(): Candidate | undefined {
     if (this.#at === this.#entries.length) return undefined
     const entry = this.#entries[this.#at++] as IndexEntry
@@ -102,7 +102,9 @@ export class Chain implements Candidates {
   }
 }
 
-/** Each key costs a comparison with every term. With more terms, it is cheaper to read the documents. */
+/**
+ * The most terms of a merge. Each key is compared with every term, so with more it is cheaper to read the documents.
+ */
 const mergedTermsMax = 128
 const mergePageEntries = 64
 
@@ -117,7 +119,10 @@ interface Term {
 
 type Node = Term | { readonly kind: 'and' | 'or' | 'not'; readonly children: readonly Node[] }
 
-/** `isExact`: the indexes have no orphans. Otherwise the entries under a `not` would exclude documents that match. */
+/**
+ * Whether a merge can evaluate the predicate. A `not` needs `isExact`, which says that the indexes have no orphans,
+ * because an orphan under it would exclude a document that matches.
+ */
 export function isMergeable(predicate: Predicate, isExact: boolean): boolean {
   if (predicate instanceof Condition)
     return predicate.terms !== undefined && predicate.index.isComplete && !isKeyedByTerm(predicate.index)
@@ -135,7 +140,7 @@ export class Merge implements Candidates {
   readonly #earlier: readonly Condition[] | undefined
   readonly #terms: Term[] = []
   readonly #root: Node
-  /** No key before this one is left. */
+  /** The key to which all terms skip, because no earlier one can still match. */
   #target: string | undefined
   #isTargetDone = false
   #isAtEnd = false
@@ -184,7 +189,7 @@ export class Merge implements Candidates {
     return true
   }
 
-  // Returns false if the term needs its next page.
+  // Moves a term to the target. Returns false if the term needs its next page.
   #skip(term: Term): boolean {
     const target = this.#target
     for (; term.at < term.entries.length; term.at++) {
@@ -221,7 +226,7 @@ export class Merge implements Candidates {
     term.rest = rest
   }
 
-  // The first key for which the node may hold: undefined if there is none, and null if it may be any.
+  // Returns the first key for which the node may hold: undefined if there is none, and null if it may be any.
   #firstOf(node: Node): string | undefined | null {
     if (node.kind === 'term') return node.entries[node.at]?.[1]
     if (node.kind === 'not') return null
@@ -247,8 +252,8 @@ function holds(node: Node, key: string): boolean {
 const expansionPageEntries = 4
 
 /**
- * Returns one equality for each stored term that the condition accepts. Undefined if the index
- * may lack terms, or if there are more than `termsMax`.
+ * Returns one equality for each stored term that the condition accepts. Returns undefined if the index may lack terms,
+ * or if there are more than `termsMax`.
  */
 export function* expand(reader: QueryReader, condition: Condition, termsMax: number): Steps<Condition[] | undefined> {
   const { index, attribute } = condition

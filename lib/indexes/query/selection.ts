@@ -12,31 +12,34 @@ export interface Candidate {
   readonly key: string
   readonly through?: Condition | undefined
   readonly term?: string | undefined
-  /** The plan has found the documents that meet one of these conditions before. */
+  /** The conditions of the earlier parts of the plan. A document that meets one was already found there. */
   readonly earlier?: readonly Condition[] | undefined
   readonly ahead?: Stored | undefined
 }
 
-/** The condition on the attribute of the order, if `where` requires one. */
+/** Returns the condition on the attribute of the order, if `where` requires one. */
 export const requiredOrderOf = ({ order }: PlannedQuery, conjuncts: readonly Predicate[]): Condition | undefined =>
   order && conjuncts.find((one): one is Condition => one instanceof Condition && one.attribute === order.attribute)
 
 export class Selection {
   readonly reader: QueryReader
   readonly query: PlannedQuery
-  /** A match meets all of these. */
+  /** The predicates that every match has to meet. */
   readonly conjuncts: readonly Predicate[]
   readonly keys: Span
-  /** undefined if the result is in the order of the keys. */
+  /** The condition by whose terms the result is sorted; undefined if it is in the order of the keys. */
   readonly order: Condition | undefined
-  /** Stands for the term of the order in documents that have none, if they match. */
+  /** The term by which documents without a term of the order are sorted; undefined if they do not match. */
   readonly missingTerm: string | undefined
   readonly reverse: boolean
   /** The number of documents that were read. */
   entriesRead = 0
-  /** The size of the last examined document, if no later candidate of the plan can make it a match. Otherwise 0. */
+  /**
+   * The size of the last examined document if the verdict on it is final, and otherwise 0. It is final once the plan
+   * has reached the document at its first accepted term. The search need not read such a document again.
+   */
   settledBytes = 0
-  /** The terms of the document that is being tested, because a tree may have many conditions on one attribute. */
+  /** A cache of the terms of the document under test, because a tree may have many conditions on one attribute. */
   readonly #terms: Map<Attribute, ReadonlySet<string>> | undefined
   #units = 0
 
@@ -90,7 +93,7 @@ export class Selection {
     return match
   }
 
-  /** With `eachTerm`: all matches of a document. It may throw a CacheMiss. */
+  /** Returns one match for each accepted term of a document, as `eachTerm` asks. It may throw a CacheMiss. */
   repeated({ key, document }: Match): Match[] {
     const order = this.order as Condition
     return [...this.reader.termsOf(document, order)]
@@ -120,7 +123,7 @@ export class Selection {
     return query.filter === undefined || query.filter(document) ? { rank, key, document } : undefined
   }
 
-  // A document with several accepted terms is taken at the first of them, so it is in the result only once.
+  // Whether the document enters the result at this term. Without `eachTerm`, only its first accepted term counts.
   #isTakenAt(through: Condition, term: string, document: Document): boolean {
     if (this.query.eachTerm === true && through === this.order) return this.#termsOf(through, document).has(term)
     return this.#firstTerm(through, document) === term

@@ -17,7 +17,7 @@ import { defaultStopWords, indexKeyOfText, wordsIn } from './words.ts'
 
 export interface CompiledSchema extends Coverage {
   readonly schema: Schema
-  /** By their names in queries. */
+  /** The fields, by their names in queries. */
   readonly fields: ReadonlyMap<string, CompiledField>
   /** The fields that a word without a field searches. */
   readonly texts: readonly CompiledField[]
@@ -67,7 +67,9 @@ function compile(schema: Schema): CompiledSchema {
 
 const isHash = (document: Document): boolean => document.kind === 'hash'
 
-/** A counter is valid JSON too, so only objects and arrays count. */
+/**
+ * Whether the value is a JSON object or array. Other JSON does not count, because a plain counter is valid JSON too.
+ */
 function isJson(document: Document): boolean {
   try {
     return typeof document.json() === 'object' && document.json() !== null
@@ -88,16 +90,16 @@ function spansOf(prefixes: readonly string[]): Span[] {
   return spans
 }
 
-/** Its reads of a hash may throw a CacheMiss. */
+/** A field of a schema, prepared to read documents. Its reads of a hash may throw a CacheMiss. */
 export class CompiledField {
   readonly declared: SchemaField
-  /** Undefined in a schema of hashes. */
+  /** The compiled JSONPath of the field; undefined in a schema of hashes. */
   readonly path: JsonPath | undefined
-  /** What conditions search. */
+  /** The attribute that conditions search. */
   readonly attribute: Attribute
-  /** What SORTBY compares. */
+  /** The attribute that SORTBY compares. */
   readonly order: Attribute
-  /** Those of the two that have index entries. */
+  /** The attributes among `attribute` and `order` that have index entries. */
   readonly stored: readonly Attribute[]
   readonly #stopWords: ReadonlySet<string>
 
@@ -119,7 +121,7 @@ export class CompiledField {
     this.stored = flags.includes('SORTABLE') ? [...new Set([...searched, this.order])] : searched
   }
 
-  /** The text of a hash's field, or the matches of the path. An array stands for its items. */
+  /** Returns the text of a hash's field, or the matches of the path. An array is replaced by its items. */
   valuesOf(document: Document): readonly unknown[] {
     if (this.path !== undefined) {
       const matches = this.path.select(document.json(), document.bytes)
@@ -134,7 +136,7 @@ export class CompiledField {
     return field === undefined ? [] : [field.value.toString()]
   }
 
-  /** The words of each value, without stop words. */
+  /** Returns the words of each value, without stop words. */
   wordsOf(document: Document): string[][] {
     const indexesEmpty = this.declared.flags.includes('INDEXEMPTY')
     return stringsIn(this.valuesOf(document)).map((text) =>

@@ -24,10 +24,13 @@ const stableRanges = [
 ]
 const stableRun = new RegExp(`[${stableRanges.join('')}]+`, 'g')
 
-/** A long run of combining marks would take quadratic time, so a joiner breaks it, as in Unicode's stream-safe format. */
+/**
+ * Returns the text in NFC. A joiner breaks a long run of combining marks, as in Unicode's stream-safe format, because
+ * the run would take quadratic time.
+ */
 const normalized = (text: string): string => text.replace(/\p{M}{30}/gu, '$&\u034f').normalize('NFC')
 
-/** A final sigma would make the result depend on where a prefix ends. */
+/** Folds a run of stable characters. It replaces a final sigma, or the result would depend on where a prefix ends. */
 const foldedRun = (run: string): string => normalized(run.toLowerCase()).replaceAll('ς', 'σ')
 
 export const caseFolded = (text: string): string =>

@@ -2,10 +2,10 @@
 
 export interface Schema {
   readonly on: 'hash' | 'json'
-  /** The index covers the keys that begin with one of these, as latin1 text. */
+  /** The prefixes of the keys that the index covers, as latin1 text. */
   readonly prefixes: readonly string[]
   readonly fields: readonly SchemaField[]
-  /** In lower case. Undefined: the default list. */
+  /** The stop words, in lower case; undefined for the default list. */
   readonly stopWords?: readonly string[]
 }
 
@@ -16,20 +16,20 @@ export type FieldFlag = 'CASESENSITIVE' | 'SORTABLE' | 'UNF' | 'NOSTEM' | 'NOIND
 interface CommonField {
   /** The field of a hash, or a JSONPath. */
   readonly identifier: string
-  /** Its name in queries. */
+  /** The name of the field in queries. */
   readonly name: string
   readonly flags: readonly FieldFlag[]
 }
 
 export interface TagField extends CommonField {
   readonly type: 'TAG'
-  /** Empty if a value is one tag. */
+  /** The character that separates the tags of a value; empty if a value is one tag. */
   readonly separator: string
 }
 
 export interface TextField extends CommonField {
   readonly type: 'TEXT'
-  /** Only FT.INFO uses it. */
+  /** The declared weight. Only FT.INFO uses it. */
   readonly weight: number
 }
 
@@ -43,7 +43,7 @@ export interface GeoField extends CommonField {
 
 export interface VectorField extends CommonField {
   readonly type: 'VECTOR'
-  /** Only FT.INFO uses it. */
+  /** The declared algorithm. Only FT.INFO uses it, because every search is exact. */
   readonly algorithm: 'FLAT' | 'HNSW'
   readonly dimensions: number
   readonly metric: 'cosine' | 'l2' | 'ip'

@@ -12,11 +12,11 @@ export function decimalOf(text: string): number | undefined {
   return text[0] === '-' ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY
 }
 
-/** The form in which a field compares tags. */
+/** Returns the form in which a field compares a tag. */
 export const comparedTag = ({ flags }: TagField, tag: string): string =>
   flags.includes('CASESENSITIVE') ? tag : caseFolded(tag)
 
-/** As in Redis, a field without a separator keeps the outer spaces of its tags. */
+/** Removes the outer spaces of a tag. As in Redis, a field without a separator keeps them. */
 export const trimmedTag = ({ separator }: TagField, tag: string): string => (separator === '' ? tag : tag.trim())
 
 export function tagsIn(field: TagField, values: readonly unknown[]): string[] {
@@ -36,7 +36,7 @@ export function tagsIn(field: TagField, values: readonly unknown[]): string[] {
 
 export const stringsIn = (values: readonly unknown[]): string[] => values.filter((value) => typeof value === 'string')
 
-/** Each is written "longitude,latitude". */
+/** Returns the points among the values. A point is written as "longitude,latitude". */
 export function pointsIn(values: readonly unknown[]): { longitude: number; latitude: number }[] {
   return stringsIn(values).flatMap((text) => {
     const parts = text.trim().split(/[ ,]+/, 3)

@@ -4,20 +4,20 @@ import { createHash } from 'node:crypto'
 import { isAscii } from '../../base/key-text.ts'
 import { caseFolded } from './case-folding.ts'
 
-/** Those of Redis. */
+/** The default stop words, which are those of Redis. */
 export const defaultStopWords: readonly string[] =
   'a an and are as at be but by for if in into is it no not of on or such that the their then there these they this to was will with'.split(
     ' '
   )
 
 /**
- * White space and punctuation except `_`, for a character class. They are listed because the properties of Unicode
- * depend on the version of Node.js.
+ * The separators of words, for a character class: white space and punctuation except `_`. They are listed because the
+ * properties of Unicode depend on the version of Node.js.
  */
 export const wordSeparators: string = String.raw`\0-/:-@\[-^\x60{-\xa1«»¿\u060c\u061f\u0964\u2000-\u200b\u2010-\u205f\u3000-\u3003\u3008-\u3011\ufeff！（），：；？`
 
-// An escaped quote separates words all the same, because LangChain escapes the quotes of JSON and searches its words.
-// The bound keeps the stack of the regular expression small; a longer word is split.
+// Matches a word. An escaped quote still separates words, because LangChain escapes the quotes of JSON and searches its
+// words. The bound keeps the stack of the regular expression small; a longer word is split.
 const word = new RegExp(String.raw`(?:[^${wordSeparators}]|\\[^"]){1,10000}`, 'g')
 
 export function withoutEscapes(text: string): string {
@@ -30,10 +30,10 @@ export function withoutEscapes(text: string): string {
   return plain + text.slice(start)
 }
 
-/** In their order, case-folded. A backslash makes the next character a part of the word. */
+/** Returns the words of a text in their order, case-folded. A backslash makes the next character a part of the word. */
 export const wordsIn = (text: string): string[] => caseFolded(text).match(word)?.map(withoutEscapes) ?? []
 
-/** An index key has so many characters of a text, and a hash if there are more. */
+/** The most characters of a text that its index key has. The key of a longer text ends with a hash of it. */
 export const keyCharactersMax = 200
 
 export function indexKeyOfText(text: string): string {

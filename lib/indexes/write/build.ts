@@ -21,7 +21,7 @@ import { costOf, entryCost, passStep, rangeOf, stepCounter } from './slices.ts'
 
 export interface BuildOptions {
   readonly counter?: WorkCounter
-  /** The number of keys that the build will visit, which only a driver can count. It is stored with the progress. */
+  /** The number of keys that the build will visit, to be stored with the progress. A step cannot count them itself. */
   readonly total?: number | undefined
   /** The state after a bulk load, which is ahead of the stored one. */
   readonly loaded?: BuildState | undefined
@@ -30,7 +30,7 @@ export interface BuildOptions {
 
 export interface BuildStep {
   readonly state: BuildState
-  /** The index is complete, unless the state has a `failure`. */
+  /** Whether the build has ended. The index is then complete, unless the state has a `failure`. */
   readonly isDone: boolean
   /** The new record, if the step has found the first duplicate. */
   readonly record?: IndexRecord
@@ -39,7 +39,7 @@ export interface BuildStep {
 export const needsBuild = ({ isComplete, progress }: StoredIndex): boolean =>
   !isComplete && progress?.failure === undefined
 
-/** Continues at the stored position. An outdated index is emptied first. REQUIRES: `needsBuild`. */
+/** Makes one step from the stored position. An outdated index is emptied first. REQUIRES: `needsBuild`. */
 export function buildStep(index: StoredIndex, at: IndexSource, sink: Sink, options: BuildOptions = {}): BuildStep {
   const { id } = index.record
   const stored = buildStateIn(at.source, at.system, id)
@@ -61,7 +61,10 @@ export function buildStep(index: StoredIndex, at: IndexSource, sink: Sink, optio
   return { state, isDone }
 }
 
-/** The part of a step that writes only index entries. Undefined if it has met a duplicate that the index cannot store. */
+/**
+ * Writes the index entries of one step, but not its state. Returns undefined at a duplicate that the index cannot
+ * store.
+ */
 export function addDocuments(
   index: StoredIndex,
   at: IndexSource,
@@ -102,7 +105,7 @@ export function addDocuments(
   return hasDuplicate ? undefined : { state: { ...state, next: next ?? state.end }, isDone: next === undefined }
 }
 
-// The build ends at the present last key, so it ends even if keys are appended all the time.
+// Returns the key after the present last one. The build stops there, so it ends even if keys are appended all the time.
 function endOf({ source, documents }: IndexSource): string {
   const { entries, rest } = source.page(
     documents,

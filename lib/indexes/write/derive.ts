@@ -27,7 +27,7 @@ import { duplicateError } from './duplicates.ts'
 import { holderOf } from './entries.ts'
 import { costOf, entryCost, rangeOf, retried, termCost } from './slices.ts'
 
-/** A put, or without a value a delete. */
+/** A planned write of an index entry: a put, or a delete if it has no value. */
 interface Planned {
   readonly index: StoredIndex
   readonly term: string
@@ -35,7 +35,7 @@ interface Planned {
   readonly expiresAt: number | undefined
 }
 
-/** The key that is being derived. */
+/** The state of the derivation for one changed key. */
 interface Change {
   readonly key: string
   readonly keyBytes: Uint8Array
@@ -45,7 +45,7 @@ interface Change {
   hasUnknownTerms: boolean
 }
 
-/** A deleted range with more keys than this is not read during the write. */
+/** The most keys of a deleted range that are read during the write. A larger range is left to a sweep. */
 const listedKeysMax = 256
 const listedPagesMax = 16
 const pageLimits = { entriesMax: 64, bytesMax: 2 ** 18 }
@@ -61,7 +61,7 @@ export class Derivation {
   /** The keys that have taken a term of a unique index in this batch, by `claimOf`. */
   #claims: Map<string, string> | undefined
 
-  /** The sink has the numbers of `after`. REQUIRES: both sources have the same time. */
+  /** The sink numbers the spaces as `after` does. REQUIRES: both sources have the same time. */
   constructor(indexes: readonly StoredIndex[], before: IndexSource, after: IndexSource, sink: Sink) {
     this.#indexes = indexes
     this.#before = before
@@ -70,8 +70,8 @@ export class Derivation {
   }
 
   /**
-   * Takes a deleted range, and returns its keys for `key`. Undefined if there are too many, whose index entries are left
-   * to a sweep. REQUIRES: `key` was not called yet.
+   * Handles a deleted range, and returns its keys, which the caller passes to `key`. Returns undefined if there are too
+   * many, and leaves their index entries to a sweep. REQUIRES: `key` was not called yet.
    */
   range(range: Range): Uint8Array[] | undefined {
     if (this.#isCleared) return []
@@ -94,7 +94,7 @@ export class Derivation {
     return undefined
   }
 
-  /** Takes a changed key, whose bytes the sink keeps. Returns the units of work. */
+  /** Derives the index writes of a changed key, and returns the units of work. The sink keeps `keyBytes`. */
   key(keyBytes: Uint8Array): number {
     const key = textOf(keyBytes)
     if (!this.#mayCover(key)) return 1
@@ -115,7 +115,7 @@ export class Derivation {
     return costOf(before) + costOf(after) + termCost * change.terms + entryCost * change.writes.length
   }
 
-  /** The whole batch in slices. A key may be listed several times. */
+  /** Derives the index writes of the whole batch, in slices. A key may be listed several times. */
   *all(keys: Iterable<Uint8Array>, ranges: Iterable<Range>, counter: WorkCounter): Steps<void> {
     const lists = [keys]
     for (const range of ranges) {
@@ -182,14 +182,15 @@ export class Derivation {
     return index.isComplete || holderOf(index, this.#before, term) === key
   }
 
-  // It cannot recognise the duplicate of a document that the build has not reached. The build reports that one.
+  // Throws if another document has the term. It misses a document that the build has not reached, which the build
+  // reports.
   #checkUnique(index: StoredIndex, term: string, key: string): void {
     const rival =
       this.#claims?.get(claimOf(index, term)) ?? (this.#isCleared ? undefined : this.#rivalOf(index, term, key))
     if (rival !== undefined && rival !== key) throw duplicateError(index.definition, term, rival, key)
   }
 
-  // Another key that has the term both before and after the batch.
+  // Returns another key that has the term both before and after the batch.
   #rivalOf(index: StoredIndex, term: string, key: string): string | undefined {
     const isRival = (holder: string | undefined): boolean =>
       holder !== undefined && holder !== key && hasTerm(index, this.#after, holder, term)

@@ -17,10 +17,10 @@ export type Duplicates = Map<string, string[]>
 const keysMax = 1000
 /** The work of reading two documents. */
 const comparisonCost = 30
-/** A message names this many terms, and this many entries of each. */
+/** The most terms that a message names, and the most entries that it names for each. */
 const namedMax = 10
 
-/** The first duplicates of an index whose build has found some. REQUIRES: a snapshot. */
+/** Returns the first duplicates of an index whose build has found some. REQUIRES: the source is a snapshot. */
 export function* findDuplicates(index: StoredIndex, at: IndexSource, counter: WorkCounter): Steps<Duplicates> {
   const found: Duplicates = new Map()
   let [lastTerm, holder, keys] = ['', '', 0]
@@ -43,7 +43,7 @@ export function* findDuplicates(index: StoredIndex, at: IndexSource, counter: Wo
 
 const shownTerm = (term: string): string => shown(decodeOrdered(bytesOf(term)))
 
-/** The error of a write that would cause a duplicate. */
+/** Returns the error for a write that would cause a duplicate. */
 export function duplicateError(definition: Definition, term: string, ...primaries: string[]): VarveError {
   const keys = primaries.map((primary) => definition.shownKey(primary)).join(' and ')
   return new VarveError(
@@ -52,7 +52,7 @@ export function duplicateError(definition: Definition, term: string, ...primarie
   )
 }
 
-/** The error that reports the duplicates from the time before the index. */
+/** Returns the error that reports the duplicates that were written before the index existed. */
 export function oldDuplicatesError(definition: Definition, duplicates: Duplicates): VarveError {
   const named = [...duplicates].slice(0, namedMax).map(([term, primaries]) => {
     const keys = primaries.slice(0, namedMax).map((primary) => definition.shownKey(primary))

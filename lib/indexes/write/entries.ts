@@ -12,7 +12,9 @@ export interface IndexEntry {
   readonly expiresAt: number | undefined
 }
 
-/** A document that the index refuses has none. */
+/**
+ * Returns the index entries of a document. If the index refuses the document, it calls `onRefusal` and does not throw.
+ */
 export function entriesOfDocument(
   index: StoredIndex,
   document: Document | undefined,
@@ -42,7 +44,7 @@ export function isStored({ record }: StoredIndex, at: IndexSource, { key, value,
   return stored?.value.equals(value) === true && stored.expiresAt === expiresAt
 }
 
-/** The key to which an index that is keyed by term refers for a term. */
+/** Returns the key of the document that holds a term. REQUIRES: the index is keyed by term. */
 export function holderOf({ record }: StoredIndex, at: IndexSource, term: string): string | undefined {
   const entry = at.source.get(at.entriesOf(record.id), bytesOf(term), true)
   return entry && textOf(entry.value)

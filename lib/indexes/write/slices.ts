@@ -25,7 +25,7 @@ export interface Pass<Result = unknown> {
   readonly source: Source
   readonly space: number
   readonly range: PageRange
-  /** After false, the pass ends. */
+  /** Is called for each entry. If its result is false, the pass ends. */
   visit(key: string, keyBytes: Buffer, value: Buffer): Result
 }
 
@@ -72,7 +72,7 @@ export function* retried<Result>(read: () => Result): Steps<Result> {
   }
 }
 
-/** Visits all entries. A visit that reads returns its steps. REQUIRES: a snapshot. */
+/** Visits all entries, in slices. A visit that reads returns its steps. REQUIRES: the source is a snapshot. */
 export function* wholePass(
   { source, space, range, visit }: Pass<Steps<unknown> | undefined>,
   counter: WorkCounter

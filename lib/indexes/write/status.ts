@@ -10,17 +10,17 @@ import { findDuplicates, oldDuplicatesError } from './duplicates.ts'
 export interface IndexStatus {
   readonly name: string
   readonly kind: 'field' | 'schema' | 'function'
-  /** As JSON; null for a function. */
+  /** The declaration as JSON; null for an index by function. */
   readonly declaration: string | null
   readonly state: 'ready' | 'building' | 'duplicates' | 'failed' | 'outdated'
   /** The progress of a build, in keys. `total` is 0 until they are counted. */
   readonly done: number
   readonly total: number
-  /** Explains a state other than 'ready' and 'building'. */
+  /** The explanation of a state other than 'ready' and 'building'. */
   readonly error: string | null
 }
 
-/** If the build has found duplicates, this passes over the index to see whether some are left. */
+/** Returns the status of an index. If its build has found duplicates, this scans it to see whether some are left. */
 export function* statusOf(index: StoredIndex, at: IndexSource, counter: WorkCounter): Steps<IndexStatus> {
   const { record, definition, isComplete, progress } = index
   const { done = 0, total, failure } = progress ?? {}

@@ -13,7 +13,7 @@ import { isKeyedByTerm, mayInclude, primaryOf, type StoredIndex, termIn, termsBe
 import { entriesOfDocument, holderOf, type IndexEntry } from './entries.ts'
 import { costOf, entryCost, passStep, rangeOf, stepCounter, termCost } from './slices.ts'
 
-/** Continues at the stored position, which `noteOrphans` resets. Returns whether the index is free of orphans. */
+/** Makes one step from the stored position, which `noteOrphans` resets. Returns whether the sweep has ended. */
 export function sweepStep(
   index: StoredIndex,
   at: IndexSource,
@@ -28,7 +28,7 @@ export function sweepStep(
   return next === undefined
 }
 
-/** Examines the index entries from a key on. Returns the key for the next step; undefined at the end. */
+/** Deletes the orphans among the next index entries. Returns the key for the next step; undefined at the end. */
 export function sweepEntries(
   index: StoredIndex,
   at: IndexSource,
@@ -55,7 +55,7 @@ export interface Deleted {
   onDocument(): void
 }
 
-/** Like `sweepEntries`, but it examines only the index entries of deleted documents. */
+/** Makes a step as `sweepEntries` does, but examines only the index entries of the deleted documents. */
 export function sweepDeleted(
   index: StoredIndex,
   at: IndexSource,

@@ -11,7 +11,10 @@ import { findDuplicates } from './duplicates.ts'
 import { entriesOfDocument, type IndexEntry, isStored } from './entries.ts'
 import { costOf, entryCost, rangeOf, retried, termCost, wholePass } from './slices.ts'
 
-/** Keys are latin1 text, also in the result. An entry with a wrong expiry or vector is both missing and extra. REQUIRES: a snapshot. */
+/**
+ * Counts the missing and the extra entries of an index. One with a wrong expiry or vector counts as both. Keys are
+ * latin1 text, also in the result. REQUIRES: the source is a snapshot.
+ */
 export function* verifyIndex(
   index: StoredIndex,
   at: IndexSource,

@@ -18,10 +18,10 @@ import { VectorScan } from './vector-scan.ts'
 
 type Account = Omit<Explanation, 'sorts' | 'results'>
 
-/** In lookups of a vector. */
+/** The costs of scanning a vector and of reading a document, as multiples of one lookup of a vector. */
 const costs = { scannedVector: 1 / 32, document: 8 } as const
 const firstBound = 1_024
-/** So many candidates are sorted in about a millisecond. */
+/** The most candidates in a run. Sorting them takes about a millisecond. */
 const runLengthMax = 2_048
 
 export function* runNearest(reader: QueryReader, query: PlannedQuery, nearest: PlannedNearest): Steps<QueryResult> {
@@ -48,7 +48,7 @@ class IndexedSearch {
   readonly #topK: TopK
   readonly #plans: Plans
   readonly #scan: VectorScan
-  /** Every range has more keys than this, unless `#cover` is set. */
+  /** The number of keys up to which ranges were counted. Unless `#cover` is set, every range has more. */
   #bound = 0
   #cover: Cover | undefined
 
@@ -108,7 +108,7 @@ class IndexedSearch {
     }
   }
 
-  /** NaN if the document has no vector. */
+  /** Looks up the vector of a document, and returns its distance; NaN if the document has none. */
   *#distanceAt(key: string): Steps<number> {
     const { reader } = this.#topK.selection
     const { index, attribute } = this.#topK.nearest

@@ -22,7 +22,7 @@ const unlimited = Number.POSITIVE_INFINITY
 const bits = Buffer.alloc(4)
 const signBit = 1 << 31
 
-/** The rank begins with four bytes that sort like the distance. */
+/** Returns the rank of a match: four bytes that sort like the distance, and then the key. */
 function rankOf(distance: number, key: string): string {
   bits.writeFloatBE(distance)
   const word = bits.readInt32BE()
@@ -45,11 +45,11 @@ export class TopK {
   results: Results
   /** The number of matches, including those that nearer ones have replaced. */
   found = 0
-  /** With so many matches, only nearer ones are of interest. */
+  /** The number of matches that the query needs. Once it has them, only nearer ones are of interest. */
   readonly #enough: number
   readonly #radius: number
   readonly #cursorRank: string
-  /** Of the document that was tested last. */
+  /** The rank of the document that was tested last. */
   #rank = ''
 
   constructor(reader: QueryReader, query: PlannedQuery, nearest: PlannedNearest) {
@@ -72,31 +72,33 @@ export class TopK {
     return this.#lastRank === ''
   }
 
-  /** Vectors beyond this distance cannot change the answer. REQUIRES: not `isFinal`. */
+  /** The greatest distance at which a vector can change the answer. REQUIRES: not `isFinal`. */
   get distanceMax(): number {
     const rank = this.#lastRank
     return rank === undefined ? this.#radius : distanceIn(rank)
   }
 
-  /** Undefined while every match counts. */
+  /** The rank that a further match has to precede; undefined while there are too few matches. */
   get #lastRank(): string | undefined {
     return this.found < this.#enough ? undefined : (this.results.lastRank ?? '')
   }
 
-  /** NaN if the bytes are no vector of the index. */
+  /** Returns the distance of a stored vector from that of the query; NaN if the bytes are not a vector of the index. */
   distanceTo(stored: Uint8Array): number {
     this.selection.reader.spend(1 + (stored.length >>> 10))
     return distance(this.metric, this.nearest.vector, stored)
   }
 
-  /** REQUIRES: no other document was tested since. */
+  /** Adds a match. REQUIRES: its document is the one that was tested last. */
   add(match: Match | undefined): void {
     if (match === undefined) return
     this.found++
     this.results.add({ ...match, rank: this.#rank })
   }
 
-  /** Merges a few runs. It asks `givesUp` before each candidate, and returns false if that has ended it. */
+  /**
+   * Tests the candidates of a few runs, the nearest first. Returns false if `givesUp`, asked before each, has ended it.
+   */
   *addRuns(runs: readonly Run[], givesUp?: () => Steps<boolean>): Steps<boolean> {
     const { reader } = this.selection
     const heads = runs.flatMap((run) => headOf(run, 0))
@@ -113,7 +115,7 @@ export class TopK {
     return true
   }
 
-  /** Forgets the matches, for another plan. */
+  /** Discards the matches, so that another plan can begin. */
   clear(): void {
     this.results = new Results(this.selection, true)
     this.found = 0
@@ -139,7 +141,7 @@ export class TopK {
   }
 }
 
-/** The candidate at a position of a run; none at its end. */
+/** Returns the candidate at a position of a run, in an array that is empty at the end of the run. */
 function headOf(run: Run, at: number): { run: Run; at: number; candidate: Candidate; rank: string }[] {
   if (at === run.count) return []
   const candidate = run.candidateAt(at)
@@ -151,7 +153,7 @@ export interface Measured {
   readonly distance: number
 }
 
-/** Sorts the items in place. */
+/** Returns a run of the items, which it sorts in place. */
 export function runOf<Item extends Measured>(items: Item[], candidateOf: (item: Item) => Candidate): Run {
   items.sort((a, b) => a.distance - b.distance || Number(a.key > b.key) - Number(a.key < b.key))
   return {
@@ -161,6 +163,9 @@ export function runOf<Item extends Measured>(items: Item[], candidateOf: (item: 
   }
 }
 
-/** A 32-bit float, which is the same on all processors. NaN if `stored` is no vector of that length. */
+/**
+ * Returns the distance as Redis reports it: a 32-bit float, which is the same on all processors. It is NaN if `stored`
+ * is not a vector of the same length.
+ */
 export const distance = (metric: VectorOptions['metric'], vector: Float32Array, stored: Uint8Array): number =>
   distanceOf(metric, bytesOfVector(vector), stored)

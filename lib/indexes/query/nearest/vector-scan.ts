@@ -16,13 +16,13 @@ interface Part {
 }
 
 const rangesMax = 4
-/** The more parts the caller gets together, the fewer documents it tests that nearer ones replace later. */
+/** The most runs that `next` returns. With more of them, the caller tests fewer documents that nearer ones replace. */
 const runsMax = 16
 const pageLimits = { entriesMax: 32, bytesMax: 256 * 2 ** 10 }
 const oneKey = { entriesMax: 1, bytesMax: 1 }
 
 export class VectorScan {
-  /** Of the index entries. */
+  /** The range of the index entries to scan. */
   readonly span: Span
   compared = 0
   readonly #topK: TopK
@@ -31,7 +31,7 @@ export class VectorScan {
   readonly #space: number
   /** The unread ranges for which no scan is running. */
   readonly #ranges: Range[]
-  /** These never reject, because the query may end without waiting for them. */
+  /** The running scans. They never reject, because the query may end without waiting for them. */
   readonly #started: Promise<[PromiseSettledResult<Neighbours>]>[] = []
 
   constructor(topK: TopK) {
@@ -102,7 +102,7 @@ export class VectorScan {
     return { run: runOf(near, (item) => item), compared: entries.length, rest }
   }
 
-  // The halves may be far from equal. Then one ends soon, and another range is divided.
+  // Splits ranges until there are `rangesMax`. If the halves are unequal, one ends soon, and another range is split.
   *#divide(): Steps<void> {
     if (this.#ranges.length === 0) return
     for (let tries = rangesMax - this.#ranges.length - this.#started.length; tries > 0; tries--) {
@@ -120,7 +120,7 @@ export class VectorScan {
   }
 }
 
-/** A key above `first` and not above `last`; undefined if they are equal. */
+/** Returns a key above `first` and not above `last`; undefined if they are equal. */
 function keyBetween(first: Buffer, last: Buffer): Buffer | undefined {
   const at = last.findIndex((byte, i) => byte !== first[i])
   if (at < 0) return undefined
