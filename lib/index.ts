@@ -99,8 +99,7 @@ export type { ExpiryOptions } from './engine/write/expiry.ts'
 export type { AnyOperation, BatchOperation, KeyOperation } from './engine/write/operations.ts'
 export type { TransactionOptions } from './engine/write/transactions/transactions.ts'
 export type { CacheStats } from './eviction/stats.ts'
-export type { IndexIterator } from './indexes/local/index-iterator.ts'
-export type { Index, IndexReads } from './indexes/local/secondary-index.ts'
+export type { Index, IndexIterator, IndexReads } from './indexes/local/secondary-index.ts'
 export type { DeclaredIndexes, IndexDeclarations } from './indexes/model/inferred-types.ts'
 export type {
   Conditions,

@@ -27,7 +27,7 @@ export type { Sink } from '../indexes/model/sink.ts'
 export { type Span, termOf } from '../indexes/model/spans.ts'
 export type { StoredIndex } from '../indexes/model/stored-index.ts'
 export { dimensionsMax, queryVectorOf } from '../indexes/model/vector.ts'
-export { distance } from '../indexes/query/nearest/top-k.ts'
+export { distance } from '../indexes/query/nearest.ts'
 export { type AnyQuery, cursorAfter, plannedOf } from '../indexes/query/options.ts'
 export {
   Condition,

@@ -6,7 +6,7 @@ import type { Steps } from '../../base/source.ts'
 import { everything, prefixed } from '../model/spans.ts'
 import { isKeyedByTerm } from '../model/stored-index.ts'
 import type { Explanation } from '../model/types.ts'
-import { runNearest } from './nearest/plan.ts'
+import { runNearest } from './nearest.ts'
 import { type Choice, explanationOf, Search, type Sink, spansOf } from './planner.ts'
 import {
   Condition,
