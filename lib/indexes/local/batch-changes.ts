@@ -42,10 +42,7 @@ export function changesOf(before: IndexSource, operations: readonly LoggedOperat
   return changes
 }
 
-/**
- * Returns the changes of a write to one collection. The workspace may lie on an older snapshot, in which the collection
- * was the same as in `before`.
- */
+/** Returns the changes to one collection. REQUIRES: it was the same in the workspace's snapshot as in `before`. */
 export function changesOfCollection(before: IndexSource, workspace: Workspace, key: Uint8Array): Changes {
   const latest = before.source
   const source: IndexSource['source'] = {

@@ -206,9 +206,7 @@ export class IndexedSpace implements Derived {
     }
   }
 
-  /**
-   * Returns the index for a definition, and builds it if needed. `isDeclared` is false if the record has supplied it.
-   */
+  /** Returns the index for a definition, and builds it if needed. `isDeclared` is false for a stored definition. */
   declare(definition: Definition, isDeclared = true): LiveIndex {
     const live = this.#shared?.declare(this.space, definition, isDeclared) ?? this.#declare(definition)
     live.isDeclared ||= isDeclared

@@ -16,17 +16,13 @@ import type { IndexStore } from './store.ts'
 
 type OpenIndex = StoredIndex & { readonly store: IndexStore; readonly space: KnownSpace }
 
-/**
- * A deleted range to sweep, with a snapshot from before the delete. A task without a snapshot sweeps the whole index.
- */
+/** A deleted range with a snapshot from before the delete. A task without a snapshot sweeps the whole index. */
 interface Task {
   readonly span: Span
   readonly snapshot?: Snapshot
 }
 
-/**
- * The most deleted entries that are swept while the database closes. That spares the next open a sweep of the index.
- */
+/** The most deleted entries that are swept while the database closes, to spare the next open a whole sweep. */
 const closingEntriesMax = 50_000
 const wholeIndex: Task = { span: everything }
 

@@ -77,9 +77,7 @@ export class LocalReader implements QueryReader {
   readonly #ownsSnapshot: boolean
   readonly #indexes: readonly { readonly live: LiveIndex; readonly id: number }[]
 
-  /**
-   * Waits until the indexes are built, and opens a reader. Without a given snapshot, it reads the state of that moment.
-   */
+  /** Waits until the indexes are built, and opens a reader of the given snapshot, or else of the latest state. */
   static async open(scope: Scope, indexes: readonly LiveIndex[], options: ReaderOptions): Promise<LocalReader> {
     const { indexed, transaction } = scope
     const { store, space } = indexed
@@ -264,9 +262,7 @@ export class LocalReader implements QueryReader {
     return (definition.keysOf && (document as ReadEntry).termsByFunction(definition)) ?? attribute.termsOf(document)
   }
 
-  /**
-   * Returns the key and value in the encodings of the call. For a hash it throws a CacheMiss until all fields are read.
-   */
+  /** Returns the decoded key and value. For a hash it throws a CacheMiss until all fields are read. */
   decoded(document: Document): Decoded {
     if (document instanceof ReadEntry) return document.decoded()
     const hashes = this.#hashes ?? new WeakMap<Document, Decoded>()

@@ -19,9 +19,7 @@ const keptEntriesMin = 8
 /** The size of values after which a sample ends, because the comparison blocks the event loop. */
 const bytesMax = 1 << 20
 
-/**
- * The last sample of each index. A program may declare it for each lookup, so the sample is kept and shrinks with use.
- */
+/** The last sample of each index, because a program may declare it for each lookup. It shrinks with each use. */
 const keptSamples = new WeakMap<LiveIndex, { document: Document; terms: ReadonlySet<string> }[]>()
 
 /** Whether the index has the terms of the sampled entries, and with `isOrphanFree` only those. */

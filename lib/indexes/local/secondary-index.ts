@@ -168,10 +168,7 @@ export class IndexIterator<Key, Value> {
   readonly #reader: Promise<LocalReader>
   readonly #answers: AsyncGenerator<Pairs, Pairs | undefined>
   readonly #signal: AbortSignal | undefined
-  /**
-   * The number of entries that a loop reads at once. A transaction reads none ahead, because they could cause
-   * conflicts.
-   */
+  /** The number of entries that a loop reads at once. In a transaction, reading ahead could cause conflicts. */
   readonly #loopEntries: number
   #left: number
   /** The entries that the current call has got so far. It asks for `#wanted` of them. */

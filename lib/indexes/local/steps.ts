@@ -74,9 +74,7 @@ export class StepRunner {
     return orphanGc.isPaused?.() === true && !isClosed && spaces.blocked.guardOf([this.#space]) === undefined
   }
 
-  /**
-   * Runs a step, and repeats it after a CacheMiss. With a `load`, the writes of the step go to that and not to the log.
-   */
+  /** Runs a step, and repeats it after a CacheMiss. With a `load`, its writes go there and not to the log. */
   async write<Result>(step: Step<Result>, load?: TableLoad): Promise<Result> {
     const { writer, turn } = this.store.context
     for (let fetches = 0; ; fetches++) {

@@ -32,9 +32,7 @@ export interface IndexContext extends LoadContext, Omit<SourceContext, 'settings
   readonly orphanGcPasses: Set<Promise<void>>
   readonly skipsUnbuiltIndexes: boolean
   readonly emit: Emit
-  /**
-   * The orphan GC of collections. It is paused while a server holds its write lock, and the steps of indexes are too.
-   */
+  /** The orphan GC of collections. It and the steps of indexes pause while a server holds its write lock. */
   readonly orphanGc: { readonly isPaused: (() => boolean) | undefined }
   readonly dataFormat: DataFormat
   prepareFormat(format: DataFormat): Promise<void>
@@ -86,9 +84,7 @@ export class IndexStore {
     return this.context.entries.get(space, bytesOf(key), -1, nowMs, tiers.mayBlock, true) as StoredEntry | undefined
   }
 
-  /**
-   * Returns a source for a space, at a snapshot or in the latest state. REQUIRES: the writes that it shows are applied.
-   */
+  /** Returns a source at a snapshot or in the latest state. REQUIRES: the writes that it shows are applied. */
   sourceOf(documents: number, mayBlock: boolean, snapshot?: Snapshot): IndexSource {
     const { system, entriesOf } = byIds
     const mode = mayBlock ? 'blocking' : undefined

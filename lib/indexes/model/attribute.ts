@@ -7,18 +7,13 @@ import type { VectorOptions } from './vector.ts'
 /** An attribute of an index. Its functions may throw a CacheMiss. REQUIRES: the index covers the document. */
 export interface Attribute {
   readonly name: string
-  /**
-   * The first bytes of each term. No other prefix begins with them. An index with one attribute has an empty prefix.
-   */
+  /** The first bytes of each term. No other prefix begins with them. It is empty if the index has one attribute. */
   readonly prefix: string
   /** Returns the terms of a document. For a vector, the only term is the prefix. */
   termsOf(document: Document): ReadonlySet<string>
   /** Returns the time at which the terms of the document expire. */
   expiryOf(document: Document): number | undefined
-  /**
-   * Whether a document with several terms gets one more: the prefix and the byte 255. A count of a range uses it to
-   * find the documents that it has counted more than once.
-   */
+  /** Whether a document with several terms also has the term prefix · 255, so a count can correct for it. */
   readonly marksSeveral?: true
   readonly vector?: VectorOptions
   /** Returns the vector of the document as 32-bit floats, which is the value of its index entry. */
@@ -30,10 +25,7 @@ export interface Coverage {
   readonly attributes: readonly Attribute[]
   /** The ranges of keys that the index covers, sorted and disjoint. */
   readonly keys: readonly Span[]
-  /**
-   * Whether the index covers the document and its key. The answer must not change when a field expires, because no
-   * write would update the index.
-   */
+  /** Whether the index covers the document. The expiry of a field must not change that, as no write follows it. */
   covers(document: Document): boolean
 }
 

@@ -35,10 +35,7 @@ export interface Document {
   readonly bytes: Buffer
   /** The length of `bytes`, and of the fields that were read. */
   readonly size: number
-  /**
-   * Returns the parsed value, which all callers share; undefined for a hash, and for a value that is not JSON. It may
-   * throw a DocumentTooLarge.
-   */
+  /** Returns the shared, parsed value; undefined for a hash, or if it is not JSON. It may throw a DocumentTooLarge. */
   json(): unknown
   /** Returns a field of a hash; undefined if the field is missing or has expired, or if the document is a value. */
   field(name: string): Field | undefined
@@ -92,9 +89,7 @@ export class ValueDocument implements Document {
   }
 }
 
-/**
- * The bytes of recent field names. Writes ask for the same few, but a query may ask for any, so the cache is bounded.
- */
+/** The bytes of recent field names. The cache is bounded, because a query may ask for any name. */
 const names = new Map<string, Buffer>()
 const namesMax = { count: 1024, length: 256 } as const
 
@@ -112,9 +107,7 @@ export class HashDocument implements Document {
   readonly key: string
   readonly bytes: Buffer
   readonly expiresAt: number | undefined
-  /**
-   * Whether a read has found parts of the hash missing, as during a move between shards. Its field counts as missing.
-   */
+  /** Whether a read has found parts of the hash missing, as during a move. That field counts as missing. */
   isDamaged = false
   size: number
   readonly #at: Pick<IndexSource, 'source' | 'system'>
@@ -159,10 +152,7 @@ export class HashDocument implements Document {
   }
 }
 
-/**
- * Returns the document of an entry; undefined for a paged string, and for a collection that is not a hash. REQUIRES:
- * the entry was read with its value.
- */
+/** Returns the document of an entry, if it is a plain value or a hash. REQUIRES: it was read with its value. */
 export function documentOf(
   at: Pick<IndexSource, 'source' | 'system'>,
   key: string,

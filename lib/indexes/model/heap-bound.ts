@@ -15,9 +15,7 @@ const [quote, backslash, comma, colon, openArray, openObject, closeArray, closeO
 
 let bytesMax: number | undefined
 
-/**
- * Whether a document may take so many bytes. A write holds the old and the new one, so each gets a quarter of the heap.
- */
+/** Whether so many bytes fit a quarter of the heap. A write holds both the old and the new document. */
 function fits(bytes: number): boolean {
   if (bytes <= harmlessBytes) return true
   bytesMax ??= process.getBuiltinModule('node:v8').getHeapStatistics().heap_size_limit / 4

@@ -30,9 +30,7 @@ type KeyAt<Type, Field> = unknown extends Type
 
 type Source<Key, Value> = Path<Value> | readonly Path<Value>[] | ((value: Value, key: Key) => IndexKeys)
 
-/**
- * The declaration of an index that covers hashes. Any field is allowed, because the type of values does not list them.
- */
+/** The declaration of an index that covers hashes, whose fields the type of the values does not list. */
 export type HashesDeclaration = IndexOptions & { readonly on: IndexFields; readonly hashes: true }
 
 /** For each name of an index: its field, fields or function, or an object that has them in `on` beside the options. */

@@ -228,9 +228,7 @@ class TopK {
     this.results.add({ ...match, rank: this.#rank })
   }
 
-  /**
-   * Tests the candidates of a few runs, the nearest first. Returns false if `givesUp`, asked before each, has ended it.
-   */
+  /** Tests the candidates of a few runs, the nearest first. Returns false as soon as `givesUp` returns true. */
   *addRuns(runs: readonly Run[], givesUp?: () => Steps<boolean>): Steps<boolean> {
     const { reader } = this.selection
     const heads = runs.flatMap((run) => headOf(run, 0))
@@ -295,10 +293,7 @@ function runOf<Item extends Measured>(items: Item[], candidateOf: (item: Item) =
   }
 }
 
-/**
- * Returns the distance as Redis reports it: a 32-bit float, which is the same on all processors. It is NaN if `stored`
- * is not a vector of the same length.
- */
+/** Returns the distance as Redis reports it, with the same bits on all processors; NaN if `stored` is no vector. */
 export const distance = (metric: VectorOptions['metric'], vector: Float32Array, stored: Uint8Array): number =>
   distanceOf(metric, bytesOfVector(vector), stored)
 

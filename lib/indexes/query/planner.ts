@@ -113,10 +113,7 @@ export class Plans {
     return { condition: undefined, spans: spans.filter((span) => !isEmpty(span)) }
   }
 
-  /**
-   * Returns the candidates of a cover. A document is taken from the first part that has it, so the result does not
-   * depend on which keys the search remembers.
-   */
+  /** Returns the candidates of a cover. A document that is in several parts is taken from the first of them. */
   candidatesOf({ parts }: Cover, readsDocuments = true): Candidates {
     const { reader, reverse } = this.#selection
     const earlier: Condition[] = []

@@ -95,10 +95,7 @@ function listedIn(range: IndexRange): readonly unknown[] | undefined {
   throw invalid(`in takes an array of index keys, not ${describeType(range.in)}.`)
 }
 
-/**
- * A tree of conditions. An empty `and` always holds, an empty `or` never. A `test` has no index, and may throw a
- * CacheMiss.
- */
+/** A tree of conditions. An empty `and` is true, and an empty `or` is false. A `test` may throw a CacheMiss. */
 export type Predicate =
   | Condition
   | { readonly and: readonly Predicate[] }

@@ -115,9 +115,7 @@ export const readerOn = (source: IndexSource, counter: WorkCounter, limits: Resu
   new SourceReader(source, counter, limits)
 
 const pageBytesMax = 256 * 2 ** 10
-/**
- * The most entries of a query's first page. Most lookups have few matches, and such a page needs no memory of its own.
- */
+/** The most entries of a first page. Most lookups have few matches, and such a page needs no memory of its own. */
 const firstPageEntries = 32
 /** The number of documents in a page from which reading them is too long for the short attempt of a server. */
 const manyDocuments = 200
@@ -125,13 +123,9 @@ const walkedEntries = 256
 /** The work of finding a key in the tables. */
 const seekUnits = 10
 const recallUnits = 100
-/**
- * The most keys that are counted directly. `Source.count` needs a snapshot, for which a short attempt has to restart.
- */
+/** The most keys that are counted directly. `Source.count` needs a snapshot, and so ends a short attempt. */
 const fewKeys = 128
-/**
- * The largest bound of an estimate that is counted directly. Above it, `Source.count` counts all keys and caches that.
- */
+/** The bound above which an estimate uses `Source.count`, which counts all keys but remembers the result. */
 const estimatedKeysMax = 2_048
 
 class SourceReader implements QueryReader {

@@ -9,9 +9,7 @@ import type { Selection } from './selection.ts'
 
 /** The approximate memory of a match, without its rank and its document. */
 const matchBytes = 200
-/**
- * The total size of the documents that a sort keeps if the reader has limits. Of further ones it keeps only the ranks.
- */
+/** The most bytes of documents that a sort keeps if the reader has limits. Beyond that it keeps only the ranks. */
 const sortedDocumentBytesMax = 2 ** 20
 
 type Held = Ranked & { readonly document?: Document }

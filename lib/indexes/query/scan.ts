@@ -102,9 +102,7 @@ export class Chain implements Candidates {
   }
 }
 
-/**
- * The most terms of a merge. Each key is compared with every term, so with more it is cheaper to read the documents.
- */
+/** The most terms of a merge. Each key is compared with every term, so with more, reading documents is cheaper. */
 const mergedTermsMax = 128
 const mergePageEntries = 64
 
@@ -251,10 +249,7 @@ function holds(node: Node, key: string): boolean {
 
 const expansionPageEntries = 4
 
-/**
- * Returns one equality for each stored term that the condition accepts. Returns undefined if the index may lack terms,
- * or if there are more than `termsMax`.
- */
+/** Returns an equality for each accepted term; undefined if the index may lack terms, or has over `termsMax`. */
 export function* expand(reader: QueryReader, condition: Condition, termsMax: number): Steps<Condition[] | undefined> {
   const { index, attribute } = condition
   if (!index.isComplete || reader.hasOwnWrites) return undefined

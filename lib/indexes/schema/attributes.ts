@@ -67,9 +67,7 @@ function compile(schema: Schema): CompiledSchema {
 
 const isHash = (document: Document): boolean => document.kind === 'hash'
 
-/**
- * Whether the value is a JSON object or array. Other JSON does not count, because a plain counter is valid JSON too.
- */
+/** Whether the value is a JSON object or array. Other JSON does not count, because a counter is valid JSON too. */
 function isJson(document: Document): boolean {
   try {
     return typeof document.json() === 'object' && document.json() !== null

@@ -61,10 +61,7 @@ export function buildStep(index: StoredIndex, at: IndexSource, sink: Sink, optio
   return { state, isDone }
 }
 
-/**
- * Writes the index entries of one step, but not its state. Returns undefined at a duplicate that the index cannot
- * store.
- */
+/** Writes only the index entries of a step. Returns undefined at a duplicate that the index cannot store. */
 export function addDocuments(
   index: StoredIndex,
   at: IndexSource,

@@ -12,9 +12,7 @@ export interface IndexEntry {
   readonly expiresAt: number | undefined
 }
 
-/**
- * Returns the index entries of a document. If the index refuses the document, it calls `onRefusal` and does not throw.
- */
+/** Returns the index entries of a document. A refusal of the document goes to `onRefusal`, and is not thrown. */
 export function entriesOfDocument(
   index: StoredIndex,
   document: Document | undefined,
