@@ -4,31 +4,32 @@
 // duplicate has to be recorded. In both cases the build begins again with ordinary writes.
 
 import { VarveError } from '../../base/errors.ts'
+import type { WorkCounter } from '../../base/slices.ts'
 import { mayBypassLog, TableLoad } from '../../engine/load/table-load.ts'
 import { buildStateIn } from '../model/catalog.ts'
 import type { BuildState } from '../model/records.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import { addDocuments, type BuildOptions, type BuildStep, buildStep } from '../write/build.ts'
-import { type Budget, rangeOf } from '../write/slices.ts'
-import type { Steps } from './steps.ts'
+import { rangeOf } from '../write/slices.ts'
+import type { StepRunner } from './steps.ts'
 
-/** About the size of an index entry in a memtable. A bulk load pays only for an index that would fill one. */
+/** The approximate size of an index entry in a memtable. A bulk load pays only for an index that would fill one. */
 const memtableEntryBytes = 64
 
 export class Build {
   /** The error of the first document that the index has refused. */
   refusal: Error | undefined
   readonly #index: StoredIndex
-  readonly #steps: Steps
+  readonly #runner: StepRunner
   readonly #writes: () => number
   #total: number | undefined
   #reported = 0
 
   /** `writes` returns a number that changes with each write to the space. */
-  constructor(index: StoredIndex, steps: Steps, writes: () => number) {
+  constructor(index: StoredIndex, runner: StepRunner, writes: () => number) {
     this.#writes = writes
     this.#index = index
-    this.#steps = steps
+    this.#runner = runner
   }
 
   async run(): Promise<void> {
@@ -40,21 +41,21 @@ export class Build {
   }
 
   #step(loaded?: BuildState): Promise<BuildStep> {
-    return this.#steps.write((at, sink, budget) => {
-      const step = buildStep(this.#index, at, sink, { ...this.#optionsWith(budget), loaded })
+    return this.#runner.write((at, sink, counter) => {
+      const step = buildStep(this.#index, at, sink, { ...this.#optionsWith(counter), loaded })
       // The very next write has to use the new form of the index entries.
       Object.assign(this.#index.record, step.record)
       return step
     })
   }
 
-  #optionsWith(budget: Budget): BuildOptions {
+  #optionsWith(counter: WorkCounter): BuildOptions {
     const onRefusal = (error: Error): void => {
       const { isUnique, declaration } = this.#index.definition
       if (!isUnique && declaration === undefined) throw error
       this.refusal ??= error
     }
-    return { budget, total: this.#total, onRefusal }
+    return { counter, total: this.#total, onRefusal }
   }
 
   async #report({ done, total }: BuildState): Promise<void> {
@@ -65,9 +66,9 @@ export class Build {
     if (done < this.#total) onProgress?.(done, this.#total)
   }
 
-  /** The number of keys that the build visits. It may stop counting after `max`. */
+  /** Counts the keys that the build visits. It may stop counting after `max`. */
   async #count(max: number): Promise<number> {
-    const { store } = this.#steps
+    const { store } = this.#runner
     const { definition, record } = this.#index
     let count = 0
     for (const span of definition.keys) {
@@ -77,9 +78,9 @@ export class Build {
     return count
   }
 
-  /** Indexes the next documents, usually all or none, by a bulk load. */
+  /** Indexes the remaining documents, or as many as fit, by a bulk load. Returns undefined if it has loaded nothing. */
   async #load(): Promise<BuildState | undefined> {
-    const { context } = this.#steps.store
+    const { context } = this.#runner.store
     const entriesMin = Math.ceil(context.settings.memtableBytes / memtableEntryBytes)
     const isLarge = mayBypassLog(context) && (await this.#count(entriesMin)) > entriesMin
     if (!isLarge || !mayBypassLog(context)) return undefined
@@ -100,12 +101,12 @@ export class Build {
   async #fill(load: TableLoad): Promise<BuildState | undefined> {
     const index = this.#index
     const writes = this.#writes()
-    const isCurrent = (): boolean => this.#writes() === writes && this.#steps.mayContinue
+    const isCurrent = (): boolean => this.#writes() === writes && this.#runner.mayContinue
     let step: BuildStep | undefined
     do {
-      step = await this.#steps.write((at, sink, budget) => {
+      step = await this.#runner.write((at, sink, counter) => {
         const from: BuildState | undefined = step?.state ?? buildStateIn(at.source, at.system, index.record.id)
-        return from && addDocuments(index, at, sink, from, this.#optionsWith(budget))
+        return from && addDocuments(index, at, sink, from, this.#optionsWith(counter))
       }, load)
       if (step === undefined || !isCurrent()) return undefined
       await this.#report(step.state)

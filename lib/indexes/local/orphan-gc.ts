@@ -11,26 +11,26 @@ import { noteSwept } from '../model/records.ts'
 import { everything, type Span } from '../model/spans.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
 import { sweepDeleted, sweepEntries } from '../write/sweep.ts'
-import { report, Steps } from './steps.ts'
+import { report, StepRunner } from './steps.ts'
 import type { IndexStore } from './store.ts'
 
 type OpenIndex = StoredIndex & { readonly store: IndexStore; readonly space: KnownSpace }
 
-/** A deleted range; without a snapshot, the whole index. */
+/** A deleted range with a snapshot from before the delete. A task without a snapshot sweeps the whole index. */
 interface Task {
   readonly span: Span
   readonly snapshot?: Snapshot
 }
 
-/** Closing the database waits for this many deleted entries, which spares the next open a pass over the whole index. */
+/** The most deleted entries that are swept while the database closes, to spare the next open a whole sweep. */
 const closingEntriesMax = 50_000
 const wholeIndex: Task = { span: everything }
 
 export class IndexOrphanGc {
-  /** Resolves when the orphan GC has ended, whether it has succeeded or not; undefined if it is not running. */
+  /** A promise that resolves when the orphan GC has ended, even after an error; undefined if it is not running. */
   running: Promise<void> | undefined
   readonly #index: OpenIndex
-  readonly #steps: Steps
+  readonly #runner: StepRunner
   #tasks: Task[] = []
   #closingEntries = 0
 
@@ -38,7 +38,7 @@ export class IndexOrphanGc {
   constructor(index: OpenIndex, check: () => void) {
     const { context } = index.store
     this.#index = index
-    this.#steps = new Steps(context, index.space, () => {
+    this.#runner = new StepRunner(context, index.space, () => {
       if (this.#tasks[0] === wholeIndex || this.#closingEntries >= closingEntriesMax) context.checkOpen()
       check()
     })
@@ -48,7 +48,7 @@ export class IndexOrphanGc {
     return this.#tasks.length === 0
   }
 
-  /** REQUIRES: the delete of the range is not applied yet. */
+  /** Schedules the sweep of a range, and takes its snapshot. REQUIRES: the delete of the range is not applied yet. */
   addRange({ gte, lt }: Range, nowMs: number): void {
     const span = { start: gte === undefined ? '' : textOf(gte), end: lt && textOf(lt) }
     const { engine, pins } = this.#index.store.context
@@ -78,7 +78,7 @@ export class IndexOrphanGc {
     try {
       for (let task = this.#tasks[0]; task !== undefined; task = this.#tasks[0]) {
         await this.#sweep(task)
-        await this.#steps.write(({ system }, sink) => {
+        await this.#runner.write(({ system }, sink) => {
           this.#tasks.shift()?.snapshot?.close()
           if (this.isDone) noteSwept(sink, system, record.id)
         })
@@ -100,10 +100,10 @@ export class IndexOrphanGc {
     }
     for (let next: string | undefined = span.start; next !== undefined; ) {
       const start: string = next
-      next = await this.#steps.write((at, sink, budget, mayBlock) => {
-        if (snapshot === undefined) return sweepEntries(this.#index, at, sink, start, budget)
+      next = await this.#runner.write((at, sink, counter, mayBlock) => {
+        if (snapshot === undefined) return sweepEntries(this.#index, at, sink, start, counter)
         const before = store.sourceOf(at.documents, mayBlock, snapshot)
-        return sweepDeleted(this.#index, at, sink, { span: { ...span, start }, before, onDocument }, budget)
+        return sweepDeleted(this.#index, at, sink, { span: { ...span, start }, before, onDocument }, counter)
       })
     }
   }

@@ -1,9 +1,10 @@
-// Steps: background work on an index, in short steps. Each step reads the latest state and writes in one synchronous
-// call, so it cannot undo a concurrent write.
+// StepRunner: runs the short steps of background work on an index. Each step reads the latest state and writes in one
+// synchronous call, so it cannot undo a concurrent write.
 
 import { sleep } from '../../base/clock.ts'
 import { toVarveError, VarveError } from '../../base/errors.ts'
-import { CacheMiss, type Steps as Slices } from '../../base/source.ts'
+import { SliceCounter, type WorkCounter } from '../../base/slices.ts'
+import { CacheMiss, type Steps } from '../../base/source.ts'
 import { timers } from '../../base/timers.ts'
 import { Batch } from '../../bytes/batch.ts'
 import type { TableLoad } from '../../engine/load/table-load.ts'
@@ -12,7 +13,6 @@ import { fetchesMax } from '../../engine/write/decisions.ts'
 import type { KnownSpace } from '../../engine/write/spaces/spaces.ts'
 import type { IndexSource } from '../model/document.ts'
 import { type Sink, sinkOf } from '../model/sink.ts'
-import type { Budget } from '../write/slices.ts'
 import { type IndexContext, IndexStore } from './store.ts'
 
 /** The time for which one step should hold the event loop. */
@@ -21,28 +21,28 @@ const stepUnitsMax = 2_500
 /** The cost of a step in point reads. */
 const stepWeight = 256
 
-/** The function of an index may take any time, so a step also ends by the clock. */
-class TimedBudget implements Budget {
-  #units = 0
+/** A counter whose slice also ends by the clock, because the function of an index may take any time. */
+class TimedCounter implements WorkCounter {
+  readonly #counter = new SliceCounter(stepUnitsMax)
   #startMs = timers.monotonicMs()
 
   get isSliceOver(): boolean {
-    return this.#units >= stepUnitsMax || timers.monotonicMs() - this.#startMs > stepMs
+    return this.#counter.isSliceOver || timers.monotonicMs() - this.#startMs > stepMs
   }
 
   spend(units: number): void {
-    this.#units += units
+    this.#counter.spend(units)
   }
 
   renew(): void {
-    this.#units = 0
+    this.#counter.renew()
     this.#startMs = timers.monotonicMs()
   }
 }
 
-type Step<Result> = (at: IndexSource, sink: Sink, budget: Budget, mayBlock: boolean) => Result
+type Step<Result> = (at: IndexSource, sink: Sink, counter: WorkCounter, mayBlock: boolean) => Result
 
-export class Steps {
+export class StepRunner {
   readonly store: IndexStore
   readonly #space: KnownSpace
   readonly #check: () => void
@@ -66,13 +66,15 @@ export class Steps {
     }
   }
 
-  // A long request of a server derives on a snapshot, which a step would make outdated. But it may wait for this build.
+  // Whether steps have to wait for a long request of a server. That request derives its index entries on a snapshot,
+  // which a step would make outdated. Steps continue if writes wait for a build in this space, because the request may
+  // be among them.
   get #isPaused(): boolean {
     const { orphanGc, spaces, isClosed } = this.store.context
     return orphanGc.isPaused?.() === true && !isClosed && spaces.blocked.guardOf([this.#space]) === undefined
   }
 
-  /** Runs a step, again after a CacheMiss. With a `load`, its operations are added to that instead of being written. */
+  /** Runs a step, and repeats it after a CacheMiss. With a `load`, its writes go there and not to the log. */
   async write<Result>(step: Step<Result>, load?: TableLoad): Promise<Result> {
     const { writer, turn } = this.store.context
     for (let fetches = 0; ; fetches++) {
@@ -93,7 +95,7 @@ export class Steps {
   async #write<Result>(step: Step<Result>, mayBlock: boolean, load: TableLoad | undefined): Promise<Result> {
     let result: Result | undefined
     const fill = (batch: Batch): Batch => {
-      result = step(this.store.sourceOf(this.#space.id, mayBlock), sinkOf(batch), new TimedBudget(), mayBlock)
+      result = step(this.store.sourceOf(this.#space.id, mayBlock), sinkOf(batch), new TimedCounter(), mayBlock)
       return batch
     }
     await (load === undefined ? this.store.context.writer.batch(fill, false) : load.add(fill(new Batch())))
@@ -106,15 +108,15 @@ export async function readInSlices<Result>(
   store: IndexStore,
   space: number,
   snapshot: Snapshot,
-  read: (at: IndexSource, budget: Budget) => Slices<Result>,
+  read: (at: IndexSource, counter: WorkCounter) => Steps<Result>,
   check?: () => void
 ): Promise<Result> {
   await store.context.writer.drain()
-  const budget = new TimedBudget()
-  for (const slices = read(store.sourceOf(space, false, snapshot), budget); ; budget.renew()) {
+  const counter = new TimedCounter()
+  for (const steps = read(store.sourceOf(space, false, snapshot), counter); ; counter.renew()) {
     store.context.checkNotClosed()
     check?.()
-    const { done, value } = slices.next()
+    const { done, value } = steps.next()
     if (done === true) return value
     await (value instanceof CacheMiss ? value.fetch() : store.context.turn.spend(stepWeight))
   }

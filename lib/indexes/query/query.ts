@@ -1,101 +1,204 @@
-// The library's `query`, `page`, `count` and `explain`.
+// PlannedQuery: the form to which both front ends translate their queries, and its result. Its `where` is a Predicate,
+// which is a tree of Conditions. A Condition describes the terms of one attribute that a read asks for.
 
-import { unlessAborted } from '../../base/abort.ts'
 import { invalid } from '../../base/errors.ts'
-import type { Steps } from '../../base/source.ts'
-import { encodingsOf } from '../../bytes/encodings.ts'
-import { limitOf, type RangeOptions } from '../../engine/read/bounds.ts'
-import type { CollectionsOption } from '../../engine/read/iterator.ts'
-import type { LiveIndex } from '../local/live-index.ts'
+import { checkOptions } from '../../base/known-options.ts'
+import { describeType } from '../../bytes/codec.ts'
+import { explained, shown } from '../../bytes/explained.ts'
+import type { Attribute } from '../model/attribute.ts'
 import type { Document } from '../model/document.ts'
-import type { Explanation, QueryPage } from '../model/types.ts'
-import { cursorAfter } from './cursor.ts'
-import type { Decoded } from './entry.ts'
-import { type AnyQuery, plannedOf } from './options.ts'
-import type { Match, PlannedQuery } from './planned.ts'
-import { fetched } from './reader.ts'
-import { Reading, type Scope, theRead } from './reading.ts'
-import { explain, runQuery } from './run.ts'
-import { totalOf } from './total.ts'
+import { boundNames, contains, everything, prefixed, type Span, termOf, termSpanOf } from '../model/spans.ts'
+import type { StoredIndex } from '../model/stored-index.ts'
+import type { Explanation, IndexRange } from '../model/types.ts'
 
-const defaultPageEntries = 100
+export const rangeNames: readonly string[] = ['eq', 'in', ...boundNames]
 
-export const queryEntries = (scope: Scope, query: AnyQuery): Promise<Decoded[]> => read(scope, query, entriesOf)
+/** Returns the extra term of the documents that have several terms. @see Attribute.marksSeveral */
+export const severalTermOf = ({ prefix }: Attribute): string => `${prefix}\xff`
 
-export const explainQuery = (scope: Scope, query: AnyQuery): Promise<Explanation> => read(scope, query, explain)
+export class Condition {
+  readonly index: StoredIndex
+  readonly attribute: Attribute
+  /** The sorted terms, if the condition lists them with `eq` or `in`. */
+  readonly terms: readonly string[] | undefined
+  /** The sorted ranges of the index entries. */
+  readonly spans: readonly Span[]
+  /** The only term, if the condition is an equality. */
+  readonly term: string | undefined
+  readonly #span: Span
+  readonly #listed: ReadonlySet<string> | undefined
 
-export function queryPage(scope: Scope, query: AnyQuery): Promise<QueryPage<unknown, unknown>> {
-  const limit = limitOf(query?.limit ?? defaultPageEntries)
-  if (limit === 0) throw invalid('The limit of a page must be at least 1.')
-  // One more entry shows whether there is a next page.
-  const longer = { ...query, limit: Math.min(limit + 1, Number.MAX_SAFE_INTEGER) }
-  return read(scope, longer, (reading, planned) => pageOf(reading, planned, limit))
-}
-
-/** Counts the entries of all pages of a query. Its bounds may also stand beside `range`, as for other counts. */
-export function countMatches(
-  scope: Scope,
-  options: AnyQuery & RangeOptions<unknown> & CollectionsOption
-): Promise<number> {
-  const { gt, gte, lt, lte, prefix, collections, ...query } = options
-  if (collections === true)
-    throw invalid('No collection matches a query. Count them without where, range, filter and orderBy.')
-  const range = { gt, gte, lt, lte, prefix, ...query.range }
-  return read(scope, { ...query, range, limit: -1, cursor: undefined }, totalOf)
-}
-
-export const hasConditions = ({ where, range, filter, orderBy, nearest }: AnyQuery): boolean =>
-  (where ?? range ?? filter ?? orderBy ?? nearest) !== undefined
-
-function read<Result>(
-  scope: Scope,
-  query: AnyQuery,
-  steps: (reading: Reading, planned: PlannedQuery) => Steps<Result>
-): Promise<Result> {
-  const indexes: LiveIndex[] = []
-  const named = (name: string): LiveIndex => {
-    const live = scope.indexed.named(name)
-    indexes.push(live)
-    return live
+  /** Returns the condition for what `where` has for the index: an index key or a range. */
+  static of(index: StoredIndex, wanted: unknown): Condition {
+    // A Set has no bounds, and would match every entry if it counted as a range.
+    const isRange = Object.prototype.toString.call(wanted) === '[object Object]'
+    const range = (isRange ? wanted : { eq: wanted }) as IndexRange
+    checkOptions(`The condition on the index '${index.record.name}'`, range, rangeNames)
+    return new Condition(index, range)
   }
-  const encodings = encodingsOf(query ?? {}, scope.encodings)
-  const planned = plannedOf(query, named, encodings.keyEncoding)
-  const { snapshot, signal, filter } = query
-  const work = Reading.open(scope, indexes, { snapshot, signal, encodings }).then(async (reading) => {
+
+  /** Returns the equality with a term. REQUIRES: the term begins with the prefix of the attribute. */
+  static ofTerm(index: StoredIndex, attribute: Attribute, term: string): Condition {
+    return new Condition(index, term, attribute)
+  }
+
+  /** `range` is a range of index keys, or one term as a string. */
+  constructor(index: StoredIndex, range: IndexRange | string, attribute = index.definition.attributes[0] as Attribute) {
+    const { prefix } = attribute
+    this.index = index
+    this.attribute = attribute
+    if (attribute.vector !== undefined)
+      throw invalid(`The index '${index.record.name}' has vectors. Query it with nearest.`)
     try {
-      return await reading.run(steps(reading, filter ? { ...planned, filter: onDecoded(reading, filter) } : planned))
-    } finally {
-      reading.close()
+      if (typeof range === 'string' || isEquality(range)) {
+        const term = typeof range === 'string' ? range : prefix + termOf(range.eq)
+        if (typeof range !== 'string') index.definition.checkWanted(range.eq)
+        this.#span = prefixed(term, everything)
+        this.term = term
+        this.terms = [term]
+        this.spans = [this.#span]
+        return
+      }
+      const { start, end } = termSpanOf(range)
+      const span = { start: prefix + start, end: end === undefined ? severalTermOf(attribute) : prefix + end }
+      const listed = listedIn(range)
+      for (const key of listed ?? []) index.definition.checkWanted(key)
+      this.#span = span
+      this.#listed = listed && new Set(listed.map((key) => prefix + termOf(key)).filter((term) => contains(span, term)))
+    } catch (error) {
+      const given = Object.fromEntries(Object.entries(range).filter(([name]) => rangeNames.includes(name)))
+      throw explained(error, `The index '${index.record.name}' was asked for ${shown(given)}.`)
     }
-  })
-  return unlessAborted(theRead, signal, work)
-}
-
-const onDecoded =
-  (reading: Reading, filter: (value: unknown, key: unknown) => boolean) =>
-  (document: Document): boolean => {
-    const entry = reading.decoded(document)
-    return filter(entry[1], entry[0])
+    this.terms = this.#listed && [...this.#listed].sort()
+    this.spans = this.terms?.map((term) => prefixed(term, everything)) ?? [this.#span]
+    this.term = this.terms?.length === 1 ? this.terms[0] : undefined
   }
 
-function* entriesOf(reading: Reading, planned: PlannedQuery): Steps<Decoded[]> {
-  return yield* decodeAll(reading, (yield* runQuery(reading, planned)).matches)
-}
-
-function* pageOf(reading: Reading, planned: PlannedQuery, limit: number): Steps<QueryPage<unknown, unknown>> {
-  const { matches } = yield* runQuery(reading, planned)
-  const cursor = matches.length > limit ? cursorAfter(planned, matches[limit - 1] as Match) : undefined
-  return { entries: yield* decodeAll(reading, matches.slice(0, limit)), cursor }
-}
-
-function* decodeAll(reading: Reading, matches: readonly Match[]): Steps<Decoded[]> {
-  const entries: Decoded[] = []
-  for (const { document, distance } of matches) {
-    const entry =
-      document.kind === 'value' ? reading.decoded(document) : yield* fetched(reading, () => reading.decoded(document))
-    // The overloads for nearest give users the longer type.
-    entries.push(distance === undefined ? entry : (entry.concat(distance) as Decoded))
-    if (reading.spend(1)) yield
+  accepts(term: string): boolean {
+    if (this.term !== undefined) return term === this.term
+    return this.#listed?.has(term) ?? contains(this.#span, term)
   }
-  return entries
+}
+
+const isEquality = (range: IndexRange): boolean =>
+  range.eq !== undefined &&
+  !('in' in range) &&
+  range.gt === undefined &&
+  range.gte === undefined &&
+  range.lt === undefined &&
+  range.lte === undefined &&
+  range.prefix === undefined
+
+function listedIn(range: IndexRange): readonly unknown[] | undefined {
+  if (!('in' in range)) return range.eq === undefined ? undefined : [range.eq]
+  if (Array.isArray(range.in)) return [...range.in]
+  throw invalid(`in takes an array of index keys, not ${describeType(range.in)}.`)
+}
+
+/** A tree of conditions. An empty `and` is true, and an empty `or` is false. A `test` may throw a CacheMiss. */
+export type Predicate =
+  | Condition
+  | { readonly and: readonly Predicate[] }
+  | { readonly or: readonly Predicate[] }
+  | { readonly not: Predicate }
+  | { test(document: Document): boolean }
+
+export function childrenOf(predicate: Predicate): readonly Predicate[] {
+  if ('and' in predicate) return predicate.and
+  if ('or' in predicate) return predicate.or
+  return 'not' in predicate ? [predicate.not] : []
+}
+
+/** Returns the parts of a predicate that all have to hold. */
+export function conjunctsOf(predicate: Predicate | undefined, found: Predicate[] = []): Predicate[] {
+  if (predicate === undefined) return found
+  if ('and' in predicate || ('or' in predicate && predicate.or.length === 1))
+    for (const child of childrenOf(predicate)) conjunctsOf(child, found)
+  else found.push(predicate)
+  return found
+}
+
+export function conditionsIn(predicates: readonly Predicate[], found: Condition[] = []): Condition[] {
+  for (const predicate of predicates) {
+    if (predicate instanceof Condition) found.push(predicate)
+    else conditionsIn(childrenOf(predicate), found)
+  }
+  return found
+}
+
+/** Whether ranges of complete indexes contain every document for which the predicate holds. */
+export function isIndexed(predicate: Predicate): boolean {
+  if (predicate instanceof Condition) return predicate.index.isComplete
+  if ('and' in predicate) return predicate.and.some(isIndexed)
+  return 'or' in predicate && predicate.or.every(isIndexed)
+}
+
+export interface Order {
+  readonly index: StoredIndex
+  readonly attribute: Attribute
+  /** Whether documents without a term match. They come last, in both directions. */
+  readonly includesMissing?: boolean | undefined
+  /** Whether the index has no entries for this attribute, so that the matches have to be sorted. */
+  readonly isUnindexed?: boolean | undefined
+}
+
+/** A position in the order of a query. `term` is empty if that is the order of the keys. */
+export interface IndexPosition {
+  readonly term: string
+  readonly key: string
+}
+
+export interface PlannedNearest {
+  readonly index: StoredIndex
+  /** The attribute to search. REQUIRES: its vectors have the length of `vector`. */
+  readonly attribute: Attribute
+  readonly vector: Float32Array
+  /** The number of nearest documents that match, before `offset` and `limit` apply. It may be Infinity. */
+  readonly count: number
+  readonly distanceMax?: number | undefined
+}
+
+export interface PlannedQuery {
+  readonly where?: Predicate | undefined
+  /** An equality that every document of a schema meets. REQUIRES: each condition of `where` implies it. */
+  readonly all?: Condition | undefined
+  readonly keys?: Span | undefined
+  /** A test of keys. A key that fails it is not read, and counts for no limit or total. */
+  readonly acceptsKey?: ((key: string) => boolean) | undefined
+  /** A last test, for the documents that meet all other conditions. It may throw a CacheMiss. */
+  readonly filter?: ((document: Document) => boolean) | undefined
+  /** The order of the result. Default: the order of the keys. */
+  readonly order?: Order | undefined
+  /** A vector by whose distance the result is sorted, in place of `order` and `reverse`. A match must have a vector. */
+  readonly nearest?: PlannedNearest | undefined
+  /** Whether a document matches once for each of its terms in the order, and not only for the first. */
+  readonly eachTerm?: boolean | undefined
+  readonly reverse?: boolean | undefined
+  /** The position of a cursor. Only documents behind it match. */
+  readonly after?: IndexPosition | undefined
+  readonly offset?: number | undefined
+  readonly limit?: number | undefined
+  /** The largest size of the result. It ends before the document that would exceed this, unless that is its first. */
+  readonly bytesMax?: number | undefined
+  readonly wantsTotal?: boolean | undefined
+}
+
+export interface Ranked {
+  /** The text by which the result is sorted: the term of the order, if there is one, and the key. */
+  readonly rank: string
+  readonly key: string
+}
+
+export interface Match extends Ranked {
+  readonly document: Document
+  readonly distance?: number
+}
+
+export interface QueryResult {
+  readonly matches: Match[]
+  /** The number of matches without `offset` and `limit`; undefined unless the query has `wantsTotal`. */
+  readonly total: number | undefined
+  /** Whether `bytesMax` has ended the result. */
+  readonly isCut: boolean
+  readonly explanation: Explanation
 }

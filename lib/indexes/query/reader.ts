@@ -1,19 +1,27 @@
-// QueryReader: all that the planner reads. `Reading` implements it for the library, and `readerOn` for a source.
+// QueryReader: everything that the planner reads. `SourceReader` implements it for a server, and local/reader.ts for
+// the library. The source of a server may be a workspace, whose writes must already have their index entries.
 
-import { CacheMiss, type Steps } from '../../base/source.ts'
-import type { Document, IndexSource } from '../model/document.ts'
+import { bytesOf, textOf } from '../../base/key-text.ts'
+import type { WorkCounter } from '../../base/slices.ts'
+import { CacheMiss, type Page, type PageRange, type Steps } from '../../base/source.ts'
+import { countRanges } from '../../engine/write/workspace/counting.ts'
+import { type Document, documentAt, type IndexSource } from '../model/document.ts'
 import type { Span } from '../model/spans.ts'
-import type { StoredIndex } from '../model/stored-index.ts'
-import type { Condition } from './condition.ts'
+import { coveredBy, indexedTermsOf, type StoredIndex, unknownTerms } from '../model/stored-index.ts'
+import { costOf, rangeOf } from '../write/slices.ts'
+import type { Condition } from './query.ts'
 
 /** The bytes of a value. For a text encoding, ASCII may be a string instead. */
 export type Stored = Buffer | string
 
-/** `ahead` is the value of the document, if it was read ahead. Among the keys of the documents, `key` is empty. */
+/**
+ * An entry of an index, or a key of the documents. `key` is the key of the document to which an index entry refers, and
+ * is otherwise empty. `ahead` is the value of that document, if it was read ahead.
+ */
 export type IndexEntry = readonly [storedKey: string, key: string, ahead?: Stored | undefined]
 
 export interface Extent {
-  /** undefined: the keys of the documents. */
+  /** The index to read; undefined for the keys of the documents. */
   readonly index: StoredIndex | undefined
   readonly span: Span
 }
@@ -32,14 +40,14 @@ export interface IndexPage {
   readonly rest: Span | undefined
 }
 
-/** Learns which part of a range a transaction depends on. */
+/** Records the part of a range on which a transaction depends. */
 export interface Tracker {
   pass(storedKey: string): void
-  /** `unreported`: the number of entries for which `pass` was not called. */
+  /** Notes the end of the range. `unreported` is the number of its entries for which `pass` was not called. */
   end(unreported?: number): void
 }
 
-/** For the matches that a query holds in memory. */
+/** The limits for the matches that a query holds in memory. */
 export interface ResultLimits {
   readonly matchesMax: number
   readonly bytesMax: number
@@ -48,21 +56,21 @@ export interface ResultLimits {
 export interface QueryReader {
   readonly source: IndexSource
   readonly limits: ResultLimits | undefined
-  /** false if `ownKeys` has none. */
+  /** Whether the read is in a transaction that has written to the space. If not, `ownKeys` is empty. */
   readonly hasOwnWrites: boolean
   page(request: PageRequest): Steps<IndexPage>
   track(extent: Extent, reverse: boolean): Tracker | undefined
-  /** About the number of keys. It may stop counting above `keysMax`. */
+  /** Estimates the number of keys. It may stop counting above `keysMax`. */
   estimate(extent: Extent, keysMax: number): Steps<number>
   /** Whether the entries of a complete index prove that their documents have their terms. */
   isExact(index: StoredIndex): Steps<boolean>
-  /** The number of index entries. REQUIRES: `isExact`. */
+  /** Counts the index entries in a span. REQUIRES: `isExact`. */
   count(index: StoredIndex, span: Span): Steps<number>
-  /** The keys of the documents that the indexes lack, because a transaction of the library has written them. */
+  /** Returns the keys that a transaction of the library has written, and which the indexes therefore lack. */
   ownKeys(): Iterable<string>
-  /** Whether index entries for this key are outdated by such a write. */
+  /** Whether the transaction has written this key, which makes its index entries outdated. */
   isOwn(key: string): boolean
-  /** This and the next may throw a CacheMiss. */
+  /** Returns the document at a key. This method and `termsOf` may throw a CacheMiss. */
   document(key: string, ahead?: Stored): Document | undefined
   termsOf(document: Document, condition: Condition): ReadonlySet<string>
   /** Throws if the entries that were read from `source` may be those of another build. */
@@ -73,7 +81,10 @@ export interface QueryReader {
   spend(units: number): boolean
 }
 
-/** To yield this ends the short attempt of a server, which then begins again on a snapshot. */
+/**
+ * A CacheMiss with nothing to fetch, which a query yields before long work. A server then gives up its short attempt,
+ * and runs the query again on a snapshot.
+ */
 export const longWork: CacheMiss = new CacheMiss(async () => {}, true)
 
 /** Repeats a read after each CacheMiss. */
@@ -96,4 +107,142 @@ export function* awaited<Result>(promise: Promise<Result>): Steps<Result> {
     result = value
   })
   return result as Result
+}
+
+const resultLimits: ResultLimits = { matchesMax: 1_000_000, bytesMax: 256 * 2 ** 20 }
+
+export const readerOn = (source: IndexSource, counter: WorkCounter, limits: ResultLimits = resultLimits): QueryReader =>
+  new SourceReader(source, counter, limits)
+
+const pageBytesMax = 256 * 2 ** 10
+/** The most entries of a first page. Most lookups have few matches, and such a page needs no memory of its own. */
+const firstPageEntries = 32
+/** The number of documents in a page from which reading them is too long for the short attempt of a server. */
+const manyDocuments = 200
+const walkedEntries = 256
+/** The work of finding a key in the tables. */
+const seekUnits = 10
+const recallUnits = 100
+/** The most keys that are counted directly. `Source.count` needs a snapshot, and so ends a short attempt. */
+const fewKeys = 128
+/** The bound above which an estimate uses `Source.count`, which counts all keys but remembers the result. */
+const estimatedKeysMax = 2_048
+
+class SourceReader implements QueryReader {
+  readonly source: IndexSource
+  readonly limits: ResultLimits
+  readonly hasOwnWrites = false
+  readonly #counter: WorkCounter
+  #entriesMax = firstPageEntries
+
+  constructor(source: IndexSource, counter: WorkCounter, limits: ResultLimits) {
+    this.source = source
+    this.limits = limits
+    this.#counter = counter
+  }
+
+  *page({ index, span, reverse, limit, readsDocuments }: PageRequest): Steps<IndexPage> {
+    const gte = bytesOf(span.start)
+    const values = index !== undefined
+    const range: PageRange =
+      span.end === undefined
+        ? { gte, reverse, values, collections: !values }
+        : { gte, lt: bytesOf(span.end), reverse, values, collections: !values }
+    const entriesMax = Math.max(4, Math.min(limit, this.#entriesMax))
+    this.#entriesMax = Number.POSITIVE_INFINITY
+    const { entries, rest } = yield* this.#page(this.#spaceOf(index), range, entriesMax)
+    if (readsDocuments && entries.length >= manyDocuments) yield longWork
+    return {
+      entries: entries.map((entry): IndexEntry => [textOf(entry[0]), index === undefined ? '' : textOf(entry[1])]),
+      rest: rest && { start: rest.gte === undefined ? '' : textOf(rest.gte), end: rest.lt && textOf(rest.lt) }
+    }
+  }
+
+  *#page(space: number, range: PageRange, entriesMax: number): Steps<Page> {
+    const page = yield* fetched(this, () =>
+      this.source.source.page(space, range, { entriesMax, bytesMax: pageBytesMax })
+    )
+    if (this.spend(seekUnits + 3 * page.entries.length)) yield
+    return page
+  }
+
+  #spaceOf(index: StoredIndex | undefined): number {
+    return index === undefined ? this.source.documents : this.source.entriesOf(index.record.id)
+  }
+
+  estimate({ index, span }: Extent, keysMax: number): Steps<number> {
+    const space = this.#spaceOf(index)
+    return keysMax > estimatedKeysMax ? this.#count(space, span, keysMax) : this.#countUpTo(space, span, keysMax)
+  }
+
+  count(index: StoredIndex, span: Span): Steps<number> {
+    return this.#count(this.#spaceOf(index), span, Number.POSITIVE_INFINITY)
+  }
+
+  *#count(space: number, span: Span, keysMax: number): Steps<number> {
+    const range = rangeOf(span)
+    const recalled = yield* fetched(this, () => this.source.source.recallCount?.(space, range))
+    if (this.spend(recalled === undefined ? 1 : recallUnits)) yield
+    if (recalled !== undefined) return recalled
+    const few = yield* this.#countUpTo(space, span, fewKeys)
+    if (few <= fewKeys) return few
+    const counted = yield* countRanges(this.source.source, space, [range], this.#counter)
+    return counted ?? (yield* this.#countUpTo(space, span, keysMax))
+  }
+
+  *#countUpTo(space: number, span: Span, keysMax: number): Steps<number> {
+    const range = rangeOf(span)
+    const atOnce =
+      keysMax > estimatedKeysMax
+        ? undefined
+        : yield* fetched(this, () => this.source.source.countUpTo?.(space, range, keysMax))
+    if (this.spend(seekUnits + (atOnce ?? 0))) yield
+    if (atOnce !== undefined) return atOnce
+    let count = 0
+    let rest: PageRange | undefined = { ...range, values: false, collections: true }
+    while (rest !== undefined && count <= keysMax) {
+      const page: Page = yield* this.#page(space, rest, Math.min(walkedEntries, keysMax + 1 - count))
+      count += page.entries.length
+      rest = page.rest
+    }
+    return count
+  }
+
+  *isExact(index: StoredIndex): Steps<boolean> {
+    if (this.spend(1)) yield
+    return index.isOrphanFree
+  }
+
+  document(key: string): Document | undefined {
+    const document = documentAt(this.source, key)
+    this.#counter.spend(seekUnits + costOf(document))
+    return document
+  }
+
+  termsOf(document: Document, { index, attribute }: Condition): ReadonlySet<string> {
+    const terms = indexedTermsOf(attribute, coveredBy(index.definition, document))
+    // A complete index has accepted the document, so the query fails instead of leaving it out.
+    return terms === unknownTerms && index.isComplete ? attribute.termsOf(document) : terms
+  }
+
+  track(): undefined {
+    return undefined
+  }
+
+  ownKeys(): Iterable<string> {
+    return []
+  }
+
+  isOwn(): boolean {
+    return false
+  }
+
+  forget(): void {
+    this.source.source.forget()
+  }
+
+  spend(units: number): boolean {
+    this.#counter.spend(Math.ceil(units))
+    return this.#counter.isSliceOver
+  }
 }

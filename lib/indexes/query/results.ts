@@ -3,14 +3,13 @@
 import { VarveError } from '../../base/errors.ts'
 import type { Steps } from '../../base/source.ts'
 import type { Document } from '../model/document.ts'
-import type { Match, Ranked } from './planned.ts'
-import { Ranking } from './ranking.ts'
-import { fetched } from './reader.ts'
+import type { Match, Ranked } from './query.ts'
+import { fetched, type QueryReader } from './reader.ts'
 import type { Selection } from './selection.ts'
 
 /** The approximate memory of a match, without its rank and its document. */
 const matchBytes = 200
-/** Where memory is limited, a sort keeps documents of this size in all. Of further ones it keeps only the ranks. */
+/** The most bytes of documents that a sort keeps if the reader has limits. Beyond that it keeps only the ranks. */
 const sortedDocumentBytesMax = 2 ** 20
 
 type Held = Ranked & { readonly document?: Document }
@@ -22,7 +21,7 @@ export class Results {
   /** Whether `bytesMax` of the query has kept a match out. */
   isCut = false
   readonly #selection: Selection
-  /** undefined if the matches arrive in order. */
+  /** The heap that sorts the matches; undefined if they arrive in order. */
   readonly #ranking: Ranking<Held> | undefined
   #toSkip: number
   #bytes = 0
@@ -34,7 +33,7 @@ export class Results {
     this.#ranking = sorts ? new Ranking(offset + limit, selection.reverse) : undefined
   }
 
-  /** Of the matches that a sort holds. */
+  /** The rank of the last match that the sort holds. */
   get lastRank(): string | undefined {
     return this.#ranking?.last?.rank
   }
@@ -52,7 +51,7 @@ export class Results {
     }
   }
 
-  /** Completes `matches`. */
+  /** Moves the sorted matches to `matches`, and reads the documents that the sort has not kept. */
   *finish(): Steps<void> {
     if (this.#ranking === undefined) return
     const { reader } = this.#selection
@@ -84,5 +83,70 @@ export class Results {
       'VARVE_TOO_LARGE',
       `A query can hold ${limits.matchesMax} matches and ${limits.bytesMax} bytes. Lower its limit or its offset, or narrow its conditions.`
     )
+  }
+}
+
+/**
+ * Keeps the first matches of a query in a binary heap, whose root is the last of them. The limit bounds its memory, and
+ * it sorts in small steps, between which the event loop can continue.
+ */
+class Ranking<Item extends Ranked> {
+  readonly #heap: Item[] = []
+  readonly #limit: number
+  readonly #reverse: boolean
+
+  constructor(limit: number, reverse: boolean) {
+    this.#limit = limit
+    this.#reverse = reverse
+  }
+
+  get size(): number {
+    return this.#heap.length
+  }
+
+  get last(): Item | undefined {
+    return this.#heap[0]
+  }
+
+  /** Adds an item. If that exceeds the limit, it removes and returns the last item. */
+  add(item: Item): Item | undefined {
+    const heap = this.#heap
+    for (let at = heap.push(item) - 1; at > 0 && this.#precedes((at - 1) >> 1, at); at = (at - 1) >> 1)
+      this.#swap(at, (at - 1) >> 1)
+    return heap.length > this.#limit ? this.#takeLast() : undefined
+  }
+
+  /** Returns the items in their order, and empties the ranking. */
+  *sorted(reader: Pick<QueryReader, 'spend'>): Steps<Item[]> {
+    const items: Item[] = []
+    while (this.#heap.length > 0) {
+      items.push(this.#takeLast())
+      if (reader.spend(3)) yield
+    }
+    return items.reverse()
+  }
+
+  #takeLast(): Item {
+    const heap = this.#heap
+    this.#swap(0, heap.length - 1)
+    const last = heap.pop() as Item
+    for (let at = 0, child = 1; child < heap.length; at = child, child = 2 * at + 1) {
+      if (child + 1 < heap.length && this.#precedes(child, child + 1)) child++
+      if (!this.#precedes(at, child)) break
+      this.#swap(at, child)
+    }
+    return last
+  }
+
+  #precedes(a: number, b: number): boolean {
+    const first = (this.#heap[a] as Item).rank
+    const second = (this.#heap[b] as Item).rank
+    return this.#reverse ? first > second : first < second
+  }
+
+  #swap(a: number, b: number): void {
+    const first = this.#heap[a] as Item
+    this.#heap[a] = this.#heap[b] as Item
+    this.#heap[b] = first
   }
 }

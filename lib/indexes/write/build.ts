@@ -1,7 +1,8 @@
 // The steps of a build, which adds the documents that existed before an index was declared. A step reads the latest
-// state, and its writes have to be the next ones, as one atomic unit. If it throws a CacheMiss, it has written nothing.
+// state, and its writes have to be the next ones, as one atomic write. If it throws a CacheMiss, it has written nothing.
 
 import { textOf } from '../../base/key-text.ts'
+import type { WorkCounter } from '../../base/slices.ts'
 import { buildStateIn } from '../model/catalog.ts'
 import { documentAt, type IndexSource } from '../model/document.ts'
 import {
@@ -16,11 +17,11 @@ import type { Sink } from '../model/sink.ts'
 import { intersection, isEmpty } from '../model/spans.ts'
 import { hasTerm, isKeyedByTerm, type StoredIndex } from '../model/stored-index.ts'
 import { entriesOfDocument, holderOf } from './entries.ts'
-import { type Budget, costOf, entryCost, passStep, rangeOf, stepBudget } from './slices.ts'
+import { costOf, entryCost, passStep, rangeOf, stepCounter } from './slices.ts'
 
 export interface BuildOptions {
-  readonly budget?: Budget
-  /** The number of keys that the build will visit, which only a driver can count. It is stored with the progress. */
+  readonly counter?: WorkCounter
+  /** The number of keys that the build will visit, to be stored with the progress. A step cannot count them itself. */
   readonly total?: number | undefined
   /** The state after a bulk load, which is ahead of the stored one. */
   readonly loaded?: BuildState | undefined
@@ -29,7 +30,7 @@ export interface BuildOptions {
 
 export interface BuildStep {
   readonly state: BuildState
-  /** The index is complete, unless the state has a `failure`. */
+  /** Whether the build has ended. The index is then complete, unless the state has a `failure`. */
   readonly isDone: boolean
   /** The new record, if the step has found the first duplicate. */
   readonly record?: IndexRecord
@@ -38,7 +39,7 @@ export interface BuildStep {
 export const needsBuild = ({ isComplete, progress }: StoredIndex): boolean =>
   !isComplete && progress?.failure === undefined
 
-/** Continues at the stored position. An outdated index is emptied first. REQUIRES: `needsBuild`. */
+/** Makes one step from the stored position. An outdated index is emptied first. REQUIRES: `needsBuild`. */
 export function buildStep(index: StoredIndex, at: IndexSource, sink: Sink, options: BuildOptions = {}): BuildStep {
   const { id } = index.record
   const stored = buildStateIn(at.source, at.system, id)
@@ -60,7 +61,7 @@ export function buildStep(index: StoredIndex, at: IndexSource, sink: Sink, optio
   return { state, isDone }
 }
 
-/** The part of a step that writes only index entries. Undefined if it has met a duplicate that the index cannot store. */
+/** Writes only the index entries of a step. Returns undefined at a duplicate that the index cannot store. */
 export function addDocuments(
   index: StoredIndex,
   at: IndexSource,
@@ -68,7 +69,7 @@ export function addDocuments(
   from: BuildState,
   options: BuildOptions
 ): BuildStep | undefined {
-  const { budget = stepBudget(), total = from.total } = options
+  const { counter = stepCounter(), total = from.total } = options
   const { definition, record } = index
   const state = { ...from, total, end: from.end ?? endOf(at) }
   const spans = definition.keys.map((one) => intersection(one, { start: state.next, end: state.end }))
@@ -90,18 +91,18 @@ export function addDocuments(
     for (const entry of entries) {
       claimed?.add(entry.term)
       sink.put(at.entriesOf(record.id), entry.key, entry.value, entry.expiresAt)
-      budget.spend(entryCost + (entry.value.length >>> 8))
+      counter.spend(entryCost + (entry.value.length >>> 8))
     }
     state.done++
-    budget.spend(costOf(document))
+    counter.spend(costOf(document))
     return true
   }
   const range = { ...rangeOf(span), values: false, collections: definition.coversHashes }
-  const next = passStep({ source: at.source, space: at.documents, range, visit }, budget) ?? following?.start
+  const next = passStep({ source: at.source, space: at.documents, range, visit }, counter) ?? following?.start
   return hasDuplicate ? undefined : { state: { ...state, next: next ?? state.end }, isDone: next === undefined }
 }
 
-// The build ends at the present last key, so it ends even if keys are appended all the time.
+// Returns the key after the present last one. The build stops there, so it ends even if keys are appended all the time.
 function endOf({ source, documents }: IndexSource): string {
   const { entries, rest } = source.page(
     documents,

@@ -1,12 +1,13 @@
-// Derivation: adds to an atomic unit the index writes that follow from its changes of documents.
+// Derivation: adds to an atomic write the index writes that follow from its changes of documents.
 //
-// 1. Only the states before and after the whole unit count, so two documents can exchange their unique keys.
+// 1. Only the states before and after the whole batch count, so two documents can exchange their unique keys.
 // 2. `key` and `range` read before they write, so they can be repeated after a CacheMiss. After any other error, such as
-//    VARVE_DUPLICATE_KEY, the caller has to undo the unit.
+//    VARVE_DUPLICATE_KEY, the caller has to undo the batch.
 // 3. A term that a document keeps needs no write, even during a build, which has added it or will add it.
-// 4. The puts are shrinking: the writes of the documents decide whether a full disk accepts the unit.
+// 4. The puts are shrinking: the writes of the documents decide whether a full disk accepts the batch.
 
 import { textOf } from '../../base/key-text.ts'
+import type { WorkCounter } from '../../base/slices.ts'
 import { type PageRange, putFlags, type Range, type Steps } from '../../base/source.ts'
 import { type Attribute, noTerms } from '../model/attribute.ts'
 import { type Document, documentAt, HashDocument, type IndexSource } from '../model/document.ts'
@@ -24,9 +25,9 @@ import {
 } from '../model/stored-index.ts'
 import { duplicateError } from './duplicates.ts'
 import { holderOf } from './entries.ts'
-import { type Budget, costOf, entryCost, rangeOf, retried, termCost } from './slices.ts'
+import { costOf, entryCost, rangeOf, retried, termCost } from './slices.ts'
 
-/** A put, or without a value a delete. */
+/** A planned write of an index entry: a put, or a delete if it has no value. */
 interface Planned {
   readonly index: StoredIndex
   readonly term: string
@@ -34,7 +35,7 @@ interface Planned {
   readonly expiresAt: number | undefined
 }
 
-/** The key that is being derived. */
+/** The state of the derivation for one changed key. */
 interface Change {
   readonly key: string
   readonly keyBytes: Uint8Array
@@ -44,7 +45,7 @@ interface Change {
   hasUnknownTerms: boolean
 }
 
-/** A deleted range with more keys than this is not read during the write. */
+/** The most keys of a deleted range that are read during the write. A larger range is left to a sweep. */
 const listedKeysMax = 256
 const listedPagesMax = 16
 const pageLimits = { entriesMax: 64, bytesMax: 2 ** 18 }
@@ -57,10 +58,10 @@ export class Derivation {
   readonly #after: IndexSource
   readonly #sink: Sink
   #isCleared = false
-  /** The keys that have taken a term of a unique index in this unit, by `claimOf`. */
+  /** The keys that have taken a term of a unique index in this batch, by `claimOf`. */
   #claims: Map<string, string> | undefined
 
-  /** The sink has the numbers of `after`. REQUIRES: both sources have the same time. */
+  /** The sink numbers the spaces as `after` does. REQUIRES: both sources have the same time. */
   constructor(indexes: readonly StoredIndex[], before: IndexSource, after: IndexSource, sink: Sink) {
     this.#indexes = indexes
     this.#before = before
@@ -69,8 +70,8 @@ export class Derivation {
   }
 
   /**
-   * Takes a deleted range, and returns its keys for `key`. Undefined if there are too many, whose index entries are left
-   * to a sweep. REQUIRES: `key` was not called yet.
+   * Handles a deleted range, and returns its keys, which the caller passes to `key`. Returns undefined if there are too
+   * many, and leaves their index entries to a sweep. REQUIRES: `key` was not called yet.
    */
   range(range: Range): Uint8Array[] | undefined {
     if (this.#isCleared) return []
@@ -93,7 +94,7 @@ export class Derivation {
     return undefined
   }
 
-  /** Takes a changed key, whose bytes the sink keeps. Returns the work in units of a budget. */
+  /** Derives the index writes of a changed key, and returns the units of work. The sink keeps `keyBytes`. */
   key(keyBytes: Uint8Array): number {
     const key = textOf(keyBytes)
     if (!this.#mayCover(key)) return 1
@@ -114,21 +115,21 @@ export class Derivation {
     return costOf(before) + costOf(after) + termCost * change.terms + entryCost * change.writes.length
   }
 
-  /** The whole unit in slices. A key may be listed several times. */
-  *all(keys: Iterable<Uint8Array>, ranges: Iterable<Range>, budget: Budget): Steps<void> {
+  /** Derives the index writes of the whole batch, in slices. A key may be listed several times. */
+  *all(keys: Iterable<Uint8Array>, ranges: Iterable<Range>, counter: WorkCounter): Steps<void> {
     const lists = [keys]
     for (const range of ranges) {
       lists.push((yield* retried(() => this.range(range))) ?? [])
-      budget.spend(listedKeysMax)
-      if (budget.isSliceOver) yield
+      counter.spend(listedKeysMax)
+      if (counter.isSliceOver) yield
     }
     const seen = new Set<string>()
     for (const list of lists) {
       for (const key of list) {
         const isNew = seen.size < seen.add(textOf(key)).size
-        budget.spend(isNew ? yield* retried(() => this.key(key)) : 1)
+        counter.spend(isNew ? yield* retried(() => this.key(key)) : 1)
         this.#before.source.forget()
-        if (budget.isSliceOver) yield
+        if (counter.isSliceOver) yield
       }
     }
   }
@@ -181,14 +182,15 @@ export class Derivation {
     return index.isComplete || holderOf(index, this.#before, term) === key
   }
 
-  // It cannot recognise the duplicate of a document that the build has not reached. The build reports that one.
+  // Throws if another document has the term. It misses a document that the build has not reached, which the build
+  // reports.
   #checkUnique(index: StoredIndex, term: string, key: string): void {
     const rival =
       this.#claims?.get(claimOf(index, term)) ?? (this.#isCleared ? undefined : this.#rivalOf(index, term, key))
     if (rival !== undefined && rival !== key) throw duplicateError(index.definition, term, rival, key)
   }
 
-  // Another key that has the term both before and after the unit.
+  // Returns another key that has the term both before and after the batch.
   #rivalOf(index: StoredIndex, term: string, key: string): string | undefined {
     const isRival = (holder: string | undefined): boolean =>
       holder !== undefined && holder !== key && hasTerm(index, this.#after, holder, term)

@@ -2,13 +2,14 @@
 
 import { VarveError } from '../../base/errors.ts'
 import { bytesOf, textOf } from '../../base/key-text.ts'
+import type { WorkCounter } from '../../base/slices.ts'
 import type { Steps } from '../../base/source.ts'
 import { shown } from '../../bytes/explained.ts'
 import { decodeOrdered } from '../../bytes/ordered.ts'
 import type { Definition } from '../model/definition.ts'
 import type { IndexSource } from '../model/document.ts'
 import { hasTerm, type StoredIndex, termIn } from '../model/stored-index.ts'
-import { type Budget, entryCost, retried, wholePass } from './slices.ts'
+import { entryCost, retried, wholePass } from './slices.ts'
 
 /** For each term, the primary keys of its entries. */
 export type Duplicates = Map<string, string[]>
@@ -16,17 +17,17 @@ export type Duplicates = Map<string, string[]>
 const keysMax = 1000
 /** The work of reading two documents. */
 const comparisonCost = 30
-/** A message names this many terms, and this many entries of each. */
+/** The most terms that a message names, and the most entries that it names for each. */
 const namedMax = 10
 
-/** The first duplicates of an index whose build has found some. REQUIRES: a snapshot. */
-export function* findDuplicates(index: StoredIndex, at: IndexSource, budget: Budget): Steps<Duplicates> {
+/** Returns the first duplicates of an index whose build has found some. REQUIRES: the source is a snapshot. */
+export function* findDuplicates(index: StoredIndex, at: IndexSource, counter: WorkCounter): Steps<Duplicates> {
   const found: Duplicates = new Map()
   let [lastTerm, holder, keys] = ['', '', 0]
   const examine = (key: string, value: Buffer): boolean => {
     const primary = textOf(value)
     const term = termIn(index, key, primary)
-    budget.spend(term === lastTerm ? comparisonCost : entryCost)
+    counter.spend(term === lastTerm ? comparisonCost : entryCost)
     // An index entry may be left over from a deleted range.
     if (term !== lastTerm || !hasTerm(index, at, holder, term)) [lastTerm, holder] = [term, primary]
     else if (hasTerm(index, at, primary, term)) {
@@ -36,13 +37,13 @@ export function* findDuplicates(index: StoredIndex, at: IndexSource, budget: Bud
     return keys < keysMax
   }
   const visit = (key: string, _: Buffer, value: Buffer): Steps<boolean> => retried(() => examine(key, value))
-  yield* wholePass({ source: at.source, space: at.entriesOf(index.record.id), range: {}, visit }, budget)
+  yield* wholePass({ source: at.source, space: at.entriesOf(index.record.id), range: {}, visit }, counter)
   return found
 }
 
 const shownTerm = (term: string): string => shown(decodeOrdered(bytesOf(term)))
 
-/** The error of a write that would cause a duplicate. */
+/** Returns the error for a write that would cause a duplicate. */
 export function duplicateError(definition: Definition, term: string, ...primaries: string[]): VarveError {
   const keys = primaries.map((primary) => definition.shownKey(primary)).join(' and ')
   return new VarveError(
@@ -51,7 +52,7 @@ export function duplicateError(definition: Definition, term: string, ...primarie
   )
 }
 
-/** The error that reports the duplicates from the time before the index. */
+/** Returns the error that reports the duplicates that were written before the index existed. */
 export function oldDuplicatesError(definition: Definition, duplicates: Duplicates): VarveError {
   const named = [...duplicates].slice(0, namedMax).map(([term, primaries]) => {
     const keys = primaries.slice(0, namedMax).map((primary) => definition.shownKey(primary))

@@ -1,5 +1,5 @@
-// Reading: the QueryReader of the library. It reads a snapshot, and in a transaction it keeps the read set and shows the
-// transaction's own writes.
+// LocalReader: the QueryReader of the library. It reads a snapshot. In a transaction it keeps the read set, and shows
+// the transaction's own writes.
 
 import { checkSignal } from '../../base/abort.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
@@ -7,6 +7,7 @@ import { bytesOf } from '../../base/key-text.ts'
 import { CacheMiss, type Entry, type Source, type Steps } from '../../base/source.ts'
 import type { Encodings } from '../../bytes/encodings.ts'
 import type { Snapshot } from '../../engine/read/snapshot.ts'
+import type { RangeCheck } from '../../engine/write/checks.ts'
 import { systemSpace } from '../../engine/write/spaces/space-records.ts'
 import type { Accessible } from '../../engine/write/transactions/access.ts'
 import type { Attempt } from '../../engine/write/transactions/attempt.ts'
@@ -20,9 +21,7 @@ import { type Document, documentOf, type HashDocument, type IndexSource } from '
 import { markKey } from '../model/records.ts'
 import { beyond, type Span } from '../model/spans.ts'
 import type { StoredIndex } from '../model/stored-index.ts'
-import type { Condition } from './condition.ts'
-import { type Decoded, decodeHash, ReadEntry } from './entry.ts'
-import { aheadEntriesMax, pageAhead } from './read-ahead.ts'
+import type { Condition } from '../query/query.ts'
 import {
   awaited,
   type Extent,
@@ -30,11 +29,13 @@ import {
   type IndexPage,
   type PageRequest,
   type QueryReader,
-  type Stored
-} from './reader.ts'
-import { TrackedScan } from './tracked-scan.ts'
+  type Stored,
+  type Tracker
+} from '../query/reader.ts'
+import { aheadEntriesMax, pageAhead } from './read-ahead.ts'
+import { type Decoded, decodeHash, ReadEntry } from './read-entry.ts'
 
-/** Where a read is called: on a space, or in a transaction on it. */
+/** The place where a read is called: a space, or a transaction on it. */
 export interface Scope {
   readonly space: Accessible
   readonly indexed: IndexedSpace
@@ -42,21 +43,21 @@ export interface Scope {
   readonly transaction?: { readonly attempt: Attempt; freeze(): Promise<FrozenWrites> }
 }
 
-interface ReadingOptions {
+interface ReaderOptions {
   readonly snapshot?: Snapshot | undefined
   readonly signal?: AbortSignal | undefined
-  /** Default: those of the scope. */
+  /** The encodings of the result. Default: those of the scope. */
   readonly encodings?: Encodings
 }
 
-/** Begins the message of VARVE_ABORTED. */
+/** The subject in the message of VARVE_ABORTED. */
 export const theRead = 'The read'
 
 const firstPageEntries = 16
 /** The cost of a page in point reads. With this weight, the clock is read before each one. */
 const pageWeight = 16
 
-export class Reading implements QueryReader {
+export class LocalReader implements QueryReader {
   readonly limits = undefined
   readonly store: IndexStore
   readonly snapshot: Snapshot
@@ -67,17 +68,17 @@ export class Reading implements QueryReader {
   readonly #space: number
   readonly #encodings: Encodings
   readonly #readsHashes: boolean
-  /** The sub-entries with those that the transaction has written. */
+  /** A source of sub-entries that also shows those that the transaction has written. */
   readonly #subEntries: Source | undefined
-  /** Created for the first value that was not read ahead. */
+  /** The source of the snapshot. It is created on first use, because values that were read ahead do not need it. */
   #source: IndexSource | undefined
   #hashes: WeakMap<Document, Decoded> | undefined
   readonly #release: (() => void) | undefined
   readonly #ownsSnapshot: boolean
   readonly #indexes: readonly { readonly live: LiveIndex; readonly id: number }[]
 
-  /** Without a snapshot in the options, it reads the state at the call, or at the end of the last build. */
-  static async open(scope: Scope, indexes: readonly LiveIndex[], options: ReadingOptions): Promise<Reading> {
+  /** Waits until the indexes are built, and opens a reader of the given snapshot, or else of the latest state. */
+  static async open(scope: Scope, indexes: readonly LiveIndex[], options: ReaderOptions): Promise<LocalReader> {
     const { indexed, transaction } = scope
     const { store, space } = indexed
     if (transaction !== undefined && options.snapshot !== undefined)
@@ -93,23 +94,23 @@ export class Reading implements QueryReader {
       if (store.context.settings.attach) await store.context.writer.drain()
       if (transaction !== undefined) for (const live of indexes) noteIndex(transaction.attempt, live)
       for (const live of indexes) live.check(given)
-      const reading = new Reading(scope, indexes, options, given, own)
+      const reader = new LocalReader(scope, indexes, options, given, own)
       // Each of these steps catches up with the owner, which may have replaced an index.
-      if (indexes.every((live) => live.isComplete && live.failure === undefined)) return reading
-      reading.close()
+      if (indexes.every((live) => live.isComplete && live.failure === undefined)) return reader
+      reader.close()
     }
   }
 
   private constructor(
     scope: Scope,
     indexes: readonly LiveIndex[],
-    { signal, encodings = scope.encodings }: ReadingOptions,
+    { signal, encodings = scope.encodings }: ReaderOptions,
     given?: Snapshot,
     own?: Partial<FrozenWrites>
   ) {
     const { store, space } = scope.indexed
     this.store = store
-    this.snapshot = given ?? store.context.snapshot(Reading.open)
+    this.snapshot = given ?? store.context.snapshot(LocalReader.open)
     this.signal = signal
     this.#own = own?.pending
     this.#subEntries = own?.subEntries
@@ -261,7 +262,7 @@ export class Reading implements QueryReader {
     return (definition.keysOf && (document as ReadEntry).termsByFunction(definition)) ?? attribute.termsOf(document)
   }
 
-  /** The key and the value in the encodings of the call. For a hash it throws a CacheMiss until all fields are read. */
+  /** Returns the decoded key and value. For a hash it throws a CacheMiss until all fields are read. */
   decoded(document: Document): Decoded {
     if (document instanceof ReadEntry) return document.decoded()
     const hashes = this.#hashes ?? new WeakMap<Document, Decoded>()
@@ -281,7 +282,8 @@ export class Reading implements QueryReader {
 const coverHashes = (indexes: readonly LiveIndex[]): boolean =>
   indexes.some(({ definition }) => definition.coversHashes)
 
-// The ranges of an index prove nothing once it is dropped or outdated, so the commit also checks its mark.
+// Adds the mark 'complete' to the read set, because the ranges of an index prove nothing once it is dropped or
+// outdated.
 function noteIndex(attempt: Attempt, live: LiveIndex): void {
   const { id, name } = live.record
   attempt.check()
@@ -292,4 +294,40 @@ function noteIndex(attempt: Attempt, live: LiveIndex): void {
   }
   const key = markKey(id, 'complete')
   attempt.readSet.noteKey(systemSpace, key, bytesOf(key), live.completeSequence, false)
+}
+
+/** The part of a scan that a transaction has used, which its commit checks. */
+class TrackedScan implements Tracker {
+  readonly #scan: Scan
+  readonly #sequence: number
+  #last: string | undefined
+  #entries = 0
+  #isAtEnd = false
+
+  constructor(scan: Scan, sequence: number) {
+    this.#scan = scan
+    this.#sequence = sequence
+  }
+
+  pass(key: string): void {
+    this.#last = key
+    this.#entries++
+  }
+
+  end(unreported = 0): void {
+    this.#entries += unreported
+    this.#isAtEnd = true
+  }
+
+  checks(): RangeCheck[] {
+    const { space, span, reverse, collections: withHeads = false } = this.#scan
+    let { start, end } = span
+    if (!this.#isAtEnd) {
+      if (this.#last === undefined) return []
+      if (reverse === true) start = this.#last
+      else end = `${this.#last}\0`
+    }
+    const bounds = { start: bytesOf(start), end: end === undefined ? null : bytesOf(end) }
+    return [{ type: 'range', space, ...bounds, sequence: this.#sequence, entries: this.#entries, withHeads }]
+  }
 }
