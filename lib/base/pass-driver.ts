@@ -10,7 +10,7 @@ export interface DrivenPass {
   readonly retryMs: number
   /** Is called with the error of a failed step. */
   onError?(error: unknown): void
-  /** The driver keeps the running step in this set, so that the owner of the set can wait for it. */
+  /** A set in which the driver keeps the running step, so that a database can wait for it before it closes. */
   readonly running?: Set<Promise<void>>
 }
 

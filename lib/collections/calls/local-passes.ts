@@ -97,7 +97,10 @@ export class LocalOrphanPass {
   }
 }
 
-/** If each step waited for its own sync, concurrent writers could add fields faster than they are removed. */
+/**
+ * The most steps whose writes may be unstored. If each step waited for its own sync, concurrent writers could add
+ * fields faster than they are removed.
+ */
 const unstoredMax = 16
 
 interface RemovalOwner {

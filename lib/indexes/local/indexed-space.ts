@@ -386,7 +386,7 @@ export class IndexedSpace implements Derived {
       .catch(noop)
   }
 
-  // Starts a build again that has met a full disk or has not begun. REQUIRES: the disk accepts puts.
+  // Starts a build that has not begun, or has failed on a full disk. REQUIRES: the disk accepts puts.
   #retryBuild({ name, definition }: IndexRecord, live: LiveIndex | undefined): void {
     const hasMetFullDisk = live === undefined || (live.failure as VarveError | undefined)?.code === 'VARVE_DISK_FULL'
     if (definition !== undefined && hasMetFullDisk) void Promise.resolve().then(() => this.#maintain(name))

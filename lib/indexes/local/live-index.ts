@@ -29,7 +29,7 @@ interface Retry {
 export class LiveIndex implements StoredIndex {
   readonly store: IndexStore
   readonly space: KnownSpace
-  /** The stored record. Only `adopt` replaces it and the two readers. */
+  /** The record of the index. Only `adopt` replaces it, `indexReader` and `spaceReader`. */
   record: IndexRecord
   indexReader: Reader
   spaceReader: Reader
@@ -39,7 +39,7 @@ export class LiveIndex implements StoredIndex {
   /** A promise that settles when the build has ended. */
   built: Promise<void> = Promise.resolve()
   isComplete = true
-  /** The error because of which the index is neither maintained nor read any more. */
+  /** The error that has made the index unusable. The index is then neither maintained nor read. */
   failure: Error | undefined
   /** The error for an entry that the index has refused. The index is still maintained, but it is not read. */
   refusal: Error | undefined

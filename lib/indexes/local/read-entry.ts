@@ -58,7 +58,7 @@ export class ReadEntry implements Document {
     return this.#decoded
   }
 
-  /** Returns the terms that a function gives the decoded entry; undefined if the entry is not decoded as it needs. */
+  /** Returns the terms of an index by function; undefined if it has other encodings, or if decoding fails. */
   termsByFunction(definition: Definition): ReadonlySet<string> | undefined {
     const { keyEncoding, valueEncoding } = definition.encodings
     const isAlike = valueEncoding === this.#encodings.valueEncoding && keyEncoding === this.#encodings.keyEncoding

@@ -13,7 +13,7 @@ export interface Attribute {
   termsOf(document: Document): ReadonlySet<string>
   /** Returns the time at which the terms of the document expire. */
   expiryOf(document: Document): number | undefined
-  /** Whether a document with several terms also has the term prefix · 255, so a count can correct for it. */
+  /** Whether a document with several terms gets the extra term `prefix + '\xff'`, so that it can be counted once. */
   readonly marksSeveral?: true
   readonly vector?: VectorOptions
   /** Returns the vector of the document as 32-bit floats, which is the value of its index entry. */

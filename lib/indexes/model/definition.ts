@@ -126,7 +126,6 @@ export class Definition implements Coverage {
     return this.attributes.find(({ prefix }) => term.startsWith(prefix))
   }
 
-  /** Formats a primary key for a message. */
   shownKey(primary: string): string {
     return shownKey(bytesOf(primary), this.encodings.keyEncoding)
   }

@@ -35,7 +35,7 @@ export interface Document {
   readonly bytes: Buffer
   /** The length of `bytes`, and of the fields that were read. */
   readonly size: number
-  /** Returns the shared, parsed value; undefined for a hash, or if it is not JSON. It may throw a DocumentTooLarge. */
+  /** Returns the parsed JSON, which all callers share; undefined for other data. It may throw a DocumentTooLarge. */
   json(): unknown
   /** Returns a field of a hash; undefined if the field is missing or has expired, or if the document is a value. */
   field(name: string): Field | undefined
@@ -43,7 +43,6 @@ export interface Document {
 
 const unparsed = Symbol('unparsed')
 
-/** Parses JSON. Returns undefined if the text is not JSON. */
 export function jsonOf(bytes: Buffer): unknown {
   try {
     return mayBeJson(bytes[0]) ? parseJson(bytes.utf8Slice(0, bytes.length)) : undefined
@@ -107,7 +106,7 @@ export class HashDocument implements Document {
   readonly key: string
   readonly bytes: Buffer
   readonly expiresAt: number | undefined
-  /** Whether a read has found parts of the hash missing, as during a move. That field counts as missing. */
+  /** Whether a read has found parts of the hash missing, as in a move between shards. The field counts as absent. */
   isDamaged = false
   size: number
   readonly #at: Pick<IndexSource, 'source' | 'system'>

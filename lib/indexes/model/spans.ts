@@ -23,7 +23,6 @@ export const contains = ({ start, end }: Span, key: string): boolean => key >= s
 export const beyond = ({ start, end }: Span, key: string, reverse: boolean): Span =>
   reverse ? { start, end: key } : { start: `${key}\0`, end }
 
-/** Returns the span of the keys that are in both spans. */
 export const intersection = (a: Span, b: Span): Span => ({
   start: a.start > b.start ? a.start : b.start,
   end: a.end === undefined || (b.end !== undefined && b.end < a.end) ? b.end : a.end

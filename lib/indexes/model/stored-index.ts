@@ -44,11 +44,10 @@ export function primaryOf({ definition }: StoredIndex, storedKey: string, value:
   return attribute?.vector === undefined ? value.latin1Slice(0, value.length) : storedKey.slice(attribute.prefix.length)
 }
 
-/** Returns the document if the index covers it. */
 export const coveredBy = (definition: Definition, document: Document | undefined): Document | undefined =>
   document !== undefined && definition.covers(document) ? document : undefined
 
-/** An empty set that stands for the terms of a document that is too large for this process, but maybe not for others. */
+/** An empty set in place of the terms of a document too large for this heap. Another process may have indexed it. */
 export const unknownTerms: ReadonlySet<string> = new Set()
 
 export const mayInclude = (terms: ReadonlySet<string>, term: string): boolean =>

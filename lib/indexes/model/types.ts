@@ -111,7 +111,7 @@ export interface Conditions<Key, Value, Indexes = AnyIndexes> {
     : { readonly [Name in keyof Indexes]?: Indexes[Name] | IndexRange<Indexes[Name]> }
   /** A range of the keys of the space. */
   readonly range?: RangeOptions<Input<Key>>
-  /** A vector. Only the entries that have a vector within its `distanceMax` are selected. */
+  /** A search by vector. It selects only the entries that have a vector within `distanceMax`. */
   readonly nearest?: Nearest
   /** A condition for which there is no index. */
   filter?(value: Value, key: Key): boolean

@@ -304,14 +304,14 @@ interface Part {
 }
 
 const rangesMax = 4
-/** The most runs that `next` returns. With more of them, the caller tests fewer documents that nearer ones replace. */
+/** The most runs that `next` returns. The more it returns at once, the fewer documents are tested in vain. */
 const runsMax = 16
 const pageLimits = { entriesMax: 32, bytesMax: 256 * 2 ** 10 }
 const oneKey = { entriesMax: 1, bytesMax: 1 }
 
 /**
- * Compares all vectors of an attribute with that of a query. It divides them into a few ranges, and read
- * threads scan one part of each at a time. It takes the parts in the order of their starts, so the speed of the threads
+ * Compares all vectors of an attribute with that of a query. It divides them into a few ranges, and read threads scan
+ * one part of each at a time. It takes the parts in the order in which their scans began, so the speed of the threads
  * does not change the course of a query.
  */
 class VectorScan {

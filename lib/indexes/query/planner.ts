@@ -166,7 +166,6 @@ export class Search<Target extends Sink> {
   readonly plans: Plans
   /** The sink of the present plan. */
   sink: Target
-  /** The number of matches that the sink has got. */
   found = 0
   /** Whether the sink has got all matches. */
   isExhausted = false

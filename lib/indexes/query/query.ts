@@ -153,7 +153,7 @@ export interface PlannedNearest {
   /** The attribute to search. REQUIRES: its vectors have the length of `vector`. */
   readonly attribute: Attribute
   readonly vector: Float32Array
-  /** The number of nearest documents that match, before `offset` and `limit` apply. It may be Infinity. */
+  /** The most documents that match, nearest first, before `offset` and `limit` apply. It may be Infinity. */
   readonly count: number
   readonly distanceMax?: number | undefined
 }

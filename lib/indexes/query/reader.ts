@@ -117,7 +117,7 @@ export const readerOn = (source: IndexSource, counter: WorkCounter, limits: Resu
 const pageBytesMax = 256 * 2 ** 10
 /** The most entries of a first page. Most lookups have few matches, and such a page needs no memory of its own. */
 const firstPageEntries = 32
-/** The number of documents in a page from which reading them is too long for the short attempt of a server. */
+/** A page with at least this many documents takes too long for the short attempt of a server. */
 const manyDocuments = 200
 const walkedEntries = 256
 /** The work of finding a key in the tables. */

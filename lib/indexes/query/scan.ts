@@ -102,7 +102,7 @@ export class Chain implements Candidates {
   }
 }
 
-/** The most terms of a merge. Each key is compared with every term, so with more, reading documents is cheaper. */
+/** The most terms of a merge. It compares each key with every term, so reading documents is cheaper for more terms. */
 const mergedTermsMax = 128
 const mergePageEntries = 64
 
@@ -249,7 +249,7 @@ function holds(node: Node, key: string): boolean {
 
 const expansionPageEntries = 4
 
-/** Returns an equality for each accepted term; undefined if the index may lack terms, or has over `termsMax`. */
+/** Returns an equality for each accepted term; undefined if they exceed `termsMax`, or the index may lack some. */
 export function* expand(reader: QueryReader, condition: Condition, termsMax: number): Steps<Condition[] | undefined> {
   const { index, attribute } = condition
   if (!index.isComplete || reader.hasOwnWrites) return undefined

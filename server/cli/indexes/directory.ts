@@ -20,8 +20,6 @@ import type { IndexHost, KeyQuery } from './host.ts'
 
 type BytesSpace = Space<Buffer, Buffer>
 
-/** Nothing else waits for the event loop. */
-
 export async function withDirectoryHost<T>(
   dir: string,
   { space: name, db: database }: { readonly space?: string; readonly db?: number },
