@@ -1,12 +1,15 @@
 import { availableParallelism } from 'node:os'
 import { dirname, relative, resolve } from 'node:path'
-import { defineConfig, type Plugin } from 'vitest/config'
+import { defineConfig, type Plugin, type UserWorkspaceConfig } from 'vitest/config'
 import { SlowFilesFirst } from './test/support/sequencer.ts'
+import { filesOutside } from './test/tiers.mjs'
+
+type TestProjectOptions = NonNullable<UserWorkspaceConfig['test']>
 
 const root = import.meta.dirname
 const isLong = Boolean(process.env['VARVE_LONG'])
 /** A test that takes this long hangs. No machine is slow enough to reach it. */
-const hangMs = isLong ? 12 * 3_600_000 : 900_000
+const hangMs = isLong ? 3 * 3_600_000 : 900_000
 const usesSources = Boolean(process.env['VARVE_SOURCES'])
 
 /**
@@ -36,9 +39,10 @@ const tidy = 'test/tidy.test.ts'
 const setup = 'test/support/setup.ts'
 /** Most tests are too short to repay V8's work on other threads. The system tests run with its defaults. */
 const shortRunFlags = ['--no-turbo-inlining', '--no-flush-bytecode', '--single-threaded-gc', '--min-semi-space-size=16']
-const project = (name: string, include: string[], options = {}) => ({
+const outsideTier = filesOutside(process.env['VARVE_TIER'])
+const project = (name: string, include: string[], { exclude = [], ...options }: TestProjectOptions = {}) => ({
   extends: true as const,
-  test: { name, include, setupFiles: [setup], ...options }
+  test: { name, include, exclude: [...exclude, ...outsideTier], setupFiles: [setup], ...options }
 })
 
 export default defineConfig({
@@ -56,9 +60,10 @@ export default defineConfig({
       project('long', [long]),
       project('tidy', [tidy])
     ],
+    tags: [{ name: 'long', description: 'Only `npm run test:long` runs it.', skip: !isLong }],
     pool: 'forks',
     sequence: { setupFiles: 'list', sequencer: SlowFilesFirst },
-    maxWorkers: isLong ? 1 : availableParallelism(),
+    maxWorkers: availableParallelism(),
     testTimeout: hangMs,
     hookTimeout: hangMs,
     expect: { poll: { timeout: 120_000 } },

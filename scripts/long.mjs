@@ -1,110 +1,87 @@
-// npm run test:long: runs what takes too long for each change, one after another, from one new seed:
+// npm run test:long: runs what takes too long for each change, from one new seed. test/tiers.mjs divides it into parts
+// of at most 30 minutes each.
 //
-// - each suite that has a long form (it imports test/support/campaign.ts) or stands in test/long/, with VARVE_LONG=1
-// - the core's tests, coverage, bundlers, package managers, Bun and Deno, other platforms
+//   npm run test:long                          all parts
+//   npm run test:long -- mutants package       the named parts
+//   npm run test:long -- cluster/transactions  the long forms of the files whose path contains another word
+//   npm run test:long -- --list                only prints the parts; with --json, their names
+//   VARVE_SEED=7 npm run test:long             the same run again
 //
-//   npm run test:long                     all of it
-//   npm run test:long -- model bundlers   the parts whose path contains one of the words
-//   npm run test:long -- --list           only prints the parts
-//   VARVE_SEED=7 npm run test:long        the same run again
-//
-// .setup/long/long.json lists the parts with their seeds and commits, and each campaign writes its figures next to it.
+// .setup/long/parts/ keeps the last result of each part with its seed and commit. The campaigns write their figures to
+// .setup/long/.
 import { randomInt } from 'node:crypto'
-import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { parseArgs } from 'node:util'
+import { entriesOf, hasLongForm, longPartOf, longParts, testFiles } from '../test/tiers.mjs'
 import { commit } from './support/commit.mjs'
 import { helpIfAsked } from './support/help.mjs'
-import { exitNotThere, filesUnder, inRoot, run, scratch, toolPath } from './support/project.mjs'
-
-/** Scripts with their arguments. Those for other platforms need `npm run prebuilds` first. */
-const programs = [
-  'scripts/native-tests.mjs',
-  'scripts/native-tests.mjs --sanitize=address,undefined',
-  'scripts/native-tests.mjs --sanitize=thread',
-  'scripts/coverage.mjs',
-  'scripts/runtimes.mjs',
-  'scripts/smoke.mjs --from-source',
-  'scripts/installs.mjs',
-  'scripts/bundlers.mjs',
-  'scripts/check-scripts.mjs',
-  'scripts/check-deploy.mjs',
-  'scripts/deploy-drill.mjs',
-  'scripts/platforms.mjs',
-  'scripts/wine.mjs'
-]
+import { exitNotThere, run, scratch } from './support/project.mjs'
 
 helpIfAsked(import.meta.url)
-const words = process.argv.slice(2).filter((word) => word !== '--list')
+const { values: options, positionals: words } = parseArgs({
+  options: { list: { type: 'boolean' }, json: { type: 'boolean' } },
+  allowPositionals: true
+})
+const partMinutesMax = 30
 const seed = Number(process.env.VARVE_SEED ?? randomInt(2 ** 32))
-const results = join(scratch, 'long')
-const summaryPath = join(results, '.summary')
-const overviewPath = join(results, 'long.json')
+const results = join(scratch, 'long', 'parts')
+const longFiles = testFiles.filter(hasLongForm)
 
-const hasLongForm = (path) =>
-  path.startsWith('test/long/') || /from '[./]*(support\/)?campaign\.ts'/.test(readFileSync(inRoot(path), 'utf8'))
-const parts = [...filesUnder('test', (name) => name.endsWith('.test.ts')).filter(hasLongForm), ...programs].filter(
-  (part) => words.length === 0 || words.some((word) => part.includes(word))
-)
-if (parts.length === 0) {
-  console.error(`No part has "${words.join('" or "')}" in its name. "npm run test:long -- --list" prints the parts.`)
-  process.exit(1)
-}
-if (process.argv.includes('--list')) {
-  console.log(parts.join('\n'))
-  process.exit(0)
+/** The files and the programs that a word of the command line stands for. */
+function partOf(name) {
+  if (Object.hasOwn(longParts, name))
+    return {
+      name,
+      files: longFiles.filter((path) => longPartOf(path) === name),
+      programs: longParts[name].programs ?? []
+    }
+  const files = longFiles.filter((path) => path.includes(name))
+  if (files.length > 0) return { name, files, programs: [] }
+  console.error(
+    `"${name}" is no part, and no long test has it in its path. "npm run test:long -- --list" prints the parts.`
+  )
+  process.exit(2)
 }
 
-function runPart(file) {
-  const start = performance.now()
-  const startedMs = Date.now()
-  rmSync(summaryPath, { force: true })
-  console.log(`\n${file}, seed ${seed}`)
-  const env = { VARVE_SEED: String(seed), VARVE_TEST_SUMMARY: summaryPath }
-  const status = programs.includes(file)
-    ? run(process.execPath, file.split(' '), { env })
-    : run(process.execPath, [toolPath('vitest'), 'run', file], { env: { ...env, VARVE_LONG: '1' } })
-  let counts = {}
-  try {
-    counts = JSON.parse(readFileSync(summaryPath, 'utf8'))
-  } catch {}
-  return {
-    file,
-    passed: status === 0,
-    skipped: status === exitNotThere,
-    seconds: Math.round((performance.now() - start) / 1000),
-    tests: counts,
+function runPart({ name, files, programs }) {
+  const started = new Date()
+  console.log(`\n=== ${name}, seed ${seed}`)
+  const env = { VARVE_SEED: String(seed) }
+  const statuses = Object.fromEntries(programs.map((line) => [line, run(process.execPath, entriesOf(line), { env })]))
+  if (files.length > 0)
+    statuses.tests = run(process.execPath, ['scripts/test.mjs', ...files], { env: { ...env, VARVE_LONG: '1' } })
+  const stepsWith = (passes) => Object.keys(statuses).filter((step) => passes(statuses[step]))
+  const result = {
+    name,
+    failed: stepsWith((status) => status !== 0 && status !== exitNotThere),
+    skipped: stepsWith((status) => status === exitNotThere),
+    seconds: Math.round((Date.now() - started) / 1000),
     seed,
     commit: commit(),
-    started: new Date(startedMs).toISOString(),
-    node: process.version,
-    figures: figuresSince(startedMs)
+    started,
+    node: process.version
   }
+  mkdirSync(results, { recursive: true })
+  writeFileSync(join(results, `${name.replace(/\W+/g, '-')}.json`), `${JSON.stringify(result, null, 2)}\n`)
+  return result
 }
 
-/** The figures of all campaigns that have written their results since `startedMs`, by the campaign's name. */
-function figuresSince(startedMs) {
-  return Object.fromEntries(
-    readdirSync(results)
-      .filter((name) => name.endsWith('.json') && name !== 'long.json')
-      .map((name) => join(results, name))
-      .filter((path) => statSync(path).mtimeMs >= startedMs)
-      .map((path) => JSON.parse(readFileSync(path, 'utf8')))
-      .map((content) => [content.name, content.figures])
-  )
+function lineOf({ name, failed, skipped, seconds }) {
+  const remarks = [
+    failed.length === 0 ? 'passed' : `FAILED: ${failed.join(', ')}`,
+    ...skipped.map((step) => `skipped: ${step}`),
+    ...(seconds > partMinutesMax * 60 ? [`over ${partMinutesMax} minutes: divide it in test/tiers.mjs`] : [])
+  ]
+  return `${name.padEnd(24)} ${String(seconds).padStart(5)} s  ${remarks.join('; ')}`
 }
 
-rmSync(results, { recursive: true, force: true })
-mkdirSync(results, { recursive: true })
-const suites = []
-for (const part of parts) {
-  suites.push(runPart(part))
-  writeFileSync(overviewPath, `${JSON.stringify({ suites }, null, 2)}\n`)
+const parts = (words.length > 0 ? words : Object.keys(longParts)).map(partOf)
+if (options.list && options.json) console.log(JSON.stringify(parts.map(({ name }) => name)))
+else if (options.list)
+  for (const { name, files, programs } of parts) console.log([name, ...programs, ...files].join('\n  '))
+else {
+  const ended = parts.map(runPart)
+  console.log(`\n${ended.map(lineOf).join('\n')}`)
+  process.exitCode = ended.some(({ failed }) => failed.length > 0) ? 1 : 0
 }
-rmSync(summaryPath, { force: true })
-const skipped = suites.filter((suite) => suite.skipped)
-const failed = suites.filter((suite) => !suite.passed && !suite.skipped)
-console.log('')
-for (const { file } of skipped) console.log(`skipped: ${file}`)
-for (const { file } of failed) console.log(`FAILED: ${file}`)
-console.log(`${suites.length - skipped.length - failed.length} of ${suites.length} parts passed: ${overviewPath}`)
-process.exit(failed.length === 0 ? 0 : 1)

@@ -1,8 +1,9 @@
 // Runs tests, and ends with a summary.
 //
-//   npm test                            the tests in test/ that need one process
+//   npm test                            each feature once (test/tiers.mjs)
+//   npm run test:unit                   the other tests that need only one process
 //   npm run test:system                 test/system/: processes, sockets, clients, the browser, kills and power cuts
-//   npm test -- test/lib/bytes          only the named files or folders, of either kind (any argument of `vitest run`)
+//   npm test -- test/lib/bytes          only the named files or folders, of any kind (any argument of `vitest run`)
 //
 // In CI the run fails if a test is skipped that test/skips.txt does not list.
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -12,8 +13,9 @@ import { certificatesOnlyForNpm, ensureScratch, inCi, inRoot, readList, runTool 
 
 helpIfAsked(import.meta.url)
 const failuresShownMax = 10
-const isSystem = process.argv.includes('--system')
-const args = process.argv.slice(2).filter((arg) => arg !== '--system')
+const args = process.argv.slice(2).filter((arg) => !arg.startsWith('--tier='))
+const tier = process.argv.find((arg) => arg.startsWith('--tier='))?.slice('--tier='.length) ?? 'features'
+const isWhole = args.every((arg) => arg.startsWith('-'))
 const reports = mkdtempSync(join(ensureScratch(), 'tests-'))
 const summary = join(reports, 'summary.json')
 const skipReport = join(reports, 'skips.jsonl')
@@ -27,14 +29,13 @@ function resultOf(status) {
 }
 
 function runVitest() {
-  const project = isSystem ? ['--project=system'] : args.length === 0 ? ['--project=isolated', '--project=shared'] : []
   const env = {
     ...certificatesOnlyForNpm,
     VARVE_SKIP_REPORT: skipReport,
     VARVE_TEST_SUMMARY: summary,
-    ...(args.length === 0 && { VARVE_ALL_TESTS: '1' })
+    ...(isWhole && { VARVE_TIER: tier })
   }
-  return resultOf(runTool('vitest', ['run', ...project, ...args], { env }))
+  return resultOf(runTool('vitest', ['run', ...args], { env }))
 }
 
 /** The reason of each skip, by its name. */
@@ -50,7 +51,7 @@ function faultsOf(skips, skippedCount) {
   const faults = [...skips.keys()]
     .filter((name) => !allowed.has(name))
     .map((name) => `"${name}" was skipped, and test/skips.txt does not list it.`)
-  if (skippedCount > 0 && skips.size === 0 && args.length === 0) {
+  if (skippedCount > 0 && skips.size === 0 && isWhole) {
     faults.push(`${skippedCount} tests were skipped without skipUnless() of test/support/skip.ts.`)
   }
   return faults

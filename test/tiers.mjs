@@ -34,7 +34,8 @@ export const features = {
   'HTTP and the console': 'server/http/http server/http/rest/protocol server/http/console/api server/core/logging/log',
   'the client': 'server/client/calls server/client/leader server/core/commands/sessions',
   'the command line': 'server/cli/commands server/cli/data server/cli/cluster server/cli/shell server/cli/doctor-redis',
-  'import and export': 'server/cli/import/csv server/cli/import/json server/cli/import/aof server/cli/follow server/cli/export/export',
+  'import and export':
+    'server/cli/import/csv server/cli/import/json server/cli/import/aof server/cli/follow server/cli/export/export',
   clusters: 'server/cluster/raft/election server/cluster/member/node server/cluster/forwarding/waits',
   shards: 'server/cluster/shards/ownership/clients server/cluster/shards/moves/indexes',
   'the simulator': 'server/cli/simulation/simulation'

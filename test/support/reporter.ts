@@ -2,6 +2,7 @@
 // the file VARVE_TEST_SUMMARY, for scripts/test.mjs and `.ci/run`.
 import { writeFileSync } from 'node:fs'
 import type { Reporter, TestModule } from 'vitest/node'
+import { isLong } from './campaign.ts'
 
 const slowestShown = 20
 
@@ -28,7 +29,8 @@ export default class SummaryReporter implements Reporter {
       for (const test of module.children.allTests()) {
         const { state } = test.result()
         if (state === 'failed') summary.failures.push(`${module.relativeModuleId} > ${test.fullName}`)
-        else summary[state === 'passed' ? state : 'skipped']++
+        else if (state === 'passed') summary.passed++
+        else if (isLong || !test.tags.includes('long')) summary.skipped++
       }
     }
     summary.failed = summary.failures.length

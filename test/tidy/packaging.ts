@@ -12,6 +12,7 @@ const scriptNames = [
   'prebuilds',
   'bench',
   'test',
+  'test:unit',
   'test:system',
   'test:long',
   'test:conformance',

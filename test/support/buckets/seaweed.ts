@@ -25,7 +25,7 @@ interface Launched {
 
 /** vitest calls this before the system tests, and its result after them. */
 export async function setup(): Promise<Launched['stop']> {
-  if (!process.env['VARVE_ALL_TESTS'] || !existsSync(program())) return undefined
+  if (!process.env['VARVE_TIER'] || !existsSync(program())) return undefined
   const launched = await launch(credentials)
   process.env['VARVE_SHARED_SEAWEED'] = JSON.stringify(launched)
   return launched.stop
