@@ -154,6 +154,7 @@ export function mismatch(what: string, cause?: unknown): VarveError {
 export function describeType(value: unknown): string {
   if (value === null) return 'null'
   if (Array.isArray(value)) return 'an array'
-  if (typeof value === 'object') return `a ${value.constructor?.name ?? 'object'}`
-  return value === undefined ? 'undefined' : `a ${typeof value}`
+  if (value === undefined) return 'undefined'
+  const name = typeof value === 'object' ? (value.constructor?.name ?? 'object') : typeof value
+  return `${/^[aeio]/i.test(name) ? 'an' : 'a'} ${name}`
 }

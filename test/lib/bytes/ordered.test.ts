@@ -206,7 +206,7 @@ describe('refusals', () => {
     ['a hole', sparse, 'not undefined'],
     ['a Date', new Date(0), 'not a Date'],
     ['a bigint', 1n, 'not a bigint'],
-    ['an object', { a: 1 }, 'not a Object'],
+    ['an object', { a: 1 }, 'not an Object'],
     ['a symbol', Symbol('s'), 'not a symbol'],
     ['other numbers in memory', new Uint16Array(1), 'not a Uint16Array'],
     ['a lone surrogate', ['\ud800'], 'lone surrogate'],
