@@ -5,23 +5,23 @@ import { join } from 'node:path'
 import { chromium } from 'playwright-core'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { steadyPorts } from '../../../scripts/support/ports.mjs'
-import { startEtcd } from '../../../scripts/support/servers.mjs'
 import { systemClock } from '../../../server/base/net/clock.ts'
 import { Gateway } from '../../../server/cluster/shards/etcd/gateway.ts'
 import type { Config } from '../../../server/start/options.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { type ServedMember, ServedShards } from '../../server/cluster/shards/support/served-shards.ts'
 import { askOnce } from '../../server/support/ask.ts'
+import { excludeStallsFromTimers } from '../../server/support/stalls.ts'
 import { isLong } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { commandPath, hasCommand, skipUnless } from '../../support/skip.ts'
 import { needsEtcd } from '../shards/support/shards.ts'
+import { cheapHashes, etcdOfTest } from '../shards/support/with-etcd.ts'
 import { type Place, succeeds } from './support/operated.ts'
 import { monitoringFile, needsPrometheus, Prometheus, patiently } from './support/prometheus.ts'
 
 async function startShards(sizes: Record<string, number> = { a: 1, b: 1 }, config: Config = {}) {
-  const etcd = await startEtcd(scratch())
-  onTestFinished(async () => void (await etcd.stop()))
+  const etcd = await etcdOfTest()
   const free = await steadyPorts(Object.values(sizes).reduce((sum, size) => sum + size))
   const httpPorts = [...free]
   const site = await ServedShards.start(sizes, () => ({
@@ -100,8 +100,8 @@ describe.runIf(skipUnless(...needsEtcd))('shards', () => {
 
   test('have their settings for etcd tried by the doctor, which writes nothing', async () => {
     const directory = scratch()
-    const etcd = await startEtcd(directory, { flags: ['--bcrypt-cost', '4'] })
-    onTestFinished(async () => void (await etcd.stop()))
+    excludeStallsFromTimers()
+    const etcd = await etcdOfTest({ flags: cheapHashes })
     const gateway = new Gateway({ endpoints: etcd.endpoints, prefix: '', user: 'root', password: 'p' }, systemClock)
     onTestFinished(() => gateway.close())
     const send = (path: string, body = {}) => gateway.send({ path, body })

@@ -2,7 +2,6 @@
 
 import { describe, expect, test } from 'vitest'
 import type { Clock } from '../../../lib/base/clock.ts'
-import { startEtcd } from '../../../scripts/support/servers.mjs'
 import { systemClock } from '../../../server/base/net/clock.ts'
 import type { ShardCalls, ShardMessage } from '../../../server/base/topology/shards/calls.ts'
 import { mergeMaps, type ShardMap } from '../../../server/base/topology/shards/map.ts'
@@ -15,15 +14,12 @@ import { Mirror } from '../../../server/cluster/shards/etcd/mirror.ts'
 import { logToLogger } from '../../../server/core/logging/log.ts'
 import { Shards } from '../../server/cluster/shards/moves/support/shards.ts'
 import { atEnd } from '../../support/cleanup.ts'
-import { temporaryDirectory } from '../../support/directory.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { needsEtcd } from './support/shards.ts'
+import { etcdOfTest } from './support/with-etcd.ts'
 
 async function started() {
-  const directory = temporaryDirectory()
-  atEnd(() => directory[Symbol.dispose]())
-  const { endpoints, stop } = await startEtcd(directory.path)
-  atEnd(() => stop())
+  const { endpoints } = await etcdOfTest()
   const groups = await Shards.start({ count: 3 })
   const config = { etcd: { endpoints, prefix: '/varve/' }, moveBytesPerSecond: 2 ** 30 }
   const time = { nowMs: 0 }

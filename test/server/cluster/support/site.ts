@@ -10,13 +10,13 @@ import type { InvitationRequest, MembershipControl } from '../../../../server/ba
 import { Excluded } from '../../../../server/cluster/member/membership/exclusion.ts'
 import { type ClusterNode, type NodeOptions, startNode } from '../../../../server/cluster/member/node.ts'
 import { StoreError } from '../../../../server/core/store/store.ts'
-import { scratch } from '../../../support/directory.ts'
+import { clusterScratch, excludeStallsFromTimers } from '../../support/stalls.ts'
 
 /** Shorter than the time limit of a test, so that the failure can name the condition and what the nodes said. */
 const untilMsMax = 240_000
 
 export class Site {
-  readonly root = scratch()
+  readonly root = clusterScratch()
   readonly nodes = new Map<number, ClusterNode>()
   /** Warnings, reasons for waiting, refusals and failures, each after the number of its node. */
   readonly said: string[] = []
@@ -28,6 +28,7 @@ export class Site {
 
   private constructor(ports: number[]) {
     this.ports = ports
+    excludeStallsFromTimers()
     onTestFinished(async () => {
       this.#ending.abort()
       await Promise.allSettled(this.#pending)

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { connect as connectTls } from 'node:tls'
 import { steadyPorts } from '../../../../scripts/support/ports.mjs'
 import { memberConfig, type ServerProcess, serving } from '../../../../scripts/support/servers.mjs'
-import { scratch } from '../../../support/directory.ts'
+import { clusterScratch } from '../../../server/support/stalls.ts'
 import { spawnServer } from '../../../support/varve.ts'
 
 export class Node {
@@ -93,7 +93,7 @@ export class ClusterProcesses {
     server,
     storage
   }: ClusterOptions = {}): Promise<ClusterProcesses> {
-    const directory = scratch()
+    const directory = clusterScratch()
     const ports = await steadyPorts(2 * size)
     const [client, peer] = [ports.slice(0, size), ports.slice(size)]
     const dialled = await Promise.all(peer.map((port, i) => relay?.(port, i + 1) ?? port))

@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { ServerProcess } from '../../../../scripts/support/servers.mjs'
-import { temporaryDirectory } from '../../../support/directory.ts'
+import { clusterScratch } from '../../../server/support/stalls.ts'
 import { Network } from './network.ts'
 
 export interface Said {
@@ -19,14 +19,13 @@ const lookEveryMs = 25
 
 export class PartedCluster {
   readonly network = new Network(members.length)
-  readonly #directory = temporaryDirectory()
+  readonly #directory = clusterScratch()
   readonly #servers = members.map((id) => this.#start(id))
   #writes = 0
 
   async close(): Promise<void> {
     await Promise.all(this.#servers.map((server) => server.end()))
     this.network.close()
-    this.#directory[Symbol.dispose]()
   }
 
   /** The status of each member; undefined if it does not answer. */
@@ -93,7 +92,7 @@ export class PartedCluster {
     const sections = { node: { role: id === 1 ? 'leader' : 'follower' }, logging: { level: 'error' } }
     const server = this.network.serve(id, {
       id,
-      directory: join(this.#directory.path, `node${id}`),
+      directory: join(this.#directory, `node${id}`),
       peers: members,
       sections
     })

@@ -4,7 +4,7 @@ import type { ShardMap } from '../../../../server/base/topology/shards/map.ts'
 import type { ShardsStatus } from '../../../../server/base/topology/shards/status.ts'
 import { run as varve } from '../../../server/cli/support/in-process.ts'
 import { askOnce } from '../../../server/support/ask.ts'
-import { temporaryDirectory } from '../../../support/directory.ts'
+import { clusterScratch } from '../../../server/support/stalls.ts'
 import { type ClusterOptions, ClusterProcesses, type Node } from '../../cluster/support/nodes.ts'
 
 /** The arguments of `skipUnless`. */
@@ -19,17 +19,14 @@ export interface ShardsOptions {
 export class ShardProcesses {
   readonly etcd: Awaited<ReturnType<typeof startEtcd>>
   readonly groups = new Map<string, ClusterProcesses>()
-  readonly #directory: Disposable
 
-  private constructor(etcd: ShardProcesses['etcd'], directory: Disposable) {
+  private constructor(etcd: ShardProcesses['etcd']) {
     this.etcd = etcd
-    this.#directory = directory
   }
 
   /** Resolves when all groups are serving, each as a cluster of its own. */
   static async start({ groups, optionsOf }: ShardsOptions): Promise<ShardProcesses> {
-    const directory = temporaryDirectory()
-    const shards = new ShardProcesses(await startEtcd(directory.path), directory)
+    const shards = new ShardProcesses(await startEtcd(clusterScratch()))
     const starts = Object.entries(groups).map(async ([name, size]) => {
       const options = optionsOf?.(name)
       const { yaml: more = '' } = options ?? {}
@@ -91,6 +88,5 @@ export class ShardProcesses {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([this.etcd.stop(), ...[...this.groups.values()].map((group) => group[Symbol.asyncDispose]())])
-    this.#directory[Symbol.dispose]()
   }
 }

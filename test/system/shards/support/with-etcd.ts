@@ -1,13 +1,17 @@
 // Groups of servers in this process, with real etcd and the command line.
+import { rmSync } from 'node:fs'
 import { expect } from 'vitest'
 import { startEtcd } from '../../../../scripts/support/servers.mjs'
 import { run } from '../../../server/cli/support/in-process.ts'
 import type { ServedMember, ServedShards } from '../../../server/cluster/shards/support/served-shards.ts'
+import { clusterScratch } from '../../../server/support/stalls.ts'
 import { atEnd } from '../../../support/cleanup.ts'
-import { scratch } from '../../../support/directory.ts'
 
 export async function etcdOfTest(options: Parameters<typeof startEtcd>[1] = {}) {
-  const cluster = await startEtcd(scratch(), options)
+  const directory = clusterScratch()
+  // Each member of etcd allocates 128 MB for its log.
+  atEnd(() => rmSync(directory, { recursive: true }))
+  const cluster = await startEtcd(directory, options)
   atEnd(() => cluster.stop())
   return { ...cluster, first: cluster.members[0] as (typeof cluster.members)[number] }
 }

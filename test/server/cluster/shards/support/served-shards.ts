@@ -17,7 +17,7 @@ import { keysAsNames } from '../../../../../server/start/listen.ts'
 import { type Config, effectiveOf } from '../../../../../server/start/options.ts'
 import { runServer, type Serving } from '../../../../../server/start/run.ts'
 import { atEnd } from '../../../../support/cleanup.ts'
-import { scratch } from '../../../../support/directory.ts'
+import { clusterScratch, excludeStallsFromTimers } from '../../../support/stalls.ts'
 
 export async function until(condition: () => unknown): Promise<void> {
   for (const endMs = Date.now() + 60_000; !(await condition()); await sleep(2))
@@ -126,11 +126,12 @@ type ConfigOf = (member: ServedMember) => Config
 
 export class ServedShards {
   readonly members: ServedMember[] = []
-  readonly #root = scratch()
+  readonly #root = clusterScratch()
   readonly #configOf: ConfigOf
 
   private constructor(configOf: ConfigOf) {
     this.#configOf = configOf
+    excludeStallsFromTimers()
     atEnd(() => Promise.all(this.members.map((member) => member.stop())))
   }
 
