@@ -2,7 +2,7 @@
 import { Redis } from 'ioredis'
 import { expect, test } from 'vitest'
 import { atEnd } from '../../support/cleanup.ts'
-import { ClusterProcesses, type Node, withoutElections } from './support/nodes.ts'
+import { ClusterProcesses, type Node, withoutElectionsUnderLoad } from './support/nodes.ts'
 
 const long = Buffer.alloc(70 * 2 ** 20, 'long')
 
@@ -13,7 +13,7 @@ function clientOf({ port }: Node): Redis {
 }
 
 test('a follower forwards long writes and pops, and the short writes of others go on', async () => {
-  await using cluster = await ClusterProcesses.start(withoutElections)
+  await using cluster = await ClusterProcesses.start(withoutElectionsUnderLoad)
   const leader = await cluster.leader()
   const follower = cluster.nodes.find((node) => node !== leader) as Node
   const [client, other] = [clientOf(follower), clientOf(follower)]
@@ -35,7 +35,7 @@ test('a follower forwards long writes and pops, and the short writes of others g
 })
 
 test('a burst of published messages reaches the subscribers of another member', async () => {
-  await using cluster = await ClusterProcesses.start(withoutElections)
+  await using cluster = await ClusterProcesses.start(withoutElectionsUnderLoad)
   await cluster.leader()
   const [publisher, subscriber] = cluster.nodes.map(clientOf) as [Redis, Redis]
   await subscriber.config('SET', 'client-output-buffer-limit', 'pubsub 0 0 0')

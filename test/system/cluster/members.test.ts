@@ -6,14 +6,14 @@ import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { program, tracked } from '../../support/varve.ts'
-import { ClusterProcesses, type Node } from './support/nodes.ts'
+import { ClusterProcesses, type Node, withoutElections } from './support/nodes.ts'
 
 vi.setConfig({ testTimeout: 120_000 })
 const patiently = { timeout: 60_000 }
 
 let cluster: ClusterProcesses
 beforeAll(async () => {
-  cluster = await ClusterProcesses.start()
+  cluster = await ClusterProcesses.start(withoutElections)
 })
 afterAll(() => cluster[Symbol.asyncDispose]())
 

@@ -6,7 +6,7 @@ import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { atEnd } from '../../support/cleanup.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
-import { ClusterProcesses } from './support/nodes.ts'
+import { ClusterProcesses, withoutElectionsUnderLoad } from './support/nodes.ts'
 import { Counting } from './support/noisy.ts'
 
 const { keys, seconds } = campaign('noise', {
@@ -14,8 +14,6 @@ const { keys, seconds } = campaign('noise', {
   long: { keys: 1_000_000, seconds: 600 }
 })
 const delayMsMax = 100
-/** The short form shares its machine with other tests, which can stall a member for seconds. */
-const timing = isLong ? '' : 'cluster: { election_timeout_ms: 10000 }'
 const longBytes = 8 << 20
 const { below } = drawsOf(randomOf(seedOf('noise')))
 
@@ -27,7 +25,8 @@ interface Node {
 async function start(): Promise<Node[]> {
   const ports = await steadyPorts(3)
   const cluster = await ClusterProcesses.start({
-    yaml: (id) => `http: { port: ${ports[id - 1]} }\nlogging: { level: error }\n${timing}`
+    ...(!isLong && withoutElectionsUnderLoad),
+    yaml: (id) => `http: { port: ${ports[id - 1]} }\nlogging: { level: error }`
   })
   atEnd(() => cluster[Symbol.asyncDispose]())
   return cluster.nodes.map(({ port }, i) => ({ port, http: ports[i] as number }))

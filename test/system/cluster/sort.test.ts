@@ -3,9 +3,10 @@ import { expect, test } from 'vitest'
 import { Site } from '../../server/cluster/support/site.ts'
 import { connectTo } from '../../server/support/ask.ts'
 import { served } from '../../server/support/served.ts'
+import { withoutElections } from './support/nodes.ts'
 
 test('SORT reads the keys of its patterns on every member', async () => {
-  const site = await Site.ofThree()
+  const site = await Site.ofThree(withoutElections)
   const stores = [1, 2, 3].map((n) => site.node(n).store)
   const servers = await Promise.all(stores.map((store) => served({ store })))
   const clients = await Promise.all(servers.map(({ address }) => connectTo(address)))

@@ -4,9 +4,10 @@ import { Wire } from '../../../server/cli/connection/wire.ts'
 import { run } from '../../server/cli/support/in-process.ts'
 import { Site } from '../../server/cluster/support/site.ts'
 import { served } from '../../server/support/served.ts'
+import { withoutElections } from './support/nodes.ts'
 
 test('what the leader has imported and restored, every member exports', async () => {
-  const site = await Site.ofThree()
+  const site = await Site.ofThree(withoutElections)
   const stores = [1, 2, 3].map((n) => site.node(n).store)
   const servers = await Promise.all(stores.map((store) => served({ store })))
   const elements = Array.from({ length: 5_000 }, (_, i) => [`m${i}`, i])

@@ -49,7 +49,8 @@ function missingIn(metrics: string, expr: string): string[] {
 async function metricsOfCluster(): Promise<string> {
   using archive = temporaryDirectory()
   await using cluster = await ClusterProcesses.start({
-    yaml: `http: { port: 0 }\narchive: { url: "${pathToFileURL(archive.path)}" }\n${withoutElections.yaml}`
+    ...withoutElections,
+    yaml: `http: { port: 0 }\narchive: { url: "${pathToFileURL(archive.path)}" }`
   })
   await cluster.leader()
   const urls = cluster.nodes.map(({ said }) => /http:\S+\/metrics/.exec(said)?.[0] ?? '')

@@ -10,7 +10,7 @@ import { isLong } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { randomOf } from '../../support/random.mjs'
 import { skipUnless } from '../../support/skip.ts'
-import { ClusterProcesses } from '../cluster/support/nodes.ts'
+import { ClusterProcesses, withoutElections } from '../cluster/support/nodes.ts'
 import { needsEtcd, ShardProcesses } from '../shards/support/shards.ts'
 import { connectTo, contentOf, type Reachable } from './support/content.ts'
 import { fill, libraries } from './support/fill.ts'
@@ -147,7 +147,7 @@ describe.runIf(redis7.isThere())('Redis 7.0', () => {
   test('a cluster gets each write once, while its leader, the import and the source are killed', async () => {
     await using source = await startSource()
     await using replica = await startReplica(redis7, source)
-    await using cluster = await ClusterProcesses.start({})
+    await using cluster = await ClusterProcesses.start(withoutElections)
     const first = await cluster.leader()
     const stop = keepWriting(source.wire)
     await using killed = follow(importArgs(source, first))

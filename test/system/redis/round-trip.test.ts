@@ -9,6 +9,7 @@ import { Site } from '../../server/cluster/support/site.ts'
 import type { RedisOnPort } from '../../server/support/redis-server.ts'
 import { served } from '../../server/support/served.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
+import { withoutElections } from '../cluster/support/nodes.ts'
 import { type Content, connectTo, contentOf } from './support/content.ts'
 import { fill } from './support/fill.ts'
 import { products, redis7, redis8 } from './support/products.ts'
@@ -69,7 +70,7 @@ for (const product of products)
 
     if (product === redis7)
       test('every key is the same in the export of a follower', async () => {
-        const site = await Site.ofThree()
+        const site = await Site.ofThree(withoutElections)
         const stores = [1, 2, 3].map((n) => site.node(n).store)
         const servers = await Promise.all(stores.map((store) => served({ store, forwardsWrites: true })))
         const portOf = (role: string) =>

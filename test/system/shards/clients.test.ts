@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { campaign, report } from '../../support/campaign.ts'
 import { skipUnless } from '../../support/skip.ts'
 import { Counter, libraries, progressOf } from '../cluster/support/counters.ts'
-import { type Node, withoutElections } from '../cluster/support/nodes.ts'
+import { type Node, withoutElectionsUnderLoad } from '../cluster/support/nodes.ts'
 import { spreadTags, storedKeys } from './support/load.ts'
 import { needsEtcd, ShardProcesses } from './support/shards.ts'
 
@@ -83,7 +83,7 @@ test.runIf(skipUnless(...needsEtcd))('no write is lost or doubled while shards c
     long: { size: 3, strings: 100_000, stepMs: 0, jobMs: 20 }
   })
   const groups = { a: size, b: 3, c: size }
-  await using shards = await ShardProcesses.start({ groups, optionsOf: () => withoutElections })
+  await using shards = await ShardProcesses.start({ groups, optionsOf: () => withoutElectionsUnderLoad })
   const redis = connect(await shards.group('a').leader())
   await fill(redis, strings)
   const filled = await filledValues(redis)

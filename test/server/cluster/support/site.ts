@@ -42,9 +42,9 @@ export class Site {
   }
 
   /** Three members that have applied `first` = `1`. */
-  static async ofThree(): Promise<Site> {
+  static async ofThree(options: Pick<NodeOptions, 'electionTimeoutMs'> = {}): Promise<Site> {
     const site = await Site.empty()
-    await site.startAll(1, 2, 3)
+    await Promise.all([1, 2, 3].map((n) => site.start(n, options)))
     await site.put('first', '1')
     for (const n of [1, 2, 3]) await site.get(n, 'first')
     return site

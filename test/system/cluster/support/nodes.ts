@@ -49,6 +49,8 @@ export interface ClusterOptions extends Access {
   readonly size?: number
   /** The port at which the others reach a node that listens for them on this one. */
   readonly relay?: ((peerPort: number, id: number) => Promise<number>) | undefined
+  /** The election timeout of all nodes, also of those that are added. With it, `yaml` cannot have the section `cluster`. */
+  readonly electionTimeoutMs?: number
   /** Additional lines for the configuration of each node. */
   readonly yaml?: string | ((id: number) => string)
   /** Additional keys of the sections `server` and `storage`. */
@@ -62,7 +64,9 @@ export interface ClusterOptions extends Access {
 
 /** A busy machine causes no election in a cluster with this election timeout. */
 export const calmElectionMs = 2_500
-export const withoutElections: ClusterOptions = { yaml: `cluster: { election_timeout_ms: ${calmElectionMs} }` }
+export const withoutElections: ClusterOptions = { electionTimeoutMs: calmElectionMs }
+/** For a load that can stall a member for seconds. A test that needs an election may have to wait this long. */
+export const withoutElectionsUnderLoad: ClusterOptions = { electionTimeoutMs: 10_000 }
 
 const saidMax = 8_000
 const pollMs = 25
@@ -70,29 +74,20 @@ const pollMs = 25
 export class ClusterProcesses {
   nodes: readonly Node[]
   readonly #directory: string
-  readonly #access: Access
+  readonly #options: ClusterOptions
   /** The ports at which a further node finds the cluster. */
   readonly #peers: readonly number[]
 
-  private constructor(directory: string, nodes: readonly Node[], access: Access, peers: readonly number[]) {
+  private constructor(directory: string, nodes: readonly Node[], options: ClusterOptions, peers: readonly number[]) {
     this.#peers = peers
     this.#directory = directory
     this.nodes = nodes
-    this.#access = access
+    this.#options = options
   }
 
   /** Resolves when all nodes are serving. */
-  static async start({
-    size = 3,
-    relay,
-    yaml = '',
-    directoryOf,
-    login,
-    tls,
-    program,
-    server,
-    storage
-  }: ClusterOptions = {}): Promise<ClusterProcesses> {
+  static async start(options: ClusterOptions = {}): Promise<ClusterProcesses> {
+    const { size = 3, relay, yaml = '', directoryOf, program, server, storage, electionTimeoutMs } = options
     const directory = clusterScratch()
     const ports = await steadyPorts(2 * size)
     const [client, peer] = [ports.slice(0, size), ports.slice(size)]
@@ -105,12 +100,13 @@ export class ClusterProcesses {
       const config = memberConfig(member, {
         node: { role: id === 1 ? 'leader' : 'follower' },
         server: server?.(id),
+        ...(electionTimeoutMs && { cluster: { election_timeout_ms: electionTimeoutMs } }),
         replication: relay && { advertise: `127.0.0.1:${dialled[i]}` },
         storage
       })
       return new Node(member, configOf(directory, id), config + (typeof yaml === 'string' ? yaml : yaml(id)), program)
     })
-    const cluster = new ClusterProcesses(directory, nodes, { login, tls }, peersOf(1))
+    const cluster = new ClusterProcesses(directory, nodes, options, peersOf(1))
     try {
       await Promise.all(nodes.map((node) => serving(node.process)))
     } catch (error) {
@@ -124,11 +120,8 @@ export class ClusterProcesses {
   async add(id: number, token: string): Promise<Node> {
     const [port = 0, peerPort = 0] = await steadyPorts(2)
     const member = { id, port, peerPort, peers: this.#peers, directory: join(this.#directory, `data${id}`) }
-    const node = new Node(
-      member,
-      configOf(this.#directory, id),
-      memberConfig(member, { cluster: { join_token: token.trim() } })
-    )
+    const cluster = { join_token: token.trim(), election_timeout_ms: this.#options.electionTimeoutMs }
+    const node = new Node(member, configOf(this.#directory, id), memberConfig(member, { cluster }))
     this.nodes = [...this.nodes, node]
     await serving(node.process)
     return node
@@ -166,7 +159,7 @@ export class ClusterProcesses {
 
   /** The STATUS of a node by name. Rejects if the node cannot be reached. */
   async status(node: Node): Promise<ReadonlyMap<string, string>> {
-    const { login, tls } = this.#access
+    const { login, tls } = this.#options
     const to = { port: node.port, host: '127.0.0.1' }
     const socket: Socket = tls === undefined ? connect(to) : connectTls({ ...to, ca: tls.ca })
     const first = login === undefined ? [] : [`AUTH ${login.username} ${login.password}`]
