@@ -3,11 +3,11 @@
 // resume soon. The seed determines the requests of the clients, but not the timing.
 import { expect, test } from 'vitest'
 import { randomOf } from '../../server/support/random.ts'
-import { RawClient, requestOf } from '../../server/support/raw-client.ts'
+import { RawClient } from '../../server/support/raw-client.ts'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { CollectionLoad } from './support/collection-load.ts'
 import { lostOf } from './support/history.ts'
-import { checkRound, gapsOf, judge, needsRound } from './support/judging.ts'
+import { checkRound, gapsOf, judge, needsRound, readAt } from './support/judging.ts'
 import { Load } from './support/load.ts'
 import { ClusterProcesses } from './support/nodes.ts'
 
@@ -35,7 +35,7 @@ test('after the leader is killed, no acknowledged write is lost, and writes resu
     await cluster.restart(leader)
     // The restarted member answers this read after it has applied everything that was committed before.
     const back = await RawClient.tryConnect(leader)
-    expect(await back?.tryAsk(requestOf('GET', 'none'))).toBe('$-1\r\n')
+    expect(await readAt(back, 'GET', 'none')).toBe('$-1\r\n')
     back?.close()
     await load.more(200)
     gapsMs.push(load.gapMs)

@@ -2,9 +2,9 @@
 // The history of the collections must be linearizable, so none of their operations may be there in part.
 import { expect } from 'vitest'
 import type { Random } from '../../../server/support/random.ts'
-import { RawClient, requestOf } from '../../../server/support/raw-client.ts'
+import { RawClient } from '../../../server/support/raw-client.ts'
 import { CollectionLoad } from './collection-load.ts'
-import { checkRound, judge, needsRound } from './judging.ts'
+import { checkRound, judge, needsRound, readAt } from './judging.ts'
 import { Load, type Member } from './load.ts'
 import type { ClusterProcesses } from './nodes.ts'
 
@@ -28,9 +28,9 @@ async function countOf({ port }: Member, keys: readonly string[]): Promise<numbe
   const connection = await RawClient.tryConnect({ port })
   let count = 0
   for (let i = 0; i < keys.length; i += askedAtOnce) {
-    const reply = await connection?.tryAsk(requestOf('EXISTS', ...keys.slice(i, i + askedAtOnce)))
+    const reply = await readAt(connection, 'EXISTS', ...keys.slice(i, i + askedAtOnce))
     expect(reply).toMatch(/^:/)
-    count += Number(reply?.slice(1))
+    count += Number(reply.slice(1))
   }
   connection?.close()
   return count

@@ -1,6 +1,7 @@
 // The checks of a campaign: all members have the same contents, and no acknowledged write is missing.
 import { expect } from 'vitest'
 import { RawClient, requestOf } from '../../../server/support/raw-client.ts'
+import { isLong } from '../../../support/campaign.ts'
 import { commonContents } from './contents.ts'
 import { lostOf } from './history.ts'
 import type { Load } from './load.ts'
@@ -13,6 +14,17 @@ const extraRoundsMax = 10
 export const needsRound = (done: number, planned: number, { history }: Load): boolean =>
   done < planned + (history.counts.unknown === 0 ? extraRoundsMax : 0)
 
+/**
+ * Returns the reply to a read. A member refuses it after 2 s without a leader, and an election on a busy machine can
+ * take longer, so the short form then asks again.
+ */
+export async function readAt(connection: RawClient | undefined, ...words: string[]): Promise<string> {
+  let reply = ''
+  const read = async () => (reply = (await connection?.tryAsk(requestOf(...words))) ?? 'no reply')
+  await (isLong ? read() : expect.poll(read).not.toMatch(/^-CLUSTERDOWN/))
+  return reply
+}
+
 /** Reads every register from every member, and checks the history of the round. */
 export async function checkRound(cluster: ClusterProcesses, load: Load): Promise<void> {
   for (const { port, id } of cluster.nodes) {
@@ -21,7 +33,7 @@ export async function checkRound(cluster: ClusterProcesses, load: Load): Promise
     for (let i = 0; i < load.registerCount && connection !== undefined; i++) {
       const calledAt = performance.now()
       const key = load.register(i)
-      const reply = (await connection.tryAsk(requestOf('GET', key))) ?? 'no reply'
+      const reply = await readAt(connection, 'GET', key)
       expect(reply, `node ${id}`).toMatch(/^\$/)
       load.history.read(key, numberOf(reply), calledAt, performance.now())
     }
