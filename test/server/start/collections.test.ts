@@ -1,6 +1,6 @@
 // Tests that the classes of collections behave alike in the library, a transaction, an attached thread and a client, and that
 // a server and its program see the same collections.
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { type Database, open } from '../../../lib/index.ts'
 import { messagesOf, opened, redisOf, served } from './support.ts'
 
@@ -301,7 +301,7 @@ test('a server and its program share collections, and WATCH and notifications se
   await redis.rpush('l', ...names(300))
   expect(await db.list('l').shiftMany(300)).toEqual(names(300))
   const events = ['zchange z', 'zchange z', 'rpush l', 'del l'].map((event) => `__keyevent@0__:${event}`)
-  await vi.waitFor(() => expect(messages).toEqual(events))
+  await expect.poll(() => messages).toEqual(events)
 })
 
 test('a write of a client with sync resolves when it is on disk', async () => {

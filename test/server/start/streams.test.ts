@@ -1,6 +1,6 @@
 // Tests that the class of streams behaves alike in the library, a transaction, an attached thread and a client, and that a
 // server and its program see the same streams.
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { type Database, open, type Stream, type StreamEntry } from '../../../lib/index.ts'
 import { Client } from '../../../server/client/index.ts'
 import { atEnd } from '../../support/cleanup.ts'
@@ -294,9 +294,7 @@ test('a server and its program share a stream and its groups, wake each other, a
   const id = await redis.xadd('s', '*', 'a', '1', '__proto__', 'é', 'a', '2')
   expect(JSON.stringify((await followed).value)).toBe(`{"id":"${id}","fields":{"a":"2","__proto__":"é"}}`)
   await stream.group('g').create({ after: 'last' })
-  await vi.waitFor(() => expect(messages).toEqual(['__keyevent@0__:xadd s', '__keyevent@0__:xchange s']), {
-    interval: 2
-  })
+  await expect.poll(() => messages, { interval: 2 }).toEqual(['__keyevent@0__:xadd s', '__keyevent@0__:xchange s'])
   const blocked = redis.xreadgroup('GROUP', 'g', 'c', 'BLOCK', 0, 'STREAMS', 's', '>')
   await stream.read({ after: 'last', waitMs: 5 })
   const added = await stream.add({ b: 'ü', c: '' })

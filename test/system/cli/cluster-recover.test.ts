@@ -7,8 +7,6 @@ import { Survivor } from '../../../lib/member/survivor.ts'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { Site } from '../../server/cluster/support/site.ts'
 
-vi.setConfig({ testTimeout: 90_000 })
-
 const recover = (site: Site, ...names: (number | string)[]) =>
   varve(['cluster', 'recover', ...names.map((name) => site.directory(name))])
 

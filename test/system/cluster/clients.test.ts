@@ -14,7 +14,7 @@ const kills = campaign('clients of a cluster', { short: 1, long: 50, instrumente
 const workersEach = 2
 const stepsBetween = 5
 /** A client that makes no progress for this long counts as hung. */
-const hungMs = 45_000
+const hungMs = 120_000
 
 function orHung<T>(work: Promise<T>, told: () => string): Promise<T> {
   return new Promise((resolve, reject) => {

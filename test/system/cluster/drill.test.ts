@@ -1,7 +1,7 @@
 // Runs all supported client libraries under load through the planned events of a cluster, and through kill -9.
 // RELEASED_VARVE names a checkout of commit 817610f in which `npm run build` has run.
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Wire } from '../../../server/cli/connection/wire.ts'
 import { campaign, isLong, report } from '../../support/campaign.ts'
 import { skipUnless } from '../../support/skip.ts'
@@ -9,7 +9,6 @@ import { configuredLibraries, libraries, plainLibrary, progressOf, startCounters
 import { Drill } from './support/drill.ts'
 import { ClusterProcesses, type Node, withoutElections } from './support/nodes.ts'
 
-vi.setConfig({ testTimeout: 400_000 })
 const sizes = campaign('drill', { short: { transfers: 3, kills: 1 }, long: { transfers: 30, kills: 3 } })
 const checkout = process.env['RELEASED_VARVE']
 

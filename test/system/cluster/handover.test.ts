@@ -1,13 +1,11 @@
 // Plain connections to all members of a cluster with the default ports, while its leadership is transferred.
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Wire } from '../../../server/cli/connection/wire.ts'
 import { campaign } from '../../support/campaign.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { ClusterProcesses, type Node, withoutElections } from './support/nodes.ts'
-
-vi.setConfig({ testTimeout: 120_000 })
 
 let cluster: ClusterProcesses
 beforeAll(async () => {

@@ -44,5 +44,5 @@ test('a burst of published messages reaches the subscribers of another member', 
   subscriber.on('messageBuffer', (_, message: Buffer) => lengths.push(message.length))
   const message = long.subarray(0, 6 * 2 ** 20)
   await publisher.multi(Array.from({ length: 4 }, () => ['publish', 'news', message])).exec()
-  await expect.poll(() => lengths, { timeout: 30_000 }).toEqual(Array(4).fill(message.length))
+  await expect.poll(() => lengths).toEqual(Array(4).fill(message.length))
 })

@@ -3,12 +3,11 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, rmSync } from 'node:fs'
 import { text } from 'node:stream/consumers'
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, test } from 'vitest'
 import { run as varve } from '../../server/cli/support/in-process.ts'
 import { program, tracked } from '../../support/varve.ts'
 import { ClusterProcesses, type Node, withoutElections } from './support/nodes.ts'
 
-vi.setConfig({ testTimeout: 120_000 })
 const patiently = { timeout: 60_000 }
 
 let cluster: ClusterProcesses

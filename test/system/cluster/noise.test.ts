@@ -115,50 +115,46 @@ async function again(port: number, untilMs: number, work: (connection: Counting)
   return times
 }
 
-test(
-  'the leader does not change, and no event loop is blocked for long',
-  async () => {
-    const nodes = await settled(await start())
-    const [leader, ...followers] = nodes as [Node, Node, Node]
-    await fill(leader)
-    // Reading the metrics here resets their maxima, so that they cover only the load below.
-    const before = await Promise.all(nodes.map(metricsOf))
-    const untilMs = performance.now() + seconds * 1000
-    const long = Buffer.alloc(longBytes, 'l')
-    const overwrite = (connection: Counting) =>
-      connection.send(Array.from({ length: inBatch }, () => ['SET', keyOf(below(keys)), value]))
-    const list = async (connection: Counting) => {
-      await connection.send([['KEYS', '*']])
-      expect(connection.errors).toEqual([])
-      expect(connection.elements).toBeGreaterThanOrEqual(keys)
-    }
-    const [batches, longs, ...lists] = await Promise.all([
-      again(leader.port, untilMs, overwrite),
-      again(leader.port, untilMs, (connection) => connection.send([['SET', `long:${below(4)}`, long]])),
-      again(leader.port, untilMs, list),
-      again(followers[0]?.port ?? 0, untilMs, list)
-    ])
-    const after = await Promise.all(nodes.map(metricsOf))
-    const changes = after.map((one, i) => (one?.term ?? 0) - (before[i]?.term ?? 0))
-    const switches = after.map((one, i) => (one?.switches ?? 0) - (before[i]?.switches ?? 0))
-    const delaysMs = after.map((one) => Math.round(one?.delayMs ?? Number.POSITIVE_INFINITY))
-    const figures = {
-      seconds,
-      keys,
-      writes: batches * inBatch,
-      longs,
-      lists,
-      changes,
-      switches,
-      delaysMs,
-      delaysMsMax: after.map((one) => Math.round(one?.delayMsMax ?? 0))
-    }
-    report('noise', figures)
-    console.log(`noise: ${JSON.stringify(figures)}`)
-    expect(batches).toBeGreaterThan(0)
-    expect(Math.min(longs, ...lists)).toBeGreaterThan(0)
-    expect({ changes, switches }).toEqual({ changes: [0, 0, 0], switches: [0, 0, 0] })
-    if (isLong) expect(Math.max(...delaysMs)).toBeLessThanOrEqual(delayMsMax)
-  },
-  (seconds * 2 + 600) * 1000
-)
+test('the leader does not change, and no event loop is blocked for long', async () => {
+  const nodes = await settled(await start())
+  const [leader, ...followers] = nodes as [Node, Node, Node]
+  await fill(leader)
+  // Reading the metrics here resets their maxima, so that they cover only the load below.
+  const before = await Promise.all(nodes.map(metricsOf))
+  const untilMs = performance.now() + seconds * 1000
+  const long = Buffer.alloc(longBytes, 'l')
+  const overwrite = (connection: Counting) =>
+    connection.send(Array.from({ length: inBatch }, () => ['SET', keyOf(below(keys)), value]))
+  const list = async (connection: Counting) => {
+    await connection.send([['KEYS', '*']])
+    expect(connection.errors).toEqual([])
+    expect(connection.elements).toBeGreaterThanOrEqual(keys)
+  }
+  const [batches, longs, ...lists] = await Promise.all([
+    again(leader.port, untilMs, overwrite),
+    again(leader.port, untilMs, (connection) => connection.send([['SET', `long:${below(4)}`, long]])),
+    again(leader.port, untilMs, list),
+    again(followers[0]?.port ?? 0, untilMs, list)
+  ])
+  const after = await Promise.all(nodes.map(metricsOf))
+  const changes = after.map((one, i) => (one?.term ?? 0) - (before[i]?.term ?? 0))
+  const switches = after.map((one, i) => (one?.switches ?? 0) - (before[i]?.switches ?? 0))
+  const delaysMs = after.map((one) => Math.round(one?.delayMs ?? Number.POSITIVE_INFINITY))
+  const figures = {
+    seconds,
+    keys,
+    writes: batches * inBatch,
+    longs,
+    lists,
+    changes,
+    switches,
+    delaysMs,
+    delaysMsMax: after.map((one) => Math.round(one?.delayMsMax ?? 0))
+  }
+  report('noise', figures)
+  console.log(`noise: ${JSON.stringify(figures)}`)
+  expect(batches).toBeGreaterThan(0)
+  expect(Math.min(longs, ...lists)).toBeGreaterThan(0)
+  expect({ changes, switches }).toEqual({ changes: [0, 0, 0], switches: [0, 0, 0] })
+  if (isLong) expect(Math.max(...delaysMs)).toBeLessThanOrEqual(delayMsMax)
+})

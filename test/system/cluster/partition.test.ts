@@ -140,40 +140,36 @@ describe.runIf(skipUnless('partitions', canPart(), 'needs root, namespaces and i
   let cluster: PartedCluster | undefined
   afterAll(() => cluster?.close())
 
-  test(
-    'one leader soon, few new terms, no disturbance, and no answers from an isolated leader',
-    async () => {
-      cluster = new PartedCluster()
-      await putAtLeader(cluster, 'before here')
-      const byFault: Record<string, Figures> = {}
-      for (const name of names) {
-        const figures = {
-          rounds: 0,
-          settledMsMax: 0,
-          healedMsMax: 0,
-          termsMax: 0,
-          steppedDownMsMax: 0,
-          askedAlone: 0,
-          answeredAlone: 0,
-          disturbed: 0
-        }
-        byFault[name] = figures
-        for (let round = 0; round < rounds; round++) await strike(cluster, name, figures)
+  test('one leader soon, few new terms, no disturbance, and no answers from an isolated leader', async () => {
+    cluster = new PartedCluster()
+    await putAtLeader(cluster, 'before here')
+    const byFault: Record<string, Figures> = {}
+    for (const name of names) {
+      const figures = {
+        rounds: 0,
+        settledMsMax: 0,
+        healedMsMax: 0,
+        termsMax: 0,
+        steppedDownMsMax: 0,
+        askedAlone: 0,
+        answeredAlone: 0,
+        disturbed: 0
       }
-      report('partitions', byFault)
-      console.log(`partitions: ${JSON.stringify(byFault)}`)
-      expect(byFault['leader alone']?.askedAlone).toBeGreaterThan(askedMin)
-      for (const [name, figures] of Object.entries(byFault)) {
-        expect([name, figures.answeredAlone]).toEqual([name, 0])
-        expect(figures.termsMax, name).toBeLessThanOrEqual(termsMax)
-        // In the short form other tests run at the same time, so durations mean nothing.
-        if (!isLong) continue
-        expect([name, figures.disturbed]).toEqual([name, 0])
-        expect(Math.max(figures.settledMsMax, figures.healedMsMax), name).toBeLessThanOrEqual(settledMs)
-        // The leader checks its quorum once per election timeout, and the request takes some time too.
-        expect(figures.steppedDownMsMax, name).toBeLessThanOrEqual(1.5 * electionMs)
-      }
-    },
-    90_000 + names.length * rounds * 25_000
-  )
+      byFault[name] = figures
+      for (let round = 0; round < rounds; round++) await strike(cluster, name, figures)
+    }
+    report('partitions', byFault)
+    console.log(`partitions: ${JSON.stringify(byFault)}`)
+    expect(byFault['leader alone']?.askedAlone).toBeGreaterThan(askedMin)
+    for (const [name, figures] of Object.entries(byFault)) {
+      expect([name, figures.answeredAlone]).toEqual([name, 0])
+      expect(figures.termsMax, name).toBeLessThanOrEqual(termsMax)
+      // In the short form other tests run at the same time, so durations mean nothing.
+      if (!isLong) continue
+      expect([name, figures.disturbed]).toEqual([name, 0])
+      expect(Math.max(figures.settledMsMax, figures.healedMsMax), name).toBeLessThanOrEqual(settledMs)
+      // The leader checks its quorum once per election timeout, and the request takes some time too.
+      expect(figures.steppedDownMsMax, name).toBeLessThanOrEqual(1.5 * electionMs)
+    }
+  })
 })

@@ -317,7 +317,7 @@ describe('streams', () => {
     await ask('PEXPIRE s 30')
     first.ask.peer[Symbol.dispose]()
     await blocked(1)
-    await vi.waitUntil(async () => (await ask('EXISTS s')) === ':0', { interval: 5 })
+    await expect.poll(() => ask('EXISTS s'), { interval: 5 }).toBe(':0')
     clock.pass(1)
     expect(await second.reply).toMatch(/^-UNBLOCKED/)
   })

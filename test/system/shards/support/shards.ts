@@ -59,7 +59,9 @@ export class ShardProcesses {
 
   /** Runs `varve shards`, and returns its output. Rejects if it fails. */
   async run(args: readonly string[], { port }: Node = this.node()): Promise<string> {
-    const { code, stdout, stderr } = await varve(['shards', ...args, '--port', String(port)])
+    // By default, a change gives up after 20 s without etcd or a leader.
+    const wait = args[0] === 'status' || args.includes('--wait') ? [] : ['--wait', '600']
+    const { code, stdout, stderr } = await varve(['shards', ...args, ...wait, '--port', String(port)])
     if (code !== 0) throw new Error(`varve shards ${args.join(' ')} ended with ${code}:\n${stdout}${stderr}`)
     return stdout
   }
