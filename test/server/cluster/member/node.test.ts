@@ -9,7 +9,7 @@ import { systemClock } from '../../../../server/base/net/clock.ts'
 import { encodePeerMessage } from '../../../../server/base/peers/messages.ts'
 import { type ClusterNode, type NodeOptions, startNode } from '../../../../server/cluster/member/node.ts'
 import { type Store, StoreError, type StoreOperation } from '../../../../server/core/store/store.ts'
-import { scratch } from '../../../support/directory.ts'
+import { clusterScratch } from '../../support/stalls.ts'
 
 let directory: string
 let running: ClusterNode[] = []
@@ -21,7 +21,7 @@ async function stopAll(): Promise<void> {
 }
 
 beforeEach(() => {
-  directory = scratch()
+  directory = clusterScratch()
 })
 
 afterEach(async () => {
