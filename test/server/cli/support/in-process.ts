@@ -1,7 +1,7 @@
 // Runs the built `varve` in this process and captures its output, which is much faster than a new process for each call.
 import { Readable } from 'node:stream'
 import { runProgram } from '../../../../server/cli/program.ts'
-import type { Ended } from '../../../support/varve.ts'
+import { type Ended, withoutLateProgress } from '../../../support/varve.ts'
 
 export interface InProcessOptions {
   readonly env?: Readonly<Record<string, string>>
@@ -12,7 +12,7 @@ export interface InProcessOptions {
 let before: Promise<unknown> = Promise.resolve()
 
 export function run(args: readonly string[], options: InProcessOptions = {}): Promise<Ended> {
-  const ended = before.then(() => runAlone(args, options))
+  const ended = before.then(() => withoutLateProgress(() => runAlone(args, options)))
   before = ended.catch(() => {})
   return ended
 }
