@@ -6,7 +6,7 @@ import { steadyPorts } from '../../../scripts/support/ports.mjs'
 import { campaign, isLong, report, seedOf } from '../../support/campaign.ts'
 import { atEnd } from '../../support/cleanup.ts'
 import { drawsOf, randomOf } from '../../support/random.mjs'
-import { ClusterProcesses } from './support/nodes.ts'
+import { ClusterProcesses, withoutElectionsUnderLoad } from './support/nodes.ts'
 import { Counting } from './support/noisy.ts'
 
 const { keys, seconds } = campaign('noise', {
@@ -14,8 +14,6 @@ const { keys, seconds } = campaign('noise', {
   long: { keys: 1_000_000, seconds: 600 }
 })
 const delayMsMax = 100
-/** The short form shares its machine with other tests, which can stall a member for seconds. */
-const timing = isLong ? '' : 'cluster: { election_timeout_ms: 10000 }'
 const longBytes = 8 << 20
 const { below } = drawsOf(randomOf(seedOf('noise')))
 
@@ -27,7 +25,8 @@ interface Node {
 async function start(): Promise<Node[]> {
   const ports = await steadyPorts(3)
   const cluster = await ClusterProcesses.start({
-    yaml: (id) => `http: { port: ${ports[id - 1]} }\nlogging: { level: error }\n${timing}`
+    ...(!isLong && withoutElectionsUnderLoad),
+    yaml: (id) => `http: { port: ${ports[id - 1]} }\nlogging: { level: error }`
   })
   atEnd(() => cluster[Symbol.asyncDispose]())
   return cluster.nodes.map(({ port }, i) => ({ port, http: ports[i] as number }))
@@ -116,50 +115,46 @@ async function again(port: number, untilMs: number, work: (connection: Counting)
   return times
 }
 
-test(
-  'the leader does not change, and no event loop is blocked for long',
-  async () => {
-    const nodes = await settled(await start())
-    const [leader, ...followers] = nodes as [Node, Node, Node]
-    await fill(leader)
-    // Reading the metrics here resets their maxima, so that they cover only the load below.
-    const before = await Promise.all(nodes.map(metricsOf))
-    const untilMs = performance.now() + seconds * 1000
-    const long = Buffer.alloc(longBytes, 'l')
-    const overwrite = (connection: Counting) =>
-      connection.send(Array.from({ length: inBatch }, () => ['SET', keyOf(below(keys)), value]))
-    const list = async (connection: Counting) => {
-      await connection.send([['KEYS', '*']])
-      expect(connection.errors).toEqual([])
-      expect(connection.elements).toBeGreaterThanOrEqual(keys)
-    }
-    const [batches, longs, ...lists] = await Promise.all([
-      again(leader.port, untilMs, overwrite),
-      again(leader.port, untilMs, (connection) => connection.send([['SET', `long:${below(4)}`, long]])),
-      again(leader.port, untilMs, list),
-      again(followers[0]?.port ?? 0, untilMs, list)
-    ])
-    const after = await Promise.all(nodes.map(metricsOf))
-    const changes = after.map((one, i) => (one?.term ?? 0) - (before[i]?.term ?? 0))
-    const switches = after.map((one, i) => (one?.switches ?? 0) - (before[i]?.switches ?? 0))
-    const delaysMs = after.map((one) => Math.round(one?.delayMs ?? Number.POSITIVE_INFINITY))
-    const figures = {
-      seconds,
-      keys,
-      writes: batches * inBatch,
-      longs,
-      lists,
-      changes,
-      switches,
-      delaysMs,
-      delaysMsMax: after.map((one) => Math.round(one?.delayMsMax ?? 0))
-    }
-    report('noise', figures)
-    console.log(`noise: ${JSON.stringify(figures)}`)
-    expect(batches).toBeGreaterThan(0)
-    expect(Math.min(longs, ...lists)).toBeGreaterThan(0)
-    expect({ changes, switches }).toEqual({ changes: [0, 0, 0], switches: [0, 0, 0] })
-    if (isLong) expect(Math.max(...delaysMs)).toBeLessThanOrEqual(delayMsMax)
-  },
-  (seconds * 2 + 600) * 1000
-)
+test('the leader does not change, and no event loop is blocked for long', async () => {
+  const nodes = await settled(await start())
+  const [leader, ...followers] = nodes as [Node, Node, Node]
+  await fill(leader)
+  // Reading the metrics here resets their maxima, so that they cover only the load below.
+  const before = await Promise.all(nodes.map(metricsOf))
+  const untilMs = performance.now() + seconds * 1000
+  const long = Buffer.alloc(longBytes, 'l')
+  const overwrite = (connection: Counting) =>
+    connection.send(Array.from({ length: inBatch }, () => ['SET', keyOf(below(keys)), value]))
+  const list = async (connection: Counting) => {
+    await connection.send([['KEYS', '*']])
+    expect(connection.errors).toEqual([])
+    expect(connection.elements).toBeGreaterThanOrEqual(keys)
+  }
+  const [batches, longs, ...lists] = await Promise.all([
+    again(leader.port, untilMs, overwrite),
+    again(leader.port, untilMs, (connection) => connection.send([['SET', `long:${below(4)}`, long]])),
+    again(leader.port, untilMs, list),
+    again(followers[0]?.port ?? 0, untilMs, list)
+  ])
+  const after = await Promise.all(nodes.map(metricsOf))
+  const changes = after.map((one, i) => (one?.term ?? 0) - (before[i]?.term ?? 0))
+  const switches = after.map((one, i) => (one?.switches ?? 0) - (before[i]?.switches ?? 0))
+  const delaysMs = after.map((one) => Math.round(one?.delayMs ?? Number.POSITIVE_INFINITY))
+  const figures = {
+    seconds,
+    keys,
+    writes: batches * inBatch,
+    longs,
+    lists,
+    changes,
+    switches,
+    delaysMs,
+    delaysMsMax: after.map((one) => Math.round(one?.delayMsMax ?? 0))
+  }
+  report('noise', figures)
+  console.log(`noise: ${JSON.stringify(figures)}`)
+  expect(batches).toBeGreaterThan(0)
+  expect(Math.min(longs, ...lists)).toBeGreaterThan(0)
+  expect({ changes, switches }).toEqual({ changes: [0, 0, 0], switches: [0, 0, 0] })
+  if (isLong) expect(Math.max(...delaysMs)).toBeLessThanOrEqual(delayMsMax)
+})

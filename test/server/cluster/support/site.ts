@@ -10,13 +10,13 @@ import type { InvitationRequest, MembershipControl } from '../../../../server/ba
 import { Excluded } from '../../../../server/cluster/member/membership/exclusion.ts'
 import { type ClusterNode, type NodeOptions, startNode } from '../../../../server/cluster/member/node.ts'
 import { StoreError } from '../../../../server/core/store/store.ts'
-import { scratch } from '../../../support/directory.ts'
+import { clusterScratch, excludeStallsFromTimers } from '../../support/stalls.ts'
 
 /** Shorter than the time limit of a test, so that the failure can name the condition and what the nodes said. */
 const untilMsMax = 240_000
 
 export class Site {
-  readonly root = scratch()
+  readonly root = clusterScratch()
   readonly nodes = new Map<number, ClusterNode>()
   /** Warnings, reasons for waiting, refusals and failures, each after the number of its node. */
   readonly said: string[] = []
@@ -28,6 +28,7 @@ export class Site {
 
   private constructor(ports: number[]) {
     this.ports = ports
+    excludeStallsFromTimers()
     onTestFinished(async () => {
       this.#ending.abort()
       await Promise.allSettled(this.#pending)
@@ -41,9 +42,9 @@ export class Site {
   }
 
   /** Three members that have applied `first` = `1`. */
-  static async ofThree(): Promise<Site> {
+  static async ofThree(options: Pick<NodeOptions, 'electionTimeoutMs'> = {}): Promise<Site> {
     const site = await Site.empty()
-    await site.startAll(1, 2, 3)
+    await Promise.all([1, 2, 3].map((n) => site.start(n, options)))
     await site.put('first', '1')
     for (const n of [1, 2, 3]) await site.get(n, 'first')
     return site
