@@ -376,8 +376,6 @@ async function removeOrphans(
   for (const path of unused) await disk.unlink(path).catch(() => undefined)
 }
 
-export { manifestName }
-
 /** Completes the state of a database that has no lock and writes no files. */
 export function unlocked(
   state: Pick<Recovered, 'disk' | 'engine' | 'version' | 'tables' | 'memtable' | 'cut'>

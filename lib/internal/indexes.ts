@@ -2,12 +2,7 @@
 
 export type { Attribute } from '../indexes/model/attribute.ts'
 export { isOutdatedIn, markIn, readCatalog, recordsIn } from '../indexes/model/catalog.ts'
-export {
-  checkedDeclaration,
-  type Declaration,
-  declarationOf,
-  type FieldDeclaration
-} from '../indexes/model/declaration.ts'
+export { checkedDeclaration, type Declaration, type FieldDeclaration } from '../indexes/model/declaration.ts'
 export { Definition, fieldEncodings, isRefusal } from '../indexes/model/definition.ts'
 export { type Document, documentAt, HashDocument, type IndexSource } from '../indexes/model/document.ts'
 export {
@@ -23,8 +18,7 @@ export {
   recordPrefix,
   touchCatalog
 } from '../indexes/model/records.ts'
-export type { Sink } from '../indexes/model/sink.ts'
-export { type Span, termOf } from '../indexes/model/spans.ts'
+export { termOf } from '../indexes/model/spans.ts'
 export type { StoredIndex } from '../indexes/model/stored-index.ts'
 export { dimensionsMax, queryVectorOf } from '../indexes/model/vector.ts'
 export { distance } from '../indexes/query/nearest.ts'
@@ -35,8 +29,7 @@ export {
   type Match,
   type Order,
   type PlannedQuery,
-  type Predicate,
-  type QueryResult
+  type Predicate
 } from '../indexes/query/query.ts'
 export { type QueryReader, readerOn } from '../indexes/query/reader.ts'
 export { explain, runQuery, totalOf } from '../indexes/query/run.ts'
@@ -48,7 +41,6 @@ export { comparedTag, decimalOf, pointsIn, tagsIn, trimmedTag } from '../indexes
 export { indexKeyOfText, keyCharactersMax, withoutEscapes, wordSeparators, wordsIn } from '../indexes/schema/words.ts'
 export { buildStep, needsBuild } from '../indexes/write/build.ts'
 export { Derivation } from '../indexes/write/derive.ts'
-export { findDuplicates, oldDuplicatesError } from '../indexes/write/duplicates.ts'
 export { entriesOfDocument } from '../indexes/write/entries.ts'
 export { rangeOf, retried, stepCounter, stepUnits } from '../indexes/write/slices.ts'
 export { type IndexStatus, statusOf, statusOfFunction } from '../indexes/write/status.ts'

@@ -43,13 +43,9 @@ import { type IncomingSnapshot, installSnapshot, replaceTables } from './incomin
 export type { Batch } from '../bytes/batch.ts'
 export { operationsOf } from '../bytes/batch-reader.ts'
 export { subBatchesOf, subBatchOperationsMax } from '../bytes/sub-batches.ts'
-export { type EntryBody, type EntryKind, emptyBody, type LogEntry } from '../engine/log/entry.ts'
-export type { EntryLog, HardState } from '../engine/log/entry-log.ts'
-export type { PinnedVersion } from '../engine/tree/lsm-tree.ts'
-export { lineOfTable, type TableLine, tableOfLine } from '../engine/tree/manifest.ts'
-export type { FlushedState, MemberIdentity, TableFile, Version } from '../engine/tree/version.ts'
-export type { Applicable } from '../engine/write/applier.ts'
-export { archiveSettingsOf } from '../options/archive.ts'
+export { type EntryBody, emptyBody, type LogEntry } from '../engine/log/entry.ts'
+export type { HardState } from '../engine/log/entry-log.ts'
+export type { FlushedState, TableFile, Version } from '../engine/tree/version.ts'
 export type { IncomingSnapshot, IncomingTable } from './incoming.ts'
 
 /** A log file grows in steps of this size. */

@@ -111,7 +111,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'lib/internal/collections.ts': lib('collections/structures collections/waits collections/calls'),
   'lib/internal/client.ts': lib('collections/api indexes'),
   'lib/internal/store.ts': lib('base bytes engine/write changes database'),
-  'lib/internal/eviction.ts': lib('base eviction database'),
+  'lib/internal/eviction.ts': lib('eviction database'),
   'lib/internal/json.ts': lib('json'),
   'lib/internal/indexes.ts': lib('indexes'),
   'lib/internal/member.ts': lib('member'),

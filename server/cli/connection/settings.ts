@@ -15,8 +15,6 @@ export interface Settings {
 
 export const settingNames = ['host', 'port', 'user'] as const
 
-export type SettingName = (typeof settingNames)[number]
-
 export const settingsPath = (): string => join(configHome(), 'varve', 'config.json')
 
 /** Returns no settings if the file does not exist. Ends the program if the file is not valid. */
