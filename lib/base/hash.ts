@@ -1,7 +1,10 @@
+const fnvOffsetBasis = 0x811c9dc5 | 0
+const fnvPrime = 0x01000193
+
 /** The FNV-1a hash of a part of the bytes, as a signed 32-bit integer. */
 export function fnv1a(bytes: Uint8Array, start: number, end: number): number {
-  let hash = 0x811c9dc5 | 0
-  for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193)
+  let hash = fnvOffsetBasis
+  for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] as number), fnvPrime)
   return hash
 }
 
@@ -25,11 +28,11 @@ export const keyHash = (bytes: Uint8Array, start: number, end: number): number =
 /** The `keyHash` of an encoded key. A string stands for its utf8 bytes. */
 export function encodedKeyHash(key: string | Uint8Array): number {
   if (typeof key !== 'string') return keyHash(key, 0, key.length)
-  let hash = 0x811c9dc5 | 0
+  let hash = fnvOffsetBasis
   for (let at = 0; at < key.length; at++) {
     const code = key.charCodeAt(at)
     if (code > 127) return encodedKeyHash(Buffer.from(key))
-    hash = Math.imul(hash ^ code, 0x01000193)
+    hash = Math.imul(hash ^ code, fnvPrime)
   }
   return mixed(hash)
 }

@@ -120,7 +120,8 @@ export function someHead(payload: Uint8Array, passes: (bytes: Uint8Array, start:
   return false
 }
 
-function endOfField(payload: Uint8Array, start: number): number {
+/** The position after a key or a value, which begins with its length. */
+export function endOfField(payload: Uint8Array, start: number): number {
   let at = start
   let length = 0
   for (let factor = 1, byte = 128; byte >= 128; factor *= 128) {

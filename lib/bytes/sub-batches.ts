@@ -1,6 +1,8 @@
 // Cuts the payload of a log record into short payloads, so that it can be processed in slices. batch.ts describes the
 // layout.
 
+import { endOfField } from './batch-reader.ts'
+
 export interface SubBatch {
   readonly payload: Uint8Array
   readonly operations: number
@@ -37,14 +39,4 @@ function endOfOperation(bytes: Buffer, start: number): number {
   const kind = 1 << (bytes[start] as number)
   const end = endOfField(bytes, start + 1) + ((kind & withExpiry) === 0 ? 0 : 8)
   return (kind & withoutValue) === 0 ? endOfField(bytes, end) : end
-}
-
-function endOfField(bytes: Buffer, start: number): number {
-  let at = start
-  let length = 0
-  for (let factor = 1, byte = 128; byte >= 128; factor *= 128) {
-    byte = bytes[at++] as number
-    length += (byte & 127) * factor
-  }
-  return at + length
 }

@@ -2,7 +2,6 @@
 // the options.
 
 import native from '#native'
-import { invalid } from '../base/errors.ts'
 import type { EncodingsFor, KeyEncoding, KeyOf, OptionsFor, ValueEncoding, ValueOf } from '../bytes/encodings.ts'
 import { ExpiryLogger } from '../changes/expiry-logger.ts'
 import { startArchiver } from '../components/archiving.ts'
@@ -11,6 +10,7 @@ import { Components } from '../components/components.ts'
 import { localMode } from '../components/local-mode.ts'
 import { type Role, recover } from '../components/recovery.ts'
 import { shrinkAtOpen } from '../components/shrinking.ts'
+import { checkPath } from '../disk/directory.ts'
 import { Disk } from '../disk/fs.ts'
 import { refuseOtherStore } from '../disk/other-stores.ts'
 import { OpenLogs } from '../engine/log/open-logs.ts'
@@ -65,7 +65,7 @@ export async function openShared<Key, Value>(
   options: OpenOptions,
   isGuest: boolean
 ): Promise<Database<Key, Value>> {
-  checkPath(path)
+  checkPath('open', path)
   const openOwned = (directory: string, given: OpenOptions) => openMaintained(directory, given, realEnvironment)
   return new Database<Key, Value>(
     await openSharingProcess(path, settingsOf({ ...options, shared: true }), { openOwned, isGuest })
@@ -105,7 +105,7 @@ export async function openComponents(
   environmentOf: (settings: Settings) => Environment,
   role: Role
 ): Promise<Components> {
-  checkPath(path)
+  checkPath('open', path)
   const settings = settingsOf(options)
   const environment = environmentOf(settings)
   let components: Components
@@ -136,11 +136,6 @@ export async function openComponents(
     )
   }
   return components
-}
-
-function checkPath(path: string): void {
-  if (typeof path !== 'string' || path === '') throw invalid('open takes the path of a directory.')
-  if (path.includes('\0')) throw invalid('A path must not contain a null character.')
 }
 
 async function createComponents(

@@ -3,7 +3,7 @@
 import { hostname } from 'node:os'
 import native from '#native'
 import { sleep } from '../base/clock.ts'
-import { lockAdvice, VarveError } from '../base/errors.ts'
+import { invalid, lockAdvice, VarveError } from '../base/errors.ts'
 import { keepAliveTimers, timers } from '../base/timers.ts'
 import { join, lockName, parentOf } from './files.ts'
 import type { Disk } from './fs.ts'
@@ -67,4 +67,13 @@ export async function removeLock(disk: Disk, directory: string, lock: native.Loc
   if (!isWindows) await remove()
   native.release(lock)
   if (isWindows) await remove()
+}
+
+/**
+ * Throws if the argument is not a valid path. `what` is the name of the call.
+ * @internal
+ */
+export function checkPath(what: string, path: unknown): asserts path is string {
+  if (typeof path !== 'string' || path === '') throw invalid(`${what} takes the path of a directory.`)
+  if (path.includes('\0')) throw invalid('A path must not contain a null character.')
 }

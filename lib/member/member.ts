@@ -338,8 +338,8 @@ export class Member {
   }
 
   /** Verifies every byte of a received table file. Rejects if it is not the expected table. */
-  verifyTable(path: string, table: TableFile): Promise<void> {
-    return verifyTableFile(this.#components.engine, path, table, {})
+  async verifyTable(path: string, table: TableFile): Promise<void> {
+    await verifyTableFile(this.#components.engine, path, table, {})
   }
 
   /** Rejects if a received table file cannot be opened. It reads no data block. */

@@ -2,8 +2,9 @@
 // collections in them (collections/repair.ts) and the indexes (indexes.ts). Each call checks both, so
 // it completes an interrupted repair.
 
-import { Cancellation, type CopyOptions, checkOptions, checkPath } from '../backup/copies/cancellation.ts'
+import { Cancellation, type CopyOptions, checkOptions } from '../backup/copies/cancellation.ts'
 import { invalid } from '../base/errors.ts'
+import { checkPath } from '../disk/directory.ts'
 import { type Environment, realEnvironment } from '../options/options.ts'
 import { type RepairedCollection, repairCollections } from './collections/repair.ts'
 import type { DamagedFile } from './files/lost.ts'

@@ -2,6 +2,7 @@
 
 import { invalid } from '../../base/errors.ts'
 import { isUrl } from '../../base/urls.ts'
+import { checkPath } from '../../disk/directory.ts'
 import { join } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { bucketOptionNames, parseLocation } from '../../options/bucket.ts'
@@ -18,7 +19,7 @@ import {
   type VerifyBackupOptions,
   verifyBackupIn
 } from '../copies/backups.ts'
-import { Cancellation, checkOptions, checkPath } from '../copies/cancellation.ts'
+import { Cancellation, checkOptions } from '../copies/cancellation.ts'
 import { withDisk } from '../copies/environment.ts'
 import { type Restored, type RestoreOptions, restoreIn } from '../copies/restore.ts'
 import { Target } from '../copies/target.ts'

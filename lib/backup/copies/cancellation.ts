@@ -68,15 +68,6 @@ export class Progress {
 }
 
 /**
- * Throws if the argument is not a valid path. `what` is the name of the call.
- * @internal
- */
-export function checkPath(what: string, path: unknown): asserts path is string {
-  if (typeof path !== 'string' || path === '') throw invalid(`${what} takes the path of a directory.`)
-  if (path.includes('\0')) throw invalid('A path must not contain a null character.')
-}
-
-/**
  * Throws if the options are not valid. `others` are options of this call in addition to the common ones.
  * @internal
  */

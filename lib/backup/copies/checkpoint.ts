@@ -5,9 +5,10 @@
 // flushed together with earlier ones.
 
 import { timers } from '../../base/timers.ts'
+import { checkPath } from '../../disk/directory.ts'
 import { join, tableName } from '../../disk/files.ts'
 import { bytesOf } from '../../engine/tree/version.ts'
-import { Cancellation, type CopyOptions, checkOptions, checkPath, Progress } from './cancellation.ts'
+import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
 import { type CopySource, withPinned } from './source.ts'
 import { copyTable, linkFile } from './tables.ts'
 import { Target } from './target.ts'

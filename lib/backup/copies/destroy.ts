@@ -1,11 +1,10 @@
 // Removes the files of a closed database.
 
 import { VarveError } from '../../base/errors.ts'
-import { lockDirectory, removeLock } from '../../disk/directory.ts'
+import { checkPath, lockDirectory, removeLock } from '../../disk/directory.ts'
 import { clusterFileName, isSocketName, join, parseName, positionName } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { refuseOtherStore } from '../../disk/other-stores.ts'
-import { checkPath } from './cancellation.ts'
 import { withDisk } from './environment.ts'
 
 /**

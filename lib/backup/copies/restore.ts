@@ -4,11 +4,12 @@
 // anything is written; one in a bucket is downloaded only once.
 
 import { isCorruption, VarveError } from '../../base/errors.ts'
+import { checkPath } from '../../disk/directory.ts'
 import { bytesOf } from '../../engine/tree/version.ts'
 import { type BucketOptions, bucketOptionNames } from '../../options/bucket.ts'
 import type { Environment } from '../../options/options.ts'
 import { catalogueOf } from './backups.ts'
-import { Cancellation, type CopyOptions, checkOptions, checkPath, Progress } from './cancellation.ts'
+import { Cancellation, type CopyOptions, checkOptions, Progress } from './cancellation.ts'
 import { type Catalogue, narrowed, versionOf } from './catalogue.ts'
 import { withDisk } from './environment.ts'
 import { type BackupRepository, checkDestination, type Destination, withRepository } from './repository/repository.ts'

@@ -70,16 +70,17 @@ export async function checkTableOpens(engine: native.Engine, path: string, { num
   native.release((await outcome(native.openTable(engine, path, number, id))).table)
 }
 
-/** Verifies every byte of a table file. */
+/** Verifies every byte of a table file, and returns its properties. */
 export async function verifyTableFile(
   engine: native.Engine,
   path: string,
-  { number, id }: TableFile,
+  { number, id }: Pick<TableFile, 'number' | 'id'>,
   { signal }: Cancellable
-): Promise<void> {
-  const { table } = await outcome(native.openTable(engine, path, number, id), signal)
+): Promise<native.TableProperties> {
+  const { table, properties } = await outcome(native.openTable(engine, path, number, id), signal)
   try {
     await outcome(native.verifyTable(table), signal)
+    return properties
   } catch (error) {
     throw toVarveError(error)
   } finally {

@@ -1,7 +1,8 @@
 // Verifies the tables of a damaged database, and saves the readable blocks of damaged ones.
 
 import native from '#native'
-import { toVarveError, VarveError } from '../../base/errors.ts'
+import { verifyTableFile } from '../../backup/copies/tables.ts'
+import { VarveError } from '../../base/errors.ts'
 import { join, tableName } from '../../disk/files.ts'
 import type { Disk } from '../../disk/fs.ts'
 import { outcome } from '../../disk/jobs.ts'
@@ -64,7 +65,7 @@ export async function examineTable(
     return gone(damageOf(error).message)
   }
   try {
-    const properties = await twice(() => verified(context, path, number, id))
+    const properties = await twice(() => verifyTableFile(context.engine, path, { number, id }, context))
     const table = file ?? tableFileOf(number, id, properties)
     return { number, table, damaged: undefined, sequenceLast: properties.sequenceLast }
   } catch (error) {
@@ -76,23 +77,6 @@ export async function examineTable(
       if (second instanceof VarveError && second.code === 'VARVE_CORRUPTION') return gone(message)
       throw second
     }
-  }
-}
-
-async function verified(
-  { engine, signal }: RepairContext,
-  path: string,
-  number: number,
-  id: Uint8Array
-): Promise<native.TableProperties> {
-  const { table, properties } = await outcome(native.openTable(engine, path, number, id), signal)
-  try {
-    await outcome(native.verifyTable(table), signal)
-    return properties
-  } catch (error) {
-    throw toVarveError(error)
-  } finally {
-    native.release(table)
   }
 }
 

@@ -3,6 +3,8 @@
 // No call takes long, however many writes there are: the table grows by one bucket at a time (linear hashing), and its
 // memory by one chunk. A chain holds only the newest write of each key, so a key that is written often delays no other.
 
+import { allocateIntegers } from '../../../collections/structures/memory.ts'
+
 interface Keyed {
   readonly space: number
   readonly key: Uint8Array
@@ -26,7 +28,7 @@ export class KeyIndex {
   /** The number of writes that were added. */
   count = 0
   readonly #writes: readonly unknown[]
-  readonly #chunks = [rowsOf(2 * bucketsMin).fill(none)]
+  readonly #chunks = [allocateIntegers(fields * 2 * bucketsMin).fill(none)]
   #rows = 2 * bucketsMin
   #keys = 0
   #buckets = bucketsMin
@@ -128,12 +130,12 @@ export class KeyIndex {
 
   #grow(): void {
     if (this.#rows >= chunkRows) {
-      this.#chunks.push(rowsOf(chunkRows))
+      this.#chunks.push(allocateIntegers(fields * chunkRows))
       this.#rows += chunkRows
       return
     }
     this.#rows *= 8
-    const grown = rowsOf(this.#rows)
+    const grown = allocateIntegers(fields * this.#rows)
     grown.set(this.#chunks[0] as Int32Array)
     this.#chunks[0] = grown
   }
@@ -151,15 +153,6 @@ export class KeyIndex {
   #set(row: number, field: number, value: number): void {
     ;(this.#chunks[row >> chunkShift] as Int32Array)[(row & (chunkRows - 1)) * fields + field] = value
   }
-}
-
-/**
- * The rows are not initialized. Few of them come from the pool of Buffer, which is much faster than memory of their
- * own.
- */
-function rowsOf(count: number): Int32Array {
-  const { buffer, byteOffset } = Buffer.allocUnsafe(4 * fields * count)
-  return new Int32Array(buffer, byteOffset, fields * count)
 }
 
 /** For short keys, a loop is faster than the call of `Buffer.compare`. */
