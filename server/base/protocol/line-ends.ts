@@ -3,3 +3,10 @@
 
 export const carriageReturn = 0x0d
 export const lineFeed = 0x0a
+
+/** Writes CRLF, and returns the position after it. */
+export function endLine(target: Buffer, start: number): number {
+  target[start] = carriageReturn
+  target[start + 1] = lineFeed
+  return start + 2
+}

@@ -2,7 +2,7 @@
 // bulk strings, booleans as integers.
 import { writeDigits } from '../../../lib/internal/base.ts'
 import type { BulkStrings } from './bulk-strings.ts'
-import { carriageReturn, lineFeed } from './line-ends.ts'
+import { endLine } from './line-ends.ts'
 import { readOnlyText } from './not-executed.ts'
 import { numberText } from './number-text.ts'
 import { type ErrorCode, type Reply, textValue } from './reply.ts'
@@ -173,12 +173,6 @@ function writeNumber(head: number, value: number): void {
   target[start++] = head
   if (value < 0) target[start++] = 0x2d
   at = endLine(target, writeDigits(target, start, Math.abs(value)))
-}
-
-function endLine(target: Buffer, start: number): number {
-  target[start] = carriageReturn
-  target[start + 1] = lineFeed
-  return start + 2
 }
 
 function writeEnd(): void {

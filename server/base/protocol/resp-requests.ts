@@ -1,5 +1,7 @@
 // Encodes RESP requests on the client's side, as arrays of bulk strings. The server decodes them in resp.ts.
-import { carriageReturn, lineFeed } from './line-ends.ts'
+
+import { digitCountOf, writeDigits } from '../../../lib/internal/base.ts'
+import { carriageReturn, endLine, lineFeed } from './line-ends.ts'
 
 export type RequestArgument = string | number | Uint8Array
 
@@ -34,7 +36,7 @@ function write(request: Buffer, from: number, argument: RequestArgument): number
   const at = writeHead(request, from, dollar, length)
   if (typeof bytes === 'string') request.utf8Write(bytes, at)
   else request.set(bytes, at)
-  return writeEnd(request, at + length)
+  return endLine(request, at + length)
 }
 
 /**
@@ -46,15 +48,15 @@ export function prefixRequest(head: EncodedArguments, numbers: readonly number[]
   let lineEnd = 1
   for (; request[lineEnd] !== carriageReturn; lineEnd++) count = count * 10 + (request[lineEnd] as number) - zero
   count += head.count + numbers.length
-  let added = 1 + digitsOf(count) - lineEnd + head.bytes.length
-  for (const number of numbers) added += digitsOf(digitsOf(number)) + digitsOf(number) + 5
+  let added = 1 + digitCountOf(count) - lineEnd + head.bytes.length
+  for (const number of numbers) added += digitCountOf(digitCountOf(number)) + digitCountOf(number) + 5
   const bytes = Buffer.allocUnsafe(added + request.length)
   // Copying the whole request needs no view of it. The new arguments overwrite its first line.
   bytes.set(request, added)
   let at = writeHead(bytes, 0, star, count)
   bytes.set(head.bytes, at)
   at += head.bytes.length
-  for (const number of numbers) at = writeLine(bytes, writeHead(bytes, at, dollar, digitsOf(number)), number)
+  for (const number of numbers) at = writeLine(bytes, writeHead(bytes, at, dollar, digitCountOf(number)), number)
   return bytes
 }
 
@@ -70,26 +72,12 @@ export function encodeArguments(args: readonly RequestArgument[]): EncodedArgume
   return { count: args.length, bytes: request.subarray(request.indexOf(lineFeed) + 1) }
 }
 
-function digitsOf(number: number): number {
-  let digits = 1
-  for (let limit = 10; number >= limit; limit *= 10) digits++
-  return digits
-}
-
 function writeHead(request: Buffer, at: number, type: number, number: number): number {
   request[at] = type
   return writeLine(request, at + 1, number)
 }
 
-/** For so few bytes, a loop is faster than a string and a native call. */
+/** For so few bytes, writing digits is faster than a string and a native call. */
 function writeLine(request: Buffer, from: number, number: number): number {
-  const end = from + digitsOf(number)
-  for (let at = end - 1, rest = number; at >= from; at--, rest = Math.floor(rest / 10)) request[at] = zero + (rest % 10)
-  return writeEnd(request, end)
-}
-
-function writeEnd(request: Buffer, at: number): number {
-  request[at] = carriageReturn
-  request[at + 1] = lineFeed
-  return at + 2
+  return endLine(request, writeDigits(request, from, number))
 }
