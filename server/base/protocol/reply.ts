@@ -138,14 +138,17 @@ export const unanswered: Reply = { kind: 'unanswered' }
 export const queued: Reply = { kind: 'simple', text: 'QUEUED' }
 export const valueReply = (value: Uint8Array): Reply => ({ kind: 'value', value })
 export const textValue = (text: string): Reply => ({ kind: 'value', value: Buffer.from(text) })
+export const latin1Value = (text: string): Reply => valueReply(Buffer.from(text, 'latin1'))
+export const simpleReply = (text: string): Reply => ({ kind: 'simple', text })
 export const valueOrMissing = (value: Uint8Array | undefined): Reply =>
   value === undefined ? missing : valueReply(value)
 export const linesReply = (lines: readonly string[]): Reply => ({ kind: 'lines', lines })
 export const integerReply = (value: number | bigint): Reply => ({ kind: 'integer', value })
 export const doubleReply = (value: number): Reply => ({ kind: 'double', value })
-export const mapReply = (fields: Readonly<Record<string, Reply>>): Reply => ({
+export const pairsReply = (pairs: readonly (readonly [name: string, value: Reply])[]): Reply => ({
   kind: 'map',
-  pairs: Object.entries(fields).map(([name, value]) => [textValue(name), value])
+  pairs: pairs.map(([name, value]) => [textValue(name), value])
 })
+export const mapReply = (fields: Readonly<Record<string, Reply>>): Reply => pairsReply(Object.entries(fields))
 export const arrayReply = (items: readonly Reply[]): Reply => ({ kind: 'array', items })
 export const errorReply = (message: string, code: ErrorCode = 'ERR'): Reply => ({ kind: 'error', code, message })

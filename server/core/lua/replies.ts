@@ -1,7 +1,16 @@
 // Redis's conversions between replies and Lua values.
 
 import { numberText } from '../../base/protocol/number-text.ts'
-import { type ErrorCode, integerReply, missing, ok, type Reply, sizeOf, valueReply } from '../../base/protocol/reply.ts'
+import {
+  type ErrorCode,
+  integerReply,
+  latin1Value,
+  missing,
+  ok,
+  type Reply,
+  sizeOf,
+  valueReply
+} from '../../base/protocol/reply.ts'
 import { encodeResp } from '../../base/protocol/resp-encoder.ts'
 import type { Version } from './host.ts'
 import { int64Of } from './numbers.ts'
@@ -85,7 +94,6 @@ function pushResp(stack: Stack, bytes: Buffer, from: number): number {
 
 const oneLine = (text: string): string => (text.split('\0', 1)[0] ?? '').replace(/[\r\n]/g, ' ')
 const encoded = (resp: string): Reply => ({ kind: 'encoded', bytes: Buffer.from(`${resp}\r\n`, 'latin1'), count: 1 })
-const latin1 = (text: string): Reply => valueReply(Buffer.from(text, 'latin1'))
 
 export function withoutLineEnd(text: string): string {
   let end = text.length
@@ -120,7 +128,7 @@ export class ResultReader {
 
   #of(value: Value, depth: number): Reply {
     if (typeof value === 'number') return integerReply(Number.isSafeInteger(value) ? value : int64Of(value))
-    if (typeof value === 'string') return latin1(value)
+    if (typeof value === 'string') return latin1Value(value)
     if (typeof value === 'boolean' && this.#hasBooleans) return { kind: 'boolean', value }
     if (!isTable(value)) return value === true ? integerReply(1) : missing
     if (depth > depthMax) return errorOf('ERR reached lua stack limit')
@@ -146,12 +154,14 @@ export class ResultReader {
     const status = field('ok')
     if (typeof status === 'string') return status === 'OK' ? ok : encoded(`+${oneLine(status)}`)
     const [double, big, verbatim, map, set] = tags.map((tag) => field(tag))
-    const numeric = (type: string, text: string) => (this.#isResp3 ? encoded(type + text) : latin1(text))
+    const numeric = (type: string, text: string) => (this.#isResp3 ? encoded(type + text) : latin1Value(text))
     if (typeof double === 'number') return numeric(',', Number.isNaN(double) ? 'nan' : numberText(double, 17))
     if (typeof big === 'string') return numeric('(', oneLine(big))
     const [format, text] = ['format', 'string'].map((name) => isTable(verbatim) && field(name, stack.pairs(verbatim)))
     if (typeof format === 'string' && typeof text === 'string')
-      return this.#isResp3 ? encoded(`=${text.length + 4}\r\n${format.slice(0, 3).padEnd(3)}:${text}`) : latin1(text)
+      return this.#isResp3
+        ? encoded(`=${text.length + 4}\r\n${format.slice(0, 3).padEnd(3)}:${text}`)
+        : latin1Value(text)
     const each = <T>(table: Reference, read: (key: Reply, slot: Slot) => T) =>
       stack.pairs(table).map(([key, slot]) => read(this.#of(key, depth), slot))
     if (isTable(map)) return { kind: 'map', pairs: each(map, (key, slot) => [key, this.at(slot, depth)] as const) }

@@ -2,7 +2,7 @@
 // the functions of a subcommand get only the arguments after them. Each container has a HELP subcommand made of the
 // summaries.
 import type { Arguments, CommandGroup } from '../../../base/protocol/description.ts'
-import { arrayReply } from '../../../base/protocol/reply.ts'
+import { arrayReply, simpleReply } from '../../../base/protocol/reply.ts'
 import type { AcrossShards, Command } from './command.ts'
 
 /** Without `serve`, the name without a subcommand is an error. */
@@ -52,7 +52,7 @@ function helpOf(name: string, group: CommandGroup, subcommands: readonly Command
     lines.push(`${wordAfter(name, each)}${usage}`, `    ${each.summary}`)
   }
   lines.push('HELP', '    Prints this help.')
-  const reply = arrayReply(lines.map((text) => ({ kind: 'simple', text })))
+  const reply = arrayReply(lines.map(simpleReply))
   return {
     name: `${name} HELP`,
     arity: 2,

@@ -12,6 +12,7 @@ import {
   errorReply,
   integerReply,
   ok,
+  pairsReply,
   type Reply,
   textValue
 } from '../../../base/protocol/reply.ts'
@@ -160,19 +161,14 @@ const shards = subcommand('SHARDS', {
     )
 })
 
-const mapOf = (pairs: readonly (readonly [string, Reply])[]): Reply => ({
-  kind: 'map',
-  pairs: pairs.map(([name, value]) => [textValue(name), value])
-})
-
 const shardReply = (shard: ShownShard): Reply =>
-  mapOf([
+  pairsReply([
     ['slots', arrayReply(shard.slots.flat().map((slot) => integerReply(slot)))],
     ['nodes', arrayReply(servingNodes(shard).map(nodeReply))]
   ])
 
 const nodeReply = (node: ShownNode): Reply =>
-  mapOf([
+  pairsReply([
     ['id', textValue(node.id)],
     [node.tls ? 'tls-port' : 'port', integerReply(node.port)],
     ['ip', textValue(node.host)],

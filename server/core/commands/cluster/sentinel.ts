@@ -3,7 +3,15 @@
 // events of a Sentinel to its own subscribers.
 import { type Arguments, argument } from '../../../base/protocol/description.ts'
 import { globMatches } from '../../../base/protocol/glob.ts'
-import { arrayReply, errorReply, missingArray, type Reply, textValue } from '../../../base/protocol/reply.ts'
+import {
+  arrayReply,
+  errorReply,
+  missingArray,
+  pairsReply,
+  type Reply,
+  simpleReply,
+  textValue
+} from '../../../base/protocol/reply.ts'
 import type { LeaderSwitch } from '../../../base/topology/leader-watch.ts'
 import { nodeIdOf } from '../../../base/topology/node-id.ts'
 import { type ClusterMember, lastLeaderOf, othersOf, ownOf } from '../../../base/topology/view.ts'
@@ -52,10 +60,7 @@ const ofMaster = (answer: (cluster: ServedCluster, master: ClusterMember) => Rep
 type Fields = readonly (readonly [name: string, value: string | number])[]
 
 /** A map of texts; Sentinels send numbers as text too. */
-const mapOf = (fields: Fields): Reply => ({
-  kind: 'map',
-  pairs: fields.map(([name, value]) => [textValue(name), textValue(String(value))])
-})
+const mapOf = (fields: Fields): Reply => pairsReply(fields.map(([name, value]) => [name, textValue(String(value))]))
 
 /**
  * The fields that all instances have. Redis reports how long ago its last pings were; members know their state without
@@ -192,7 +197,7 @@ const ckquorum = subcommand('CKQUORUM', {
     const others = othersOf(view).filter((member) => member.role !== 'learner' && isConnected(cluster, member))
     const usable = others.length + (ownOf(view).role === 'learner' ? 0 : 1)
     return usable >= quorumOf(cluster)
-      ? simple(`OK ${usable} usable Sentinels. Quorum and failover authorization can be reached`)
+      ? simpleReply(`OK ${usable} usable Sentinels. Quorum and failover authorization can be reached`)
       : errorReply(`${usable} usable Sentinels. Not enough to elect a leader`, 'NOQUORUM')
   })
 })
@@ -200,8 +205,6 @@ const ckquorum = subcommand('CKQUORUM', {
 /** The actual connection state, while `isOnline` assumes for some time that the last leader is online. */
 const isConnected = ({ view }: ServedCluster, { id }: ClusterMember): boolean =>
   view.peers.find((peer) => peer.id === id)?.isConnected !== false
-
-const simple = (text: string): Reply => ({ kind: 'simple', text })
 
 const myid = subcommand('MYID', {
   arity: 2,

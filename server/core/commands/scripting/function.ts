@@ -8,10 +8,12 @@ import {
   arrayReply,
   errorReply,
   integerReply,
+  latin1Value,
   mapReply,
   missing,
   ok,
   type Reply,
+  simpleReply,
   textValue,
   valueReply
 } from '../../../base/protocol/reply.ts'
@@ -174,21 +176,19 @@ const list: Command = {
   }
 }
 
-const latin1 = (text: string): Reply => valueReply(Buffer.from(text, 'latin1'))
-
 const functionReply = ({ name, description, flags }: LibraryFunction): Reply =>
   mapReply({
-    name: latin1(name),
-    description: description === undefined ? missing : latin1(description),
-    flags: { kind: 'set', items: (flags.match(/\S+/g) ?? []).map((text) => ({ kind: 'simple', text })) }
+    name: latin1Value(name),
+    description: description === undefined ? missing : latin1Value(description),
+    flags: { kind: 'set', items: (flags.match(/\S+/g) ?? []).map(simpleReply) }
   })
 
 const libraryReply = ({ name, code, functions }: Library, hasCode: boolean): Reply =>
   mapReply({
-    library_name: latin1(name),
-    engine: latin1('LUA'),
+    library_name: latin1Value(name),
+    engine: latin1Value('LUA'),
     functions: arrayReply(functions.map(functionReply)),
-    ...(hasCode ? { library_code: latin1(code) } : {})
+    ...(hasCode ? { library_code: latin1Value(code) } : {})
   })
 
 export const functionCommand = container({ name: 'FUNCTION', group, summary: 'Manages libraries of Lua functions.' }, [

@@ -17,7 +17,7 @@ import { JsonError, type JsonPath, Meter, parseDocument, stringBytesOf } from '.
 import { headOf } from '../../../base/protocol/chunks.ts'
 import { type Arguments, argument } from '../../../base/protocol/description.ts'
 import { HeldItems, itemsReply } from '../../../base/protocol/held-items.ts'
-import { arrayReply, integerReply, type Reply, valueReply } from '../../../base/protocol/reply.ts'
+import { arrayReply, integerReply, type Reply, simpleReply, valueReply } from '../../../base/protocol/reply.ts'
 import type { ArgumentReader } from '../base/argument-reader.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
@@ -416,12 +416,11 @@ function* sortedNeighbours(parts: readonly Found[], { options, query }: SearchRe
 }
 
 const itemsPerSlice = 2_000
-const simple = (text: string): Reply => ({ kind: 'simple', text })
 
 /** Unlike the kind 'map', this is also sent in chunks if its values are encoded in part. */
 const longMap = (fields: Readonly<Record<string, Reply>>): Reply =>
   itemsReply(
-    Object.entries(fields).flatMap(([name, value]) => [simple(name), value]),
+    Object.entries(fields).flatMap(([name, value]) => [simpleReply(name), value]),
     'map'
   )
 
@@ -462,7 +461,7 @@ function* reply(parts: readonly Found[], request: SearchRequest, { version }: Pi
   if (version === 2) return listOf(results)
   return longMap({
     attributes: arrayReply([]),
-    format: simple('STRING'),
+    format: simpleReply('STRING'),
     results: listOf(results),
     total_results: total,
     warning: arrayReply([])

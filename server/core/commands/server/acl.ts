@@ -17,6 +17,7 @@ import {
   emptyArray,
   errorReply,
   integerReply,
+  latin1Value,
   mapReply,
   missing,
   ok,
@@ -36,7 +37,6 @@ import { container } from '../base/container.ts'
 import { wholeNumberOf } from '../base/number.ts'
 
 const nameIn = (args: Arguments): string => argument(args, 0).toString()
-const latin1 = (text: string): Reply => ({ kind: 'value', value: Buffer.from(text, 'latin1') })
 
 /** Only admins may use these commands. They are `secret`, because rules contain passwords. */
 const forAdmins = { group: 'server', flags: ['admin', 'no_multi', 'secret'] } as const
@@ -97,8 +97,8 @@ function describe(user: Described, needsNoPassword: boolean): Reply {
     ),
     passwords: arrayReply(user.hashes.map(() => textValue('(scrypt)'))),
     commands: textValue(commands.join(' ')),
-    keys: latin1(keys.join(' ')),
-    channels: latin1(channels.join(' ')),
+    keys: latin1Value(keys.join(' ')),
+    channels: latin1Value(channels.join(' ')),
     selectors: emptyArray
   })
 }
@@ -123,7 +123,7 @@ const dryrun: Command = {
     const denial = refusalOf(accessOf(user.role, user.keys, user.channels, user.rules), command, args)?.denial
     if (denial === undefined) return ok
     const { reason, object } = denial
-    return latin1(
+    return latin1Value(
       `This user has no permissions to ${reason === 'command' ? 'run' : 'access'} the '${object}' ${reason}`
     )
   }
@@ -159,10 +159,10 @@ const entryReply = (
     count: integerReply(count),
     reason: textValue(reason),
     context: textValue(context),
-    object: latin1(object),
-    username: latin1(user),
+    object: latin1Value(object),
+    username: latin1Value(user),
     'age-seconds': { kind: 'double', value: Math.max(0, nowMs - atMs) / 1_000 },
-    'client-info': latin1(client),
+    'client-info': latin1Value(client),
     'entry-id': integerReply(id),
     'timestamp-created': integerReply(firstAtMs),
     'timestamp-last-updated': integerReply(atMs)
@@ -175,7 +175,7 @@ const list: Command = {
   summary: 'Lists the users with their rules, passwords left out.',
   serve: ({ server: { users } }) => {
     if (users.isOpen) return arrayReply([textValue('user default on nopass ~* &* +@all')])
-    return arrayReply(users.list().map((user) => latin1(`user ${user.name} ${rulesOf(user).join(' ')}`)))
+    return arrayReply(users.list().map((user) => latin1Value(`user ${user.name} ${rulesOf(user).join(' ')}`)))
   }
 }
 

@@ -6,7 +6,14 @@ import {
   type Flag,
   type KeyPositions
 } from '../../../base/protocol/description.ts'
-import { arrayReply, integerReply, type Reply, textValue } from '../../../base/protocol/reply.ts'
+import {
+  arrayReply,
+  integerReply,
+  pairsReply,
+  type Reply,
+  simpleReply,
+  textValue
+} from '../../../base/protocol/reply.ts'
 import { categoriesOf } from '../../auth/categories.ts'
 import { flagsAt, keyFlagsOf } from '../../auth/key-flags.ts'
 import { argumentsOf, type DocsArgument } from './usage-arguments.ts'
@@ -74,8 +81,7 @@ const tips: Readonly<Record<string, Test>> = {
 
 const tipsOf = (command: CommandDescription): string[] => Object.keys(tips).filter((tip) => tips[tip]?.(command))
 
-const simple = (text: string): Reply => ({ kind: 'simple', text })
-export const setOf = (texts: readonly string[]): Reply => ({ kind: 'set', items: texts.map(simple) })
+export const setOf = (texts: readonly string[]): Reply => ({ kind: 'set', items: texts.map(simpleReply) })
 const emptySet: Reply = { kind: 'set', items: [] }
 
 /**
@@ -98,11 +104,6 @@ export function infoOf(command: CommandDescription): Reply {
   ])
 }
 
-const mapOf = (pairs: readonly (readonly [string, Reply])[]): Reply => ({
-  kind: 'map',
-  pairs: pairs.map(([name, reply]) => [textValue(name), reply])
-})
-
 /** If the keys have different flags, the first key has a specification of its own. */
 function keySpecs(command: CommandDescription): Reply[] {
   const { shardChannels, keys = shardChannels, keyCountAt, keysAfter, keyOptions } = command
@@ -111,7 +112,7 @@ function keySpecs(command: CommandDescription): Reply[] {
   const add = (begin: Reply, type: string, spec: Readonly<Record<string, number>>): void => {
     const used = setOf(flagsAt(flags, specs.length).split(' '))
     specs.push(
-      mapOf([
+      pairsReply([
         ['flags', used],
         ['begin_search', begin],
         ['find_keys', search(type, spec)]
@@ -145,11 +146,11 @@ function keySpecs(command: CommandDescription): Reply[] {
 }
 
 const search = (type: string, spec: Readonly<Record<string, number | string>>): Reply =>
-  mapOf([
+  pairsReply([
     ['type', textValue(type)],
     [
       'spec',
-      mapOf(
+      pairsReply(
         Object.entries(spec).map(([name, value]) => [
           name,
           typeof value === 'string' ? textValue(value) : integerReply(value)
@@ -171,15 +172,15 @@ export function docsOf(command: CommandDescription): Reply {
   if (subcommands !== undefined) {
     pairs.push([
       'subcommands',
-      mapOf([...subcommands.values()].map((each) => [displayNameOf(each), docsOf(each)] as const))
+      pairsReply([...subcommands.values()].map((each) => [displayNameOf(each), docsOf(each)] as const))
     ])
   }
-  return mapOf(pairs)
+  return pairsReply(pairs)
 }
 
 function docsOfArgument({ name, type, token, isOptional, isMultiple, items }: DocsArgument): Reply {
   const flags = [...(isOptional === true ? ['optional'] : []), ...(isMultiple === true ? ['multiple'] : [])]
-  return mapOf([
+  return pairsReply([
     ['name', textValue(name)],
     ['type', textValue(type)],
     ...(type === 'key' ? [['key_spec_index', integerReply(0)] as const] : []),

@@ -1,7 +1,15 @@
 // SLOWLOG, LATENCY and MONITOR: slow commands, the distribution of execution times, and a line for each request that
 // the server accepts (services/monitors.ts), in the reply formats of Redis.
 import { type Arguments, argument, displayNameOf, shownText } from '../../../base/protocol/description.ts'
-import { arrayReply, errorReply, integerReply, ok, type Reply, textValue } from '../../../base/protocol/reply.ts'
+import {
+  arrayReply,
+  errorReply,
+  integerReply,
+  latin1Value,
+  ok,
+  type Reply,
+  textValue
+} from '../../../base/protocol/reply.ts'
 import { canMonitor } from '../../auth/access.ts'
 import type { LatencySpikes, Spike } from '../../services/latency-spikes.ts'
 import type { SlowEntry } from '../../services/slow-log.ts'
@@ -34,7 +42,7 @@ const slowReply = ({ id, atMs, micros, words, address, clientName }: SlowEntry):
     integerReply(id),
     integerReply(Math.floor(atMs / 1_000)),
     integerReply(micros),
-    arrayReply(words.map((word) => ({ kind: 'value', value: Buffer.from(word, 'latin1') }))),
+    arrayReply(words.map(latin1Value)),
     textValue(address),
     textValue(clientName)
   ])
