@@ -1,5 +1,7 @@
 // The commands of Redis for the operations of lib/collections/api/backend.ts, and their replies as the answers of these
 // operations.
+
+import { noop } from '../../lib/internal/base.ts'
 import type { Answers, CollectionRequest, Elements, Item, KeyType } from '../../lib/internal/client.ts'
 import type { ReplyValue } from '../base/protocol/resp-replies.ts'
 import type { RequestArgument } from '../base/protocol/resp-requests.ts'
@@ -112,7 +114,6 @@ function ttlOf(reply: ReplyValue): number | undefined {
   return ms === -2 ? undefined : ms === -1 ? Number.POSITIVE_INFINITY : ms
 }
 
-const nothing = (): undefined => undefined
 const sideOf = (isLast = false): string => (isLast ? 'RIGHT' : 'LEFT')
 
 /** The blocking command for a request that may wait. */
@@ -179,7 +180,7 @@ const commands: Commands = {
   union: (request) => combined('UNION', request),
   intersection: (request) => combined('INTER', request),
   difference: (request) => combined('DIFF', request),
-  clear: ({ keys }) => [['DEL', keys[0]], nothing],
+  clear: ({ keys }) => [['DEL', keys[0]], noop],
   add,
   delete: (request) => [
     withItems(request.type === 'hash' ? 'HDEL' : request.type === 'set' ? 'SREM' : 'ZREM', request),
@@ -204,7 +205,7 @@ const commands: Commands = {
     ['LREM', keys[0], (items.at(1) as number) * (flags.isLast ? -1 : 1), toArgument(items.at(0))],
     numberOf
   ],
-  trim: (request) => [withItems('LTRIM', request), nothing],
+  trim: (request) => [withItems('LTRIM', request), noop],
   deleteRange: (request) => [
     [`ZREMRANGE${rangeWords[request.flags.by ?? 'rank']}`, request.keys[0], ...boundsOf(request)],
     numberOf

@@ -48,3 +48,6 @@ export const slotsText = (slots: Slots): string =>
 /** Reads what `slotsText` has written. */
 export const parseSlots = (text: string): Slots =>
   [...text.matchAll(/(\d+)(?:-(\d+))?/g)].map(([, first, last = first]) => [Number(first), Number(last)])
+
+export const isSlotRange = (range: unknown): range is SlotRange =>
+  Array.isArray(range) && range.every(Number.isInteger) && 0 <= range[0] && range[0] <= range[1] && range[1] < slotCount

@@ -10,9 +10,8 @@ import { fieldsOf } from '../../../../lib/internal/base.ts'
 import type { Shard, ShardMap } from '../../../base/topology/shards/map.ts'
 import { parseMap, parseShard } from '../../../base/topology/shards/map-parser.ts'
 import type { ShardOperation } from '../../../base/topology/shards/operation.ts'
-import { type Slots, unionOf } from '../../../base/topology/shards/slot-set.ts'
+import { isSlotRange, type Slots, unionOf } from '../../../base/topology/shards/slot-set.ts'
 import type { ControllerStatus } from '../../../base/topology/shards/status.ts'
-import { slotCount } from '../../../base/topology/slots.ts'
 import type { EtcdEntry } from '../etcd/etcd.ts'
 
 export interface Holder extends ControllerStatus {
@@ -49,13 +48,10 @@ export function holderIn(entry: EtcdEntry | undefined): Holder | undefined {
     : undefined
 }
 
-const isRange = (range: unknown): boolean =>
-  Array.isArray(range) && range.every(Number.isInteger) && range[0] >= 0 && range[0] <= range[1] && range[1] < slotCount
-
 function isMove(move: unknown): boolean {
   const { id, sourceId, targetId, slots } = fieldsOf(move)
   if (!areTexts(id, sourceId, targetId) || !Array.isArray(slots) || slots.length === 0) return false
-  return slots.every(isRange) && String(unionOf(slots)) === String(slots)
+  return slots.every(isSlotRange) && String(unionOf(slots)) === String(slots)
 }
 
 export function operationIn(entry: EtcdEntry | undefined): ShardOperation | undefined {

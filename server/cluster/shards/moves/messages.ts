@@ -12,7 +12,7 @@
 import { type DataFormat, fieldsOf } from '../../../../lib/internal/base.ts'
 import { countOf } from '../../../base/peers/calls.ts'
 import type { Move, MoveOrder, MoveProgress } from '../../../base/topology/shards/moves.ts'
-import { type SlotRange, unionOf } from '../../../base/topology/shards/slot-set.ts'
+import { isSlotRange, unionOf } from '../../../base/topology/shards/slot-set.ts'
 import { slotCount } from '../../../base/topology/slots.ts'
 
 export const callNames = {
@@ -131,12 +131,9 @@ export function parseOrder(value: unknown): MoveOrder {
   const { id, sourceId, targetId, slots, bytesPerSecond } = fieldsOf(value)
   if (typeof id !== 'string' || typeof sourceId !== 'string' || typeof targetId !== 'string' || sourceId === targetId)
     throw new Error('A move needs an id and two different shards.')
-  if (!Array.isArray(slots) || slots.length === 0 || !slots.every(isRange))
+  if (!Array.isArray(slots) || slots.length === 0 || !slots.every(isSlotRange))
     throw new Error(`A move needs ranges of slots from 0 to ${slotCount - 1}.`)
   if (typeof bytesPerSecond !== 'number' || !Number.isFinite(bytesPerSecond) || bytesPerSecond <= 0)
     throw new Error('The rate of a move must be a number above 0.')
   return { id, sourceId, targetId, slots: unionOf(slots), bytesPerSecond }
 }
-
-const isRange = (range: unknown): range is SlotRange =>
-  Array.isArray(range) && range.every(Number.isInteger) && 0 <= range[0] && range[0] <= range[1] && range[1] < slotCount

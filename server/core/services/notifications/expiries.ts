@@ -7,13 +7,13 @@
 // 4. Only the shard that owns a key reports it.
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
-import type { Clock } from '../../../../lib/internal/base.ts'
+import { bytesOf, type Clock, textOf } from '../../../../lib/internal/base.ts'
 import { ownsKey } from '../../../base/topology/shards/move-steps.ts'
 import type { Change } from '../../store/changes.ts'
 import { databaseIndexes, type Store } from '../../store/store.ts'
 import { ExpiryScan } from './expiry-scan.ts'
 import { bucketMs } from './expiry-schedule.ts'
-import { bytesOf, ExpiryTimes, isByFields, latin1Key, markedExpiryOf, type TimesContext } from './expiry-times.ts'
+import { ExpiryTimes, isByFields, markedExpiryOf, type TimesContext } from './expiry-times.ts'
 
 /** `isByFields`: the key was a hash whose last field has expired. */
 export type ExpiryListener = (database: number, key: Buffer, isByFields: boolean) => void
@@ -136,7 +136,7 @@ class ExpiryWatch {
       const { database, isMoved } = change
       // The other shard reports the entry that a moved one replaces.
       const timeMs = isMoved ? 0 : (change.timeMs ?? this.#context.clock.dateMs())
-      const key = latin1Key(change.key)
+      const key = textOf(change.key)
       if (this.#reading.database === database) this.#reading.keys.delete(key)
       const formerMs = this.#times.take(database, key)
       this.scan.written(database, key, timeMs)

@@ -3,8 +3,10 @@
 //
 // A key that is written during the scan gets a *mark* with the time of the first such write. Its entry in the snapshot
 // has then expired if its time is not after the mark. The mark 0 says that the entry is already dealt with.
+
+import { bytesOf, textOf } from '../../../../lib/internal/base.ts'
 import { databaseIndexes, type Pinned, type Range, type Store } from '../../store/store.ts'
-import { bytesOf, type ExpiryTimes, keysAtOnce, latin1Key, markedExpiryOf, testOf } from './expiry-times.ts'
+import { type ExpiryTimes, keysAtOnce, markedExpiryOf, testOf } from './expiry-times.ts'
 
 const pageLimits = { entriesMax: keysAtOnce, bytesMax: 2 ** 20 }
 const deletedRangesMax = 1_000
@@ -80,7 +82,7 @@ export class ExpiryScan {
     // The page includes the values, so that its limit also bounds the entries that are read next.
     const range = { gte: bytesOf(this.#from), collections: true }
     const page = await this.#use(database, (snapshot) => snapshot.page(range, pageLimits))
-    const keys = page.map(([key]) => latin1Key(key))
+    const keys = page.map(([key]) => textOf(key))
     await this.#read(database, keys, (key) => {
       this.#from = `${key}\0`
     })

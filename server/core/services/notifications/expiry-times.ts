@@ -1,8 +1,9 @@
 // ExpiryTimes: numbered tables from keys to times, in bounded memory and beyond that on disk. Keys are latin1 text. The
 // first tables hold the expiry times of the databases; only their keys become due.
 
+import { bytesOf, textOf } from '../../../../lib/internal/base.ts'
 import { endsWithFields } from '../../../../lib/internal/collections.ts'
-import { databaseIndexes, type Key, type Range } from '../../store/store.ts'
+import { databaseIndexes, type Range } from '../../store/store.ts'
 import { ExpirySchedule } from './expiry-schedule.ts'
 import { ExpirySpill } from './expiry-spill.ts'
 
@@ -14,9 +15,6 @@ export interface TimesContext {
   readonly vacated: Promise<void>
 }
 
-export const latin1Key = (key: Key): string => Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1')
-export const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
-
 /** The time to keep for an entry. Half a millisecond less marks a hash that ends because its last field expires. */
 export const markedExpiryOf = (entry: Parameters<typeof endsWithFields>[0]): number | undefined =>
   entry.expiresAt !== undefined && endsWithFields(entry) ? entry.expiresAt - 0.5 : entry.expiresAt
@@ -24,7 +22,7 @@ export const markedExpiryOf = (entry: Parameters<typeof endsWithFields>[0]): num
 export const isByFields = (markedMs: number): boolean => markedMs % 1 === 0.5
 
 export function testOf({ gte, lt }: Range): (key: string) => boolean {
-  const [from, to] = [gte === undefined ? '' : latin1Key(gte), lt && latin1Key(lt)]
+  const [from, to] = [gte === undefined ? '' : textOf(gte), lt && textOf(lt)]
   return (key) => key >= from && (to === undefined || key < to)
 }
 
@@ -65,7 +63,7 @@ export class ExpiryTimes {
 
   deleteRange(table: number, range: Range): void {
     if (!range.gte?.length && range.lt === undefined) this.#tables.delete(table)
-    this.#tables.get(table)?.deleteRange(range.gte ? latin1Key(range.gte) : '', range.lt && latin1Key(range.lt))
+    this.#tables.get(table)?.deleteRange(range.gte ? textOf(range.gte) : '', range.lt && textOf(range.lt))
     this.#onDisk((spill) => spill.deleteRange(table, range))
   }
 
@@ -87,7 +85,7 @@ export class ExpiryTimes {
 
   /** Moves some keys that are due from the disk into memory. Returns whether there may be more. */
   async fetchDue(nowMs: number): Promise<boolean> {
-    const keep = (table: number, key: Buffer, atMs: number): void => this.#inMemory(table).add(latin1Key(key), atMs)
+    const keep = (table: number, key: Buffer, atMs: number): void => this.#inMemory(table).add(textOf(key), atMs)
     return (await this.#onDisk((spill) => spill.takeDue(nowMs, keysAtOnce, keep).catch(this.#fail))) === true
   }
 

@@ -6,7 +6,7 @@
 //    for as many. So memory is bounded, and the count becomes an estimate without a bias.
 // 2. Only the writes that this server has executed are known: none from before its start, or before it became the leader.
 
-import { fnv1a, putFlags, type Spans } from '../../../../lib/internal/base.ts'
+import { fnv1a, putFlags, type Spans, textOf } from '../../../../lib/internal/base.ts'
 import { endsWithFields } from '../../../../lib/internal/collections.ts'
 import type { Write } from '../../../../lib/internal/workspace.ts'
 import { spells } from '../../../base/protocol/request.ts'
@@ -14,7 +14,6 @@ import { leads } from '../../../base/topology/view.ts'
 import { isZeroCopy } from '../../store/databases.ts'
 import { databaseIndexes, type Store, type WriteObserver } from '../../store/store.ts'
 import { DeletedRanges } from '../notifications/deleted-ranges.ts'
-import { latin1Key } from '../notifications/expiry-times.ts'
 
 interface Note {
   /** In latin1. */
@@ -118,7 +117,7 @@ export class ExpiringKeys implements WriteObserver {
     if (operation.type === 'deleteRange') {
       const { gte, lt } = operation.range
       notes.deleted ??= new DeletedRanges()
-      notes.deleted.add(gte === undefined ? '' : latin1Key(gte), lt && latin1Key(lt), ++this.#serial)
+      notes.deleted.add(gte === undefined ? '' : textOf(gte), lt && textOf(lt), ++this.#serial)
       this.#nextPassMs = 0
       return
     }
@@ -133,7 +132,7 @@ export class ExpiringKeys implements WriteObserver {
     }
     const weight = atMs === undefined ? 0 : this.#drawWeight()
     if (atMs === undefined || weight === 0) return
-    notes.byHash.set(hash, { key: former?.key ?? latin1Key(key), atMs, weight, serial: this.#serial })
+    notes.byHash.set(hash, { key: former?.key ?? textOf(key), atMs, weight, serial: this.#serial })
     this.#bytes += key.length + noteBytes
     this.#mark(hash, atMs)
   }

@@ -1,7 +1,8 @@
 // TrackingTable: which connections may have which keys in their caches. A change of a key is reported once, and the key
 // is then forgotten until it is read again. As in Redis, the table does not distinguish the databases.
+
+import { textOf } from '../../../../lib/internal/base.ts'
 import type { Change, Changes } from '../../store/changes.ts'
-import type { Key } from '../../store/store.ts'
 import type { Expiries } from '../notifications/expiries.ts'
 import { matchingPrefixes } from './prefixes.ts'
 
@@ -12,8 +13,6 @@ export interface Tracked {
   changed(keys: readonly string[]): void
   allChanged(): void
 }
-
-export const latin1Key = (key: Key): string => Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1')
 
 const keyBytes = 250
 const readerBytes = 30
@@ -115,7 +114,7 @@ export class TrackingTable {
   }
 
   #apply(changes: readonly Change[]): void {
-    const keys = changes.flatMap((change) => ('key' in change ? [latin1Key(change.key)] : []))
+    const keys = changes.flatMap((change) => ('key' in change ? [textOf(change.key)] : []))
     if (keys.length < changes.length) {
       this.invalidateAll()
       return

@@ -3,6 +3,7 @@
 // A key is remembered when its request is admitted, so no change after the read can be missed. If the key changes before
 // the reply is written, its invalidation waits until then. Otherwise the client would cache the reply for ever.
 
+import { textOf } from '../../../../lib/internal/base.ts'
 import { argument, keysOf, wordOf } from '../../../base/protocol/description.ts'
 import { arrayReply, integerReply, missing, type Reply, textValue, valueReply } from '../../../base/protocol/reply.ts'
 import { canObserveKey } from '../../auth/access.ts'
@@ -12,7 +13,7 @@ import type { Executed, ObservedClient, ObservedRequest, Observer } from '../obs
 import type { Subscriber } from '../pubsub/broker.ts'
 import { subscriptionsOf } from '../pubsub/broker.ts'
 import { matchingPrefixes } from './prefixes.ts'
-import { latin1Key, type Tracked, type TrackingTable } from './table.ts'
+import type { Tracked, TrackingTable } from './table.ts'
 
 export interface TrackingOptions {
   readonly mode: 'default' | 'bcast' | 'optin' | 'optout'
@@ -88,9 +89,8 @@ export class Tracker implements Tracked {
     if (isCached && (flags.includes('read') || flags.includes('script'))) this.#queued.push(keys)
     const { transaction } = this.#caller
     if (transaction?.isBroken === false && name !== 'EXEC' && name !== 'DISCARD') return
-    for (const key of this.#named.splice(0).flat()) this.#inUse.add(latin1Key(key))
-    for (const key of this.#queued.splice(0).flat())
-      this.#caller.server.trackingTable.remember(this.#id, latin1Key(key))
+    for (const key of this.#named.splice(0).flat()) this.#inUse.add(textOf(key))
+    for (const key of this.#queued.splice(0).flat()) this.#caller.server.trackingTable.remember(this.#id, textOf(key))
     if (name !== 'MULTI' && !name.startsWith('CLIENT')) this.isCachingSet = false
   }
 
@@ -102,7 +102,7 @@ export class Tracker implements Tracked {
       if (write === undefined || !('key' in write) || write.space >= systemDatabase) continue
       // If puts were merged, the change of another client could be taken for one of these.
       workspace.logEachWrite()
-      const key = latin1Key(write.key)
+      const key = textOf(write.key)
       this.#ownChanges.set(key, (this.#ownChanges.get(key) ?? 0) + 1)
     }
   }
