@@ -6,18 +6,13 @@ import type { Effective } from './load.ts'
 
 const hidden = '***'
 
-export interface Shown {
-  readonly value: unknown
-  readonly origin: string
-}
-
 /** The settings that differ from the defaults, or with `all` every key. Keys without a value are left out. */
-export function shownSettings({ settings }: Effective, all: boolean): ReadonlyMap<KeyName, Shown> {
+export function shownSettings({ settings }: Effective, all: boolean): ReadonlyMap<KeyName, Setting> {
   const kept = [...settings].filter(([, { value, origin }]) => value !== undefined && (all || origin !== 'default'))
   return new Map(kept.map(([name, setting]) => [name, shownOf(name, setting)]))
 }
 
-const shownOf = (name: KeyName, { value, origin }: Setting): Shown => ({
+const shownOf = (name: KeyName, { value, origin }: Setting): Setting => ({
   value: table[name].isSecret ? hidden : sized(name, value),
   origin
 })
@@ -26,7 +21,7 @@ const shownOf = (name: KeyName, { value, origin }: Setting): Shown => ({
 const sized = (name: KeyName, value: unknown): unknown =>
   /size/.test(table[name].reader.what) && typeof value === 'number' ? `${value}B` : value
 
-export function yamlLines(settings: ReadonlyMap<KeyName, Shown>): string[] {
+export function yamlLines(settings: ReadonlyMap<KeyName, Setting>): string[] {
   const lines: [text: string, origin: string][] = []
   let section = ''
   for (const [name, { value, origin }] of settings) {

@@ -36,12 +36,6 @@ export function isExit(error: unknown): error is Exit {
 
 export { codeOf, messageOf }
 
-/** The host and port of a server. */
-export interface Address {
-  readonly host: string
-  readonly port: number
-}
-
 interface Dialled extends Endpoint {
   readonly tls?: { readonly cert?: unknown } | undefined
 }

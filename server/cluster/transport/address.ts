@@ -1,10 +1,6 @@
 // Addresses as written in configurations and memberships: host:port, with an IPv6 address in brackets.
 import { isIPv6 } from 'node:net'
-
-export interface Address {
-  readonly host: string
-  readonly port: number
-}
+import type { Address } from '../../base/net/connection.ts'
 
 /** Returns undefined if the text is not an address. */
 export function parseAddress(text: string): Address | undefined {

@@ -1,8 +1,9 @@
 // One attempt to connect to another node: name resolution, connection, TLS and handshake. Names are resolved again for
 // each attempt. A machine that accepts the connection is reachable and may only be busy, so it gets a longer deadline.
 import { TLSSocket } from 'node:tls'
+import type { Address } from '../../base/net/connection.ts'
 import { handshakeCause } from '../../base/net/tls-causes.ts'
-import { type Address, addressText } from './address.ts'
+import { addressText } from './address.ts'
 import { ByteReader } from './bytes.ts'
 import { type Channel, isForMembers } from './channels.ts'
 import { Connection, type EndCause } from './connection.ts'

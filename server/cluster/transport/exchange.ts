@@ -1,8 +1,9 @@
 // The exchange of statements between nodes that need not be members: one node sends its statement, the other answers
 // with its own, and the connection closes. The content of a statement is opaque here; member/bootstrap/codec.ts and
 // member/membership/discovery.ts define it.
+
+import type { Address } from '../../base/net/connection.ts'
 import type { Accepted } from './acceptor.ts'
-import type { Address } from './address.ts'
 import { dial } from './dial.ts'
 import { badBytes, TransportFault } from './fault.ts'
 import { encodeFrame, frameKinds } from './frames.ts'

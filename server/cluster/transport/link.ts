@@ -9,9 +9,10 @@
 // system has not accepted yet. Raft and each kind of peer message have a limited share of it (queue-share.ts).
 
 import { backoffMs } from '../../../lib/internal/base.ts'
+import type { Address } from '../../base/net/connection.ts'
 import { type PeerMessageKind, peerMessageKindOf } from '../../base/peers/messages.ts'
 import type { PeerMessage as RaftMessage } from '../raft/types.ts'
-import { type Address, parseAddress } from './address.ts'
+import { parseAddress } from './address.ts'
 import type { SteadyChannel } from './channels.ts'
 import type { Connection, EndCause } from './connection.ts'
 import { dial } from './dial.ts'

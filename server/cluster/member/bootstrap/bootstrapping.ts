@@ -9,7 +9,8 @@
 // the cluster is formed.
 
 import { type Clock, sleep, WakeSignal } from '../../../../lib/internal/base.ts'
-import { type Address, parseAddress } from '../../transport/address.ts'
+import type { Address } from '../../../base/net/connection.ts'
+import { parseAddress } from '../../transport/address.ts'
 import type { Answer, OnStatement } from '../../transport/exchange.ts'
 import { badBytes, TransportFault } from '../../transport/fault.ts'
 import type { ExpectedPeer, MemberInfo } from '../../transport/identity.ts'

@@ -1,8 +1,9 @@
 // ShardConnection: one connection to a member of a shard, with the calls that wait for their answers. Requests arrive
 // in order. It has no pings, because a member may have hundreds of them: it ends when it is silent for the time of a
 // call.
+
+import type { Address } from '../../../base/net/connection.ts'
 import { PendingCalls } from '../../../base/peers/pending-calls.ts'
-import type { Address } from '../address.ts'
 import type { Connection } from '../connection.ts'
 import { dial } from '../dial.ts'
 import { TransportFault } from '../fault.ts'

@@ -1,6 +1,7 @@
 // ShardChannel: the connections between the members of a sharded cluster, which carry calls. The host decides which
 // shards belong to the cluster, and is asked again for each request.
-import type { Address } from '../address.ts'
+
+import type { Address } from '../../../base/net/connection.ts'
 import type { Connection } from '../connection.ts'
 import { TransportFault } from '../fault.ts'
 import type { DialTarget, HandshakeRefusal, ShardRoute } from '../handshake.ts'

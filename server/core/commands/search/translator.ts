@@ -1,6 +1,7 @@
 // Translator: turns the syntax tree of a query into the predicates of the planner. Where the terms of an index cannot
 // decide a condition, they narrow the candidates, and a test on the document decides.
 import type { IndexRange } from '../../../../lib/index.ts'
+import type { WorkCounter } from '../../../../lib/internal/base.ts'
 import {
   type CompiledField,
   Condition,
@@ -19,7 +20,7 @@ import {
   trimmedTag,
   type VectorField
 } from '../../../../lib/internal/indexes.ts'
-import type { Keyspace, Steps } from '../base/keyspace.ts'
+import type { Steps } from '../base/keyspace.ts'
 import { degreesOf, distanceOf, earthRadius } from '../geo/sphere.ts'
 import { fail, positionIn, type SearchIndex, searchLimits } from './common.ts'
 import type { FieldName, NodeOf, Pattern, QueryNode, QueryText, TextNode, VectorClause } from './parser.ts'
@@ -31,8 +32,6 @@ export interface Target {
   /** Undefined if the document has no vector. */
   distanceTo(document: Document): number | undefined
 }
-
-type Budget = Pick<Keyspace['collections'], 'spend' | 'isSliceOver'>
 
 /**
  * The number of terms to which prefixes are expanded: in a whole query, and for one prefix of tags. A merge compares each
@@ -56,14 +55,14 @@ export class Translator {
   readonly distances: (readonly [name: string, target: Target])[] = []
   readonly #index: SearchIndex
   readonly #query: QueryText
-  readonly #work: Budget
+  readonly #work: WorkCounter
   readonly #prefixes: Prefix[] = []
   #terms = 0
   #tests = 0
   /** All tests of a document share its words. */
   #tested: { readonly document: Document; readonly words: Map<CompiledField, string[][]> } | undefined
 
-  constructor(index: SearchIndex, query: QueryText, work: Budget) {
+  constructor(index: SearchIndex, query: QueryText, work: WorkCounter) {
     this.#index = index
     this.#query = query
     this.#work = work

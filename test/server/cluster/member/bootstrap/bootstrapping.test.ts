@@ -1,9 +1,10 @@
 // Tests the bootstrap over real sockets: three nodes that start in any order and stop at each of their writes.
 import { describe, expect, test } from 'vitest'
 import { systemClock } from '../../../../../server/base/net/clock.ts'
+import type { Address } from '../../../../../server/base/net/connection.ts'
 import type { BootstrapRecord, Candidate, Plan } from '../../../../../server/cluster/member/bootstrap/bootstrap.ts'
 import { Bootstrapping } from '../../../../../server/cluster/member/bootstrap/bootstrapping.ts'
-import { type Address, addressText } from '../../../../../server/cluster/transport/address.ts'
+import { addressText } from '../../../../../server/cluster/transport/address.ts'
 import type { OnStatement } from '../../../../../server/cluster/transport/exchange.ts'
 import { TransportFault } from '../../../../../server/cluster/transport/fault.ts'
 import { Transport } from '../../../../../server/cluster/transport/transport.ts'
