@@ -1,7 +1,6 @@
 // `varve del <key>`: deletes a key.
 import { Command } from 'commander'
-import type { ClientFlags } from './connection/address.ts'
-import { addClientFlags } from './connection/address.ts'
+import { addClientFlags, type ClientFlags } from './connection/address.ts'
 import { writeDirectly } from './connection/direct-write.ts'
 import { withOwner } from './connection/shard-routing.ts'
 import { examples, print, printJson } from './terminal/output.ts'

@@ -1,8 +1,7 @@
 // `varve export <file>`: writes the entries of a server to a file that `varve import` reads, as JSON lines, CSV or RDB.
 import { extname } from 'node:path'
 import { Command, Option } from 'commander'
-import type { ClientFlags } from './connection/address.ts'
-import { addClientFlags } from './connection/address.ts'
+import { addClientFlags, type ClientFlags } from './connection/address.ts'
 import { type TypeReport, typeSentences } from './connection/collections.ts'
 import { filledDatabases } from './connection/databases.ts'
 import { type KeyRange, printable, type RangeFlags, rangeOf, rangeOptions, stringsIn } from './connection/range.ts'

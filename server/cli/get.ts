@@ -1,8 +1,7 @@
 // `varve get <key>`: prints the value of a key.
 import { Command } from 'commander'
 import { nounOf } from '../base/protocol/type-names.ts'
-import type { ClientFlags } from './connection/address.ts'
-import { addClientFlags } from './connection/address.ts'
+import { addClientFlags, type ClientFlags } from './connection/address.ts'
 import { bytesIn } from './connection/replies.ts'
 import { withOwner } from './connection/shard-routing.ts'
 import { isReplyError, type Wire } from './connection/wire.ts'

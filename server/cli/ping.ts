@@ -1,7 +1,6 @@
 // `varve ping`: checks that a server answers; with `--file` also that it is ready.
 import { Command, Option } from 'commander'
-import type { ClientFlags } from './connection/address.ts'
-import { addClientFlags, targetOf, withTarget } from './connection/address.ts'
+import { addClientFlags, type ClientFlags, targetOf, withTarget } from './connection/address.ts'
 import { examples, print, printJson } from './terminal/output.ts'
 
 interface PingFlags extends ClientFlags {

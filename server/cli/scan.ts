@@ -1,7 +1,6 @@
 // `varve scan`: prints the entries of a key range in key order.
 import { Command } from 'commander'
-import type { ClientFlags } from './connection/address.ts'
-import { addClientFlags } from './connection/address.ts'
+import { addClientFlags, type ClientFlags } from './connection/address.ts'
 import { summaryOf } from './connection/collections.ts'
 import {
   jsonEntry,

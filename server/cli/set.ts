@@ -1,8 +1,7 @@
 // `varve set <key> <value>`: stores a value.
 import { Command, InvalidArgumentError } from 'commander'
 import { durationMs } from '../base/config/readers.ts'
-import type { ClientFlags } from './connection/address.ts'
-import { addClientFlags } from './connection/address.ts'
+import { addClientFlags, type ClientFlags } from './connection/address.ts'
 import { writeDirectly } from './connection/direct-write.ts'
 import { withOwner } from './connection/shard-routing.ts'
 import { examples, print, printJson } from './terminal/output.ts'

@@ -1,8 +1,7 @@
 // `varve user add|list|del`: manages the users of a server, or of all shards. Passwords come from a prompt or
 // stdin, never from arguments.
 import { Command, InvalidArgumentError, Option } from 'commander'
-import type { ClientFlags } from './connection/address.ts'
-import { addClientFlags } from './connection/address.ts'
+import { addClientFlags, type ClientFlags } from './connection/address.ts'
 import { newPassword } from './connection/password.ts'
 import { itemsIn } from './connection/replies.ts'
 import { changeEverywhere, listEverywhere } from './connection/shard-settings.ts'

@@ -3,8 +3,7 @@
 
 import { messageOf } from '../../../lib/internal/base.ts'
 import { socketPathFault } from '../net/addresses.ts'
-import type { ServerConfig } from './config.ts'
-import { configOf } from './config.ts'
+import { configOf, type ServerConfig } from './config.ts'
 import { type Environment, readEnvironmentLayer } from './environment.ts'
 import { readFileLayer } from './file.ts'
 import { type KeyName, keyNames, type Layer, type LayerResult, type Setting, table, type Values } from './keys.ts'

@@ -3,8 +3,7 @@
 
 import type { Member } from '../../../lib/internal/member.ts'
 import type { Write } from '../../../lib/internal/workspace.ts'
-import type { SystemRecords } from '../../core/store/store.ts'
-import { systemDatabase } from '../../core/store/store.ts'
+import { type SystemRecords, systemDatabase } from '../../core/store/store.ts'
 
 export interface SystemRecordsContext {
   readonly database: Member['database']

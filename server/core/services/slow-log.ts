@@ -1,7 +1,6 @@
 // The most recent slow commands, for SLOWLOG. The number of entries and the stored part of their arguments are bounded.
 
-import type { Arguments, CommandDescription } from '../../base/protocol/description.ts'
-import { displayNameOf } from '../../base/protocol/description.ts'
+import { type Arguments, type CommandDescription, displayNameOf } from '../../base/protocol/description.ts'
 import { excerptOf } from '../../base/protocol/long-arguments.ts'
 import type { Reply } from '../../base/protocol/reply.ts'
 import { requestsOf } from '../../base/protocol/resp-bursts.ts'

@@ -1,8 +1,7 @@
 // Makes the write that returns the elements of a pop whose client has gone. A move and XREADGROUP need none, because their
 // elements stay in the destination or pending.
 
-import type { CommandRequest } from '../../../base/protocol/description.ts'
-import { wordOf } from '../../../base/protocol/description.ts'
+import { type CommandRequest, wordOf } from '../../../base/protocol/description.ts'
 import { ReplyParser, type ReplyValue } from '../../../base/protocol/resp-replies.ts'
 import type { AdmittedRequest } from '../../../core/commands/base/command.ts'
 

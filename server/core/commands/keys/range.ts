@@ -11,8 +11,7 @@ import type { Range } from '../../store/store.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
 import { notANumber, refuse, syntaxError } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
-import type { Keyspace, Steps, Walk } from '../base/keyspace.ts'
-import { eachPage } from '../base/keyspace.ts'
+import { eachPage, type Keyspace, type Steps, type Walk } from '../base/keyspace.ts'
 import { wholeNumberOf } from '../base/number.ts'
 
 export const range: Command = {
