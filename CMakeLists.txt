@@ -68,7 +68,7 @@ else()
   endif()
   if(VARVE_SANITIZE)
     target_compile_options(varve_flags INTERFACE -fsanitize=${VARVE_SANITIZE} -fno-sanitize-recover=all
-                           -fno-omit-frame-pointer -O1 -g1)
+                           -fno-omit-frame-pointer -Og -g1)
     target_link_options(varve_flags INTERFACE -fsanitize=${VARVE_SANITIZE})
   endif()
   if(VARVE_COVERAGE)

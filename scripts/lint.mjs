@@ -1,7 +1,7 @@
 // npm run lint: checks format, types, layout and prose, and runs static analysis. npm run format (--fix) corrects what
 // can be corrected automatically.
 //
-//   node scripts/lint.mjs                      every check
+//   node scripts/lint.mjs                      every check but units, which is a part of npm run test:long
 //   node scripts/lint.mjs --only=biome,types   only the named checks: biome, types, tidy, clang-format, cppcheck, units
 //
 // A check whose tool is not installed is skipped with a message. In CI it fails. scripts/debian-packages.txt lists the
@@ -55,7 +55,7 @@ const checks = {
   units: {
     title: 'C++: each source compiles alone, and all as one unit (cmake)',
     tool: 'cmake',
-    skipInFix: true,
+    isSlow: true,
     run: () =>
       buildWithCMake(inRoot('build-dev', 'units'), { CMAKE_BUILD_TYPE: 'None', VARVE_CHECK: 'ON' }, 'varve_check_units')
   }
@@ -102,6 +102,6 @@ if (unknown) {
   process.exit(2)
 }
 const results = Object.entries(checks)
-  .filter(([name]) => !only || only.includes(name))
+  .filter(([name, { isSlow }]) => (only ? only.includes(name) : !isSlow))
   .map(check)
 process.exit(results.every(Boolean) ? 0 : 1)

@@ -6,7 +6,7 @@
 //   node scripts/native-tests.mjs --valgrind                      under valgrind, which finds memory errors and leaks
 //   node scripts/native-tests.mjs --coverage                      counts executed lines for scripts/coverage.mjs
 //   … --addon          also builds build-dev/<variant>/varve.node (load it with VARVE_NATIVE_BINDING)
-//   … --short          the slowest random tests try a quarter of their seeds
+//   … --short          as in CI: the slowest random tests try a quarter of their seeds, and a few slow tests are left out
 //   … --no-run         only builds
 //   … --filter=Wal*    runs only matching tests, as --gtest_filter does
 //
@@ -107,7 +107,17 @@ const singleThreaded = [
   'View.GetAgreesWithAModel',
   'WalFile.ReadsReturnHeldAndWrittenData'
 ]
-const filter = options.sanitize === 'thread' && options.filter === '*' ? `-${singleThreaded.join(':')}` : options.filter
+/** These measure the quality of the hash function, or repeat a test with another seed or compression. */
+const slow = [
+  'Hash.Avalanche',
+  'Hash.ShortKeysDoNotCollide',
+  'Hash.SpreadsDecimalKeysEvenly',
+  '*/EmptySpansModel.*/1',
+  '*/EmptySpansModel.*/2',
+  '*/TableDamageTest.EveryByteMatters/2'
+]
+const leftOut = [...(options.sanitize === 'thread' ? singleThreaded : []), ...(options.short ? slow : [])]
+const filter = options.filter === '*' ? `*-${leftOut.join(':')}` : options.filter
 
 async function runShard(shard) {
   const result = join(directory, `result-${shard}.json`)

@@ -13,6 +13,8 @@ const sharedState = () => ({
   listeners: ['unhandledRejection', 'uncaughtException', 'warning'].map((name) => process.listenerCount(name))
 })
 
+// A test may start vitest itself, for files of another tier.
+delete process.env['VARVE_TIER']
 isolateFromAws()
 const before = sharedState()
 afterEach(cleanUpTest)
