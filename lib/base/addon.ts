@@ -24,5 +24,4 @@ function agree(): native.About {
   )
 }
 
-/** What the addon reports about itself. */
 export const about: native.About = agree()

@@ -29,7 +29,6 @@ export function prefixEnd(prefix: Uint8Array): Buffer | undefined {
   return end
 }
 
-/** The range of all keys that begin with `prefix`. */
 export function rangeOfPrefix(prefix: Uint8Array): Range {
   const lt = prefixEnd(prefix)
   if (lt !== undefined) return { gte: prefix, lt }

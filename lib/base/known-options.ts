@@ -40,7 +40,6 @@ function warnOfType(call: string, type: string, names: readonly string[]): void 
   warnOfOption(call, '', () => `a ${type} in place of its options. Pass an object with some of: ${names.join(', ')}`)
 }
 
-/** Warns of the options that have a value and are not among `names`. */
 export function warnOfIgnored(call: string, options: unknown, names: readonly string[]): void {
   if (typeof options === 'object') {
     for (const name in options)

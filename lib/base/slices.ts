@@ -31,7 +31,6 @@ export class SliceCounter implements WorkCounter {
     this.#units += units
   }
 
-  /** Begins the next slice. */
   renew(): void {
     this.#units = 0
   }

@@ -76,7 +76,6 @@ export class SortedKeys<Key> {
     return low
   }
 
-  /** The number of keys below this one. */
   #rankIn(keys: readonly Key[], key: Key): number {
     let [low, high] = [0, keys.length]
     while (low < high) {

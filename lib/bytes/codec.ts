@@ -122,7 +122,6 @@ export function decodeText(slab: Buffer, start: number, end: number, ascii: bool
   return ascii ? slab.latin1Slice(start, end) : slab.utf8Slice(start, end)
 }
 
-/** Converts stored text to a value of a text encoding. */
 export function fromText(encoding: Encoding, text: string): unknown {
   return encoding.kind === 'json' ? fromJson(text) : text
 }

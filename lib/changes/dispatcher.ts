@@ -39,7 +39,6 @@ export class Dispatcher {
   readonly turn: Turn
   readonly #generationBytes: number
   readonly #subscriptions = new Subscriptions()
-  /** The subscriptions whose queues are not empty. */
   readonly #queued = new Set<Subscription>()
   /** Undefined while there is no subscription. The marks belong to this reader. */
   #reader: LogReader | undefined

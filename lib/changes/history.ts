@@ -39,7 +39,6 @@ export interface LogEnd {
 }
 
 export interface LogRecord extends Pick<LogEntry, 'kind' | 'index' | 'timeMs' | 'payload'> {
-  /** The sequence of the first operation. */
   readonly sequence: number
 }
 

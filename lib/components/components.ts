@@ -383,13 +383,11 @@ export class Components {
     this.#abort()
   }
 
-  /** Serves the change feeds. */
   get dispatcher(): Dispatcher {
     this.#dispatcher ??= new Dispatcher(this.mode.factories.changeSource(), this)
     return this.#dispatcher
   }
 
-  /** Allocates a file number. */
   readonly nextNumber = (): number => this.#nextNumber++
 
   readonly #onPoison = (error: Error): void => void this.poison(error)

@@ -89,7 +89,6 @@ export class ExclusiveWriter {
   readonly #checkGoesOn: (() => void) | undefined
   readonly #workspace: Workspace
   readonly #stores = new Map<string, LocalStore>()
-  /** The spaces into which the batch writes. */
   #spaces: KnownSpace[] = []
   /** A snapshot of the state after the last commit, taken by the first read. */
   #stored: StoredSource | undefined

@@ -75,7 +75,6 @@ export class Disk {
     return outcome(native.link(this.executor, this.fs, from, target.fs, to))
   }
 
-  /** Reads the whole file and returns its size and checksum. */
   checksumFile(path: string, signal?: AbortSignal): Promise<native.FileSum> {
     return outcome(native.checksumFile(this.executor, this.fs, path), signal)
   }
@@ -151,7 +150,6 @@ export class Disk {
   }
 }
 
-/** Whether the native error says that a file does not exist. */
 export function isNotFound(error: unknown): boolean {
   return nativeCode(error) === 'NOT_FOUND'
 }

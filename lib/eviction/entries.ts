@@ -165,7 +165,6 @@ export class RecordCursor implements SizedEntry {
     return this.source.subarray(this.#valueStart, this.#at)
   }
 
-  /** The deleted range, if the type is `deleteRange`. */
   get range(): TextRange {
     const { space, source, sequence } = this
     const end = splitKey(this.value)

@@ -42,7 +42,6 @@ export class Edits {
     this.#add(this.document.start(node), this.document.end(node), text)
   }
 
-  /** Removes the siblings from `first` to `last`. */
   remove(first: number, last: number = first): void {
     this.#add(this.document.memberStart(first), this.document.end(last), undefined)
   }

@@ -50,7 +50,6 @@ export class TextOutput {
 
 export const commaText: Buffer = Buffer.from(',')
 
-/** The parts one after the other. */
 export function* joined(parts: readonly Buffer[], meter: Meter): Steps<Buffer> {
   const output = new TextOutput(
     meter,
@@ -62,7 +61,6 @@ export function* joined(parts: readonly Buffer[], meter: Meter): Steps<Buffer> {
 
 const [openText, closeText] = [Buffer.from('['), Buffer.from(']')]
 
-/** A JSON array with the texts of the items. */
 export function* arrayText<Item>(
   items: readonly Item[],
   textOf: (item: Item) => Buffer,

@@ -276,7 +276,6 @@ export class Member {
     return this.#components.time.now()
   }
 
-  /** Whether this member has to log expiries while it leads. */
   get logsExpiries(): boolean {
     return this.#components.settings.logExpiries
   }
@@ -347,7 +346,6 @@ export class Member {
     return checkTableOpens(this.#components.engine, path, table)
   }
 
-  /** The path of a table of a pinned version. */
   pathOf(table: TableFile): string {
     return join(this.#components.directory, tableName(table.number))
   }
@@ -388,7 +386,6 @@ export class Member {
   }
 }
 
-/** Serializes a version for another member. */
 export const encodeVersion = (version: Version): Buffer => encodeState(version, 1)
 
 /** @throws VarveError VARVE_CORRUPTION or VARVE_UNSUPPORTED if the bytes are not a version */

@@ -11,7 +11,6 @@ import { Member, type MemberOptions } from './member.ts'
 
 const readBytes = 1 << 20
 
-/** Whether a file with this name holds a part of a database. */
 export const isDatabaseFile = (name: string): boolean => !['foreign', 'lock'].includes(parseName(name).kind)
 
 export const isTableFile = (name: string): boolean => parseName(name).kind === 'table'

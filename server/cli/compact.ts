@@ -16,7 +16,6 @@ interface Flags extends JsonFlag {
   readonly compression?: Compression
 }
 
-/** Interval of the progress updates. */
 const progressIntervalMs = 100
 
 export const compactCommand = (): Command =>

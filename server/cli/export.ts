@@ -161,7 +161,6 @@ function formatOfName(file: string): ExportFormat {
 interface Done extends TypeReport {
   readonly file: string
   readonly entries: number
-  /** Number of entries that have an expiry. */
   readonly expiring: number
   /** Number of cells that have got an apostrophe; not for RDB. */
   readonly protectedCells?: number
@@ -175,7 +174,6 @@ interface Done extends TypeReport {
   readonly entriesPerSecond: number
 }
 
-/** One export, which counts the entries and shows the progress. */
 class Run {
   readonly counts = new Counts()
   /** The size of the chunks that were not text. */

@@ -159,7 +159,6 @@ async function readPlan(path: string, kinds: readonly string[]): Promise<readonl
 
 const countsText = (counts: readonly [string, number][]): string => counts.map((pair) => pair.join(' ')).join('  ')
 
-/** The result of a simulation on one line. */
 export function lineOf({ seed, seedClass, traceHash, totals, violation }: Outcome): string {
   const end = violation === undefined ? 'ok' : `BROKEN: ${violation.promised}. ${violation.sentence}`
   return `seed ${seed}  class ${seedClass}  trace ${traceHash}  ${countsText(Object.entries(totals))}  ${end}`

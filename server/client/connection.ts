@@ -146,7 +146,6 @@ export class Connection {
     return this.#channel.close(lingerMs)
   }
 
-  /** Closes the connection immediately. */
   destroy(error: ClientError): void {
     this.#channel.destroy(error)
   }

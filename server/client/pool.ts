@@ -196,7 +196,6 @@ export class Pool {
     return undefined
   }
 
-  /** Installs the timeout and the abort listener of a call. */
   #limit(call: Call, { timeoutMs = this.#settings.timeoutMs, signal, isStoppable }: SubmitOptions): void {
     const { environment } = this.#settings
     this.#unsettled++

@@ -35,7 +35,6 @@ export interface AdminOptions {
 }
 
 export interface RestRoute {
-  /** The number of clients that the server accepts at present. */
   clientsMax(): number
   serve(request: IncomingMessage, response: ServerResponse): void
 }

@@ -48,7 +48,6 @@ export interface Host extends StoreContext, Pick<ServerOptions, 'onShutdown' | '
   onRejoin(): void
 }
 
-/** The components that have started. */
 interface ServerComponents {
   http?: AdminServer | undefined
   restoredShare?: number

@@ -47,7 +47,6 @@ import { trackers } from '../core/services/tracking/tracker.ts'
 import { Waits } from '../core/services/waits.ts'
 import type { ReadConsistency, Store } from '../core/store/store.ts'
 
-/** Where a server listens. */
 export interface Listening {
   readonly host?: string
   /** 0 lets the system choose. Without it, there is no TCP port. */

@@ -70,7 +70,6 @@ export async function checkTableOpens(engine: native.Engine, path: string, { num
   native.release((await outcome(native.openTable(engine, path, number, id))).table)
 }
 
-/** Verifies every byte of a table file, and returns its properties. */
 export async function verifyTableFile(
   engine: native.Engine,
   path: string,

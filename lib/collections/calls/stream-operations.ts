@@ -56,7 +56,6 @@ function rowReader(stream: StoredStream, ranks: Ranks, isReverse = false): Reade
   }
 }
 
-/** The reader of a `range`. */
 export function rowsOfRange(store: CollectionStore, request: CollectionRequest): Reader<Row> {
   const [stream, { first, last, limit = -1 }, { isLast }] = [open(store, request), argumentsOf(request), request.flags]
   return rowReader(stream, limitedRanks(stream.ranksOfIds(idOf(first), idOf(last)), 0, limit, isLast), isLast)

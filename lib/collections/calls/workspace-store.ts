@@ -6,7 +6,6 @@ import { isMemberKey } from '../structures/sub-entries.ts'
 
 export abstract class WorkspaceStore {
   abstract readonly workspace: Workspace
-  /** The number of the system space in the workspace. */
   protected abstract get systemSpace(): number
 
   /** Whether the host can store the runs of a workspace. */
@@ -16,7 +15,6 @@ export abstract class WorkspaceStore {
 
   /** @see CollectionStore.spend */
   abstract spend(units: number): void
-  /** Counts the work of reading a value of this size. */
   protected abstract countRead(bytes: number): void
   /** Counts the work of a write before it is made. It may throw to prevent the write. */
   protected abstract countWrite(bytes: number): void

@@ -67,7 +67,6 @@ export abstract class Collection<Element> {
   declare isPostponed: boolean
   /** As it was opened. */
   declare readonly opened: BTreeState
-  /** Whether its key exists in the store. */
   declare isStored: boolean
   #hasOwner: boolean
   #hasGrown = false
@@ -98,7 +97,6 @@ export abstract class Collection<Element> {
   abstract scan(cursor: number, count: number): Scanned<Element>
   /** Adds an element, to a list at its end. */
   abstract insert(element: Element): unknown
-  /** The number of bytes in an element. */
   abstract bytesOf(element: Element): number
   protected abstract get content(): Buffer
   protected abstract get pages(): Pages | undefined

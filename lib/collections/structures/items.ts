@@ -12,7 +12,6 @@ export const numberBytes = 6
 const wholeInLoopMax = 16
 const partInLoopMax = 40
 
-/** The position of the bytes of the item at `at`. */
 export function startOf(bytes: Buffer, at: number): number {
   let next = at
   while ((bytes[next++] as number) >= 128);
@@ -39,7 +38,6 @@ export const isReference = (bytes: Buffer, at: number): boolean => ((bytes[at] a
 
 export const bytesAt = (bytes: Buffer, at: number): Buffer => viewOf(bytes, startOf(bytes, at), endOf(bytes, at))
 
-/** Whether the item at `at` has these bytes. */
 export function isAt(bytes: Buffer, at: number, end: number, wanted: Uint8Array): boolean {
   const start = startOf(bytes, at)
   if (end - start !== wanted.length) return false
@@ -47,7 +45,6 @@ export function isAt(bytes: Buffer, at: number, end: number, wanted: Uint8Array)
   return true
 }
 
-/** The size of an item with this many bytes. */
 export function sizeOfItem(length: number): number {
   let size = length + 1
   for (let rest = length >>> 6; rest > 0; rest >>>= 7) size++

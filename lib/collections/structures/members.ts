@@ -90,14 +90,12 @@ export class Members {
     return this.#ahead?.members[this.#ahead.next] === member
   }
 
-  /** The value of a member. */
   find(member: Uint8Array): Buffer | undefined {
     const isFiltered = this.#filter !== undefined && member.length <= inKeyBytesMax
     if (isFiltered && !this.#mayHave(hashOf(this.#seed, member))) return undefined
     return this.get(this.keyOf(member))
   }
 
-  /** Deletes the entry of a member. */
   delete(key: Buffer): void {
     this.#outdate(key)
     this.#store.delSubEntry(key)

@@ -25,7 +25,6 @@ export function childrenOf(bytes: Buffer, start = 0): Buffer[] {
   return children
 }
 
-/** The position of the last child. */
 export function lastChildAt(bytes: Buffer, keyBytes: number): number {
   if (keyBytes !== keyBytesOf.item) return Math.max(0, bytes.length - (firstItemAt + 1 + keyBytes))
   let at = 0

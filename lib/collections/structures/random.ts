@@ -10,7 +10,6 @@ export interface Sampled<Element> extends Collection<Element> {
   /** One attempt to choose an element by two random numbers; undefined if it has failed. */
   pick(where: number, which: number): Element | undefined
   memberOf(element: Element): Buffer
-  /** Adds an element to an array in memory. */
   hold(held: ScoreArray, element: Element): void
   /** The element that `hold` was given after `index` others. */
   heldAt(held: ScoreArray, index: number): Element

@@ -37,7 +37,6 @@ export function itemOf(score: number, member: Uint8Array): Buffer {
 
 export const scoredOf = (item: Buffer): Scored => ({ member: viewOf(item, scoreBytes), score: scoreAt(item, 0) })
 
-/** The position before or after an item. */
 export class Position implements Probe {
   readonly #item: Buffer
   readonly #by: 'score' | 'member' | 'both'

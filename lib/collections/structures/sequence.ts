@@ -98,7 +98,6 @@ export abstract class Sequence<Element> extends Collection<Element> {
     return { elements, cursor: cursor + elements.length < this.size ? cursor + elements.length : 0 }
   }
 
-  /** Removes and returns the first or last element. */
   pop(isLast: boolean): Element | undefined {
     const { tree } = this
     if (tree.size === 0) return undefined

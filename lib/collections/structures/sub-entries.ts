@@ -26,7 +26,6 @@ export const isSubEntryKey = (key: Uint8Array): boolean =>
 
 export const isOwnerKey = (key: Uint8Array): boolean => key[0] === ownerPrefix
 
-/** The id in the key of a sub-entry or an owner. */
 export const idOfSubEntry = (key: Uint8Array): Uint8Array => key.subarray(1, 1 + idBytes)
 
 export const isMemberKey = (key: Uint8Array): boolean =>

@@ -4,7 +4,6 @@
 import { bytesOf, liveBytesOf, type TableFile, type Version, valueLevel } from '../tree/version.ts'
 
 export interface Compaction {
-  /** The reason, for events and logs. */
   readonly reason: 'level0' | 'size' | 'manual' | 'kept' | 'expired' | 'tombstones' | 'garbage' | 'values'
   readonly inputs: readonly { readonly level: number; readonly tables: readonly TableFile[] }[]
   readonly outputLevel: number

@@ -20,7 +20,6 @@ const outputBytesMin = 32 << 10
 export interface Garbage {
   /** A merge is worthwhile if at least one in this many of the entries that it reads is garbage. */
   readonly oneIn: number
-  /** Whether tombstones count as garbage. */
   readonly withTombstones: boolean
   /** Whether garbage of unknown size suffices: that of range tombstones, of large values, and of closed snapshots. */
   readonly withUnknown: boolean

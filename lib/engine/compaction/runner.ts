@@ -89,7 +89,6 @@ export class CompactionRunner {
     this.#pacing.close()
   }
 
-  // Sets aside the table that a read error names.
   #setAside(error: unknown): void {
     if (!(error instanceof VarveError) || error.file === undefined) return
     if (error.code !== 'VARVE_CORRUPTION' && error.code !== 'VARVE_IO_ERROR') return

@@ -64,7 +64,6 @@ export class EntryLog {
     return this.#lastIndex
   }
 
-  /** The hard state that was written last. */
   get hardState(): HardState {
     return this.#hardState
   }

@@ -41,7 +41,6 @@ export const emptyBody: EntryBody = { kind: 'noop', timeMs: 0, operations: 0, pa
 /** Buffer.allocUnsafe takes the memory of shorter buffers from a pool. */
 const pooledBytesMax = Buffer.poolSize >>> 1
 
-/** Copies the payload into a frame. */
 export function framed(payload: Uint8Array): Buffer {
   const bytes = frameStartBytes + payload.length + frameEndBytes
   const frame = bytes < pooledBytesMax ? Buffer.allocUnsafe(bytes) : newBuffer(bytes)
@@ -66,7 +65,6 @@ export function bodyOf(frame: Uint8Array, payloadBytes: number, operations: numb
   }
 }
 
-/** Decodes the records that `readRecords` returns. */
 export function entriesOf(records: Buffer): LogEntry[] {
   const entries: LogEntry[] = []
   for (let at = 0; at < records.length; ) {

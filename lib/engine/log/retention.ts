@@ -31,7 +31,6 @@ export class Retention {
     this.#historyBytes = historyBytes
   }
 
-  /** The size of the sealed segments. */
   get sealedBytes(): number {
     return this.#sealed.reduce((sum, { bytes }) => sum + bytes, 0)
   }

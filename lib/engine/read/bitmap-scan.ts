@@ -62,7 +62,6 @@ export class BitmapScan {
     return count > 0 || ((info[2] as number) & blocked) === 0
   }
 
-  /** Reads the next pages on a read thread. */
   async readOnThread(): Promise<void> {
     const job = outcome(attempt(() => native.scanPageJob(this.#scan, keysBytes, valuesBytes, entriesMax)))
     this.#job = job

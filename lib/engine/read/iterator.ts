@@ -113,7 +113,6 @@ export class EntryIterator<Item = Entry> implements Pinned {
     return this.#isClosing
   }
 
-  /** Resolves to the next item, or undefined at the end. */
   next(holder?: object): Promise<Item | undefined> {
     if (this.#lastCall !== undefined || !this.#pages.hasItem) return this.nextv(1, holder).then(first)
     try {

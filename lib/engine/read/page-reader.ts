@@ -20,7 +20,6 @@ export interface PageContext {
   readonly space: number
   readonly slabs: Slabs
   readonly clock: () => number
-  /** Returns the number of the current view. */
   readonly view: () => number
 }
 
@@ -34,7 +33,6 @@ export interface PageRequest {
    * are left out too, if values are read.
    */
   readonly heads?: 'included' | 'marked' | 'paged' | 'none' | undefined
-  /** The maximum number of entries. */
   readonly limit: number
   readonly encodings: PageEncodings
   readonly shape: Shape
@@ -132,7 +130,6 @@ export class PageReader<Item> {
     return this.#weight
   }
 
-  /** Takes the next item of the page; undefined if there is none. */
   take(): Item | undefined {
     return this.#items[this.#next++]
   }

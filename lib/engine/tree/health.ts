@@ -256,7 +256,6 @@ export class Health {
     this.reportChange()
   }
 
-  /** Emits an event if the state has changed. */
   reportChange(): void {
     const { state } = this
     if (state === this.#reported) return

@@ -193,7 +193,6 @@ export async function currentManifest(disk: Disk, directory: string): Promise<st
   return manifestNameIn(path, await disk.readFile(path, 4096))
 }
 
-/** The name in the bytes of CURRENT. */
 export function manifestNameIn(path: string, bytes: Buffer): string {
   const name = contentOfFile(bytes)?.toString('latin1')
   if (name === undefined || !/^MANIFEST-\d{6,15}$/.test(name)) {

@@ -25,7 +25,6 @@ export interface ConditionalContext {
   readonly turn: Turn
 }
 
-/** A key with its space. */
 export interface SpaceKey {
   readonly space: KnownSpace
   readonly key: string | Uint8Array
@@ -38,7 +37,6 @@ export interface ConditionalOutcome<Result> {
   readonly writeTo: ((batch: Batch, into: (space: KnownSpace) => void) => void) | undefined
 }
 
-/** The arguments of `increment`. */
 export interface Increment {
   readonly by: number
   readonly codec: CounterCodec | undefined

@@ -266,7 +266,6 @@ export class Writer {
     }
   }
 
-  /** Calls `beforeNext`, if it is set. */
   interrupt(): void {
     const { beforeNext } = this
     if (beforeNext === undefined) return
@@ -320,7 +319,6 @@ export class Writer {
     return this.#submittedSequence()
   }
 
-  // The last sequence of the submitted records.
   #submittedSequence(): number {
     const isApplied = this.#queue.last === undefined || this.#isAtFront
     return isApplied ? native.visibleSequence(this.#context.engine) : this.#queuedSequence
@@ -346,7 +344,6 @@ export class Writer {
     return this.#queue.isWriting
   }
 
-  /** Throws VARVE_CLOSED after close. */
   checkOpen(): void {
     if (this.#closed) throw new VarveError('VARVE_CLOSED', 'The database is closed.')
   }

@@ -123,7 +123,6 @@ export class LiveIndex implements StoredIndex {
     )
   }
 
-  /** Starts to use an index that is stored complete. */
   resume(): void {
     const { store, record } = this
     if (!store.isWriter) {

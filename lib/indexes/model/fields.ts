@@ -13,7 +13,6 @@ import { type VectorOptions, vectorOfBytes, vectorOfJson } from './vector.ts'
 const combinationsMax = 10_000
 const decimal = /^[-+]?(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?$/i
 
-/** One of the fields of an index. */
 class Column {
   readonly #path: readonly string[]
   readonly #isJson: boolean

@@ -150,11 +150,9 @@ export function noteDuplicates(
   return changed
 }
 
-/** Whether the index was built for a declaration with this fingerprint. */
 export const isBuiltFor = (record: IndexRecord, fingerprint: string): boolean =>
   record.fingerprint === (record.duplicates === undefined ? fingerprint : `${fingerprint}+`)
 
-/** Removes an index with all of its entries. */
 export function eraseIndex(sink: Sink, at: Pick<IndexSource, 'system' | 'entriesOf'>, id: number): void {
   sink.deleteRange(at.entriesOf(id), {})
   sink.del(at.system, bytesOf(`${recordPrefix}${id}`))

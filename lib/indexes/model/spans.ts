@@ -86,7 +86,6 @@ export function termSpanOf(range: IndexRange): Span {
   return span
 }
 
-/** Returns the span of a range of primary keys. */
 export function keySpanOf(range: RangeOptions<unknown>, encoding: Encoding): Span {
   const { start, end } = boundsOf(range, encoding)
   return { start: start === null ? '' : textOf(start), end: end === null ? undefined : textOf(end) }

@@ -22,11 +22,9 @@ export interface StoredIndex {
 export const isKeyedByTerm = ({ definition, record }: StoredIndex): boolean =>
   definition.isUnique && record.duplicates === undefined
 
-/** Returns the key of an index entry. */
 export const storedKeyOf = (index: StoredIndex, term: string, primary: string): string =>
   isKeyedByTerm(index) ? term : term + primary
 
-/** Returns the key of an index entry as bytes. */
 export function storedKeyBytesOf(index: StoredIndex, term: string, primary: Uint8Array): Buffer {
   const bytes = allocateKey(term.length + (isKeyedByTerm(index) ? 0 : primary.length))
   for (let i = 0; i < term.length; i++) bytes[i] = term.charCodeAt(i)
@@ -34,7 +32,6 @@ export function storedKeyBytesOf(index: StoredIndex, term: string, primary: Uint
   return bytes
 }
 
-/** Returns the term in the key of an index entry. */
 export const termIn = (index: StoredIndex, storedKey: string, primary: string): string =>
   isKeyedByTerm(index) ? storedKey : storedKey.slice(0, storedKey.length - primary.length)
 

@@ -32,7 +32,6 @@ export class Selection {
   /** The term by which documents without a term of the order are sorted; undefined if they do not match. */
   readonly missingTerm: string | undefined
   readonly reverse: boolean
-  /** The number of documents that were read. */
   entriesRead = 0
   /**
    * The size of the last examined document if the verdict on it is final, and otherwise 0. It is final once the plan

@@ -12,7 +12,6 @@ export function decimalOf(text: string): number | undefined {
   return text[0] === '-' ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY
 }
 
-/** Returns the form in which a field compares a tag. */
 export const comparedTag = ({ flags }: TagField, tag: string): string =>
   flags.includes('CASESENSITIVE') ? tag : caseFolded(tag)
 

@@ -40,7 +40,6 @@ interface Change {
   readonly key: string
   readonly keyBytes: Uint8Array
   readonly writes: Planned[]
-  /** The number of terms that were computed. */
   terms: number
   hasUnknownTerms: boolean
 }

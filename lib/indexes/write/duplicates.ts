@@ -43,7 +43,6 @@ export function* findDuplicates(index: StoredIndex, at: IndexSource, counter: Wo
 
 const shownTerm = (term: string): string => shown(decodeOrdered(bytesOf(term)))
 
-/** Returns the error for a write that would cause a duplicate. */
 export function duplicateError(definition: Definition, term: string, ...primaries: string[]): VarveError {
   const keys = primaries.map((primary) => definition.shownKey(primary)).join(' and ')
   return new VarveError(

@@ -36,7 +36,6 @@ export function entriesOfDocument(
   return entries
 }
 
-/** Whether the index has exactly this entry. */
 export function isStored({ record }: StoredIndex, at: IndexSource, { key, value, expiresAt }: IndexEntry): boolean {
   const stored = at.source.get(at.entriesOf(record.id), key, true)
   return stored?.value.equals(value) === true && stored.expiresAt === expiresAt

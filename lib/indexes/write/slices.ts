@@ -13,7 +13,6 @@ export const stepCounter = (): WorkCounter => new SliceCounter(stepUnits)
 
 /** The work of reading and parsing a document. */
 export const costOf = (document: Document | undefined): number => 6 + ((document?.size ?? 0) >>> 6)
-/** The work of computing a term. */
 export const termCost = 1
 /** The work of reading or writing an index entry. */
 export const entryCost = 4

@@ -18,7 +18,6 @@ export interface Switch {
   readonly version: Version
   /** The files in the directory. */
   readonly names: readonly string[]
-  /** Numbers of the tables that the new version replaces. */
   readonly replaced: readonly number[]
   readonly replacesLog: boolean
   readonly replacesIdentity: boolean

@@ -25,7 +25,6 @@ export interface RepairContext {
   readonly signal: AbortSignal
 }
 
-/** The result of examining a table. */
 export interface Examined {
   /** Its number in the damaged state. */
   readonly number: number
@@ -105,7 +104,6 @@ export async function salvage(
   }
 }
 
-/** Allocates the file for a new table. */
 export function newTable(context: RepairContext): NewFile {
   const file = newFile(context)
   context.made.push(tableName(file.number))

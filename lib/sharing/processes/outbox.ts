@@ -37,7 +37,6 @@ interface Unanswered {
   readonly outlastsPause: (() => boolean) | undefined
 }
 
-/** A wait that was sent to the owner. */
 interface Wait {
   isIdle: boolean
   /** Its caller has asked the owner to end it. */

@@ -19,7 +19,6 @@ export const sentRequest = ({ name, type, flags }: Described): SentRequest =>
 export const receivedRequest = (sent: SentRequest): Described =>
   sent.name === 'incrementMsgpack' ? { ...sent, name: 'increment', flags: { codec: msgpackCounterCodec() } } : sent
 
-/** The space and the bytes of a request. */
 export interface Operands extends Pick<CollectionRequest, 'keys' | 'items'> {
   readonly space: number
 }

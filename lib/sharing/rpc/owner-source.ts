@@ -42,7 +42,6 @@ export class OwnerSource<Sender> {
     return {}
   }
 
-  /** Closes the readers of a sender that has left. */
   forget(sender: Sender): void {
     for (const reader of this.#readers.get(sender)?.values() ?? []) reader.close()
     this.#readers.delete(sender)

@@ -130,7 +130,6 @@ export interface ServerConfig {
   }
 }
 
-/** Builds the configuration from one value for each key. */
 export function configOf(values: Values): ServerConfig {
   return freeze<ServerConfig>({
     node: { id: values['node.id'], role: values['node.role'] },
@@ -280,7 +279,6 @@ export const defaultConfig: ServerConfig = configOf(
   Object.fromEntries(Object.entries(table).map(([name, { fallback }]) => [name, fallback])) as unknown as Values
 )
 
-/** Freezes a value and everything in it. */
 function freeze<T extends object>(value: T): T {
   for (const child of Object.values(value)) if (typeof child === 'object' && child !== null) freeze(child)
   return Object.freeze(value)

@@ -298,7 +298,6 @@ export function childrenOf(path: string): readonly string[] {
   return [...new Set(under.map((name) => name.slice(start.length).split('.', 1)[0] ?? ''))]
 }
 
-/** A value and its source. */
 export interface Setting {
   readonly value: unknown
   /** For example `server.yaml:6`, `VARVE_SERVER_PORT`, `--port` or `default`. */

@@ -5,7 +5,6 @@ import type { KeyName } from './keys.ts'
 export interface RedisParameter {
   /** Full sentences that name the equivalent. */
   readonly advice: string
-  /** The key that the flag sets. */
   readonly key?: KeyName
   /** Spells a value of Redis as that key takes it; undefined if there is no such value. */
   readonly convert?: ((text: string) => string | undefined) | undefined

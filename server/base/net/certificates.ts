@@ -40,7 +40,6 @@ export class CertificateFiles {
     for (const files of CertificateFiles.#open) files.#reload()
   }
 
-  /** When the certificates in use expire. */
   static expiries(): CertificateExpiry[] {
     const all = [...CertificateFiles.#open].flatMap((files) => files.#expiries)
     return [...new Map(all.map((expiry) => [expiry.use, expiry])).values()]

@@ -2,7 +2,6 @@
 // end of the class when events occur.
 import type { Connection } from './connection.ts'
 
-/** The operations that the reactor offers to its connections. */
 export interface ReactorPort {
   /** Returns the number of bytes that the system has not taken. */
   write(connection: number, bytes: Uint8Array): number

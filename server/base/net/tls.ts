@@ -83,7 +83,6 @@ export class TlsAcceptor {
     return this.#files.options
   }
 
-  /** The number of connections in their handshake. */
   get waiting(): number {
     return this.#waiting.size
   }

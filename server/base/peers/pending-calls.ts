@@ -28,7 +28,6 @@ export class PendingCalls<Answer, Request = undefined> {
     return this.#calls.size
   }
 
-  /** Adds a call, and returns the promise of its answer. */
   add(id: number | string, request: Request, timeout?: Timeout): Promise<Answer> {
     return new Promise((resolve, reject) => {
       const cancelTimer = timeout && this.#clock.after(timeout.ms, timeout.onTimeout)

@@ -43,7 +43,6 @@ export class BulkStrings {
     this.#bytes += this.#at - start
   }
 
-  /** All chunks in order. */
   get chunks(): readonly Buffer[] {
     this.#close()
     return this.#chunks

@@ -151,7 +151,6 @@ export const allKeys: KeyPositions = { first: 1, last: -1, step: 1 }
 export const mayWrite = ({ flags }: CommandDescription): boolean =>
   flags.includes('write') || flags.includes('may_write')
 
-/** Whether the number of arguments fits the arity. */
 export function acceptsCount({ arity }: CommandDescription, args: Arguments): boolean {
   const count = args.length + 1
   return arity < 0 ? count >= -arity : count === arity

@@ -19,7 +19,6 @@ export class LineSplitter {
   #held: Buffer | undefined
   #heldBytes = 0
   #isDiscarding = false
-  /** Whether the last line ended with CRLF. */
   endsWithCrlf = false
 
   constructor(lineBytesMax: number) {

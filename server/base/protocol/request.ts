@@ -35,10 +35,8 @@ export type Decoded =
   /** The input belongs to another protocol, such as HTTP. The connection closes without a reply. */
   | { readonly kind: 'foreign' }
 
-/** A decoded item that is a single request. */
 export type Single = Exclude<Decoded, { readonly kind: 'burst' }>
 
-/** Limits for one request. */
 export interface RequestLimits {
   /** The longest line without its line break. */
   readonly lineBytesMax: number
@@ -62,7 +60,6 @@ export interface Codec {
   limits: RequestLimits
   /** Returns the requests that end in this chunk, in order. */
   push(chunk: Buffer): Decoded[]
-  /** Encodes replies in order. */
   encode(replies: readonly Reply[]): Buffer
   /**
    * Encodes replies in chunks of about `bytes` bytes, each when it is requested. `onEncoded` is called for each part

@@ -7,7 +7,6 @@ import { Double, Push, ReplyError, type ReplyValue, SetItems } from './resp-repl
 const reports =
   /^(INFO|LOLWUT|CLIENT (INFO|LIST)|CLUSTER (INFO|NODES)|MEMORY (DOCTOR|MALLOC-STATS)|LATENCY (DOCTOR|GRAPH))( |$)/i
 
-/** The lines of the reply to a request, for a terminal. */
 export const terminalLines = (request: readonly Buffer[], reply: ReplyValue): string[] =>
   reportLines(request, reply) ?? replyLines(reply, true)
 

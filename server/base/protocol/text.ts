@@ -152,7 +152,6 @@ function* partsOf(replies: Reply[]): Generator<Reply, void> {
   }
 }
 
-/** Encodes the replies in order. */
 export function encodeReplies(replies: readonly Reply[], lineEnd: Buffer = lf): Buffer {
   const parts: Uint8Array[] = []
   for (const reply of replies) appendReply(reply, parts, lineEnd)

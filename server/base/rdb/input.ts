@@ -65,7 +65,6 @@ export class RdbInput {
     return this.#start + this.#at
   }
 
-  /** The number of bytes that have not been read. */
   get rest(): number {
     return this.#bytes.length - this.offset
   }

@@ -48,7 +48,6 @@ export class LeaderWatch {
     return this.#options.nowMs() - this.#switchedMs < justSwitchedMs
   }
 
-  /** Whether no leader is known. */
   get isLeaderless(): boolean {
     return this.#leaderlessMs !== undefined
   }

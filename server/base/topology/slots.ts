@@ -14,7 +14,6 @@ const close = 0x7d
 
 export const slotOf = (key: Uint8Array): number => slotAt(key, 0, key.length)
 
-/** The slot of a key that is a part of `bytes`. */
 export function slotAt(bytes: Uint8Array, start: number, end: number): number {
   let from = start
   while (from < end && bytes[from] !== open) from++

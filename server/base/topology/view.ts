@@ -128,7 +128,6 @@ export const memberOf = (
   id: string | undefined
 ): ClusterMember | undefined => members.find((member) => member.id === id)
 
-/** The current leader, if one is known. */
 export const leaderOf = ({ members }: Pick<ClusterView, 'members'>): ClusterMember | undefined =>
   members.find(({ role }) => role === 'leader')
 

@@ -42,7 +42,6 @@ export class Leader {
     })
   }
 
-  /** Sends a subcommand of VARVE.CLUSTER. */
   call(...words: readonly string[]): Promise<ReplyValue> {
     return this.use((wire) => wire.call('VARVE.CLUSTER', ...words))
   }

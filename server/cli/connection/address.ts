@@ -31,7 +31,6 @@ export interface ClientFlags {
 
 const defaultAddress: Address = { host: '127.0.0.1', port: 9000 }
 
-/** Adds the flags that all commands with a connection to a server share. */
 export function addClientFlags(command: Command): Command {
   // As in redis-benchmark, -n of `varve bench` is the number of requests.
   const hasShortDb = command.name() !== 'bench'

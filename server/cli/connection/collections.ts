@@ -60,7 +60,6 @@ function countOf(type: RedisType, size: number): string {
   return plural(size, type === 'hash' ? 'field' : type === 'list' ? 'value' : 'member')
 }
 
-/** The elements in a reply of PAGE or ELEMENTS. */
 export function elementsIn(type: RedisType, reply: readonly ReplyValue[]): readonly AnyElement[] {
   const items = reply as readonly Buffer[]
   if (type === 'list' || type === 'set') return items
@@ -126,7 +125,6 @@ function streamElementJson(element: StreamElement): string {
 /** Counts keys by their type. A report names the types only if there is a collection. */
 export class TypeCounts {
   readonly #keys = { string: 0, hash: 0, list: 0, set: 0, zset: 0, stream: 0 }
-  /** The number of elements in all collections. */
   elements = 0
   /** The number that `addElements` has counted for the latest key. */
   elementsOfKey = 0

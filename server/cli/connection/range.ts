@@ -30,7 +30,6 @@ export interface KeyRange {
   readonly limit: number
 }
 
-/** The flags of the commands that read a key range. */
 export const rangeOptions = (): Option[] => [
   new Option('--from <key>', 'first key (default: the first key of the server)'),
   new Option('--to <key>', 'end of the range, excluding this key (default: after the last key)'),

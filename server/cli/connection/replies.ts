@@ -5,7 +5,6 @@ import { exit, exitCodes } from '../terminal/exit.ts'
 const unexpected = (): Error =>
   exit(exitCodes.failed, 'The server sent an unexpected reply. Is its version compatible with this varve?')
 
-/** The bytes of a reply; undefined if it is nil. */
 export function bytesIn(reply: ReplyValue | undefined): Buffer | undefined {
   if (reply === null || reply === undefined) return undefined
   if (Buffer.isBuffer(reply)) return reply

@@ -3,7 +3,6 @@ import { databaseIndexes } from '../../core/store/store.ts'
 import { exit, exitCodes } from '../terminal/exit.ts'
 import { databaseOf } from './databases.ts'
 
-/** The flags that a URL stands for. */
 export interface UrlFlags {
   readonly host: string
   readonly port: number

@@ -52,7 +52,6 @@ export class ShardRouter {
     return this.map.shards.toSorted((a, b) => (a.name < b.name ? -1 : 1))
   }
 
-  /** The shards that have slots. */
   get owners(): Shard[] {
     return this.shards.filter(({ id }) => this.map.ranges.some(({ shardId }) => shardId === id))
   }

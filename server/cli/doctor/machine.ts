@@ -124,7 +124,6 @@ interface Mount {
   readonly options: readonly string[]
 }
 
-/** The type of the file system that a path is on. */
 export const fileSystemType = (path: string, mounts: string): string | undefined => mountOf(path, mounts)?.type
 
 function mountOf(path: string, mounts: string): Mount | undefined {

@@ -27,7 +27,6 @@ export interface Dataset {
   readonly libraries: readonly Buffer[]
   /** Undefined if it is unknown. */
   readonly estimatedKeys: number | undefined
-  /** Whether its format allows hash fields with an expiry. */
   readonly mayExpireFields: boolean
   /** The pages of the former database must not be used any more. */
   open(database: number): Promise<Pages>

@@ -22,7 +22,6 @@ export interface FileEntry {
   readonly isChecked?: boolean
 }
 
-/** A library of functions. */
 export interface FileLibrary {
   readonly line: number
   readonly code: Buffer
@@ -52,7 +51,6 @@ export interface Mapping {
 
 /** What all readers of files need. */
 export interface Reading extends Mapping {
-  /** The database that --db names. */
   readonly db?: number | undefined
   /** The name of the file for messages. */
   readonly file: string

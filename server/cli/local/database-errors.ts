@@ -3,7 +3,6 @@ import { lockAdvice } from '../../../lib/internal/base.ts'
 import { codeOf, type Exit, exit, exitCodes, isExit, messageOf } from '../terminal/exit.ts'
 import { isShared } from './sharing.ts'
 
-/** Turns an error of the database into a message for the user. */
 export function databaseExit(error: unknown): Exit {
   if (isExit(error)) return error
   const code = codeOf(error)

@@ -128,7 +128,6 @@ function printBanner({ address, socket, dataDir, http, hasConsole, hasRest, isTl
   print('  stop   Ctrl-C')
 }
 
-/** Example commands that store a key on this server. */
 function exampleCommands(host: string, port: number, isTls: boolean): string[] {
   const hasNetcat = process.platform !== 'win32' && !isTls
   const at = host === '127.0.0.1' || host === 'localhost' ? '' : ` -h ${host}`
@@ -146,7 +145,6 @@ const urlOf = ({ host, port }: Address, isTls = false): string =>
 interface Reloading {
   /** The configuration with which the server has started. */
   readonly effective: Effective
-  /** The configuration file, if there is one. */
   readonly file?: string | undefined
   readonly load: () => Promise<Effective>
   readonly opened: OpenLog

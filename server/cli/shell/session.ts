@@ -77,7 +77,6 @@ export class Shell {
     await this.#wire?.close()
   }
 
-  /** Runs a line and prints its reply. */
   async run(line: string): Promise<Outcome> {
     const parsed = requestOf(line)
     if (!parsed.ok) return this.#fail(`${parsed.fault}.`)

@@ -112,7 +112,6 @@ const commands: Readonly<Record<string, Command>> = {
   ...{ LLEN: size, ZCARD: size, SCARD: size, HLEN: size, LRANGE: all, ZRANGE: all, SMEMBERS: all, HGETALL: all }
 }
 
-/** Returns the next state, and the words of the replies. */
 function executeOn(state: Pair, requests: readonly RequestWords[]): { state: Pair; words: unknown[] } {
   const next: [Elements, Elements] = [...state]
   const indexOf = (key: string): 0 | 1 => (key.endsWith('0') ? 0 : 1)

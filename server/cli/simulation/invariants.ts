@@ -72,7 +72,6 @@ export class Invariants {
     this.#memberships[founding.index] = founding.membership
   }
 
-  /** The highest index that a leader has committed. */
   get committedLast(): LogIndex {
     return this.#committedLast
   }
@@ -231,7 +230,6 @@ export class Invariants {
     return after
   }
 
-  /** A node sends a message. */
   sends(message: PeerMessage): void {
     if (message.kind !== 'vote' && message.kind !== 'voteResponse' && message.kind !== 'appendResponse') return
     if (message.kind !== 'vote' && message.reject) return

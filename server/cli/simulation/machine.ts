@@ -16,13 +16,11 @@ export interface Command {
   readonly call: Call
 }
 
-/** The payload of a membership change. */
 export interface ChangeOrder {
   /** Increases with every attempted change. The state machine ignores an order that is older than the last one. */
   readonly order: number
 }
 
-/** An applied command and its reply. */
 export interface Answered {
   readonly command: Command
   /** Undefined if a later operation of the client was applied before: this one then has no effect. */

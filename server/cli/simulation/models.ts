@@ -114,7 +114,6 @@ export interface CellsState {
   readonly watches: readonly Extract<CellsCall, { kind: 'watch' }>[]
 }
 
-/** Changes the cells, and returns the reply and the cell that the step has written. */
 function executeStep(cells: Cell[], step: Step): { readonly reply: Cell; readonly written?: number } {
   const before = cells[step.cell] ?? null
   const write = (cell: number, value: Cell, reply: Cell) => {

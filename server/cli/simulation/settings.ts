@@ -33,12 +33,10 @@ export interface NodeSettings {
 export interface ClientSettings {
   readonly count: number
   readonly thinkMsMax: number
-  /** Time limit of one attempt. */
   readonly attemptTimeoutMs: number
   readonly attemptsMax: number
   /** Whether to retry an attempt whose outcome is unknown. The state machine must then detect duplicates. */
   readonly retriesUnknown: boolean
-  /** Percentage of operations that are reads. */
   readonly readPercent: number
   readonly keys: number
 }

@@ -48,7 +48,6 @@ export type ModelOutcome = SimulationOutcome<Totals, FaultKind>
 
 const operationsMin = 200
 const faultsMin = 5
-// Share of the steps in which faults happen.
 const faultyShare = 0.7
 
 export function seedClassOf(seed: number, name?: string): SeedClass {

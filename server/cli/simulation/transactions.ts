@@ -23,7 +23,6 @@ export interface ClientConnection {
 
 /** What the clients of servers do, and its history. */
 export interface Workload<Connection = ClientConnection> {
-  /** The number of operations in the history. */
   readonly operations: number
   readonly objectCount: number
   /** Performs a random operation. If the result is false, it has failed, and the connection must not be used again. */

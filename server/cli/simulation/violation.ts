@@ -39,7 +39,6 @@ export class Violation extends Error {
   }
 }
 
-/** The violation that ended a simulation. */
 export interface ViolationReport {
   readonly promised: Guarantee
   readonly sentence: string

@@ -304,7 +304,6 @@ export class Forwarder implements Forwarding {
   }
 }
 
-/** Executes the transaction that the caller has queued. */
 async function executeTransaction(
   watched: NonNullable<ForwardRequest['watched']>,
   watchedUpTo: number | undefined,

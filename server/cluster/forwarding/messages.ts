@@ -120,7 +120,6 @@ export async function encodeLongArrays(
   return all
 }
 
-/** The number of replies that the request gets. */
 export const replyCountOf = ({ requests, watched }: ForwardPayload): number =>
   watched === undefined ? requests.length : 1
 

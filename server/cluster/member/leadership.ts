@@ -22,7 +22,6 @@ export class Leadership {
   readonly #context: LeadershipContext
   readonly #waiting = new WaitingList<WaitingCall>()
   #leader: NodeId = none
-  /** The last known leader. */
   #last: NodeId = none
   #isReady = false
   #isHolding = false

@@ -11,7 +11,6 @@ export interface MaintenanceContext {
   readonly leadership: Leadership
   readonly applied: () => LogIndex
   readonly electionTicks: number
-  /** Whether a table of this member is damaged. */
   readonly isDamaged: () => boolean
 }
 

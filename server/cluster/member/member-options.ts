@@ -26,7 +26,6 @@ export interface ClusterMemberOptions {
   /** Without it the members are fixed, and an old copy of the directory is not recognized. */
   readonly peers?: Peers
   readonly onClock?: OnClock
-  /** Returns the address of a member for clients. */
   readonly addressOf: (id: NodeId) => string | undefined
   /** Measures the free space of the disk. Without it, every record is taken to fit until the disk is full. */
   readonly freeBytes?: () => number

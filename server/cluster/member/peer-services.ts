@@ -25,7 +25,6 @@ export interface PeerServicesContext extends Pick<VerifierContext, 'members' | '
   readonly view: ClusterView
 }
 
-/** How a member and its services send peer messages. */
 export const peerLinkOf = (transport: Transport) => ({
   sendPeerMessage: (to: NodeId, message: Buffer): boolean => transport.sendPeerMessage(to, message),
   isOutdated: (id: NodeId): boolean => transport.versionOf(id) === 1

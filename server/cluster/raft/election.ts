@@ -122,7 +122,6 @@ function committedEnd({ log }: Raft): CommittedEnd {
   return { index, term: log.term(index) ?? 0 }
 }
 
-/** Counts a vote, or the rejection of one. */
 export function stepVoteResponse(raft: Raft, { from, reject, committed }: VoteResponse): void {
   if (committed !== undefined) learnCommit(raft, committed)
   if (raft.role !== 'candidate') return

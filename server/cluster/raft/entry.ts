@@ -12,7 +12,6 @@ const peerChangeBytes = 16
 
 export const noPayload: Payload = { size: 0, ref: undefined }
 
-/** The membership change that leaves a joint membership. */
 export const leavingChange: MembershipChange = { version: 2, transition: 'auto', changes: [] }
 
 export function payloadBytes(entry: Entry): number {

@@ -28,7 +28,6 @@ export class Inflight {
     return this.#count >= this.#messagesMax || this.#bytes >= this.#bytesMax
   }
 
-  /** Records an append whose last entry is `index`. */
   add(index: LogIndex, bytes: number): void {
     invariant(!this.isFull, 'an append was sent to a peer whose in-flight window is full')
     if (this.#count === this.#indexes.length) this.#grow()

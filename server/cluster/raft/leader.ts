@@ -54,7 +54,6 @@ function acknowledged(raft: Raft, peer: Progress, { index, from }: AppendRespons
   if (from === raft.transferee && peer.match === raft.log.lastIndex()) sendTimeoutNow(raft, from)
 }
 
-/** Handles the answer to a heartbeat. */
 export function stepHeartbeatResponse(raft: Raft, { from, round }: HeartbeatResponse): void {
   if (raft.role !== 'leader') return
   const peer = raft.tracker.progress(from)

@@ -89,7 +89,6 @@ export function leaveJoint(membership: Membership): ChangeResult {
   }
 }
 
-/** Tells whether the change leaves a joint membership. */
 export function leaves(change: MembershipChange): boolean {
   return change.transition === 'auto' && change.changes.length === 0
 }

@@ -34,7 +34,6 @@ export class Progress {
   silentTicks = 0
   /** The bytes that may be sent before the peer has to wait (catch-up.ts). */
   allowanceBytes: number
-  // The highest commit index that was sent to the peer.
   #sentCommit: LogIndex = 0
 
   constructor(id: NodeId, next: LogIndex, isLearner: boolean, limits: FlowLimits) {
@@ -69,7 +68,6 @@ export class Progress {
     this.#sentCommit = index
   }
 
-  /** Records that an append with `count` entries was sent. */
   sentEntries(count: number, bytes: number): void {
     invariant(this.state !== 'snapshot', `an append was sent to peer ${this.id}, which waits for a snapshot`)
     if (this.state === 'probe') {

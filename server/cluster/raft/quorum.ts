@@ -34,12 +34,10 @@ export function majorityIndex(voters: readonly NodeId[], acknowledged: Acknowled
   return descending[majorityOf(voters.length) - 1] ?? 0
 }
 
-/** Returns the highest index that a majority in both halves has acknowledged. */
 export function jointIndex(halves: Halves, acknowledged: Acknowledged): LogIndex {
   return Math.min(majorityIndex(halves.voters, acknowledged), majorityIndex(halves.votersOutgoing, acknowledged))
 }
 
-/** Returns the result of a vote in one half. */
 export function majorityVote(voters: readonly NodeId[], votes: ReadonlyMap<NodeId, boolean>): VoteResult {
   if (voters.length === 0) return 'won'
   let granted = 0

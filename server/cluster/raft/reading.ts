@@ -52,7 +52,6 @@ export function serveDeferredReads(raft: Raft): void {
   for (const request of raft.reads.takeDeferred()) serveRead(raft, request)
 }
 
-/** Answers the reads that a quorum has confirmed. */
 export function releaseReads(raft: Raft): void {
   for (const read of raft.reads.takeConfirmed(raft.tracker.membership)) answerRead(raft, read)
 }

@@ -94,7 +94,6 @@ export class Reads {
     this.#ticks += ticks
   }
 
-  /** Begins a round of heartbeats and returns its number. */
   beginRound(): number {
     this.#round++
     this.#isRoundOpen = true
@@ -121,7 +120,6 @@ export class Reads {
     return deferred
   }
 
-  /** Makes a read wait for the current round. */
   wait({ id, from, isOfTerm }: ReadRequest, index: LogIndex): void {
     this.#waiting.push({ id, from, isOfTerm, index, round: this.#round })
   }

@@ -52,7 +52,6 @@ export function broadcastAppend(raft: Raft): void {
   for (const peer of raft.tracker.peers) if (peer.id !== raft.id) sendAppend(raft, peer, true)
 }
 
-/** Sends every peer the entries that it lacks, if any. */
 export function broadcastEntries(raft: Raft): void {
   for (const peer of raft.tracker.peers) if (peer.id !== raft.id) sendAppend(raft, peer, false)
 }

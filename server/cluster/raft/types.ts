@@ -196,7 +196,6 @@ export interface Status extends HardState, SoftState {
  * same state give the same results.
  */
 export interface RaftNode {
-  /** Advances time by one tick. */
   tick(): void
   /**
    * Reports time that passed without ticks. It does not count towards any timeout, but it does count towards the

@@ -24,7 +24,6 @@ import type { Admission } from './shards/shard-channel.ts'
 import { tlsFault } from './tls-failures.ts'
 import { certificateNames, type Wiring } from './wiring.ts'
 
-/** A connection whose handshake was accepted. */
 export interface Accepted {
   readonly connection: Connection
   readonly channel: Channel
@@ -42,7 +41,6 @@ export interface AcceptorEvents {
   refusalOf(hello: Hello): HandshakeRefusal | undefined
   /** The handler must call `become` on the connection before it returns. */
   onAccepted(accepted: Accepted): void
-  /** An accepted connection has ended. */
   onEnd(accepted: Accepted, ...end: Parameters<ConstructorParameters<typeof Connection>[1]['onEnd']>): void
 }
 

@@ -14,6 +14,5 @@ export function parseAddress(text: string): Address | undefined {
 
 export const addressText = ({ host, port }: Address): string => (isIPv6(host) ? `[${host}]:${port}` : `${host}:${port}`)
 
-/** Returns the hosts of all valid addresses. */
 export const hostsOf = (addresses: readonly string[]): string[] =>
   addresses.flatMap((address) => parseAddress(address)?.host ?? [])

@@ -19,7 +19,6 @@ export const isForMembers = (channel: Channel): boolean => channel !== 'bootstra
 export const steadyChannels = ['control', 'log'] as const
 export type SteadyChannel = (typeof steadyChannels)[number]
 
-/** The channel of the peer messages. */
 export const peerMessageChannel: SteadyChannel = 'log'
 
 export function channelOf(kind: RaftMessage['kind']): SteadyChannel | 'snapshot' {

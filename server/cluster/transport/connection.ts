@@ -44,7 +44,6 @@ const fullChunksMax = 3
 const remoteCodes = new Set(['ECONNRESET', 'EPIPE', 'ECONNABORTED'])
 const pingFrame = encodeFrame(frameKinds.ping, () => {})
 
-/** Removes up to `bytes` bytes from the start of `parts`, and returns them. */
 function takeBytes(parts: Uint8Array[], bytes: number): Uint8Array[] {
   let [count, missing] = [0, bytes]
   for (let part = parts[0]; part !== undefined && part.length <= missing; part = parts[++count]) missing -= part.length

@@ -73,7 +73,6 @@ export function exchange(
   }).finally(() => ending.removeEventListener('abort', abort))
 }
 
-/** Answers a statement on an accepted connection. */
 export function answer(wiring: Wiring, { connection, peer }: Accepted, onStatement: OnStatement): void {
   const cancelDeadline = wiring.clock.after(wiring.limits.handshakeMs, () =>
     connection.end('own', new TransportFault('SILENT', 'No statement was received in time.'))

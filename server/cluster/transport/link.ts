@@ -96,7 +96,6 @@ export class Link {
     }
   }
 
-  /** The size of the queue. */
   get waitingBytes(): number {
     return this.#queuedBytes + (this.#connection?.waitingBytes ?? 0)
   }

@@ -72,7 +72,6 @@ const kindsByNumber = new Map(
   Object.entries(kindNumbers).map(([kind, number]) => [number, kind as RaftMessage['kind']])
 )
 
-/** Returns the kind of the Raft message in a frame of this kind. */
 export const messageKindOf = (frameKind: number): RaftMessage['kind'] | undefined => kindsByNumber.get(frameKind)
 
 const peerChangeKinds = ['voter', 'learner', 'remove', 'update'] as const

@@ -75,7 +75,6 @@ export class SnapshotReceiver {
   }
 }
 
-/** Buffers the received chunks until the consumer takes them. */
 class ChunkQueue implements AsyncIterable<Buffer> {
   readonly #connection: Connection
   readonly #bytesMax: number

@@ -21,7 +21,6 @@ import type { Wiring } from './wiring.ts'
 
 export type SnapshotSource = AsyncIterable<Uint8Array>
 
-/** An open connection to a peer. */
 interface Opened {
   readonly connection: Connection
   /** Rejects when the connection ends. */

@@ -60,7 +60,6 @@ export interface TransportEvents {
   readonly onLost?: ((peer: NodeId) => void) | undefined
   /** A member has connected, and has stated its addresses. */
   readonly onAddresses?: ((peer: MemberInfo) => void) | undefined
-  /** The introduction of this node in a handshake. */
   readonly introductionFor?: ((recipient: NodeId) => string | undefined) | undefined
   /** Why an authenticated node with this introduction must not use the channels of members, if so. */
   readonly objectionTo?: ((peer: Identity, introduction: string | undefined) => string | undefined) | undefined
@@ -177,7 +176,6 @@ export class Transport {
     return transport
   }
 
-  /** The address on which the transport listens. */
   get address(): Address {
     return this.#address
   }

@@ -13,7 +13,6 @@ export interface Commands {
 
 export const isAllowing = (rule: string): boolean => rule.startsWith('+')
 
-/** The role that a rule names, if any. */
 export const roleIn = (rule: string): Role | undefined =>
   roles.find((role) => role !== 'none' && rule.slice(1) === `@${role}`)
 

@@ -348,7 +348,6 @@ export class Users {
   }
 }
 
-/** The error reply to a failed login. */
 export function loginFault(login: Exclude<Login, { readonly identity: Identity }>): Reply {
   switch (login.fault) {
     case 'wrong':

@@ -2,7 +2,6 @@
 import type { Reply } from '../../base/protocol/reply.ts'
 import type { Script } from './cache.ts'
 
-/** A version of RESP. */
 export type Version = 2 | 3
 
 export type HostRequest =

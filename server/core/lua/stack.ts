@@ -22,7 +22,6 @@ export const types = { nil: 0, boolean: 1, null: 2, number: 3, string: 4, table:
 export const isTable = (value: Value): value is Reference => typeof value === 'object' && value?.type === 'table'
 
 export interface Stack {
-  /** The number of arguments. */
   readonly count: number
   /** True if the caller is known to use no result. */
   readonly dropsResults?: boolean

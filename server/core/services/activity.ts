@@ -29,7 +29,6 @@ export class Activity {
   readonly expiries: Expiries
   readonly notifications: Notifications
   readonly fieldExpiry: FieldExpiry
-  /** Whether CLIENT REPLY OFF is accepted. */
   allowsReplyOff = true
   /** They decide what OBJECT ENCODING reports. */
   thresholds: Thresholds = defaultThresholds

@@ -27,7 +27,6 @@ interface Client {
   readonly link: { readonly address: string }
 }
 
-/** The wait of one client. */
 export interface ClientWait {
   readonly hasTimeout: boolean
   /** Returns false if it is too late, because the client is being served. */

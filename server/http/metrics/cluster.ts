@@ -7,7 +7,6 @@ import { type ClusterView, lagOf, leaderOf, type MemberRole, memberOf, ownOf } f
 import type { RelayCounts } from '../../core/services/pubsub/broker.ts'
 import type { Exposition, Sample } from './exposition.ts'
 
-/** The sources of the cluster metrics. */
 export interface ClusterFigures {
   readonly view: ClusterView
   readonly shards?: Pick<ShardsView, 'figures' | 'health' | 'map' | 'ownId'> | undefined

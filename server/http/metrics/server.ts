@@ -3,10 +3,8 @@
 import type { ClusterFigures } from './cluster.ts'
 import type { Exposition, Histogram } from './exposition.ts'
 
-/** The sources of the server metrics. */
 export interface ServerFigures {
   readonly activeConnections: number
-  /** The connections that wait in a blocking command. */
   readonly blockedConnections?: number
   readonly isStopping: boolean
   readonly hasOpenImport?: boolean

@@ -27,7 +27,6 @@ export interface Stretch {
   readonly end: number
 }
 
-/** A page that was read or changed. */
 interface OpenPage {
   bytes: Buffer
   readonly isStored: boolean

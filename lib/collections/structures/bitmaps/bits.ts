@@ -22,7 +22,6 @@ function onesIn(bytes: Buffer): number {
   return count
 }
 
-/** The number of ones in a range. */
 export function* countOnes(bitmap: Bitmap, start: number, end: number): Steps<number> {
   let count = 0
   yield* bitmap.visit(byteOf(start), bytesFor(end), ({ at, bytes }) => {
@@ -59,7 +58,6 @@ export interface Field {
   readonly isSigned: boolean
 }
 
-/** The length in bytes of a string that ends with the field. */
 export const lengthFor = ({ position, bits }: Field): number => bytesFor(position + bits)
 
 /** The bytes that the field touches, as one number. */

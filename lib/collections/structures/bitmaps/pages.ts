@@ -43,7 +43,6 @@ export function pagedHead(id: Uint8Array, length: number, pages: number): Buffer
 export const allBitmapPagesOf = (head: Buffer): Required<Range> =>
   subEntriesOfKind(idOf(head) as Buffer, subEntryKinds.page)
 
-/** The keys of the pages that have the bytes from `start` up to `end`. */
 export const bitmapPagesBetween = (id: Uint8Array, start: number, end: number): Required<Range> => ({
   gte: pageKey(id, Math.floor(start / bitmapPageBytes)),
   lt: pageKey(id, Math.ceil(end / bitmapPageBytes))

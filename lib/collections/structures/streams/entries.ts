@@ -41,7 +41,6 @@ export function entryOfItem(item: Buffer): StreamEntry | undefined {
   return { id: new SlabBuffer(buffer, byteOffset, streamIdBytes), fields }
 }
 
-/** The position before or after an id. */
 export class IdPosition implements Probe {
   readonly #id: StreamId
   readonly #orderOfEqual: number

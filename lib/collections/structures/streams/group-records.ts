@@ -59,7 +59,6 @@ export function shapeOf({ key, value }: StoredRecord): RecordShape | undefined {
 }
 
 export interface GroupPosition {
-  /** The id of the last entry that was delivered. */
   readonly lastId: StreamId
   /** How many of all entries that were ever added come up to that one; undefined if it is unknown. */
   readonly entriesRead: bigint | undefined
@@ -116,7 +115,6 @@ export interface Pending {
   readonly deliveries: bigint
 }
 
-/** A pending entry without its consumer. */
 export type Delivered = Omit<Pending, 'consumer'>
 
 const deliveriesAt = numberBytes + 8

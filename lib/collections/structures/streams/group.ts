@@ -203,7 +203,6 @@ export class StoredGroup implements GroupRecord {
     return count
   }
 
-  /** The name of the consumer that has a pending entry. */
   ownerOf({ consumer }: Pending): Buffer {
     const known = this.#names?.get(consumer)
     if (known !== undefined) return known

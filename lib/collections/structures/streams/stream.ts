@@ -43,7 +43,6 @@ export interface StreamHistory {
   readonly entriesAdded: bigint
 }
 
-/** The two trees in the content of a head. */
 export function treesOf({ content, size, nextPage }: BTreeState): { entries: BTreeState; records: BTreeState } {
   const bytes = content.length < rootsAt ? blank : content
   const end = Math.min(bytes.length, rootsAt + uint32At(bytes, recordBytesAt))

@@ -38,12 +38,10 @@ export class KnownSpaces<Space extends { readonly name: string }> {
     this.#unwritten.delete(name)
   }
 
-  /** The written spaces. */
   written(): Iterable<Space> {
     return this.#written.values()
   }
 
-  /** The written and unwritten spaces. */
   all(): Space[] {
     const unwritten = [...this.#unwritten.values()].flatMap((reference) => reference.deref() ?? [])
     return [...this.#written.values(), ...unwritten]

@@ -294,7 +294,6 @@ export class Spaces {
     return found
   }
 
-  /** The number of existing named spaces. */
   get count(): number {
     return this.#names.size
   }

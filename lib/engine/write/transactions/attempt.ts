@@ -73,12 +73,10 @@ export class Attempt implements TransactionReads {
     return pending
   }
 
-  /** The spaces that the attempt has used. */
   get spaces(): Iterable<KnownSpace> {
     return this.#pending.keys()
   }
 
-  /** The spaces that the attempt has written into. */
   writtenSpaces(): KnownSpace[] {
     return [...this.#pending.keys()].filter((space) => !this.pendingOf(space).isEmpty)
   }

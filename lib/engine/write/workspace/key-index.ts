@@ -25,7 +25,6 @@ const chunkRows = 1 << chunkShift
 const bucketsMin = 16
 
 export class KeyIndex {
-  /** The number of writes that were added. */
   count = 0
   readonly #writes: readonly unknown[]
   readonly #chunks = [allocateIntegers(fields * 2 * bucketsMin).fill(none)]

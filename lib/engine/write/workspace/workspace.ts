@@ -164,7 +164,6 @@ export class Workspace implements Source {
     }
   }
 
-  /** Whether one of the writes covers the key. */
   hasWriteOf(space: number, key: Uint8Array): boolean {
     return this.#set.find(this.#inSource(space), key) !== undefined
   }

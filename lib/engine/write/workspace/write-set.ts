@@ -93,7 +93,6 @@ export class WriteSet {
   #hasMerged = false
   /** `compact` has seen the writes below this position. */
   #compacted = 0
-  /** The positions of the deleted ranges. */
   #ranges: number[] = []
   /** The positions of the runs. */
   readonly #runs: number[] = []

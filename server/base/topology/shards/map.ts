@@ -36,7 +36,6 @@ export interface OwnedRange {
 }
 
 export interface ShardMap {
-  /** The id of the sharded cluster. */
   readonly id: string
   readonly shards: readonly Shard[]
   readonly removedIds: readonly string[]

@@ -19,7 +19,6 @@ export interface ShardOperation {
   readonly serial: number
   /** `migrate` stands for CLUSTER MIGRATESLOTS. */
   readonly kind: 'rebalance' | 'remove' | 'migrate'
-  /** The shard that is removed. */
   readonly shard?: { readonly id: string; readonly name: string } | undefined
   readonly state: 'running' | 'cancelling' | 'done' | 'cancelled'
   readonly moves: readonly PlannedMove[]

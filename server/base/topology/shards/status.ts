@@ -34,7 +34,6 @@ export interface MoveStatus extends PlannedMove {
   readonly state: 'waiting' | 'moving' | 'cleaning' | 'done' | 'cancelled'
   /** An estimate for the copy and the cleanup together, from 0 to 1. */
   readonly share: number
-  /** The number of aborted attempts. */
   readonly aborts: number
   /** Why the move does not advance, or why its last attempt was aborted. */
   readonly obstacle?: string | undefined
@@ -83,7 +82,6 @@ export interface ControlFigures {
   readonly isEtcdAvailable: boolean
   readonly hasController: boolean
   readonly isController: boolean
-  /** The operation in progress. */
   readonly operation: ShardOperation | undefined
 }
 

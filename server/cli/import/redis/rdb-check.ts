@@ -214,7 +214,6 @@ const smallBytesMax = 2 ** 25
 /** Further reasons and databases are not named. */
 const namedMax = 20
 
-/** What the check has seen. */
 export class Findings {
   readonly refusedTypes = new Set<number>()
   readonly #options: RdbOptions

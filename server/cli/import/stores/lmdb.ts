@@ -184,7 +184,6 @@ interface Header {
   readonly isEncrypted: boolean
   /** Whether the file ends before the root of the main database. The package would crash. */
   readonly isCutOff: boolean
-  /** The flags of the main database. */
   readonly flags: number
 }
 

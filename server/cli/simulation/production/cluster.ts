@@ -146,7 +146,6 @@ export class ProductionCluster {
     return leader
   }
 
-  /** The highest index that a node has applied. */
   get appliedLast(): LogIndex {
     return this.#appliedLast
   }

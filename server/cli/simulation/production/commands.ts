@@ -12,12 +12,10 @@ const recordKey = 'register 3'
 
 const isRecord = ({ key }: Command): boolean => key === recordKey
 
-/** The key of the receipt of a command. */
 export const receiptOf = ({ client, serial }: Command): string => `receipt ${client} ${serial}`
 
 export const isReceipt = (key: string): boolean => key.startsWith('receipt ')
 
-/** The content of a receipt. */
 export interface Receipt {
   readonly key: string
   readonly call: Call
@@ -104,7 +102,6 @@ async function performOnRecord({ records }: Store, { key, call }: Command): Prom
   return { value: (found?.[1] as number | undefined) ?? null }
 }
 
-/** Whether a command with this reply has written a receipt. */
 export function leavesReceipt(command: Command, { value }: Reply): boolean {
   const { kind } = command.call
   return !isRecord(command) && kind !== 'get' && (kind !== 'swap' || value === 1)

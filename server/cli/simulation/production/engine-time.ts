@@ -28,7 +28,6 @@ export class EngineTime {
     Object.assign(timers, { monotonicMs, after: this.after })
   }
 
-  /** The time of the scheduler. */
   get nowMs(): number {
     return this.#scheduler.nowMs
   }

@@ -127,7 +127,6 @@ export class Host {
     this.#setFault(fault)
   }
 
-  /** Ends the disk fault. */
   heal(): void {
     this.#fault = undefined
     this.#setFault(undefined)

@@ -16,7 +16,6 @@ import type { RequestWords } from '../transactions.ts'
 import type { PeersContext } from './peers.ts'
 import type { NodeSettings } from './settings.ts'
 
-/** The parts of a process that belong to a shard. */
 export interface ShardParts extends Pick<ServedShards, 'map' | 'calls' | 'start' | 'publish'> {
   close(): void
 }

@@ -12,7 +12,6 @@ export interface DiskSettings {
   /** Minimum and maximum time between two executions of jobs. */
   readonly msMin: number
   readonly msMax: number
-  /** Maximum number of tasks per execution. */
   readonly tasksMax: number
   /** Whether jobs run in the order in which they were requested, regardless of their lane. */
   readonly isOrdered: boolean
@@ -33,7 +32,6 @@ export interface NodeSettings {
   readonly layout: Pick<MemberOptions, 'compression' | 'largeValueBytes'>
   /** Number of applied entries that stay in the log. A follower that lacks more needs a snapshot. */
   readonly keepEntries: number
-  /** Maximum padding of a write, in bytes. */
   readonly paddingBytesMax: number
   /** Every n-th change of a client comes with many others, so that the store proposes them at once. */
   readonly bulkEvery: number

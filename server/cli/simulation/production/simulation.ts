@@ -89,7 +89,6 @@ const searchStepsMax = 100_000
 const joinUnderLoadMsMax = 29_000
 /** Under many writes, the events of a phase would be used up before that time. */
 const joinUnderLoadEventsMax = 170_000
-// Share of the steps in which faults happen.
 const faultyShare = 0.7
 
 export function productionClassOf(seed: number, name?: string): ProductionClass {

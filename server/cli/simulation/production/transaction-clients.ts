@@ -51,7 +51,6 @@ export class TransactionClients<Connection extends { close(): void }> {
     this.#working--
   }
 
-  /** Reads every object once. */
   readAll(): void {
     const { objectCount } = this.workload
     let object = 0

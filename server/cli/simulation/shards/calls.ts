@@ -45,7 +45,6 @@ export class CallNetwork {
   readonly #open = new Map<Respond, ProductionNode>()
   readonly #sent: Request[] = []
   readonly #delayMsMax: number
-  /** The probability of each kind of mishap. */
   #mishapPercent: number
 
   constructor(context: CallsContext) {
@@ -54,7 +53,6 @@ export class CallNetwork {
     this.#mishapPercent = context.random.oneOf([0, 1, 3, 6])
   }
 
-  /** The calls of the present process of a node. */
   callsOf(from: string, node: ProductionNode, clock: Clock): ShardCalls {
     const handlers = new Map<string, Handler>()
     const { store } = node

@@ -43,7 +43,6 @@ export class Controller {
     if (order !== undefined) this.#cluster.order(order.sourceId, (moves) => moves.begin(order))
   }
 
-  /** Cancels the move in which a shard takes part. */
   cancel(shardId: string): void {
     const moves = this.#cluster.owners.running.map(({ move }) => move)
     const move = moves.find(({ sourceId, targetId }) => shardId === sourceId || shardId === targetId)

@@ -50,7 +50,6 @@ export type WorkloadName =
 export interface ShardClass {
   readonly name: string
   readonly weights: Weights<ShardFaultKind>
-  /** The number of clients of each workload. */
   readonly clients: Readonly<Partial<Record<WorkloadName, number>>>
   /** The wall clocks of each group differ from the true time by up to this much. */
   readonly skewMsMax?: number

@@ -161,7 +161,6 @@ export class MemberWaits {
     }
   }
 
-  /** Closes the connections that still wait. */
   close(): void {
     this.#isClosed = true
     this.link.close()

@@ -32,7 +32,6 @@ export interface Plan {
   readonly round: number
   /** In ascending order of names. */
   readonly members: readonly MemberInfo[]
-  /** The node that campaigns first. */
   readonly firstCampaigner: NodeId
   /** The node whose data the others receive; 0 if there is none. */
   readonly dataHolder: NodeId

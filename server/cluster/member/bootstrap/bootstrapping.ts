@@ -90,7 +90,6 @@ export class Bootstrapping {
     throw new Error(outcome.sentence)
   }
 
-  /** Aborts the bootstrap. */
   stop(): void {
     this.#fail(new TransportFault('CLOSED', 'The bootstrap was stopped.'))
   }

@@ -62,7 +62,6 @@ export class MemberLog implements LogStorage {
   #applying: Promise<void> = Promise.resolve()
   /** True if a write must become durable and no sync that covers it has started. */
   #isUnsynced = false
-  /** The last sync. */
   #synced: Promise<void> = Promise.resolve()
   /** The core's latest hard state. The log may contain one with a lower commit index. */
   #latestState: HardState
@@ -280,7 +279,6 @@ function storedMembershipOf({ membership }: FlushedState): StoredMembership {
   return (membership as StoredMembership | undefined) ?? { membership: emptyMembership }
 }
 
-// Splits the entries after each membership entry.
 function splitAtMemberships(entries: readonly Entry[]): (readonly Entry[])[] {
   const batches: (readonly Entry[])[] = []
   let from = 0

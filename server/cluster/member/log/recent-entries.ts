@@ -44,7 +44,6 @@ export class RecentEntries {
     this.#shrink()
   }
 
-  /** Reports that the entries up to `index` are applied. */
   applied(index: LogIndex): void {
     if (this.#long === undefined || this.#long.index > index) return
     this.#bytes += entryBytes(this.#long)

@@ -35,7 +35,6 @@ export interface ContactsContext extends Pick<Peers, 'saved' | 'savedHistory' | 
   /** The member list of the last applied entry. */
   readonly applied: MemberList
   readonly hasLeader: () => boolean
-  /** Whether this process has known a leader. */
   readonly hasHadLeader: () => boolean
   /** @see Introductions.objectionTo */
   readonly objectionTo: (peer: Identity, introduction: string | undefined) => string | undefined

@@ -78,7 +78,6 @@ export class Join {
     })
   }
 
-  /** Answers a statement of the bootstrap. */
   readonly answer: OnStatement = (statement, peer) => {
     if (this.#bootstrapping === undefined) throw badBytes('this node takes no part in a bootstrap')
     return this.#bootstrapping.answer(statement, peer)

@@ -59,7 +59,6 @@ export function storedOf(
   return { membership, details: members, roster: rest }
 }
 
-/** Returns the stored membership after an entry. */
 export function storedAfter(stored: StoredMembership, { index, change }: MembershipEntry): StoredMembership {
   const result = changeMembership(stored.membership, change)
   invariant(result.fault === undefined, `the membership entry ${index} cannot be applied`)
@@ -96,7 +95,6 @@ export function isMemberList(value: unknown): value is MemberList {
   )
 }
 
-/** Returns the member list with the addresses that `present` has for its members. */
 export function withAddresses(memberList: MemberList, present: readonly MemberInfo[]): MemberList {
   const members = memberList.members.map((member) => ({
     ...member,

@@ -15,7 +15,6 @@ export class LeaseClock {
     this.#toldMs = nowMs()
   }
 
-  /** Counts one tick. */
   tick(): void {
     this.#toldMs = Math.min(this.#toldMs + this.#tickMs, this.#nowMs())
   }

@@ -62,7 +62,6 @@ const applyTimeoutMs = 10_000
 
 export class ReadIndex {
   readonly #context: ReadIndexContext
-  /** Reads that wait for the next request. */
   #next: Waiting[] = []
   #asked: Asked | undefined
   #closed: Error | undefined

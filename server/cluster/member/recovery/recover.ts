@@ -20,7 +20,6 @@ export interface RecoverOptions {
   readonly others: readonly string[]
   /** The names of members that are lost although something accepts connections at their address. */
   readonly lost: readonly string[]
-  /** The id of the new cluster. */
   readonly clusterId: string
   readonly isDryRun: boolean
   readonly user: string

@@ -45,7 +45,6 @@ export interface LeaderWritesContext {
   readonly disks: DiskSpace
   readonly observers: Iterable<WriteObserver>
   readonly nowMs: () => number
-  /** The last applied entry. */
   readonly applied: LogIndex
   /** Calls back at the end of this turn of the event loop. */
   readonly atEnd: (call: () => void) => void
@@ -105,7 +104,6 @@ export class LeaderWrites {
     return this.#whenReady(() => this.#queue.putZeroCopy(puts))
   }
 
-  /** Writes to the system space. */
   writeSystem(write: Write): Promise<void> {
     return this.#whenReady(async () => {
       await this.#proposals.wait(this.#append((batch) => addWrite(batch, systemSpace, write)))
@@ -128,7 +126,6 @@ export class LeaderWrites {
     } else this.#proposed = 0
   }
 
-  /** Answers the writes among these applied entries. */
   entriesApplied(entries: readonly RaftEntry[]): void {
     this.#proposals.applied(entries)
   }

@@ -25,7 +25,6 @@ export const callNames = {
 
 type Identity = Pick<Move, 'id' | 'sourceId' | 'epoch' | 'startedAt'>
 
-/** Identifies a move in a call. */
 export interface MoveName extends Identity {
   /** The first slot of the move. Its epoch tells the outcome if the target has forgotten the move. */
   readonly slot: number

@@ -94,7 +94,6 @@ export class Moves implements MoveControl {
     this.#task?.end()
   }
 
-  /** Registers the handler of a call from another shard. */
   #handle(callName: string, handler: (name: MoveName, message: ShardMessage) => Promise<Fields>): void {
     this.#context.calls.handle(callName, async (message, fromShardId) => {
       if (this.#isClosed) throw new Error('This member is stopping.')

@@ -37,7 +37,6 @@ export class ArgumentReader {
     return this.#at >= this.#args.length
   }
 
-  /** The argument that was read last. */
   get last(): Buffer {
     return argument(this.#args, this.#at - 1)
   }
@@ -51,7 +50,6 @@ export class ArgumentReader {
     return argument(this.#args, this.skip(expected))
   }
 
-  /** Reads `count` arguments. */
   list(count: number): Buffer[] {
     if (count > this.left) this.#onMissing(this)
     this.#at += count

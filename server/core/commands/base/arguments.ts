@@ -34,7 +34,6 @@ export function signedAt(args: Arguments, index: number): number {
   return integerAt(args, index)
 }
 
-/** Whether the word is the second of two. */
 export function isSecondOf(words: readonly [string, string], bytes: Buffer): boolean {
   const index = words.indexOf(wordOf(bytes))
   return index < 0 ? refuse(syntaxError) : index === 1

@@ -21,7 +21,6 @@ function timeoutOf(bytes: Buffer): number | string {
 
 const secondsOf = (ms: number): Buffer => Buffer.from(Number.isFinite(ms) ? String(Math.max(1, ms) / 1_000) : '0')
 
-/** A pop with parsed arguments. */
 export interface Pop {
   readonly keys: readonly Buffer[]
   /** Pops from the first of the keys that has an element. Replies with nil if none has. */

@@ -28,7 +28,6 @@ import type { Reads, Store, StoreStatus } from '../../store/store.ts'
 /** The connection over which a caller is reached. */
 export interface Link {
   readonly language: 'line' | 'resp'
-  /** The version of RESP. */
   version: 2 | 3
   /** With the port; empty if the caller has no connection to this server. */
   readonly address: string
@@ -93,7 +92,6 @@ export class Caller implements Subscriber, ObservedClient {
   isNoTouch = false
   /** The client used a command of Redis Cluster, so it understands MOVED redirects. */
   isClusterClient = false
-  /** The client used the command SENTINEL. */
   isSentinelClient = false
   /** Set by READONLY: reads may return the possibly stale data of this member, if the configuration allows that. */
   readsLocally = false
@@ -278,7 +276,6 @@ export interface ServerView {
   engineStats(): Stats | undefined
 }
 
-/** Forwards writes to the leader. */
 export interface Forwarding {
   /** Whether this member does not lead, and forwards the writes of such a connection. */
   isNeededFor(caller: Caller): boolean

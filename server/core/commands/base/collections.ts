@@ -156,7 +156,6 @@ export function* store(db: Keyspace, result: Collection<unknown>, event: string)
   return integerReply(result.size)
 }
 
-/** Opens the collections of many keys. */
 export function* openAll<Kind extends AnyCollection>(
   db: Keyspace,
   keys: readonly Buffer[],

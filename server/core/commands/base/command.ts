@@ -73,7 +73,6 @@ export interface Part<Row extends Ranked = Ranked, Summary = unknown> {
 export interface ResolvedCommand extends Command, Pick<ObservedCommand, 'touchedKeys'> {
   readonly subcommands?: ReadonlyMap<string, ResolvedCommand>
   readonly kind: RequestKind
-  /** It has the flag `write`. */
   readonly isWrite: boolean
   /** Undefined if scripts may not call it. */
   readonly runInScript: Command['run']

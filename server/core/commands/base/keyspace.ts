@@ -224,7 +224,6 @@ function* countInSlices(...[db, keys, holds]: Parameters<typeof countEach>): Ste
 }
 
 export interface Walk extends PageRange {
-  /** The maximum number of entries. */
   readonly limit?: number
 }
 

@@ -68,7 +68,6 @@ const getbit: Command = {
   }
 }
 
-/** The number of bits in the unit that the argument names. */
 const unitAt = (args: Arguments, index: number): number =>
   index < args.length && isSecondOf(['BYTE', 'BIT'], argument(args, index)) ? 1 : 8
 

@@ -90,7 +90,6 @@ export function* readDocument({ db, key, meter }: Call): Steps<JsonDocument | un
   return entry && (yield* documentIn(entry.value, meter))
 }
 
-/** The entry of a key that the command is going to write. */
 export function entryToChange({ db, key }: Call): Steps<Entry | undefined> {
   db.collections.expectWrites?.()
   return fetched(db.collections, () => db.get(key))

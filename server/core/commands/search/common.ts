@@ -103,7 +103,6 @@ export function readInteger(reader: ArgumentReader, min: number, max: number): n
   return number >= min && number <= max ? number : badArguments(reader, `Expected a whole number from ${min} to ${max}`)
 }
 
-/** Reads a count, and so many arguments. */
 export const readList = (reader: ArgumentReader, countMax: number = searchLimits.listItems): Buffer[] =>
   reader.list(readInteger(reader, 0, countMax))
 

@@ -61,7 +61,6 @@ function readNumber(reader: ArgumentReader): number {
   return Number.isFinite(number) ? number : badArguments(reader, 'Expected a number')
 }
 
-/** Parses the arguments of FT.CREATE. */
 function schemaIn(args: Arguments): Schema {
   if (args.reduce((sum, { length }) => sum + length, 0) > searchLimits.schemaBytes)
     fail(`The schema has more than ${searchLimits.schemaBytes} bytes`)

@@ -22,7 +22,6 @@ const integers = new Set([
   ...['seconds', 'milliseconds', 'n', 'limit', 'entries', 'bytes', 'id']
 ])
 
-/** Parses a usage text. */
 export function argumentsOf(usage: string): DocsArgument[] {
   const words = usage.match(/\.\.\.|[[\]()|]|[^\s[\]()|]+/g) ?? []
   return new Parser(words).sequence()

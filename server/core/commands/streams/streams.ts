@@ -30,7 +30,6 @@ import type { Keyspace, Steps } from '../base/keyspace.ts'
 
 export const invalidId = 'Invalid stream ID specified as stream command argument'
 
-/** The text of an argument that may be an id. */
 export const idTextOf = (bytes: Buffer): string => (bytes.length > idTextMax ? '' : bytes.toString('latin1'))
 
 /** Whether the argument is this single character. */

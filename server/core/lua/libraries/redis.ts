@@ -6,7 +6,6 @@ import type { Host, Version } from '../host.ts'
 import { pushReply, withoutLineEnd } from '../replies.ts'
 import { type Library, type Slot, type Stack, type Tag, types } from '../stack.ts'
 
-/** Makes the words of a call. */
 export interface WordReader {
   /** Undefined if the slot holds neither a string nor a number. */
   at(stack: Stack, slot: Slot): Buffer | undefined

@@ -177,7 +177,6 @@ export class Notifications implements Observer {
     }
   }
 
-  /** Publishes an event to the subscribers of this server. */
   #publish(event: KeyEvent): void {
     if (!this.#flags.includes(classOf(event.name))) return
     const { name, database, key } = event

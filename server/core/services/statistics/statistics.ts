@@ -28,7 +28,6 @@ export interface Tally {
   readonly durations: Uint32Array
 }
 
-/** Counters of the whole server. */
 interface Counts {
   connectionsReceived: number
   /** Connections refused because of the connection limit. */

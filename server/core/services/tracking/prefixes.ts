@@ -16,7 +16,6 @@ function rankOf(prefixes: readonly string[], text: string): number {
   return low
 }
 
-/** The prefixes with which the key begins. */
 export function matchingPrefixes(prefixes: readonly string[], key: string): string[] {
   const last = prefixes[rankOf(prefixes, key) - 1]
   const found = prefixes[0] === '' ? [''] : []

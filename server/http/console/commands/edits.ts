@@ -224,7 +224,6 @@ const keyEdits: Readonly<Record<string, Edit>> = {
 
 const editsOf = (type: KeyType): Readonly<Record<string, Edit>> => ({ ...keyEdits, ...editsByType[type] })
 
-/** The names of the edits that a user may make to a key of this type. */
 export const allowedEdits = (type: KeyType, mayRun: (command: string) => boolean): string[] =>
   Object.entries(editsOf(type)).flatMap(([name, { command }]) => (mayRun(command) ? [name] : []))
 

@@ -44,7 +44,6 @@ export class ReplayOutcome {
     }
   }
 
-  /** Adds the keys and libraries to the findings. */
   async check(findings: Findings): Promise<void> {
     for (const code of this.#scratch.libraries) findings.addLibrary(code.length)
     const mayRefuse = this.#scratch.hasMarks || this.#replay.hasLongKeys || this.#prefix.length > 0

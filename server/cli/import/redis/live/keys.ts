@@ -9,7 +9,6 @@ const triedDatabasesMax = 1_024
 const recentBytesMax = 8 * 2 ** 20
 const recentKeyOverheadBytes = 64
 
-/** The number of keys in each database that has some. */
 export function keyCountsOf(info: Info): ReadonlyMap<number, number> {
   const databases = [...info].filter(([name]) => /^db\d{1,10}$/.test(name))
   const counts = databases.map(([name, value]) => [Number(name.slice(2)), Number(partOf(value, 'keys'))] as const)

@@ -13,7 +13,6 @@ import { SourceConnection, withoutControls } from './connection.ts'
 import { nodeAt, type Source } from './source.ts'
 import { retryMs, Waiting } from './waiting.ts'
 
-/** The fields of INFO. */
 export type Info = ReadonlyMap<string, string>
 
 export interface Node {
