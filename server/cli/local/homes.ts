@@ -5,8 +5,8 @@ import { join } from 'node:path'
 
 const isWindows = process.platform === 'win32'
 
-export const configHome = (env: NodeJS.ProcessEnv = process.env): string =>
-  env['XDG_CONFIG_HOME'] || (isWindows && env['APPDATA']) || join(homedir(), '.config')
+export const configHome = (): string =>
+  process.env['XDG_CONFIG_HOME'] || (isWindows && process.env['APPDATA']) || join(homedir(), '.config')
 
 export const stateHome = (env: NodeJS.ProcessEnv = process.env): string =>
   env['XDG_STATE_HOME'] || (isWindows && env['LOCALAPPDATA']) || join(homedir(), '.local', 'state')

@@ -17,7 +17,7 @@ export interface Shrunk<Outcome> {
   readonly runs: number
 }
 
-const runsMaxDefault = 300
+const runsMax = 300
 const stepsMin = 100
 
 /**
@@ -26,8 +26,7 @@ const stepsMin = 100
  */
 export async function shrink<Kind extends string, Outcome extends Shrinkable<Kind>>(
   outcome: Outcome,
-  run: (changed: { readonly plan: readonly Fault<Kind>[]; readonly steps: number }) => Outcome | Promise<Outcome>,
-  runsMax = runsMaxDefault
+  run: (changed: { readonly plan: readonly Fault<Kind>[]; readonly steps: number }) => Outcome | Promise<Outcome>
 ): Promise<Shrunk<Outcome>> {
   let smallest = outcome
   let runs = 0

@@ -18,11 +18,11 @@ const missingFields = 'missing FIELDS argument'
 const refuseUnknown = (word: Buffer): never => refuse(`unknown argument: ${shownText(word)}`)
 
 /** For a command without options. */
-function plainFieldsOf(args: Arguments, countName = 'numfields'): Arguments {
+function plainFieldsOf(args: Arguments): Arguments {
   if (wordOf(argument(args, 1)) !== 'FIELDS')
     refuse('Mandatory argument FIELDS is missing or not at the right position')
   const count = atLeast(1, args, 2, 'Number of fields must be a positive integer')
-  if (count !== args.length - 3) refuse(`The \`${countName}\` parameter must match the number of arguments`)
+  if (count !== args.length - 3) refuse('The `numfields` parameter must match the number of arguments')
   return args.slice(3)
 }
 

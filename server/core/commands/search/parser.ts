@@ -93,8 +93,8 @@ class Scanner {
     return fail(`${what} ${positionIn(this.text, at)}`)
   }
 
-  unsupported(what: string, reason: string, at: number = this.at): never {
-    return unsupported(`${what} ${positionIn(this.text, at)}`, reason)
+  unsupported(what: string, reason: string): never {
+    return unsupported(`${what} ${positionIn(this.text, this.at)}`, reason)
   }
 
   countTerms(count = 1): void {
