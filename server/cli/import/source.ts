@@ -27,7 +27,7 @@ export async function openFile(given: string, format: ImportFormat | undefined, 
   if (source.format === 'rdb' && source.bytes !== undefined)
     return (await import('./redis/rdb-file.ts')).openRdb(file, options)
   if (source.format === 'rdb')
-    return (await import('./redis/rdb-pipe.ts')).openRdbPipe(source.open(), { ...options, name: source.name })
+    return (await import('./redis/rdb-file.ts')).openRdbPipe(source.open(), { ...options, name: source.name })
   let stream: Readable | undefined
   return {
     name: source.name,

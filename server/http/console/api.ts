@@ -12,6 +12,7 @@
 //   action          needs the token of an administrator
 
 import type { IncomingMessage } from 'node:http'
+import type { CommandDescription } from '../../base/protocol/description.ts'
 import { canAccessKey, needs } from '../../core/auth/access.ts'
 import { roles } from '../../core/auth/categories.ts'
 import { hasRole } from '../../core/auth/command-rules.ts'
@@ -29,7 +30,6 @@ import { allowedEdits, creatableTypes, planOf } from './commands/edits.ts'
 import { listIndexes, runQuery } from './commands/queries.ts'
 import { Sessions } from './commands/sessions.ts'
 import { runEdit } from './commands/transaction.ts'
-import { usageOf } from './commands/usage.ts'
 import { dataCalls, readData } from './data/calls.ts'
 import { databaseOf, databasesOf, type KeySpaces } from './data/key-spaces.ts'
 import type { Read } from './data/reading.ts'
@@ -53,6 +53,12 @@ export interface ConsoleSources extends Policy {
 
 const needsTls =
   'A login needs TLS here. Open this page with https://, which works if the server has tls.cert and tls.key.'
+
+/** The name, the syntax of the arguments and the summary of each command and subcommand. */
+const usageOf = (commands: ReadonlyMap<string, CommandDescription>): string[][] =>
+  [...commands.values()]
+    .flatMap((command) => [command, ...(command.subcommands?.values() ?? [])])
+    .map(({ name, usage = '', summary }) => [name, usage, summary])
 
 export class ConsoleApi {
   readonly #sources: ConsoleSources

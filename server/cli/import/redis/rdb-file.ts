@@ -1,5 +1,5 @@
 // An RDB file as the input of an import. It is read twice: to check all of it, and then for its entries.
-import { basename } from 'node:path'
+import { basename, join } from 'node:path'
 import { atOnce, noBytes } from '../../../../lib/internal/base.ts'
 import { redisNameOf } from '../../../base/protocol/type-names.ts'
 import type { KeyRecord } from '../../../base/rdb/read-file.ts'
@@ -10,6 +10,7 @@ import { messageOf } from '../../../cli/terminal/exit.ts'
 import { type FileEntry, type FileLibrary, shown } from '../entry.ts'
 import type { Input } from '../input.ts'
 import { type Item, isEntry } from '../read.ts'
+import { Download, downloadDirectory } from './download.ts'
 import { OpenFile } from './open-file.ts'
 import { checkRdb, type RdbOptions, type RdbSummary, RdbWalk } from './rdb-check.ts'
 
@@ -36,6 +37,25 @@ export async function openRdb(path: string, options: RdbOptions): Promise<RdbFil
     file.close()
     throw error
   }
+}
+
+/** Copies stdin or a pipe to a temporary file, because an import reads it twice. */
+export async function openRdbPipe(pipe: AsyncIterable<Buffer>, options: RdbOptions): Promise<Input> {
+  const directory = downloadDirectory()
+  try {
+    const path = join(directory.path, 'dump.rdb')
+    await copy(pipe, path)
+    const file = await openRdb(path, options)
+    return { ...file, close: () => file.close().finally(directory.remove) }
+  } catch (error) {
+    directory.remove()
+    throw error
+  }
+}
+
+async function copy(pipe: AsyncIterable<Buffer>, path: string): Promise<void> {
+  using file = new Download(path)
+  for await (const chunk of pipe) file.append(chunk)
 }
 
 /** REQUIRES: `checkRdb` has passed. */
