@@ -9,6 +9,7 @@ const peersOf = (site: Site, ...numbers: number[]) =>
   numbers.map((n) => ({ addresses: [`127.0.0.1:${site.ports[n]}`] }))
 const membersAt = (site: Site, n: number) => site.node(n).view.members.map(({ id, port }) => [id, port])
 const retirementOf = async (site: Site, n: number) => (await NodeMetadata.read(site.directory(n)))?.state.retired
+const removedAt = async (site: Site, n: number) => (await NodeMetadata.read(site.directory(n)))?.state.known?.removed
 
 /** Writes a key, and waits until the running nodes know that all of them have it, and from which leader. */
 async function write(site: Site, key: string): Promise<void> {
@@ -113,6 +114,8 @@ test('a member that was removed after a restore stops no other, although its mem
   for (const n of [1, 2]) site.copy(n + 6, n)
   await site.startAll(1, 2)
   await site.remove(3)
+  // A member saves the removal in the background, and a stop does not wait for that.
+  for (const n of [1, 2]) await expect.poll(() => removedAt(site, n)).toHaveLength(1)
   await site.stop(1, 2)
   // A member without a leader asks all of its peers.
   await site.startAll(1, 3)
