@@ -66,8 +66,8 @@ test('a value is stored whole, and shown in the slow log, although the memory of
 
 const dist = new URL('../../../dist/server/', import.meta.url)
 const measuredServer = `
-  import { Server } from '${dist}server.js'
-  import { DatabaseStore } from '${dist}store/stand-alone.js'
+  import { Server } from '${dist}start/server.js'
+  import { DatabaseStore } from '${dist}core/store/stand-alone.js'
   const store = await DatabaseStore.open(process.argv[1])
   const server = await Server.listen({ store, port: 0, limits: { bulkBytesMax: 2 ** 29, requestBytesMax: 2 ** 30 } })
   const before = process.memoryUsage.rss()
