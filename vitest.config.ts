@@ -39,7 +39,8 @@ const tidy = 'test/tidy.test.ts'
 const setup = 'test/support/setup.ts'
 /** Most tests are too short to repay V8's work on other threads. The system tests run with its defaults. */
 const shortRunFlags = ['--no-turbo-inlining', '--no-flush-bytecode', '--single-threaded-gc', '--min-semi-space-size=16']
-const outsideTier = filesOutside(process.env['VARVE_TIER'])
+const tier = process.env['VARVE_TIER']
+const outsideTier = filesOutside(tier)
 const project = (name: string, include: string[], { exclude = [], ...options }: TestProjectOptions = {}) => ({
   extends: true as const,
   test: { name, include, exclude: [...exclude, ...outsideTier], setupFiles: [setup], ...options }
@@ -63,7 +64,8 @@ export default defineConfig({
     tags: [{ name: 'long', description: 'Only `npm run test:long` runs it.', skip: !isLong }],
     pool: 'forks',
     sequence: { setupFiles: 'list', sequencer: SlowFilesFirst },
-    maxWorkers: availableParallelism(),
+    // The system tests often wait for an election or a disk.
+    maxWorkers: availableParallelism() + (tier === 'system' ? 1 : 0),
     testTimeout: hangMs,
     hookTimeout: hangMs,
     expect: { poll: { timeout: 120_000 } },

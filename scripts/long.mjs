@@ -31,26 +31,22 @@ const longFiles = testFiles.filter(hasLongForm)
 /** The files and the programs that a word of the command line stands for. */
 function partOf(name) {
   if (Object.hasOwn(longParts, name))
-    return {
-      name,
-      files: longFiles.filter((path) => longPartOf(path) === name),
-      programs: longParts[name].programs ?? []
-    }
+    return { name, programs: [], ...longParts[name], files: longFiles.filter((path) => longPartOf(path) === name) }
   const files = longFiles.filter((path) => path.includes(name))
-  if (files.length > 0) return { name, files, programs: [] }
+  if (files.length > 0) return { name, programs: [], isTimed: true, files }
   console.error(
     `"${name}" is no part, and no long test has it in its path. "npm run test:long -- --list" prints the parts.`
   )
   process.exit(2)
 }
 
-function runPart({ name, files, programs }) {
+function runPart({ name, files, programs, isTimed }) {
   const started = new Date()
   console.log(`\n=== ${name}, seed ${seed}`)
   const env = { VARVE_SEED: String(seed) }
   const statuses = Object.fromEntries(programs.map((line) => [line, run(process.execPath, entriesOf(line), { env })]))
-  if (files.length > 0)
-    statuses.tests = run(process.execPath, ['scripts/test.mjs', ...files], { env: { ...env, VARVE_LONG: '1' } })
+  const tests = ['scripts/test.mjs', ...(isTimed ? ['--maxWorkers=1'] : []), ...files]
+  if (files.length > 0) statuses.tests = run(process.execPath, tests, { env: { ...env, VARVE_LONG: '1' } })
   const stepsWith = (passes) => Object.keys(statuses).filter((step) => passes(statuses[step]))
   const result = {
     name,

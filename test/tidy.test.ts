@@ -27,6 +27,17 @@ import { layerFaults } from './tidy/imports.ts'
 import { machineFaults } from './tidy/machine.ts'
 import { buildFaults, packageFaults } from './tidy/packaging.ts'
 import { longNativeFunctions, longTypescriptFunctions } from './tidy/sizes.ts'
+import {
+  entriesOf,
+  features,
+  hasLongForm,
+  isNamedBy,
+  longOnly,
+  longPartOf,
+  longParts,
+  testFiles,
+  tiers
+} from './tiers.mjs'
 
 const typescript = /^(lib|server|test|bench|examples)\/.*\.ts$/
 const file = (path: string, text: string): SourceFile => ({ path, text })
@@ -268,6 +279,30 @@ describe('documents', () => {
     expect(documentationFaults({ VARVE_CLOSED: 'closed' }, '### `VARVE_CLOSED`\n')).toHaveLength(1)
     expect(unknownCodes(file('lib/a.ts', `fail('VARVE_NEW')`), codes)).toHaveLength(1)
     expect(unknownCodes(file('lib/a.ts', `fail('VARVE_CLOSED', env['VARVE_SEED'])`), codes)).toEqual([])
+  })
+})
+
+describe('tiers of tests', () => {
+  test('every entry of test/tiers.mjs names a test', () => {
+    const lists = [
+      ...Object.values(features),
+      longOnly,
+      ...Object.values(longParts).flatMap((part) => part.tests ?? [])
+    ]
+    const names = (entry: string) => testFiles.some((path) => isNamedBy(entry, path))
+    expect(lists.flatMap(entriesOf).filter((entry) => !names(entry))).toEqual([])
+    expect(names('lib/gone')).toBe(false)
+  })
+
+  test('every file runs in CI or in a part of test:long, and every long form has a part', () => {
+    const inCi = Object.values(tiers).flat()
+    expect(inCi).toEqual([...new Set(inCi)])
+    expect(testFiles.filter((path) => !inCi.includes(path) && !hasLongForm(path))).toEqual([])
+    expect(testFiles.filter((path) => hasLongForm(path) && longPartOf(path) === undefined)).toEqual([])
+  })
+
+  test('CI runs every test of the releases', () => {
+    expect(tiers.system).toEqual(expect.arrayContaining(testFiles.filter((path) => path.includes('/released/'))))
   })
 })
 

@@ -42,17 +42,75 @@ export const features = {
 }
 
 /** Only `npm run test:long` runs these files, as it does the single tests that have the tag `long`. */
-export const longOnly = 'long/'
+export const longOnly = `long/
+  lib/backup/archive/clones
+  system/adapters/level-threads
+  system/cli/console system/cli/rescue system/cli/simulate system/cli/unix-socket
+  system/clients/bullmq-full-disk system/clients/failover system/clients/queue-workers system/clients/upstash-servers
+  system/cluster/changes system/cluster/cities system/cluster/collection-features system/cluster/drill
+  system/cluster/embedded system/cluster/indexes system/cluster/noise system/cluster/all-killed system/cluster/members
+  system/cluster/start system/cluster/transactions system/cluster/waits
+  system/deploy/backups system/deploy/deploy
+  system/library/cache-size system/library/campaigns/archive-healing system/library/campaigns/disk-full
+  system/library/campaigns/random-indexes system/library/open-close system/library/real-input
+  system/operations/archive system/operations/dashboard system/operations/shards
+  system/processes/commands
+  system/project/benchmarks system/project/examples system/project/published-types system/project/scripts
+  system/redis/dump system/redis/export system/redis/field-expiry system/redis/live
+  system/server/additions-like-redis system/server/collection-features system/server/console-overview
+  system/shards/clients system/shards/command-line system/shards/copies system/shards/index-clients
+  system/shards/indexes system/shards/local system/shards/socket system/shards/varve-client`
 
 /**
- * The parts of `npm run test:long`. Each takes at most 30 minutes on two cores. A file belongs to the first part that
- * names it. `programs` are scripts with their arguments.
+ * The parts of `npm run test:long`. Each may take 30 minutes on two cores. A file belongs to the first part that names
+ * it. `programs` are scripts with their arguments. With `isTimed`, the files run one at a time, because their long forms
+ * check durations.
+ *
+ * @type {Record<string, { tests?: string, programs?: string[], isTimed?: boolean }>}
  */
 export const longParts = {
   mutants: { tests: 'long/' },
+  'mixed-model': { tests: 'lib/campaigns/ system/library/metamorphic' },
   library: { tests: 'lib/ native-binding/' },
+  simulation: { tests: 'server/cli/simulation/ system/cluster/simulation' },
   server: { tests: 'server/' },
-  system: { tests: 'system/' }
+  'disk-faults': { tests: 'system/library/campaigns/faults system/library/campaigns/member-crashes' },
+  damage: { tests: 'system/library/campaigns/' },
+  processes: { tests: 'system/library/ system/processes/ system/adapters/' },
+  'shard-simulation': { tests: 'system/shards/simulation system/cluster/campaigns/' },
+  transactions: { tests: 'system/cluster/transactions system/cluster/changes system/cluster/indexes' },
+  'cluster-load': { tests: 'system/cluster/noise system/cluster/drill system/cluster/archive', isTimed: true },
+  'cluster-kills': {
+    tests: `system/cluster/all-killed system/cluster/kill system/cluster/stop system/cluster/power-cut
+      system/cluster/partition system/cluster/clients system/cluster/exactly-once system/cluster/waits`,
+    isTimed: true
+  },
+  cluster: { tests: 'system/cluster/' },
+  shards: { tests: 'system/shards/' },
+  differential: { tests: 'system/server/differential' },
+  clients: { tests: 'system/clients/ system/redis/ system/server/' },
+  operations: { tests: 'system/operations/' },
+  project: { tests: 'system/', programs: ['scripts/lint.mjs --only=units'] },
+  native: {
+    programs: [
+      'scripts/native-tests.mjs',
+      'scripts/native-tests.mjs --sanitize=address,undefined',
+      'scripts/native-tests.mjs --sanitize=thread'
+    ]
+  },
+  coverage: { programs: ['scripts/coverage.mjs'] },
+  package: {
+    programs: [
+      'scripts/runtimes.mjs',
+      'scripts/smoke.mjs --from-source',
+      'scripts/installs.mjs',
+      'scripts/bundlers.mjs'
+    ]
+  },
+  scripts: { programs: ['scripts/check-scripts.mjs'] },
+  deploy: { programs: ['scripts/check-deploy.mjs', 'scripts/deploy-drill.mjs'] },
+  // It needs `npm run prebuilds` first.
+  platforms: { programs: ['scripts/platforms.mjs', 'scripts/wine.mjs'] }
 }
 
 export const entriesOf = (list = '') => list.split(/\s+/).filter(Boolean)

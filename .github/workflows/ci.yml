@@ -41,6 +41,7 @@ jobs:
           node-version: ${{ matrix.node }}
       # What is not installed here is skipped by name; the job above may not skip.
       - run: CI=false npm test
+      - run: CI=false npm run test:unit
       - run: CI=false npm run test:system
 
   other-systems:
@@ -56,7 +57,7 @@ jobs:
         with:
           node-version: '24'
       # Tests of what only Linux has are skipped by name.
-      - run: CI=false npm test
+      - run: CI=false npm test && CI=false npm run test:unit
         shell: bash
 
   package:

@@ -1,38 +1,23 @@
-# `npm run test:long` in two jobs: random models, kills, power cuts, simulated clusters and mutants in their full length and
-# with a new seed; and coverage, the package with every package manager, bundler and runtime, and on emulated platforms.
-name: nightly
-
-on:
-  schedule:
-    - cron: '17 2 * * *'
-  workflow_dispatch:
-
-permissions:
-  contents: read
-
+# `npm run test:long` with a new seed, in one job for each of its parts.
 jobs:
-  long:
+  parts:
     runs-on: ubuntu-24.04
-    timeout-minutes: 350
-    container:
-      image: node:20-bookworm
-      options: --privileged
+    outputs:
+      names: ${{ steps.list.outputs.names }}
     steps:
       - uses: actions/checkout@v5
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: apt-get update -qq && sed 's/#.*//' scripts/debian-packages.txt | xargs apt-get install -y -qq --no-install-recommends
-      - run: npm run test:long -- .test.ts
-      - uses: actions/upload-artifact@v6
-        if: ${{ !cancelled() }}
-        with:
-          name: results
-          path: .setup/long
-          include-hidden-files: true
+      - id: list
+        run: echo "names=$(node scripts/long.mjs --list --json)" >>"$GITHUB_OUTPUT"
 
-  package:
+  long:
+    needs: parts
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
-    # Privileged for the sanitizers.
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.parts.outputs.names) }}
+    # Privileged for mounts, strace and the sanitizers.
     container:
       image: node:20-bookworm
       options: --privileged
@@ -47,6 +32,12 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: npm run build
-      - run: npm run prebuilds
-      - run: npm run test:long -- .mjs
+      - if: matrix.part == 'platforms'
+        run: npm run build && npm run prebuilds
+      - run: npm run test:long -- ${{ matrix.part }}
+      - uses: actions/upload-artifact@v6
+        if: ${{ !cancelled() }}
+        with:
+          name: results-${{ matrix.part }}
+          path: .setup/long
+          include-hidden-files: true

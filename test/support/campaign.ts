@@ -1,4 +1,4 @@
-// Campaigns: tests with a short form (`npm test`, `npm run test:system`) and a long form (`npm run test:long`, VARVE_LONG=1).
+// Campaigns: tests with a short form (in CI) and a long form (`npm run test:long`, VARVE_LONG=1).
 //
 //   const cycles = campaign('kill -9 loop', { short: 20, long: 1_000 })
 //   const seed = seedOf('model')                      // fixed in the short form, always printed

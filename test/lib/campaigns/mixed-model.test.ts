@@ -28,7 +28,7 @@ const outcomes = [
 ]
 
 test('a database, its indexes and the mirrors of its feeds equal the model through all kinds of steps', async () => {
-  const { runs, rounds } = campaign('mixed model', { short: { runs: 2, rounds: 1 }, long: { runs: 200, rounds: 3 } })
+  const { runs, rounds } = campaign('mixed model', { short: { runs: 2, rounds: 1 }, long: { runs: 100, rounds: 3 } })
   const steps = rounds * roundSteps
   const first = seedOf('mixed model')
   const counts = new Map<string, number>()

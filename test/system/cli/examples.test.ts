@@ -314,7 +314,7 @@ describe('the examples of --help', () => {
     }
   })
 
-  test('of serve start a server, as does every example configuration', async () => {
+  test('of serve start a server, as does every example configuration', { tags: 'long' }, async () => {
     const examples = ofHelp.filter(isServe).map((line) => line.replace(/\s+# .*$/, ''))
     expect(examples.length).toBeGreaterThanOrEqual(4)
     const lines = new Set([...examples, ...configurations.map((path) => `varve serve -f ${path}`)])

@@ -5,7 +5,6 @@ import * as bullmq6 from 'bullmq6'
 import { expect, test } from 'vitest'
 import { serve } from '../../../server/start/index.ts'
 import { connectTo } from '../../server/support/ask.ts'
-import { campaign } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { noiseBytes } from '../../support/layouts.ts'
 import { skipUnless } from '../../support/skip.ts'
@@ -16,7 +15,6 @@ const versions = { 5: bullmq5, 6: bullmq6 as unknown as typeof bullmq5 }
 const host = '127.0.0.1'
 const hourMs = 3_600_000
 const patiently = { timeout: 120_000, interval: 50 }
-const isLong = campaign('BullMQ on a full disk', { short: false, long: true })
 const onDisks = test.runIf(skipUnless('disk full on a disk of its own', hasFileSystems, fileSystemsNeed))
 const diskOf = (mounts: Mounts, id: number): string =>
   join(mounts.mount(`disk${id}`, '-t', 'tmpfs', '-o', 'size=48m', 'tmpfs'), 'data')
@@ -80,22 +78,20 @@ onDisks('a server with a full disk', async () => {
   await wayOut(5, port, 'MISCONF', () => useUpReserve(port))
 })
 
-if (isLong)
-  onDisks('a cluster with full disks', async () => {
-    using mounts = new Mounts()
-    await using cluster = await ClusterProcesses.start({ ...withoutElections, directoryOf: (id) => diskOf(mounts, id) })
-    const { port } = await cluster.leader()
-    await wayOut(6, port, 'MISCONF', () => useUpReserve(port))
-  })
+onDisks('a cluster with full disks', async () => {
+  using mounts = new Mounts()
+  await using cluster = await ClusterProcesses.start({ ...withoutElections, directoryOf: (id) => diskOf(mounts, id) })
+  const { port } = await cluster.leader()
+  await wayOut(6, port, 'MISCONF', () => useUpReserve(port))
+})
 
 test('a server above maxmemory', async () => {
   await using server = await serve({ path: scratch(), port: 0, config: { storage: { max_size: '4MiB' } } })
   await wayOut(6, server.port as number, 'OOM')
 })
 
-if (isLong)
-  test('a cluster above maxmemory, through a follower', async () => {
-    await using cluster = await ClusterProcesses.start(withoutElections)
-    for (const { port } of cluster.nodes) await (await connectTo({ port }))('CONFIG SET maxmemory 4mb')
-    await wayOut(5, cluster.nodes[(await cluster.leader()).id % 3]?.port as number, 'OOM')
-  })
+test('a cluster above maxmemory, through a follower', { tags: 'long' }, async () => {
+  await using cluster = await ClusterProcesses.start(withoutElections)
+  for (const { port } of cluster.nodes) await (await connectTo({ port }))('CONFIG SET maxmemory 4mb')
+  await wayOut(5, cluster.nodes[(await cluster.leader()).id % 3]?.port as number, 'OOM')
+})

@@ -178,8 +178,7 @@ async function overTcp(): Promise<ConnectionOptions> {
   return addressOf({ port: server.port as number })
 }
 
-// Both versions also use every feature over TCP in the test of a follower.
-const onServer = campaign<Version[]>('BullMQ on a server', { short: ['bullmq6'], long: allVersions })
+const onServer = campaign<Version[]>('BullMQ on servers', { short: ['bullmq6'], long: allVersions })
 
 describe.each([
   ...allVersions.map((version) => [version, 'in one process', inProcess] as const),
@@ -255,7 +254,7 @@ test.each(onServer)('%s: jobs survive a kill of the server', async (version) => 
   })
 })
 
-test.each(allVersions)(
+test.each(onServer)(
   '%s: a follower serves every feature, and its clients outlast a kill of the leader',
   async (version) => {
     const members = await cluster()
@@ -275,7 +274,7 @@ test.each(allVersions)(
   }
 )
 
-test.each(allVersions)('%s: clients of Sentinel follow the leader after a kill', async (version) => {
+test.each(onServer)('%s: clients of Sentinel follow the leader after a kill', { tags: 'long' }, async (version) => {
   const members = await cluster()
   await expectNoLoss(new Jobs(version, { sentinels: members.nodes.map(addressOf), name: 'varve' }), async () => {
     await members.kill(await members.leader())

@@ -147,7 +147,9 @@ test.runIf(seaweed.isThere())(
   }
 )
 
-test('the archive follows a server that becomes a cluster, loses a member, is recovered and stops', async () => {
+test('the archive follows a server that becomes a cluster, loses a member, is recovered and stops', {
+  tags: 'long'
+}, async () => {
   await using s3 = await startMockS3()
   const path = scratch()
   const db = await open(join(path, '2'), { archive: { url: urlOf(s3), ...accessTo(s3) } })

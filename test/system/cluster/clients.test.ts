@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { makeCertificates } from '../../server/support/certificates.ts'
 import { clients, Worker } from '../../server/support/programs.ts'
-import { campaign, isLong, report } from '../../support/campaign.ts'
+import { campaign, report } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
 import { hasCommand, skipUnless } from '../../support/skip.ts'
 import { commonContents } from './support/contents.ts'
@@ -70,10 +70,11 @@ describe('programs see no error while leaders are killed', () => {
 
   test('plain', () => run('plain', {}))
 
-  if (isLong) test('AUTH', () => run('AUTH', { login, yaml: auth }))
+  test('AUTH', { tags: 'long' }, () => run('AUTH', { login, yaml: auth }))
 
   test.runIf(skipUnless('openssl', hasCommand('openssl'), 'openssl makes the certificates; Debian has it as openssl'))(
     'AUTH and TLS',
+    { tags: 'long' },
     async () => {
       const { ca, first } = makeCertificates(scratch())
       const tls = { ca: readFileSync(ca.cert) }

@@ -66,6 +66,7 @@ test.runIf(skipUnless('disk full on a disk of its own', hasFileSystems, fileSyst
 
 test.runIf(skipUnless('disk full on a disk of its own', hasFileSystems, fileSystemsNeed))(
   'collections that have filled all disks can be emptied, and their space comes back',
+  { tags: 'long' },
   async () => {
     using mounts = new Mounts()
     // An election would make `ask` repeat a push or a pop that has been executed.

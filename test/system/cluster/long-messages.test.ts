@@ -12,7 +12,7 @@ function clientOf({ port }: Node): Redis {
   return client
 }
 
-test('a follower forwards long writes and pops, and the short writes of others go on', async () => {
+test('a follower forwards long writes and pops, and the short writes of others go on', { tags: 'long' }, async () => {
   await using cluster = await ClusterProcesses.start(withoutElectionsUnderLoad)
   const leader = await cluster.leader()
   const follower = cluster.nodes.find((node) => node !== leader) as Node

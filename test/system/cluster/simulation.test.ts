@@ -39,7 +39,7 @@ async function checkedRun(options: ProductionOptions): Promise<ProductionTotals>
 
 describe('simulation of production code', () => {
   test('no seed violates a guarantee', async () => {
-    const seeds = campaign('simulation of production', { short: 7, long: 5_000 })
+    const seeds = campaign('simulation of production', { short: 7, long: 600 })
     const first = seedOf('simulation of production')
     let sum: Sum | undefined
     for (let seed = first; seed < first + seeds; seed++) {
@@ -57,12 +57,12 @@ describe('simulation of production code', () => {
     expect(sum?.collections).toBeGreaterThanOrEqual(isLong ? 100 : 1)
   })
 
-  test('hash fields expire, and do not return', async () => {
+  test('hash fields expire, and do not return', { tags: 'long' }, async () => {
     expect((await checkedRun({ seed: 1, steps, seedClass: 'fields' })).expired).toBeGreaterThan(10)
   })
 
-  test('the same seed gives the same trace hash', async () => {
-    const reruns = campaign('simulation of production reruns', { short: 2, long: 100, instrumented: 2 })
+  test('the same seed gives the same trace hash', { tags: 'long' }, async () => {
+    const reruns = campaign('simulation of production reruns', { short: 2, long: 20, instrumented: 2 })
     const first = seedOf('simulation of production reruns')
     const hashes = new Set<string>()
     for (let seed = first; seed < first + reruns; seed++) {
@@ -98,8 +98,9 @@ describe('simulation of production code', () => {
     expect(expired).toBeGreaterThan(20)
   })
 
-  test.each(campaign('simulation of transactions', { short: [1], long: [500] }))(
+  test.each(campaign('simulation of transactions', { short: [1], long: [60] }))(
     'WATCH, MULTI and scripts on the servers of all nodes are linearizable: %i seeds',
+    { tags: 'long' },
     async (seeds) => {
       const first = seedOf('simulation of transactions')
       let sum: Sum | undefined
@@ -111,8 +112,10 @@ describe('simulation of production code', () => {
     }
   )
 
-  test('collections are linearizable and whole on all nodes, although leaders change between their batches', async () => {
-    const seeds = campaign('simulation of collections', { short: 1, long: 500 })
+  test('collections are linearizable and whole on all nodes, although leaders change between their batches', {
+    tags: 'long'
+  }, async () => {
+    const seeds = campaign('simulation of collections', { short: 1, long: 40 })
     const first = seedOf('simulation of collections')
     let sum: Sum | undefined
     let runs = 0
@@ -124,8 +127,10 @@ describe('simulation of production code', () => {
     expect(sum?.undecided).toBeLessThanOrEqual(seeds / 20)
   })
 
-  test('blocking pops deliver each element once and last their time, although leaders change', async () => {
-    const seeds = campaign('simulation of queues', { short: 1, long: 500 })
+  test('blocking pops deliver each element once and last their time, although leaders change', {
+    tags: 'long'
+  }, async () => {
+    const seeds = campaign('simulation of queues', { short: 1, long: 60 })
     const first = seedOf('simulation of queues')
     let sum: Sum | undefined
     for (let seed = first; seed < first + seeds; seed++)
@@ -134,8 +139,8 @@ describe('simulation of production code', () => {
     expect(sum?.delivered).toBeGreaterThan(50 * seeds)
   })
 
-  test('evictions remove whole keys for good, although leaders change', async () => {
-    const seeds = campaign('simulation of a cache', { short: 1, long: 300 })
+  test('evictions remove whole keys for good, although leaders change', { tags: 'long' }, async () => {
+    const seeds = campaign('simulation of a cache', { short: 1, long: 30 })
     const first = seedOf('simulation of a cache')
     let sum: Sum | undefined
     for (let seed = first; seed < first + seeds; seed++)

@@ -85,7 +85,7 @@ describe.runIf(skipUnless('promtool', hasCommand('promtool'), 'needs the Debian 
       expect(promtool('check', 'config', join(monitoring, 'prometheus.yml'))).toEqual({ status: 0, said: '' })
     })
 
-    test('the alerts come when they should', () => {
+    test('the alerts come when they should', { tags: 'long' }, () => {
       expect(promtool('test', 'rules', join(root, 'test', 'system', 'deploy', 'alerts.test.yml'))).toEqual({
         status: 0,
         said: ''

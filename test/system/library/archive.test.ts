@@ -39,7 +39,7 @@ describe.runIf(seaweed.isThere())('SeaweedFS', () => {
     return s3.close
   })
 
-  test('random moments match the recorded states', async () => {
+  test('random moments match the recorded states', { tags: 'long' }, async () => {
     const name = 'moments on SeaweedFS'
     const { steps, restores } = campaign(name, {
       short: { steps: 200, restores: 20 },

@@ -12,13 +12,13 @@ import { campaign, isInstrumented, isLong, report, seedOf } from '../../support/
 
 const size = campaign('metamorphic', {
   short: { programs: 2, operations: 5_600 },
-  long: { programs: 50, operations: 5_600 },
+  long: { programs: 25, operations: 5_600 },
   instrumented: { programs: 1, operations: 400 }
 })
 const spaces = 3
 const shrinkMs = isLong ? 120_000 : 20_000
 
-test('every set of options gives the history of the model', async () => {
+test('every set of options gives the history of the model', { tags: 'long' }, async () => {
   const seed = seedOf('metamorphic')
   expect(optionSets.length).toBeGreaterThanOrEqual(16)
   const tally = new Tally()

@@ -113,6 +113,7 @@ test.runIf(skipUnless('power cuts', hasPowerSwitch, powerSwitchNeeds))(what, asy
 
 test.runIf(skipUnless('power cuts of drives', hasDrives, drivesNeed)).each(diskKinds)(
   `${what} of a drive with %s`,
+  { tags: 'long' },
   async (kind) => {
     await using disk = await Drive.start(kind)
     await cutAgainAndAgain(`power cuts of drives with ${kind}`, disk)

@@ -28,6 +28,7 @@ test('under node:cluster, no acknowledged write is lost or doubled', async () =>
 
 test.runIf(skipUnless('Unix sockets', !isWindows, 'on Windows, PM2 has one daemon for all homes'))(
   'under PM2, no acknowledged write is lost or doubled',
+  { tags: 'long' },
   async () => {
     const program = join(fetchTools('pm2', ['pm2@6.0.14']), 'node_modules/pm2/bin/pm2')
     const [folder, home] = [scratch(), scratch()]

@@ -102,7 +102,7 @@ describe.each(products)('$name', (product) => {
 
   if (product !== redis7 && !isLong) return
 
-  test.runIf(product.isThere())('a Redis Cluster, with a failover and a move of a slot', async () => {
+  test.runIf(product.isThere())('a Redis Cluster, with a failover and a move of a slot', { tags: 'long' }, async () => {
     const buses = (await steadyPorts(3)).map(String)
     const start = (at: number) => startSource(product, '--cluster-enabled', 'yes', '--cluster-port', `${buses[at]}`)
     await using one = await start(0)
@@ -144,7 +144,9 @@ describe.each(products)('$name', (product) => {
 })
 
 describe.runIf(redis7.isThere())('Redis 7.0', () => {
-  test('a cluster gets each write once, while its leader, the import and the source are killed', async () => {
+  test('a cluster gets each write once, while its leader, the import and the source are killed', {
+    tags: 'long'
+  }, async () => {
     await using source = await startSource()
     await using replica = await startReplica(redis7, source)
     await using cluster = await ClusterProcesses.start(withoutElections)
@@ -175,6 +177,7 @@ describe.runIf(redis7.isThere())('Redis 7.0', () => {
 
   test.runIf(skipUnless(...needsEtcd))(
     'shards get a new copy after a move of slots, and resume from different offsets',
+    { tags: 'long' },
     async () => {
       await using source = await startSource()
       await using shards = await ShardProcesses.start({ groups: { a: 1, b: 1 } })

@@ -37,7 +37,7 @@ test('the server goes on, and such a document can be deleted', async () => {
   expect(await ask('VARVE.COUNT WHERE f = 1')).toBe('1')
 })
 
-test('an index stays right if only a larger heap can read some of its documents', async () => {
+test('an index stays right if only a larger heap can read some of its documents', { tags: 'long' }, async () => {
   const directory = scratch()
   async function withHeap(mib: number, work: (ask: (line: string) => Promise<string>) => Promise<void>) {
     const { port, child } = await startServerProcess(['--port', '0', '--data-dir', directory], {

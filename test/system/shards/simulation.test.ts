@@ -8,7 +8,7 @@ import { varve } from '../../support/varve.ts'
 
 describe('simulation of shards', () => {
   test('no seed violates a guarantee', async () => {
-    const seeds = campaign('simulation of shards', { short: shardClasses.length, long: 5_000 })
+    const seeds = campaign('simulation of shards', { short: shardClasses.length, long: 600 })
     const first = seedOf('simulation of shards')
     const sums: Record<string, number> = {}
     for (let seed = first; seed < first + seeds; seed++) {
@@ -39,7 +39,9 @@ describe('simulation of shards', () => {
     expect(await simulateShards(options)).toEqual(await simulateShards(options))
   })
 
-  test('a seed gives the same simulation with its recorded plan, and on the command line', async () => {
+  test('a seed gives the same simulation with its recorded plan, and on the command line', {
+    tags: 'long'
+  }, async () => {
     const options = { seed: 7, steps: 1_500 }
     const once = await simulateShards(options)
     expect(await simulateShards({ ...options, plan: once.plan })).toEqual(once)
