@@ -59,6 +59,8 @@ export class Rounds {
   async play(round: Round, seed: number, batches: number): Promise<void> {
     this.#place = `seed ${seed}, after ${this.count} commands, ${round.shape.name}, size ${round.size}`
     this.#keepsOrder = round.shape.keepsOrder
+    // The expired fields of the last round must be gone before notifications are on, or their removal would be one.
+    await this.#compare([['FLUSHALL']])
     await this.#compare([
       ['CONFIG', 'SET', 'notify-keyspace-events', round.pick(['', '', 'KAnoc', 'KAo', 'Khc', 'El', 'Ksz'])],
       ...round.opening()
