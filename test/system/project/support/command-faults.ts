@@ -23,8 +23,8 @@ const foreign = new Set([
   // benchmarks.test.ts runs these.
   ...['g++', 'build/filter_bench']
 ])
-/** Commands of npm itself, and tools of packages. installs.mjs, smoke.mjs and check-scripts.mjs in scripts/ run them. */
-const foreignOfNpm = new Set(['install', 'ci', 'init', 'pack', 'publish', 'node-gyp', 'cmake-js'])
+/** Commands of npm itself, and tools of packages. installs.mjs, bundlers.mjs, smoke.mjs and check-scripts.mjs run them. */
+const foreignOfNpm = new Set(['install', 'ci', 'init', 'pack', 'publish', 'node-gyp', 'cmake-js', 'esbuild'])
 
 const inClone = /^(\.\/)?(\.ci|bench|deploy|docs|examples|lib|native|scripts|server|test)\/[\w./-]*$/
 const incomplete = ['missingArgument', 'optionMissingArgument', 'missingMandatoryOptionValue', 'help']
