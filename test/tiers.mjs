@@ -6,13 +6,13 @@ import { filesUnder, inRoot } from '../scripts/support/project.mjs'
 /** `npm test` runs these files, which use each feature once. */
 export const features = {
   'the addon': 'native-binding/round-trip native-binding/contract project scenarios windows/',
-  'puts and gets': 'lib/database/values lib/database/errors lib/bytes/batch lib/bytes/encodings lib/bytes/ordered',
+  'puts and gets': 'lib/database/values lib/bytes/batch lib/bytes/ordered',
   'iterators and snapshots': 'lib/engine/read/iterators lib/engine/read/snapshots',
   'expiry and counters': 'lib/engine/read/expiry lib/database/counters lib/collections/field-expiry',
   spaces: 'lib/engine/write/spaces/spaces lib/engine/write/range-deletes',
   transactions: 'lib/engine/write/conditional-writes lib/engine/write/transactions/conflicts',
   'the log and crashes': 'lib/engine/log/wal-cuts lib/campaigns/crash',
-  'compaction and formats': 'lib/engine/compaction/value-files lib/engine/tree/format-3 lib/engine/tree/format-4',
+  'compaction and formats': 'lib/engine/compaction/value-files lib/engine/tree/format-4',
   'events of a database': 'lib/database/events',
   loads: 'lib/engine/load/load',
   'collections and streams': 'lib/collections/calls lib/collections/stream-calls lib/collections/bitmaps',
@@ -28,7 +28,7 @@ export const features = {
   'commands of Redis': `server/core/commands/commands server/core/commands/collections server/core/commands/expiries
     server/core/commands/scan server/core/commands/streams server/core/commands/geo server/core/commands/hyperloglog
     server/core/commands/dump-format server/core/commands/transaction`,
-  'messages to clients': 'server/core/commands/pubsub server/core/commands/tracking server/core/commands/activity',
+  'messages to clients': 'server/core/commands/pubsub server/core/commands/tracking',
   'JSON and search': 'server/core/commands/json server/core/commands/search/commands server/core/commands/indexes/',
   scripts: 'server/core/scripts/interpreter server/core/scripts/functions',
   'HTTP and the console': 'server/http/http server/http/rest/protocol server/http/console/api server/core/logging/log',
@@ -43,23 +43,35 @@ export const features = {
 
 /** Only `npm run test:long` runs these files, as it does the single tests that have the tag `long`. */
 export const longOnly = `long/
-  lib/backup/archive/clones
+  lib/backup/archive/clones lib/backup/archive/requests lib/backup/buckets/backups lib/changes/many-feeds
+  lib/components/starts lib/engine/load/faults
+  server/cli/import/live server/client/indexes/remote server/cluster/shards/queries server/cluster/shards/transfers
+  server/core/collections/bitmaps server/core/commands/search/queries server/core/scripts/cluster
+  server/core/store/index-campaign server/start/archive server/start/collections server/start/streams
   system/adapters/level-threads
-  system/cli/console system/cli/rescue system/cli/simulate system/cli/unix-socket
+  system/cli/cluster-nodes system/cli/cluster-recover system/cli/console system/cli/rescue system/cli/simulate
+  system/cli/unix-socket
   system/clients/bullmq-full-disk system/clients/failover system/clients/queue-workers system/clients/upstash-servers
-  system/cluster/changes system/cluster/cities system/cluster/collection-features system/cluster/drill
-  system/cluster/embedded system/cluster/indexes system/cluster/noise system/cluster/all-killed system/cluster/members
-  system/cluster/start system/cluster/transactions system/cluster/waits
+  system/cluster/all-killed system/cluster/archive system/cluster/changes system/cluster/cities
+  system/cluster/clients system/cluster/cloned-disks system/cluster/collection-features system/cluster/drill
+  system/cluster/embedded system/cluster/growing system/cluster/indexes system/cluster/members system/cluster/noise
+  system/cluster/start system/cluster/tls system/cluster/transactions system/cluster/wait-faults system/cluster/waits
   system/deploy/backups system/deploy/deploy
-  system/library/cache-size system/library/campaigns/archive-healing system/library/campaigns/disk-full
-  system/library/campaigns/random-indexes system/library/open-close system/library/real-input
-  system/operations/archive system/operations/dashboard system/operations/shards
+  system/library/buckets system/library/cache-size system/library/campaigns/archive-clocks
+  system/library/campaigns/archive-healing system/library/campaigns/archive-writers
+  system/library/campaigns/busy-crashes system/library/campaigns/collection-models
+  system/library/campaigns/copy-faults system/library/campaigns/disk-full system/library/campaigns/random-indexes
+  system/library/fake-timers system/library/metamorphic system/library/open-close system/library/real-input
+  system/library/release-orders system/library/sharing
+  system/operations/archive system/operations/dashboard system/operations/procedures system/operations/shards
   system/processes/commands
-  system/project/benchmarks system/project/examples system/project/published-types system/project/scripts
-  system/redis/dump system/redis/export system/redis/field-expiry system/redis/live
+  system/project/benchmarks system/project/dist system/project/examples system/project/published-types
+  system/project/scripts
+  system/redis/aof system/redis/dump system/redis/export system/redis/field-expiry system/redis/live
   system/server/additions-like-redis system/server/collection-features system/server/console-overview
-  system/shards/clients system/shards/command-line system/shards/copies system/shards/index-clients
-  system/shards/indexes system/shards/local system/shards/socket system/shards/varve-client`
+  system/shards/clients system/shards/command-line system/shards/copies system/shards/disk-snapshots
+  system/shards/index-clients system/shards/indexes system/shards/links system/shards/local system/shards/operations
+  system/shards/socket system/shards/varve-client system/shards/without-etcd`
 
 /**
  * The parts of `npm run test:long`. Each may take 30 minutes on two cores. A file belongs to the first part that names

@@ -178,11 +178,11 @@ async function overTcp(): Promise<ConnectionOptions> {
   return addressOf({ port: server.port as number })
 }
 
-const onServer = campaign<Version[]>('BullMQ on servers', { short: ['bullmq6'], long: allVersions })
+const tested = campaign<Version[]>('versions of BullMQ', { short: ['bullmq6'], long: allVersions })
 
 describe.each([
-  ...allVersions.map((version) => [version, 'in one process', inProcess] as const),
-  ...onServer.map((version) => [version, 'on a server', overTcp] as const)
+  ...tested.map((version) => [version, 'in one process', inProcess] as const),
+  ...tested.map((version) => [version, 'on a server', overTcp] as const)
 ])('%s %s', (version, _, connect) => {
   test.each(Object.entries(features))('%s', async (_, run) => {
     const jobs = new Jobs(version, await connect())
@@ -191,7 +191,7 @@ describe.each([
   })
 })
 
-test.each(allVersions)(
+test.each(tested)(
   '%s: in one process, everything can be closed in any order while a job is active',
   async (version) => {
     const program = `
@@ -243,7 +243,7 @@ async function expectNoLoss(jobs: Jobs, fail: () => Promise<void>): Promise<void
   expect(done).toEqual(new Set(upTo(110)))
 }
 
-test.each(onServer)('%s: jobs survive a kill of the server', async (version) => {
+test.each(tested)('%s: jobs survive a kill of the server', async (version) => {
   const [port = 0] = await steadyPorts(1)
   const args = ['--port', String(port), '--data-dir', scratch()]
   let server = await startServerProcess(args)
@@ -254,7 +254,7 @@ test.each(onServer)('%s: jobs survive a kill of the server', async (version) => 
   })
 })
 
-test.each(onServer)(
+test.each(tested)(
   '%s: a follower serves every feature, and its clients outlast a kill of the leader',
   async (version) => {
     const members = await cluster()
@@ -274,7 +274,7 @@ test.each(onServer)(
   }
 )
 
-test.each(onServer)('%s: clients of Sentinel follow the leader after a kill', { tags: 'long' }, async (version) => {
+test.each(tested)('%s: clients of Sentinel follow the leader after a kill', { tags: 'long' }, async (version) => {
   const members = await cluster()
   await expectNoLoss(new Jobs(version, { sentinels: members.nodes.map(addressOf), name: 'varve' }), async () => {
     await members.kill(await members.leader())

@@ -70,11 +70,10 @@ describe('programs see no error while leaders are killed', () => {
 
   test('plain', () => run('plain', {}))
 
-  test('AUTH', { tags: 'long' }, () => run('AUTH', { login, yaml: auth }))
+  test('AUTH', () => run('AUTH', { login, yaml: auth }))
 
   test.runIf(skipUnless('openssl', hasCommand('openssl'), 'openssl makes the certificates; Debian has it as openssl'))(
     'AUTH and TLS',
-    { tags: 'long' },
     async () => {
       const { ca, first } = makeCertificates(scratch())
       const tls = { ca: readFileSync(ca.cert) }

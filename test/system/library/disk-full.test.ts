@@ -22,6 +22,7 @@ import { drawsOf, randomOf } from '../../support/random.mjs'
 import { skipUnless } from '../../support/skip.ts'
 import { diskKinds, fileSystemsNeed, hasFileSystems, Mounts } from '../support/file-systems.ts'
 
+const kinds = campaign('file systems that fill up', { short: diskKinds.slice(0, 1), long: [...diskKinds] })
 const cycles = campaign('disk full', { short: 5, long: 100, instrumented: 2 })
 const seed = seedOf('disk full')
 const { below, oneOf } = drawsOf(randomOf(seed))
@@ -132,7 +133,7 @@ function smallDisk(kind: (typeof diskKinds)[number], mounts: Mounts): string {
   return directory
 }
 
-test.runIf(skipUnless('disk full on a disk of its own', hasFileSystems, fileSystemsNeed)).each(diskKinds)(
+test.runIf(skipUnless('disk full on a disk of its own', hasFileSystems, fileSystemsNeed)).each(kinds)(
   'on %s writes are refused when the disk is full, and resume when there is space, without reopening',
   async (kind) => {
     counts = newCounts()
@@ -196,7 +197,7 @@ function fillWith(path: string): void {
   closeSync(file)
 }
 
-test.runIf(skipUnless('disk full on a disk of its own', hasFileSystems, fileSystemsNeed)).each(diskKinds)(
+test.runIf(skipUnless('disk full on a disk of its own', hasFileSystems, fileSystemsNeed)).each(kinds)(
   'on %s a file of another program fills the disk: synced writes are refused, and resume after its removal',
   async (kind) => {
     using mounts = new Mounts()

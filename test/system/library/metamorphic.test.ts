@@ -18,7 +18,7 @@ const size = campaign('metamorphic', {
 const spaces = 3
 const shrinkMs = isLong ? 120_000 : 20_000
 
-test('every set of options gives the history of the model', { tags: 'long' }, async () => {
+test('every set of options gives the history of the model', async () => {
   const seed = seedOf('metamorphic')
   expect(optionSets.length).toBeGreaterThanOrEqual(16)
   const tally = new Tally()

@@ -25,7 +25,7 @@ test('members restart one at a time', async () => {
   await succeeds('curl http://127.0.0.1:9080/readyz', second, 'ok')
 })
 
-test('the backup of a follower under load restores one moment on all members', { tags: 'long' }, async () => {
+test('the backup of a follower under load restores one moment on all members', async () => {
   const { cluster, members } = await startCluster()
   const [, source] = members
   let acknowledged = 0

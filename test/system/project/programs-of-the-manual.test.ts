@@ -7,6 +7,7 @@ import { expect, test } from 'vitest'
 import { DatabaseStore } from '../../../server/core/store/stand-alone.ts'
 import { Server } from '../../../server/start/server.ts'
 import { startMockS3 } from '../../support/buckets/mock-s3.ts'
+import { isLong } from '../../support/campaign.ts'
 import { temporaryDirectory } from '../../support/directory.ts'
 import { blocksOf, pages, withPorts } from '../../support/pages.ts'
 import { root, runNode } from '../../support/varve.ts'
@@ -25,7 +26,7 @@ test('the README has examples', () => {
 
 const withVersions = programs.flatMap(([name, text]) => [
   [name, text, 'bullmq6'] as const,
-  ...(text.includes("from 'bullmq'") ? [[`${name} with BullMQ 5`, text, 'bullmq'] as const] : [])
+  ...(isLong && text.includes("from 'bullmq'") ? [[`${name} with BullMQ 5`, text, 'bullmq'] as const] : [])
 ])
 
 test.each(withVersions)('%s', async (_, text, bullmq) => {

@@ -15,7 +15,7 @@ import { needsEtcd, ShardProcesses } from '../shards/support/shards.ts'
 import { connectTo, contentOf, type Reachable } from './support/content.ts'
 import { fill, libraries } from './support/fill.ts'
 import { finish, follow, importArgs, keepWriting } from './support/following.ts'
-import { type Product, products, redis7 } from './support/products.ts'
+import { type Product, products, redis7, redis8 } from './support/products.ts'
 import { randomWrites } from './support/random-writes.ts'
 
 const withoutTimes = { hasSeenTimes: false }
@@ -38,7 +38,7 @@ async function startReplica(product: Product, master: Reachable) {
 const keysOf = async (...servers: Reachable[]): Promise<object> =>
   Object.assign({}, ...(await Promise.all(servers.map(async (one) => (await contentOf(one, { databases: [0] })).keys))))
 
-describe.each(products)('$name', (product) => {
+describe.each(isLong ? products : [redis8])('$name', (product) => {
   test.runIf(product.isThere())('after random writes, the target is like a replica of the source', async () => {
     const draw = randomWrites(randomOf(36))
     await using source = await startSource(product, '--repl-diskless-sync', product === redis7 ? 'no' : 'yes')
