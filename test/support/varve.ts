@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type ServerProcess, serving, spawnVarve } from '../../scripts/support/servers.mjs'
 import { atEndOfFile } from './cleanup.ts'
+import { withoutLateProgress } from './late-progress.ts'
 
 export const root = fileURLToPath(new URL('../../', import.meta.url))
 
@@ -44,17 +45,6 @@ export async function runNode(args: readonly string[], { env, input, cwd = root 
   child.stdin.end(input ?? '')
   const [code] = (await once(child, 'close')) as [number | null]
   return { code, stdout: Buffer.concat(out).toString(), stderr: Buffer.concat(err).toString() }
-}
-
-/** Work on fewer than 100 entries shows its progress only after this time, so only on a busy machine. */
-const quietMs = 1_000
-const lateProgress = /^[\w ]+ {2}\d+ % {2}\d\d? entries {2}\d+\/s(?! {2}\d{3,} elements).*\n/gm
-
-/** Runs a command. If it was slow, this removes the lines of progress that it would not have printed otherwise. */
-export async function withoutLateProgress(command: () => Promise<Ended>): Promise<Ended> {
-  const startMs = performance.now()
-  const ended = await command()
-  return performance.now() - startMs < quietMs ? ended : { ...ended, stderr: ended.stderr.replace(lateProgress, '') }
 }
 
 /** Runs `varve` until it ends. */

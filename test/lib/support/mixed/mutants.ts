@@ -159,6 +159,7 @@ export const readMixedSources = (): Map<string, string> =>
       'test/server/cli/support/in-process.ts',
       'test/support/cleanup.ts',
       'test/support/directory.ts',
+      'test/support/late-progress.ts',
       'test/support/other-stores.ts',
       'test/support/random.mjs',
       'test/support/skip.ts'

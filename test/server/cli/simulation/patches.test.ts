@@ -1,4 +1,5 @@
 // The patches of the mutants fit the sources. test/long/ has the tests that hunt for the mutants.
+import { posix } from 'node:path'
 import { expect, test } from 'vitest'
 import { mixedMutants, readMixedSources } from '../../../lib/support/mixed/mutants.ts'
 import { mutants, mutate, readSources } from './support/mutants.ts'
@@ -13,6 +14,16 @@ test.each([
 ])('every patch of %s fits its source', (_, all, read) => {
   const sources = read()
   for (const mutant of all) expect(mutate(sources, mutant)).not.toEqual(sources)
+})
+
+test('the sources of the mixed model include all that they import', () => {
+  const sources = readMixedSources()
+  // A run does not load the list of mutants.
+  sources.delete('test/lib/support/mixed/mutants.ts')
+  const imported = [...sources].flatMap(([path, text]) =>
+    [...text.matchAll(/^import (?!type )[^']*'(\.[^']+)'/gm)].map(([, name = '']) => posix.join(path, '..', name))
+  )
+  expect(imported.filter((path) => !sources.has(path))).toEqual([])
 })
 
 test('a mutant whose patch does not fit the source is an error', () => {

@@ -1,7 +1,8 @@
 // Runs the built `varve` in this process and captures its output, which is much faster than a new process for each call.
 import { Readable } from 'node:stream'
 import { runProgram } from '../../../../server/cli/program.ts'
-import { type Ended, withoutLateProgress } from '../../../support/varve.ts'
+import { withoutLateProgress } from '../../../support/late-progress.ts'
+import type { Ended } from '../../../support/varve.ts'
 
 export interface InProcessOptions {
   readonly env?: Readonly<Record<string, string>>
