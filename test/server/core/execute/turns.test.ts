@@ -1,0 +1,75 @@
+// A server takes the requests of a turn together. Its clients must get what they would get if each request ran alone, in
+// the order that the server took. support/run.ts explains the comparison.
+import { expect, test } from 'vitest'
+import { fullAccess } from '../../../../server/core/auth/access.ts'
+import type { Command } from '../../../../server/core/commands/base/command.ts'
+import { campaign, isLong, report, seedOf } from '../../../support/campaign.ts'
+import { atEnd, databaseStore, served } from '../../support/served.ts'
+import { Client, isError, type Words } from './support/client.ts'
+import { commandsOfTest } from './support/commands.ts'
+import { runTurns } from './support/run.ts'
+
+const seeds = campaign('turns', { short: 8, long: 2_000 })
+const firstSeed = seedOf('turns')
+
+async function clientsOf(count: number, commands = commandsOfTest(false)): Promise<Client[]> {
+  const server = await served({ store: await databaseStore(), commands })
+  const clients = Array.from({ length: count }, () => new Client(server, { name: 'default', access: fullAccess }))
+  for (const client of clients) atEnd(() => client.close())
+  return clients
+}
+
+const pipeline = (...requests: string[]): Words[] => requests.map((request) => request.split(' '))
+
+test('pipelines of many connections have the results of their single requests', async () => {
+  const counts = new Map<string, number>()
+  for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
+    const { violation } = await runTurns({ seed, counts })
+    if (violation !== undefined)
+      expect.fail(`Violated: ${violation.promised}. Rerun with VARVE_SEED=${seed}.\n${violation.sentence}`)
+  }
+  report('turns', Object.fromEntries(counts))
+  if (isLong)
+    expect(
+      [...counts].filter(([, count]) => count === 0),
+      'cases that no seed has met'
+    ).toEqual([])
+})
+
+test.each([
+  { name: 'every write', failing: 'TEST.FAIL key 0 HINCRBY field 1', other: undefined },
+  { name: 'every read', failing: 'TEST.FAIL_RO key 0 HGET field', other: undefined },
+  { name: 'every second write', failing: 'TEST.FAIL key 0 HINCRBY field 1', other: 'HINCRBY key field 1' }
+])('the number of executions is linear if $name of several pipelines fails', async ({ failing, other }) => {
+  let executions = 0
+  const counted = ({ run, ...command }: Command): Command => ({
+    ...command,
+    ...(run && {
+      run: (db, args) => {
+        executions++
+        return run(db, args)
+      }
+    })
+  })
+  const clients = await clientsOf(3, new Map([...commandsOfTest(false)].map(([name, one]) => [name, counted(one)])))
+  await clients[0]?.ask(['HSET', 'key', 'field', '0'])
+  const requests = pipeline(...Array.from({ length: 200 }, (_, i) => (i % 2 === 0 ? (other ?? failing) : failing)))
+  const replies = (await Promise.all(clients.map((client) => client.ask(...requests)))).flat()
+  const succeeded = other === undefined ? 0 : replies.length / 2
+  expect(replies.filter((reply) => !isError(reply))).toHaveLength(succeeded)
+  expect(executions).toBeLessThanOrEqual(4 * replies.length)
+  expect(await clients[0]?.ask(['HGET', 'key', 'field'])).toEqual([`$${succeeded}`])
+})
+
+// A known fault. The tracker counts its own SET, of which it never hears because the key is not tracked yet. It then takes
+// the other client's SET for that one. support/messages.ts leaves this case out of the comparison.
+test.fails('NOLOOP reports the change of a key that the same pipeline has written and then read', async () => {
+  const [tracking, other] = (await clientsOf(2)) as [Client, Client]
+  await tracking.ask(...pipeline('HELLO 3', 'CLIENT TRACKING ON NOLOOP'))
+  const [replies] = await Promise.all([
+    tracking.ask(...pipeline('SET key 1', 'GET a', 'GET key', 'INCR b')),
+    other.ask(...pipeline('INCR c', 'EXISTS c', 'SET key 2'))
+  ])
+  const [value] = await tracking.ask(['GET', 'key'])
+  expect(replies[2] === value || tracking.pushes.length > 0).toBe(true)
+})
