@@ -2,6 +2,7 @@
 import { posix } from 'node:path'
 import { expect, test } from 'vitest'
 import { mixedMutants, readMixedSources } from '../../../lib/support/mixed/mutants.ts'
+import { readTurnSources, turnMutants } from '../../core/execute/support/mutants.ts'
 import { mutants, mutate, readSources } from './support/mutants.ts'
 import { productionMutants, readProductionSources } from './support/production-mutants.ts'
 import { shardMutants } from './support/shard-mutants.ts'
@@ -10,16 +11,20 @@ test.each([
   ['the core', mutants, readSources],
   ['production code', productionMutants, readProductionSources],
   ['moves', shardMutants, readProductionSources],
-  ['the library', mixedMutants, readMixedSources]
+  ['the library', mixedMutants, readMixedSources],
+  ['turns', turnMutants, readTurnSources]
 ])('every patch of %s fits its source', (_, all, read) => {
   const sources = read()
   for (const mutant of all) expect(mutate(sources, mutant)).not.toEqual(sources)
 })
 
-test('the sources of the mixed model include all that they import', () => {
-  const sources = readMixedSources()
-  // A run does not load the list of mutants.
-  sources.delete('test/lib/support/mixed/mutants.ts')
+test.each([
+  ['the mixed model', readMixedSources, 'test/lib/support/mixed/mutants.ts'],
+  ['the test of turns', readTurnSources, 'test/server/core/execute/support/mutants.ts']
+])('the sources of %s include all that they import', (_, read, listOfMutants) => {
+  const sources = read()
+  // A run does not load it.
+  sources.delete(listOfMutants)
   const imported = [...sources].flatMap(([path, text]) =>
     [...text.matchAll(/^import (?!type )[^']*'(\.[^']+)'/gm)].map(([, name = '']) => posix.join(path, '..', name))
   )

@@ -29,8 +29,11 @@ export interface HuntOptions {
   readonly firstSeed?: number
   /** Of processor time. */
   readonly seconds: number
-  /** What runs: the simulation of the model, of production code or of shards, or the mixed model test of the library. */
-  readonly form: 'model' | 'production' | 'shards' | 'library'
+  /**
+   * What runs: the simulation of the model, of production code or of shards, the mixed model test of the library, or
+   * the test of a server's turns.
+   */
+  readonly form: 'model' | 'production' | 'shards' | 'library' | 'turns'
 }
 
 export class Hunts {
