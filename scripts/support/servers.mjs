@@ -16,6 +16,7 @@ import { inRoot } from './project.mjs'
  * @property {NodeJS.ProcessEnv} [env]
  * @property {boolean} [detached] Gives the server a process group, so that signals also reach its children.
  * @property {string} [logFile] The output is appended there. A caller that blocks would let a pipe fill up.
+ * @property {boolean} [ipc] Opens a channel for `child.send`.
  *
  * @typedef {object} VarveOptions
  * @property {string | undefined} [program] The `cli.js` of another build.
@@ -46,12 +47,13 @@ export class ServerProcess {
    * @param {ProcessOptions} [options]
    */
   constructor(command, options = {}) {
-    const { logFile, cwd, env, detached } = options
+    const { logFile, cwd, env, detached, ipc } = options
     this.#commandLine = command.join(' ')
     this.#options = options
     const log = logFile === undefined ? 'pipe' : openSync(logFile, 'a')
     this.clearOutput()
-    this.child = spawn(command[0], command.slice(1), { cwd, env, detached, stdio: ['ignore', log, log] })
+    const stdio = ipc ? ['ignore', log, log, 'ipc'] : ['ignore', log, log]
+    this.child = spawn(command[0], command.slice(1), { cwd, env, detached, stdio })
     if (log !== 'pipe') closeSync(log)
     for (const name of ['stdout', 'stderr'])
       this.child[name]?.setEncoding('utf8').on('data', (text) => this.#keep(name, text))
