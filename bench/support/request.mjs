@@ -44,6 +44,7 @@ export const suites = {
   waits: { file: './waits.mjs', names: ['waits'], entries: 10_000 },
   collections: { file: './collections.mjs', names: ['collections'], entries: 1_000_000 },
   commands: { file: './commands.mjs', names: ['commands'], entries: 100_000 },
+  counts: { file: './counts.mjs', names: ['counts'], entries: 30_000 },
   collections_memory: { file: './collections-memory.mjs', names: ['collections_memory'], entries: 2_000_000 },
   threads: { file: './threads.mjs', names: ['threads'], entries: 1_000_000 },
   processes: { file: './processes.mjs', names: ['processes'], entries: 200_000 },
@@ -124,6 +125,8 @@ export function requestOf(args) {
       profile: { type: 'boolean', default: false },
       busy: { type: 'boolean', default: false },
       trial: { type: 'boolean', default: false },
+      instructions: { type: 'boolean', default: false },
+      checkout: { type: 'string' },
       engine: { type: 'string' }
     }
   })

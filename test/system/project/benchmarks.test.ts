@@ -40,6 +40,7 @@ const withOwnTest = [
   'queues',
   'queue_bulk',
   'commands',
+  'counts',
   'failover',
   'shard_move'
 ]
@@ -132,6 +133,16 @@ test.runIf(skipUnless('redis-server', hasRedis, 'needs redis-server and redis-to
 
 test.runIf(skipUnless('redis-server', hasRedis, 'needs redis-server and redis-tools'))('commands', async () => {
   expect((await trial('commands')).stdout).toContain('The ten worst')
+})
+
+test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('counts', async () => {
+  const output = await trial('counts', '--profile', ...(isWhole ? [] : ['--only=hset,bullmq']))
+  const { results = [] } = output as { results?: Record<string, unknown>[] }
+  expect(results).toHaveLength(isWhole ? 22 : 4)
+  for (const row of results) {
+    for (const column of ['calls', 'files', 'heapBytes']) expect(row[column], column).toBeGreaterThan(0)
+  }
+  expect(output.stdout).toMatch(/ lib\/\S+\.ts$/m)
 })
 
 test.runIf(skipUnless('benchmarks of Linux', isLinux, 'they read /proc'))('failover', async () => {
