@@ -446,7 +446,9 @@ declare namespace native {
    * `valueBytesMax`, which is not copied. Without slabs, sizes[i] is 0 for an existing key. Returns the number of the
    * first key for whose value no slab had room, or `count` if there is none. The result n is encoded as -n - 1 if a
    * copied value is not ASCII. The call also ends when the values over `valueBytesMax` have 1 MiB together. With `own`,
-   * those of them that `getBytes` returns as Buffers become own[i]: strings with `asText`, or else Buffers.
+   * those of them that `getBytes` returns as Buffers become own[i]: strings with `asText`, or else Buffers. With `facts`,
+   * heads are copied like other values, and each key that exists gets the three facts of `getEntry`. It needs room for
+   * as many keys as `sizes`. No value then counts as ASCII.
    */
   function getMany(
     engine: Engine,
@@ -461,7 +463,7 @@ declare namespace native {
     slabs: readonly Uint8Array[],
     valueBytesMax: number,
     sizes: Int32Array,
-    ...long: [] | [own: unknown[], asText: boolean]
+    ...more: [] | [own: unknown[], asText: boolean] | [own: undefined, asText: false, facts: Float64Array]
   ): number
 
   type Read = [engine: Engine, space: number, sequence: number, nowMs: number, tier: number]

@@ -8,11 +8,33 @@ export function fnv1a(bytes: Uint8Array, start: number, end: number): number {
   return hash
 }
 
+/** A number from 0 to below 2^30, for tables in memory. It takes four bytes at a time, which V8 runs twice as fast. */
+export function tableHash(bytes: Uint8Array, start: number, end: number, seed = 0): number {
+  let hash = seed + ((end - start) << 8)
+  if (end - start < 4) for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] as number), fnvPrime)
+  else {
+    for (let at = start; at + 4 < end; at += 4) hash = withWord(hash, bytes, at)
+    hash = withWord(hash, bytes, end - 4)
+  }
+  hash = Math.imul(hash, 0x85ebca6b)
+  return (hash ^ (hash >>> 13)) & 0x3fffffff
+}
+
+function withWord(hash: number, bytes: Uint8Array, at: number): number {
+  const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8)
+  const product = Math.imul(
+    hash ^ low ^ ((bytes[at + 2] as number) << 16) ^ ((bytes[at + 3] as number) << 24),
+    0x9e3779b1
+  )
+  return product ^ (product >>> 15)
+}
+
 export const cacheBuckets = 64
 
 /** The place of a key in a small cache. Related keys differ in their length or at their end. */
 export function cacheBucketOf(key: Uint8Array): number {
-  return (fnv1a(key, Math.max(0, key.length - 4), key.length) + key.length) & (cacheBuckets - 1)
+  const { length } = key
+  return tableHash(key, Math.max(0, length - 4), length, length) & (cacheBuckets - 1)
 }
 
 /** The finalizer of MurmurHash3: each bit of the result depends on all bits of the number. */

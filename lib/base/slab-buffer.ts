@@ -7,19 +7,38 @@ interface BufferClass {
 export const SlabBuffer = (Buffer as unknown as Record<symbol, BufferClass>)[Symbol.species] as BufferClass
 
 /** Uninitialised bytes from slabs, each of which stays in memory as long as any of its buffers. */
-export function allocatorOf(slabBytes: number): (size: number) => Buffer {
-  let slab = new ArrayBuffer(0)
-  let used = slabBytes
+export class SlabAllocator {
+  /** The slab of the last `take`, and a view that stores four bytes at once. */
+  memory: ArrayBufferLike = new ArrayBuffer(0)
+  words: DataView = new DataView(this.memory)
+  readonly #slabBytes: number
+  #left = 0
+
+  constructor(slabBytes: number) {
+    this.#slabBytes = slabBytes
+  }
+
+  /** Returns the position of so many bytes in `memory`. */
+  take(size: number): number {
+    if (size >= this.#left) {
+      this.#left = Math.max(size, this.#slabBytes)
+      this.memory = Buffer.allocUnsafeSlow(this.#left).buffer
+      this.words = new DataView(this.memory)
+    }
+    const start = Math.max(this.#slabBytes, size) - this.#left
+    this.#left -= size
+    return start
+  }
+}
+
+export function allocatorOf(slabBytes: number, slabs = new SlabAllocator(slabBytes)): (size: number) => Buffer {
   return (size) => {
     if (size > slabBytes / 8) return Buffer.allocUnsafe(size)
-    if (used + size >= slabBytes) {
-      slab = Buffer.allocUnsafeSlow(slabBytes).buffer
-      used = 0
-    }
-    used += size
-    return new SlabBuffer(slab, used - size, size)
+    const start = slabs.take(size)
+    return new SlabBuffer(slabs.memory, start, size)
   }
 }
 
 /** Keys and numbers are kept until their batch is stored, so they share no slab with the pages of collections. */
-export const allocateKey: (size: number) => Buffer = allocatorOf(16 * 2 ** 10)
+export const keySlabs: SlabAllocator = new SlabAllocator(16 * 2 ** 10)
+export const allocateKey: (size: number) => Buffer = allocatorOf(16 * 2 ** 10, keySlabs)

@@ -1,6 +1,8 @@
 // Source: entries in numbered spaces, at one moment, with synchronous reads. A read that would have to wait throws a
 // CacheMiss. Its caller undoes what it has done, awaits the fetch and begins again.
 
+import type { KeyList } from './key-list.ts'
+
 export interface Entry {
   readonly value: Buffer
   /** The sequence number of the write that created the entry. It changes with every write of the key. */
@@ -56,7 +58,7 @@ export interface Page {
 }
 
 /** @see Source.getMany */
-export type Values = readonly (Buffer | undefined | null)[]
+export type Entries = readonly (Entry | undefined | null)[]
 
 /** The vectors within a distance of one. A vector is the bytes of its 32-bit floats. */
 export interface Neighbourhood {
@@ -85,10 +87,10 @@ export interface Source {
   /** Without `wantsValue`, the value of the entry may be empty. */
   get(space: number, key: Uint8Array, wantsValue: boolean): Entry | undefined
   /**
-   * Reads several values in about half the time that `get` takes for them. A value is null if only `get` can read it, as
-   * one that is long or not in memory.
+   * Reads up to 64 entries in about half the time that `get` takes for them. An entry is null if only `get` can read it,
+   * as one that is long or not in memory. It never throws.
    */
-  getMany?(space: number, keys: readonly Uint8Array[]): Values | undefined
+  getMany?(space: number, keys: KeyList): Entries | undefined
   page(space: number, range: PageRange, limits: PageLimits): Page
   /** The number of keys, with those of collections. It may read far fewer of them than pages would. REQUIRES: a snapshot. */
   count?(space: number, range: Range): Promise<number>

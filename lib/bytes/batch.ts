@@ -5,6 +5,7 @@
 // turn share a batch. Operations that must be atomic get a batch of their own.
 
 import native from '#native'
+import { copyAll } from '../base/copy.ts'
 import { invalid, VarveError } from '../base/errors.ts'
 import { keyBytesMax } from '../base/keys.ts'
 import { freedBytesMin } from '../base/memory.ts'
@@ -126,6 +127,25 @@ export class Batch {
     this.#operations++
   }
 
+  /** `put` for the bytes of a workspace. Most have no expiry, and are then written in one piece. */
+  putBytes(space: number, key: Uint8Array, value: Uint8Array, expiresAtMs = 0, flags = 0): void {
+    const bytes = this.#bytes
+    const start = this.#end
+    const isShort =
+      space < 128 && key.length < 127 && start + putBytesMax + key.length + value.length < bytes.length - frameEndBytes
+    if (!isShort || expiresAtMs !== 0 || (flags & putFlags.typed) !== 0 || this.#batchStart < 0) {
+      this.put(space, key, value, expiresAtMs, flags)
+      return
+    }
+    bytes[start] = kindPut
+    bytes[start + 1] = 1 + key.length
+    bytes[start + 2] = space
+    this.#end = copyAll(value, bytes, writeVarint(bytes, copyAll(key, bytes, start + 3), value.length))
+    if ((flags & putFlags.shrinking) === 0) this.#puts++
+    this.#batchOperations++
+    this.#operations++
+  }
+
   /** `put` that leaves the bytes of the value to the caller. It has to fill the returned view before its next call. */
   putUnfilled(space: number, key: Uint8Array, valueBytes: number, expiresAtMs = 0, flags = 0): Buffer {
     this.put(space, key, '', expiresAtMs, flags)
@@ -188,7 +208,10 @@ export class Batch {
     try {
       this.#key(kindRangeTombstone, space, start)
       if (end === null) this.#spaceEnd(space)
-      else this.#storedKey(space, end)
+      else {
+        this.reserve(16 + 3 * end.length)
+        this.#storedKey(space, end)
+      }
     } catch (error) {
       this.#end = before
       throw error
@@ -272,21 +295,18 @@ export class Batch {
   }
 
   #key(kind: number, space: number, key: string | Uint8Array): void {
-    this.reserve(1)
+    this.reserve(17 + (typeof key === 'string' ? key.length * 3 : key.length))
     this.#bytes[this.#end++] = kind
     this.#storedKey(space, key)
   }
 
   #storedKey(space: number, key: string | Uint8Array): void {
     const length = key.length
-    this.reserve(16 + (typeof key === 'string' ? length * 3 : length))
     const spaceBytes = varintBytes(space)
     if (typeof key !== 'string') {
       checkKeyBytes(length)
-      this.#varint(spaceBytes + length)
-      this.#varint(space)
-      this.#bytes.set(key, this.#end)
-      this.#end += length
+      const bytes = this.#bytes
+      this.#end = copyAll(key, bytes, writeVarint(bytes, writeVarint(bytes, this.#end, spaceBytes + length), space))
       return
     }
     const start = this.#end
@@ -322,9 +342,7 @@ export class Batch {
     if (typeof value !== 'string') {
       checkValueBytes(value.length)
       this.reserve(5 + value.length)
-      this.#varint(value.length)
-      this.#bytes.set(value, this.#end)
-      this.#end += value.length
+      this.#end = copyAll(value, this.#bytes, writeVarint(this.#bytes, this.#end, value.length))
       return
     }
     if (value.length <= shortTextMax) {

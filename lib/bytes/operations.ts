@@ -1,6 +1,8 @@
 // The kinds of the operations in a batch (batch.ts), and operations that are encoded before they have a batch. It does
 // not need the addon.
 
+import { copyAll } from '../base/copy.ts'
+
 export const kindPut = 1
 export const kindPutExpiring = 2
 export const kindTombstone = 3
@@ -30,12 +32,8 @@ export function encodeSystemWrite(
   bytes[start] = value === undefined ? kindTombstone : kindPut
   const spaceAt = writeVarint(bytes, start + 1, 1 + key.length)
   bytes[spaceAt] = systemSpace
-  bytes.set(key, spaceAt + 1)
-  const keyEnd = spaceAt + 1 + key.length
-  if (value === undefined) return keyEnd
-  const valueAt = writeVarint(bytes, keyEnd, value.length)
-  if (value.length > 0) bytes.set(value, valueAt)
-  return valueAt + value.length
+  const keyEnd = copyAll(key, bytes, spaceAt + 1)
+  return value === undefined ? keyEnd : copyAll(value, bytes, writeVarint(bytes, keyEnd, value.length))
 }
 
 /** Returns the position after the number. */

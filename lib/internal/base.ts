@@ -1,16 +1,19 @@
 // The helpers that the server shares with the library: errors, time, bytes, keys and sources. None needs the addon.
 
 export { onAbort } from '../base/abort.ts'
+export { assert } from '../base/assert.ts'
 export { type Backoff, backoffMs } from '../base/backoff.ts'
 export { afterAnyTime, type Cancel, type Clock, sleep, timerMsMax, WakeSignal, withinMs } from '../base/clock.ts'
 export { closingIterator } from '../base/closing-iterator.ts'
+export { copy, copyAll } from '../base/copy.ts'
 export { type DataFormat, dataFormatOf, laterFormat, newestFormat } from '../base/data-format.ts'
 export { digitCountOf, writeDigits } from '../base/digits.ts'
 export { noBytes, noop } from '../base/empty.ts'
 export { invalid, lockAdvice, messageOf, shareClass, VarveError } from '../base/errors.ts'
 export { type EvictionPolicy, evictionPolicies } from '../base/eviction-policies.ts'
 export { type Fields, fieldsOf, isCount, isObject } from '../base/fields.ts'
-export { cacheBucketOf, cacheBuckets, fnv1a, keyHash } from '../base/hash.ts'
+export { cacheBucketOf, cacheBuckets, fnv1a, keyHash, tableHash } from '../base/hash.ts'
+export { KeyList } from '../base/key-list.ts'
 export { intersection, isEmpty, keyAfter, prefixEnd, rangeAfter, rangeOfPrefix } from '../base/key-ranges.ts'
 export { bytesOf, textOf } from '../base/key-text.ts'
 export { keyBytesMax } from '../base/keys.ts'
@@ -32,6 +35,7 @@ export { renewingCounter, SliceCounter, sliceUnits, unsliced, type WorkCounter }
 export {
   atOnce,
   CacheMiss,
+  type Entries,
   type Entry,
   type Neighbourhood,
   type Neighbours,
@@ -42,8 +46,7 @@ export {
   putFlags,
   type Range,
   type Source,
-  type Steps,
-  type Values
+  type Steps
 } from '../base/source.ts'
 export type { Spans } from '../base/spans.ts'
 export { isUrl, urlFault } from '../base/urls.ts'

@@ -84,6 +84,7 @@ export {
 export { formatOfHead } from '../collections/structures/head-format.ts'
 export { copy, uint32At } from '../collections/structures/items.ts'
 export { StoredList } from '../collections/structures/list.ts'
+export { MemberKeys } from '../collections/structures/members.ts'
 export { allocateKey, allocatePage, viewOf } from '../collections/structures/memory.ts'
 export {
   deleteOrphans,

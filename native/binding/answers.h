@@ -80,6 +80,15 @@ inline Status CheckExpiry(const LookupResult& result, uint64_t now_ms, ReadAnswe
   return Status::Ok();
 }
 
+// What a read reports of an entry besides its value: sequence, expiresAt and isTyped.
+inline constexpr size_t kEntryFacts = 3;
+
+inline void WriteFacts(const LookupResult& result, const ReadAnswer& answer, double* facts) {
+  facts[0] = static_cast<double>(result.sequence);
+  facts[1] = static_cast<double>(answer.expires_at);
+  facts[2] = IsTyped(result.kind) ? 1 : 0;
+}
+
 // Reads the value from its value file, if the lookup has found a reference. *pin then keeps it
 // readable. The answer becomes kWouldBlock if the tier does not allow that.
 inline Status LoadValue(const View& view, Slice key, const LookupResult& result, ReadTier tier,

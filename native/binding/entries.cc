@@ -11,8 +11,6 @@ namespace varve::binding {
 
 namespace {
 
-constexpr size_t kEntryFacts = 3;  // sequence, expiresAt, isTyped
-
 napi_value GetEntry(napi_env env, napi_callback_info info) {
   Arguments<9> arguments(env, info);
   double* facts = arguments.Facts(6, kEntryFacts);
@@ -24,9 +22,7 @@ napi_value GetEntry(napi_env env, napi_callback_info info) {
   const size_t room = offset < slab_size ? slab_size - offset : 0;
   if (arguments.failed() || !LookUp(env, &arguments, room, &result, &answer)) return nullptr;
   if (answer.code != kFound) return MakeInteger(env, answer.code);
-  facts[0] = static_cast<double>(result.sequence);
-  facts[1] = static_cast<double>(answer.expires_at);
-  facts[2] = IsTyped(result.kind) ? 1 : 0;
+  WriteFacts(result, answer, facts);
   const int32_t size = static_cast<int32_t>(answer.size);
   if (slab_size == 0 || size == 0) return MakeInteger(env, size);
   if (offset > slab_size || answer.size > room) {

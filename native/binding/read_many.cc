@@ -29,6 +29,7 @@ struct ManyRequest {
   size_t count = 0;
   uint64_t value_bytes_max = 0;
   int32_t* sizes = nullptr;
+  double* facts = nullptr;  // kEntryFacts for each key
   std::string prefix;
   napi_value (*make_own)(napi_env, Slice) = nullptr;
   std::vector<std::pair<size_t, napi_value>> own;  // with the numbers of their keys
@@ -92,11 +93,14 @@ Status AnswerKey(ManyRequest* request, size_t i, const LookupScratch& scratch, b
                         request->context.tier, &pin, &answer));
   }
   const Slice value = answer.value;
+  if (request->facts && answer.code == kFound) {
+    WriteFacts(scratch.results[i], answer, request->facts + kEntryFacts * request->next);
+  }
   if (answer.code != kFound) {
     *size = answer.code;
   } else if (scratch.slabs.empty()) {
     *size = 0;
-  } else if (IsTyped(scratch.results[i].kind)) {
+  } else if (IsTyped(scratch.results[i].kind) && !request->facts) {
     *size = kTyped;
   } else if (is_long) {
     if (is_own) request->own.emplace_back(request->next, request->make_own(request->env, value));
@@ -140,7 +144,7 @@ bool ReadSlabs(napi_env env, LookupScratch* scratch) {
 }
 
 // Reads all arguments except for the engine and the slabs. False: an exception is pending.
-bool ReadRequest(napi_env env, Arguments<14>* arguments, ManyRequest* request) {
+bool ReadRequest(napi_env env, Arguments<15>* arguments, ManyRequest* request) {
   size_t key_sizes = 0, sizes = 0;
   request->prefix = SpacePrefix(arguments->Integer(1, "space", kSpaceMax));
   request->keys = arguments->Bytes(2, "keys", &request->keys_bytes);
@@ -152,6 +156,10 @@ bool ReadRequest(napi_env env, Arguments<14>* arguments, ManyRequest* request) {
   if (!arguments->IsUndefined(12)) {
     request->make_own = MakeBuffer;
     if (arguments->Boolean(13, "asText")) request->make_own = MakeText;
+  }
+  if (!arguments->IsUndefined(14)) {
+    request->facts = arguments->Facts(14, kEntryFacts * sizes);
+    request->ascii = false;
   }
   if (arguments->failed()) return false;
   if (request->count > key_sizes || request->count > sizes || request->next > request->count) {
@@ -166,7 +174,7 @@ bool ReadRequest(napi_env env, Arguments<14>* arguments, ManyRequest* request) {
 }
 
 napi_value GetMany(napi_env env, napi_callback_info info) {
-  Arguments<14> arguments(env, info);
+  Arguments<15> arguments(env, info);
   LookupScratch* scratch = &arguments.environment().scratch();
   Engine* engine = arguments.Handle<Engine>(0, "engine");
   if (!engine) return nullptr;

@@ -37,7 +37,7 @@ import { exec } from '../core/execute/transaction.ts'
 import { type ScriptMessage, Scripts } from '../core/lua/scripts.ts'
 import { Activity } from '../core/services/activity.ts'
 import { CursorTable } from '../core/services/cursors.ts'
-import { type Observer, observersOf } from '../core/services/observers.ts'
+import { type Observer, Observers } from '../core/services/observers.ts'
 import { Broker } from '../core/services/pubsub/broker.ts'
 import type { Quota, QuotaPolicy } from '../core/services/quota.ts'
 import { type SlowEntry, SlowLog } from '../core/services/slow-log.ts'
@@ -483,7 +483,7 @@ export class Server {
       activity: this.#activity,
       scripts: new Scripts(store, this.#limits, onScriptLog),
       trackingTable: new TrackingTable(store.changes, this.#activity.expiries),
-      observers: observersOf([monitors, trackers, notifications, usage, this.#statistics, slowLog, indexesOf(store)]),
+      observers: new Observers([monitors, trackers, notifications, usage, this.#statistics, slowLog, indexesOf(store)]),
       waits: new Waits(store, this.#clock),
       store,
       ...readsOf(store, reads),
@@ -530,7 +530,7 @@ export class Server {
 
 /** Keeps writes off the fast path while its database has indexes, for which they have to read. */
 const indexesOf = ({ indexes }: Store): Observer => ({
-  ignores: (_, { flags }) => !flags.includes('write') || !indexes.mayExistIn(0)
+  ignores: (_, { name }) => name === 'GET' || !indexes.mayExistIn(0)
 })
 
 /** Clients can choose local reads with READONLY if the configuration bounds their staleness. */

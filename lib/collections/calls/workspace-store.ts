@@ -1,6 +1,7 @@
 // WorkspaceStore: the half of a CollectionStore that keeps sub-entries in a workspace. The store of the library
 // (store.ts) and that of commands (server/core/execute/collections.ts) add the access to heads, which differs between them.
-import type { Page, PageLimits, PageRange, Range, Values } from '../../base/source.ts'
+import { KeyList } from '../../base/key-list.ts'
+import type { Entries, Page, PageLimits, PageRange, Range } from '../../base/source.ts'
 import type { Workspace } from '../../engine/write/workspace/workspace.ts'
 import { isMemberKey } from '../structures/sub-entries.ts'
 
@@ -25,9 +26,9 @@ export abstract class WorkspaceStore {
     return value
   }
 
-  getSubEntries(keys: readonly Uint8Array[]): Values | undefined {
+  getSubEntries(keys: readonly Uint8Array[]): Entries | undefined {
     this.spend(keys.length)
-    return this.workspace.getMany(this.systemSpace, keys)
+    return this.workspace.getMany(this.systemSpace, KeyList.of(keys), (index) => keys[index] as Uint8Array)
   }
 
   pageSubEntries(range: PageRange, limits: PageLimits): Page {

@@ -143,14 +143,6 @@ export abstract class Collection<Element> {
     })
   }
 
-  /** Before the value or score of a member is read: reads it together with those that `following` returns, if any. */
-  readAhead(member: Uint8Array, following: () => readonly Uint8Array[]): this {
-    if (this.id === undefined || this.members.isAhead(member)) return this
-    const others = following()
-    if (others.length > 0) this.members.readAhead([member, ...others])
-    return this
-  }
-
   /** Visits the members in order. Each visit has to look its member up, and must not change the collection. */
   lookUpEach(members: readonly Buffer[], visit: (member: Buffer, index: number) => unknown): Steps<void> {
     if (this.id === undefined || members.length < readAheadMembers.min) return each(this.store, members, visit)

@@ -3,14 +3,13 @@
 //   item   varint (2 × length + 1 if it is a reference) · bytes
 //
 // A reference stands for a long item, which has an entry of its own: [the item's first bytes] · number of the entry u48.
+import { copy, copyAll, move } from '../../base/copy.ts'
 import { noBytes } from '../../base/empty.ts'
-
 import { allocatePage, viewOf } from './memory.ts'
 
+export { copy }
+
 export const numberBytes = 6
-/** Up to these lengths a loop copies faster than a call into the runtime, which needs a view for a part of a buffer. */
-const wholeInLoopMax = 16
-const partInLoopMax = 40
 
 export function startOf(bytes: Buffer, at: number): number {
   let next = at
@@ -60,18 +59,9 @@ export function writeItem(target: Buffer, at: number, item: Uint8Array, isLong =
   return copy(item, 0, item.length, target, next)
 }
 
-/** Returns the position after the copy. */
-export function copy(source: Uint8Array, start: number, end: number, target: Buffer, at: number): number {
-  const length = end - start
-  if (length > wholeInLoopMax && length === source.length) target.set(source, at)
-  else if (length > partInLoopMax) target.set(viewOf(source, start, end), at)
-  else for (let i = 0; i < length; i++) target[at + i] = source[start + i] as number
-  return at + length
-}
-
 export function copyOf(bytes: Buffer): Buffer {
   const result = allocatePage(bytes.length)
-  result.set(bytes)
+  copyAll(bytes, result, 0)
   return result
 }
 
@@ -88,8 +78,8 @@ export function concatenated(all: readonly Buffer[]): Buffer {
 export function withGap(bytes: Buffer, start: number, end: number, length: number): Buffer {
   const size = bytes.length - (end - start) + length
   const result = allocatePage(Math.max(size, bytes.length))
-  result.set(bytes)
-  if (size !== bytes.length && end < bytes.length) result.copyWithin(start + length, end, bytes.length)
+  copyAll(bytes, result, 0)
+  if (size !== bytes.length && end < bytes.length) move(result, end, bytes.length, start + length)
   return size < bytes.length ? viewOf(result, 0, size) : result
 }
 

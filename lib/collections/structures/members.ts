@@ -7,11 +7,19 @@
 // therefore valid on every member of a cluster and after a restart.
 import { createHash } from 'node:crypto'
 import { isCorruption } from '../../base/errors.ts'
-import type { PageRange, Pair, Values } from '../../base/source.ts'
-import { copy, uint32At, writeUint32 } from './items.ts'
+import { keySlabs, SlabBuffer } from '../../base/slab-buffer.ts'
+import type { Entries, PageRange, Pair } from '../../base/source.ts'
+import { uint32At, writeUint32 } from './items.ts'
 import { viewOf } from './memory.ts'
 import type { CollectionStore, Scanned } from './store.ts'
-import { hashIn, subEntriesOfKind, subEntryKey, subEntryPrefixBytes } from './sub-entries.ts'
+import {
+  hashIn,
+  subEntriesOfKind,
+  subEntryKey,
+  subEntryKinds,
+  subEntryPrefix,
+  subEntryPrefixBytes
+} from './sub-entries.ts'
 
 const inKeyBytesMax = 200
 const memberAt = subEntryPrefixBytes + 4
@@ -24,12 +32,64 @@ const windowMembers = 8
 /** A signed 32-bit integer. It is a part of the stored format. */
 export function hashOf(seed: number, bytes: Uint8Array): number {
   let hash = seed | 0
-  for (let i = 0; i < bytes.length; i++) {
-    hash = Math.imul(hash ^ (bytes[i] as number), 0x9e3779b1)
-    hash ^= hash >>> 15
+  for (let i = 0; i < bytes.length; i++) hash = withByte(hash, bytes[i] as number)
+  return finished(hash)
+}
+
+function withByte(hash: number, byte: number): number {
+  const product = Math.imul(hash ^ byte, 0x9e3779b1)
+  return product ^ (product >>> 15)
+}
+
+function finished(hash: number): number {
+  const product = Math.imul(hash, 0x85ebca6b)
+  return product ^ (product >>> 13)
+}
+
+/** Writes the keys of the members of one collection. */
+export class MemberKeys {
+  /** Members up to this length stand in their keys, and longer ones are replaced by a digest. */
+  static readonly inKeyBytesMax: number = inKeyBytesMax
+  /** The size of a key without its member. */
+  static readonly baseBytes: number = memberAt
+  readonly id: Uint8Array
+  readonly seed: number
+  // The rest of the id and the kind, as the integers that are stored.
+  readonly #second: number
+  readonly #third: number
+  readonly #kind: number
+
+  /** `kind`: one of `subEntryKinds`. */
+  constructor(id: Uint8Array, kind: number = subEntryKinds.member) {
+    this.id = id
+    this.seed = uint32At(id, 0) | 0
+    this.#second = uint32At(id, 4) | 0
+    this.#third = uint32At(id, 8) | 0
+    this.#kind = kind
   }
-  hash = Math.imul(hash, 0x85ebca6b)
-  return hash ^ (hash >>> 13)
+
+  /** `name` is a short member, or with `isDigest` the digest of a long one. Returns the size of the key. */
+  write(target: DataView, at: number, name: Uint8Array, isDigest = false): number {
+    target.setUint8(at, subEntryPrefix)
+    target.setInt32(at + 1, this.seed)
+    target.setInt32(at + 5, this.#second)
+    target.setInt32(at + 9, this.#third)
+    target.setUint8(at + 13, this.#kind)
+    let hash = this.seed
+    let i = 0
+    // One pass copies and hashes. V8 checks the arrays again in each round, so a round takes four bytes.
+    for (; i + 4 <= name.length; i += 4) {
+      const [a, b, c, d] = [name[i] as number, name[i + 1] as number, name[i + 2] as number, name[i + 3] as number]
+      target.setInt32(at + memberAt + i, a | (b << 8) | (c << 16) | (d << 24), true)
+      hash = withByte(withByte(withByte(withByte(hash, a), b), c), d)
+    }
+    for (; i < name.length; i++) {
+      target.setUint8(at + memberAt + i, name[i] as number)
+      hash = withByte(hash, name[i] as number)
+    }
+    target.setInt32(at + subEntryPrefixBytes, (finished(hash) & ~1) | (isDigest ? 1 : 0))
+    return memberAt + name.length
+  }
 }
 
 /** The members that `readAhead` was given, their keys and what is stored under them, and the position of the next one. */
@@ -37,7 +97,7 @@ interface Ahead {
   readonly members: readonly Uint8Array[]
   readonly keys: readonly Buffer[]
   readonly hashes: readonly number[]
-  stored: Values | undefined
+  stored: Entries | undefined
   next: number
 }
 
@@ -45,7 +105,7 @@ export class Members {
   readonly #store: CollectionStore
   readonly #id: Uint8Array
   readonly #kind: number
-  readonly #seed: number
+  #keys: MemberKeys | undefined
   #ahead: Ahead | undefined
   /** A Bloom filter of all members, with one bit for each. It spares the lookups while a new collection is filled. */
   readonly #filter: Uint8Array | undefined
@@ -56,18 +116,18 @@ export class Members {
     this.#store = store
     this.#id = id
     this.#kind = kind
-    this.#seed = uint32At(id, 0) | 0
   }
 
   keyOf(member: Uint8Array): Buffer {
     if (this.isAhead(member)) return this.#ahead?.keys[this.#ahead.next] as Buffer
+    const fetched = this.#kind === subEntryKinds.member ? this.#store.fetchedKeyOf?.(this.#id, member) : undefined
+    if (fetched !== undefined) return fetched
     const isLong = member.length > inKeyBytesMax
     const name = isLong ? createHash('sha256').update(member).digest() : member
-    const key = subEntryKey(this.#id, this.#kind, 4 + name.length)
-    writeUint32(key, subEntryPrefixBytes, (hashOf(this.#seed, name) & ~1) | (isLong ? 1 : 0))
-    copy(name, 0, name.length, key, memberAt)
     if (isLong) this.#store.spend(member.length >>> 9)
-    return key
+    this.#keys ??= new MemberKeys(this.#id, this.#kind)
+    const start = keySlabs.take(memberAt + name.length)
+    return new SlabBuffer(keySlabs.memory, start, this.#keys.write(keySlabs.words, start, name, isLong))
   }
 
   has(key: Buffer): boolean {
@@ -91,8 +151,10 @@ export class Members {
   }
 
   find(member: Uint8Array): Buffer | undefined {
+    const fetched = this.#kind === subEntryKinds.member ? this.#store.fetchedValueOf?.(this.#id, member) : null
+    if (fetched !== null && this.#store.fetchedValueOf !== undefined) return fetched
     const isFiltered = this.#filter !== undefined && member.length <= inKeyBytesMax
-    if (isFiltered && !this.#mayHave(hashOf(this.#seed, member))) return undefined
+    if (isFiltered && !this.#mayHave(hashOf(uint32At(this.#id, 0), member))) return undefined
     return this.get(this.keyOf(member))
   }
 
@@ -169,7 +231,7 @@ export class Members {
     if (ahead !== undefined && ahead.keys[ahead.next] === key) {
       const index = ahead.next++
       const stored = ahead.stored === undefined ? null : ahead.stored[index]
-      if (stored !== null) return stored
+      if (stored !== null) return stored?.value
     }
     return this.#mayHave(hashIn(key)) ? this.#store.getSubEntry(key, wantsValue) : undefined
   }

@@ -5,13 +5,13 @@ import type { DataFormat } from '../../base/data-format.ts'
 import type { WorkCounter } from '../../base/slices.ts'
 import {
   CacheMiss,
+  type Entries,
   type Entry,
   type Page,
   type PageLimits,
   type PageRange,
   type Range,
-  type Steps,
-  type Values
+  type Steps
 } from '../../base/source.ts'
 
 /** The sizes up to which Redis keeps a collection in a compact encoding. */
@@ -59,9 +59,13 @@ export interface CollectionStore extends WorkCounter {
   get(key: Uint8Array, wantsValue?: boolean): Entry | undefined
   putHead(key: Uint8Array, value: Uint8Array, expiresAt: number | undefined, flags: number): void
   delHead(key: Uint8Array): void
+  /** The value of a member, if the host has fetched it and no write can have changed it. Otherwise null. */
+  fetchedValueOf?(id: Uint8Array, member: Uint8Array): Buffer | undefined | null
+  /** The key of a member's entry, if the host has made it in order to fetch that entry. */
+  fetchedKeyOf?(id: Uint8Array, member: Uint8Array): Buffer | undefined
   getSubEntry(key: Uint8Array, wantsValue: boolean): Buffer | undefined
   /** @see Source.getMany */
-  getSubEntries?(keys: readonly Uint8Array[]): Values | undefined
+  getSubEntries?(keys: readonly Uint8Array[]): Entries | undefined
   pageSubEntries(range: PageRange, limits: PageLimits): Page
   putSubEntry(key: Uint8Array, value: Uint8Array, flags: number): void
   delSubEntry(key: Uint8Array): void

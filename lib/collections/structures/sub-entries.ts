@@ -12,11 +12,12 @@
 // the owner.
 import type { Range } from '../../base/source.ts'
 import { idBytes } from './head.ts'
-import { copy, numberBytes, uint48At, writeUint48 } from './items.ts'
+import { copy, numberBytes, uint32At, uint48At, writeUint48 } from './items.ts'
 import { allocateKey } from './memory.ts'
 import type { CollectionStore } from './store.ts'
 
-const [subEntryPrefix, ownerPrefix, timerPrefix] = [1, 2, 3]
+export const subEntryPrefix = 1
+const [ownerPrefix, timerPrefix] = [2, 3]
 export const subEntryKinds = { page: 0, member: 1, fieldTime: 2 } as const
 export const subEntryPrefixBytes = 2 + idBytes
 
@@ -32,11 +33,7 @@ export const isMemberKey = (key: Uint8Array): boolean =>
   key[0] === subEntryPrefix && key[subEntryPrefixBytes - 1] === subEntryKinds.member
 
 /** The hash in the key of a member, as a signed integer. */
-export function hashIn(key: Uint8Array): number {
-  let hash = 0
-  for (let at = subEntryPrefixBytes; at < subEntryPrefixBytes + 4; at++) hash = (hash << 8) | (key[at] as number)
-  return hash
-}
+export const hashIn = (key: Uint8Array): number => uint32At(key, subEntryPrefixBytes) | 0
 
 /** A key whose last `restBytes` bytes the caller has to fill. */
 export function subEntryKey(id: Uint8Array, kind: number, restBytes: number): Buffer {

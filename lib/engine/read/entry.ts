@@ -4,8 +4,9 @@
 import native from '#native'
 import { noBytes } from '../../base/empty.ts'
 import { toVarveError } from '../../base/errors.ts'
+import type { KeyList } from '../../base/key-list.ts'
 import { SlabBuffer } from '../../base/slab-buffer.ts'
-import type { Values } from '../../base/source.ts'
+import type { Entries, Entry } from '../../base/source.ts'
 import { timers } from '../../base/timers.ts'
 import { isPaged } from '../../collections/structures/head.ts'
 import { attempt } from '../../disk/fs.ts'
@@ -32,10 +33,10 @@ type Request = [space: number, key: string | Uint8Array, sequence: number, nowMs
 
 const left = -16
 const facts = new Float64Array(3)
-const manyMax = 32
-const keyBytes = Buffer.allocUnsafeSlow(256 * manyMax)
+const manyMax = 64
 const keySizes = new Uint32Array(manyMax)
 const sizes = new Int32Array(manyMax)
+const manyFacts = new Float64Array(facts.length * manyMax)
 const bitmapReadsPerTurn = 4
 let ownSlabs: Slabs | undefined
 let systemSlabs: Slabs | undefined
@@ -156,34 +157,49 @@ export class EntryReader {
   }
 
   /** @see Source.getMany */
-  getMany(space: number, keys: readonly Uint8Array[], sequence: number, nowMs: number): Values | undefined {
-    const count = Math.min(keys.length, manyMax)
-    let end = 0
-    for (let i = 0; i < count; i++) {
-      const key = keys[i] as Uint8Array
-      if (end + key.length > keyBytes.length) return undefined
-      keyBytes.set(key, end)
-      end += key.length
-      keySizes[i] = key.length
-    }
+  getMany(space: number, keys: KeyList, sequence: number, nowMs: number): Entries {
+    const count = Math.min(keys.count, manyMax)
+    for (let i = 0, start = 0; i < count; start = keys.ends[i++] as number)
+      keySizes[i] = (keys.ends[i] as number) - start
+    const entries = new Array<Entry | undefined | null>(keys.count)
     const slabs = slabsOf(space)
-    slabs.reserve(slabValueBytesMax)
-    const room = [new SlabBuffer(slabs.buffer, slabs.offset, slabs.slab.length - slabs.offset)]
-    const at = [sequence, nowMs, tiers.noWait] as const
-    let answer: number
+    // An import from another bundle would be read again for each entry.
+    const Value = SlabBuffer
+    let at = 0
+    // A call ends when its slab is full.
+    while (at < count) {
+      slabs.reserve(slabValueBytesMax)
+      const { buffer } = slabs
+      const room = [new SlabBuffer(buffer, slabs.offset, slabs.slab.length - slabs.offset)]
+      const end = this.#lookUp(space, keys, at, sequence, nowMs, room)
+      if (end === at) break
+      let { offset } = slabs
+      for (; at < end; at++) {
+        const size = sizes[at] as number
+        if (size < 0) entries[at] = size === missing ? undefined : null
+        else {
+          entries[at] = entryAt(at, new Value(buffer, offset, size))
+          offset += size
+        }
+      }
+      slabs.offset = offset
+    }
+    for (; at < keys.count; at++) entries[at] = null
+    return entries
+  }
+
+  /** Looks up the keys from `from` on, and returns the first one without an answer. */
+  #lookUp(space: number, keys: KeyList, from: number, sequence: number, nowMs: number, room: Buffer[]): number {
+    const count = Math.min(keys.count, manyMax)
     try {
-      answer = native.getMany(this.#engine, space, keyBytes, keySizes, 0, count, ...at, room, slabValueBytesMax, sizes)
+      // biome-ignore format: a list of arguments would take a line for each.
+      const end = native.getMany(this.#engine, space, keys.bytes, keySizes, from, count, sequence, nowMs, tiers.noWait, room,
+        slabValueBytesMax, sizes, undefined, false, manyFacts)
+      return end < 0 ? -end - 1 : end
     } catch {
       // `get` reports the error for the key that has caused it.
-      return undefined
+      return from
     }
-    const answered = answer < 0 ? -answer - 1 : answer
-    return keys.map((_, i) => {
-      const size = i < answered ? (sizes[i] as number) : wouldBlock
-      if (size < 0) return size === missing ? undefined : null
-      slabs.offset += size
-      return new SlabBuffer(slabs.buffer, slabs.offset - size, size)
-    })
   }
 
   /** `get` on a read thread, which may wait for the disk. */
@@ -204,5 +220,15 @@ export class EntryReader {
     const job = attempt(() => native.getLongEntryJob(this.#engine, space, key, sequence, nowMs, true))
     this.longReads++
     return (await outcome(job).finally(() => this.longReads--)) as StoredEntry | undefined
+  }
+}
+
+function entryAt(index: number, value: Buffer): Entry {
+  const expiresAt = manyFacts[3 * index + 1] as number
+  return {
+    value,
+    sequence: manyFacts[3 * index] as number,
+    expiresAt: expiresAt === 0 ? undefined : expiresAt,
+    isTyped: manyFacts[3 * index + 2] === 1 || undefined
   }
 }

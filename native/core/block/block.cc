@@ -137,7 +137,8 @@ void Block::PrefetchUpTo(uint32_t entry) const {
   const size_t start = restart_offset(entry / interval_);
   const size_t own = std::min(size_, start + entry % interval_ * average);
   const size_t step = average <= kShortEntryBytes ? kCacheLineBytes : average;
-  for (size_t at = start; at < own; at += step) PrefetchBytes(contents_.get() + at, 1);
+  const auto first = reinterpret_cast<uintptr_t>(contents_.get());
+  for (size_t at = start; at < own; at += step) PrefetchAddress(first + at);
   PrefetchBytes(contents_.get() + own, std::min(average, kEntryBytesMax) + kCacheLineBytes / 2);
 }
 

@@ -8,9 +8,8 @@
 import { lookup } from 'node:dns/promises'
 import { getSystemErrorName } from 'node:util'
 import native from '#native'
-import { SlabBuffer } from '../../../lib/internal/base.ts'
+import { copyAll, SlabBuffer } from '../../../lib/internal/base.ts'
 import type { Address, Connection, ListenEvents, Listener, ListenOptions } from './connection.ts'
-import { copyShort } from './copy-short.ts'
 import { ReactorConnection, type ReactorPort } from './reactor-connection.ts'
 import { turn } from './turn.ts'
 
@@ -193,11 +192,9 @@ export class Reactor implements Listener, ReactorPort {
 
   writeLater(connection: ReactorConnection, bytes: Uint8Array): void {
     if (this.#shortWritesBytes + bytes.length > sendBytes || this.#writers.length === partsMax) this.flush()
-    const at = this.#shortWritesBytes
-    copyShort(bytes, 0, bytes.length, this.#shortWrites, at)
-    this.#shortWritesBytes = at + bytes.length
+    this.#shortWritesBytes = copyAll(bytes, this.#shortWrites, this.#shortWritesBytes)
     const writers = this.#writers
-    if (writers.at(-1) !== connection) {
+    if (writers.length === 0 || writers[writers.length - 1] !== connection) {
       this.#parts[2 * writers.length] = connection.number
       writers.push(connection)
     }

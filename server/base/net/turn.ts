@@ -1,15 +1,14 @@
 // Turn: serves all connections that have something to do in one turn of the event loop, after all sockets have been read.
 //
-//   all sockets are read ─▶ common lookup of first GETs ─▶ each connection is served ─▶ writes go to the store as one batch
-//                                                                                 └▶ all replies are sent
+//   all sockets are read ─▶ each connection is served ─▶ their gathered reads run ─▶ their writes are stored as one batch
+//                                                                                └▶ all replies are sent
 //
 // The replies are sent one right after the other. A program with many connections then wakes up once instead of once
 // for each reply, and waking up costs more than everything else that a short request needs.
 import { performance } from 'node:perf_hooks'
+import { assert } from '../../../lib/internal/base.ts'
 
 export interface Servable {
-  /** Called before the first connection is served. Must not throw. */
-  prepare?(): void
   /** Does what is possible at once and continues asynchronously with the rest. Must not throw. */
   serve(): void
 }
@@ -24,15 +23,15 @@ export interface HeldOutput {
  * turn.
  */
 const sliceMs = 5
-/** The largest number of connections that are prepared, because preparing takes time, too. */
-const preparedMax = 256
 /** The number of connections served between two readings of the clock. */
 const checkEvery = 8
 
 class Turn {
+  /** Connections are being served, so `whenServed` may be called. */
+  isServing = false
   #waiting: Servable[] = []
   #ends: (() => void)[] = []
-  #prepared: (() => void)[] = []
+  #served: (() => void)[] = []
   #held: HeldOutput[] = []
   #isPlanned = false
   #isRunning = false
@@ -67,9 +66,10 @@ class Turn {
     else setImmediate(call)
   }
 
-  /** May be called within `prepare`. Calls back when all connections are prepared, before the first is served. */
-  whenPrepared(call: () => void): void {
-    this.#prepared.push(call)
+  /** Calls back when the last connection of this turn is served, before its replies are sent and its writes are stored. */
+  whenServed(call: () => void): void {
+    assert(this.isServing, 'no turn is serving connections')
+    this.#served.push(call)
   }
 
   /** Calls `release` at the end of this turn, after all connections have produced their output. */
@@ -97,9 +97,10 @@ class Turn {
     const waiting = this.#waiting
     this.#waiting = []
     this.#isPlanned = false
-    this.#isRunning = true
-    this.#prepare(waiting)
+    this.#isRunning = this.isServing = true
     const served = serveFor(waiting, sliceMs)
+    this.isServing = false
+    if (this.#served.length > 0) for (const call of this.#served.splice(0)) call()
     this.#isRunning = false
     this.#sendAll()
     if (served < waiting.length) {
@@ -109,14 +110,6 @@ class Turn {
     const ends = this.#ends
     this.#ends = []
     for (const end of ends) end()
-  }
-
-  #prepare(waiting: readonly Servable[]): void {
-    const count = Math.min(waiting.length, preparedMax)
-    for (let i = 0; i < count; i++) waiting[i]?.prepare?.()
-    const prepared = this.#prepared
-    this.#prepared = []
-    for (const call of prepared) call()
   }
 }
 

@@ -57,8 +57,15 @@ function hasSignBit(value: number): boolean {
   return scratch.getInt8(0) < 0
 }
 
-/** REQUIRES: the number is a safe integer, and not negative. */
+/** The digits of small numbers, which counters and lengths usually are. They are made at their first use. */
+const smallNumbers = new Array<Buffer | undefined>(1_024)
+
+/** The bytes must not be changed. REQUIRES: the number is a safe integer, and not negative. */
 export function bytesOfDigits(number: number): Buffer {
+  if (number < smallNumbers.length) {
+    smallNumbers[number] ??= Buffer.allocUnsafeSlow(digitCountOf(number)).fill(String(number))
+    return smallNumbers[number]
+  }
   const bytes = allocateKey(digitCountOf(number))
   writeDigits(bytes, 0, number, bytes.length)
   return bytes

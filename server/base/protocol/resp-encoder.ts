@@ -1,14 +1,11 @@
 // Encodes replies as RESP2 or RESP3. Types that RESP2 lacks are represented by others: maps as flat arrays, texts as
 // bulk strings, booleans as integers.
-import { writeDigits } from '../../../lib/internal/base.ts'
+import { copy, copyAll, writeDigits } from '../../../lib/internal/base.ts'
 import type { BulkStrings } from './bulk-strings.ts'
 import { endLine } from './line-ends.ts'
 import { readOnlyText } from './not-executed.ts'
 import { numberText } from './number-text.ts'
 import { type ErrorCode, type Reply, textValue } from './reply.ts'
-
-/** Up to this length a loop copies faster than a call into the runtime. */
-const copiedInLoopMax = 16
 
 /** Replies are encoded into this scratch buffer and copied when their length is known. */
 const scratchBytes = 64 * 2 ** 10
@@ -21,12 +18,12 @@ let scratch = Buffer.allocUnsafeSlow(scratchBytes)
 let at = 0
 
 export function encodeResp(replies: readonly Reply[], version: 2 | 3): Buffer {
-  const [only] = replies
+  const only = replies[0]
   if (replies.length === 1 && only?.kind === 'encoded') return only.bytes
   at = 0
-  for (const reply of replies) write(reply, version)
+  for (let i = 0; i < replies.length; i++) write(replies[i] as Reply, version)
   const bytes = Buffer.allocUnsafe(at)
-  scratch.copy(bytes, 0, 0, at)
+  copy(scratch, 0, at, bytes, 0)
   if (scratch.length > keptScratchBytesMax) scratch = Buffer.allocUnsafeSlow(scratchBytes)
   return bytes
 }
@@ -111,7 +108,7 @@ function writeDouble(text: string, version: 2 | 3): void {
 }
 
 function writeInteger(value: number | bigint): void {
-  const number = Number(value)
+  const number = typeof value === 'number' ? value : Number(value)
   if (Number.isSafeInteger(number)) writeNumber(0x3a, number)
   else writeText(`:${value}\r\n`)
 }
@@ -158,11 +155,7 @@ function writeBulk(value: Uint8Array): void {
   const { length } = value
   writeNumber(0x24, length)
   reserve(length + 2)
-  const target = scratch
-  const start = at
-  if (length > copiedInLoopMax) target.set(value, start)
-  else for (let i = 0; i < length; i++) target[start + i] = value[i] as number
-  at = endLine(target, start + length)
+  at = endLine(scratch, copyAll(value, scratch, at))
 }
 
 /** Writes the type byte, the number and CRLF. REQUIRES: the number is a safe integer. */
@@ -182,8 +175,7 @@ function writeEnd(): void {
 
 function writeBytes(bytes: Uint8Array): void {
   reserve(bytes.length)
-  scratch.set(bytes, at)
-  at += bytes.length
+  at = copyAll(bytes, scratch, at)
 }
 
 /** For short latin1 texts. */

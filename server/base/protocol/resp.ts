@@ -49,6 +49,8 @@ export class RespCodec implements Codec {
   #heldBytes = 0
   #lastSpelt = ''
   #lastName = ''
+  /** `#lastSpelt` if it differs from `#lastName`. */
+  #otherSpelling: string | undefined
   /** Arguments of the unfinished request that have not arrived yet; 0 between requests. */
   #missing = 0
   #args: Buffer[] = []
@@ -160,8 +162,7 @@ export class RespCodec implements Codec {
   /** Decodes headers and arguments from `from` on. Returns where the first unfinished one begins. */
   #decode(chunk: Buffer, from: number): number {
     let at = from
-    // The getter of `buffer` is slow, so it is called at most once.
-    let memory: ArrayBufferLike | undefined
+    let views: Views | undefined
     while (at < chunk.length) {
       if (this.#bulk >= 0) {
         const end = at + this.#bulk
@@ -170,8 +171,8 @@ export class RespCodec implements Codec {
           this.#break('Protocol error: an argument is longer than it said')
           return at
         }
-        memory ??= chunk.buffer
-        this.#args.push(new SlabBuffer(memory, chunk.byteOffset + at, this.#bulk))
+        views ??= new Views(chunk)
+        this.#args.push(views.of(at, this.#bulk))
         this.#argsBytes += this.#bulk
         this.#bulk = -1
         at = end + 2
@@ -188,8 +189,8 @@ export class RespCodec implements Codec {
         at = this.#readInline(chunk, at)
         continue
       }
-      memory ??= chunk.buffer
-      const end = this.#missing === 0 ? this.#readWhole(chunk, memory, at) : this.#readArguments(chunk, memory, at)
+      views ??= new Views(chunk)
+      const end = this.#missing === 0 ? this.#readWhole(chunk, views, at) : this.#readArguments(chunk, views, at)
       if (end !== -1) {
         at = end
         continue
@@ -211,45 +212,63 @@ export class RespCodec implements Codec {
   }
 
   /**
-   * Decodes a request that is short, complete and valid, in one pass. Returns where it ends, or -1 without an effect for
-   * any other, which the general code then reads or refuses.
+   * Decodes a request that is short, complete and valid, in one pass, and those after it with the same count and name.
+   * Returns where they end, or -1 if there is none. The general code then reads or refuses the request.
    */
-  #readWhole(chunk: Buffer, memory: ArrayBufferLike, from: number): number {
+  #readWhole(chunk: Buffer, views: Views, from: number): number {
     const { argumentsMax, bulkBytesMax, requestBytesMax } = this.limits
-    const { byteOffset } = chunk
-    let at = endOfHeader(chunk, from)
-    const count = headerNumber
-    if (at === -1 || count === 0 || count > Math.min(argumentsMax, wholeArgumentsMax)) return -1
-    const args = new Array<Buffer>(count - 1)
-    let spelt = this.#lastSpelt
-    for (let i = -1; i < count - 1; i++) {
-      at = startOfArgument(chunk, at)
-      const end = at + headerNumber
-      if (at === -1 || headerNumber > bulkBytesMax || end - from > requestBytesMax) return -1
-      if (i >= 0) args[i] = new SlabBuffer(memory, byteOffset + at, headerNumber)
-      else if (!spells(chunk, spelt, at, end)) spelt = chunk.latin1Slice(at, Math.min(end, at + nameBytesMax))
-      at = end + 2
+    const header = headerAt(chunk, from)
+    const count = header >> headerBits
+    const nameAt = from + (header & headerMask)
+    const name = count <= 0 || count > argumentsMax || count > wholeArgumentsMax ? -1 : bulkAt(chunk, nameAt)
+    const nameStart = nameAt + (name & headerMask)
+    const nameEnd = nameStart + (name >> headerBits)
+    if (name === -1 || nameEnd - nameStart > bulkBytesMax || nameEnd - from > requestBytesMax) return -1
+    if (!spells(chunk, this.#lastSpelt, nameStart, nameEnd))
+      this.#noteName(chunk.latin1Slice(nameStart, Math.min(nameEnd, nameStart + nameBytesMax)))
+    const headBytes = nameEnd + 2 - from
+    // Requests with the same first argument share its Buffer, so later code knows by identity that they have one key.
+    let key: Buffer | undefined
+    let keyStart = 0
+    let keyLength = -1
+    for (let first = from; ; ) {
+      const args = new Array<Buffer>(count - 1)
+      let at = first + headBytes
+      for (let i = 0; i < count - 1; i++) {
+        const bulk = bulkAt(chunk, at)
+        const start = at + (bulk & headerMask)
+        const length = bulk >> headerBits
+        at = start + length + 2
+        if (bulk === -1 || length > bulkBytesMax || at - 2 - first > requestBytesMax) return first === from ? -1 : first
+        if (i === 0 && (keyLength !== length || !views.areEqual(keyStart, start, length))) {
+          key = views.of(start, length)
+          keyStart = start
+          keyLength = length
+        }
+        args[i] = i === 0 ? (key as Buffer) : views.of(start, length)
+      }
+      this.#add(args)
+      if (at + headBytes > chunk.length || !views.areEqual(from, at, headBytes)) return at
+      first = at
     }
-    this.#add(spelt, args)
-    return at
   }
 
   /** `#readWhole` for the next arguments of the unfinished request. Returns where the last of them ends, or -1. */
-  #readArguments(chunk: Buffer, memory: ArrayBufferLike, from: number): number {
+  #readArguments(chunk: Buffer, views: Views, from: number): number {
     const { bulkBytesMax, requestBytesMax } = this.limits
-    const { byteOffset } = chunk
     // In a long request, equal tiny arguments such as the words of BITFIELD share one view. That spares the garbage
     // collector.
     const tiny = this.#missing > wholeArgumentsMax ? new Map<number, Buffer>() : undefined
     let at = from
     for (; this.#missing > 0; this.#missing--) {
-      const start = startOfArgument(chunk, at)
-      const length = headerNumber
-      if (start === -1 || length > bulkBytesMax || this.#argsBytes + length > requestBytesMax) break
+      const bulk = bulkAt(chunk, at)
+      const start = at + (bulk & headerMask)
+      const length = bulk >> headerBits
+      if (bulk === -1 || length > bulkBytesMax || this.#argsBytes + length > requestBytesMax) break
       const code = tiny === undefined ? -1 : codeOfTiny(chunk, start, length)
       let argument = code === -1 ? undefined : tiny?.get(code)
       if (argument === undefined) {
-        argument = new SlabBuffer(memory, byteOffset + start, length)
+        argument = views.of(start, length)
         if (code !== -1 && tiny !== undefined && tiny.size < sharedArgumentsMax) tiny.set(code, argument)
       }
       this.#args.push(argument)
@@ -322,18 +341,23 @@ export class RespCodec implements Codec {
     this.#argsBytes = 0
     this.#firstInChunk = 0
     const name = args.shift()
-    if (name !== undefined) this.#add(name.latin1Slice(0, Math.min(name.length, nameBytesMax)), args)
+    if (name === undefined) return
+    this.#noteName(name.latin1Slice(0, Math.min(name.length, nameBytesMax)))
+    this.#add(args)
   }
 
-  #add(spelt: string, args: Buffer[]): void {
-    if (spelt !== this.#lastSpelt) {
-      this.#lastSpelt = spelt
-      // The names are cached as the client writes them, because a client uses few.
-      this.#lastName = this.#names.get(spelt) ?? upperCaseOf(spelt)
-      if (this.#names.size < 64) this.#names.set(spelt, this.#lastName)
-    }
-    const name = this.#lastName
-    this.#decoded.push({ kind: 'request', name, spelt: spelt === name ? undefined : spelt, args })
+  #noteName(spelt: string): void {
+    // The names are cached as the client writes them, because a client uses few.
+    const name = this.#names.get(spelt) ?? upperCaseOf(spelt)
+    if (this.#names.size < 64) this.#names.set(spelt, name)
+    this.#lastSpelt = spelt
+    this.#lastName = name
+    this.#otherSpelling = spelt === name ? undefined : spelt
+  }
+
+  #add(args: Buffer[]): void {
+    const decoded = this.#decoded
+    decoded[decoded.length] = { kind: 'request', name: this.#lastName, spelt: this.#otherSpelling, args }
   }
 
   #break(reason: string): false {
@@ -364,37 +388,70 @@ export class RespCodec implements Codec {
   }
 }
 
+/** Makes views of one chunk. The getters of a Buffer are slow, so it calls them once. */
+class Views {
+  readonly #memory: ArrayBufferLike
+  readonly #offset: number
+  #words: DataView | undefined
+
+  constructor(chunk: Buffer) {
+    this.#memory = chunk.buffer
+    this.#offset = chunk.byteOffset
+  }
+
+  of(start: number, length: number): Buffer {
+    return new SlabBuffer(this.#memory, this.#offset + start, length)
+  }
+
+  /** Compares two parts of the chunk from their ends, four bytes at a time. Long ones count as different. */
+  areEqual(one: number, other: number, length: number): boolean {
+    if (length > comparedBytesMax) return false
+    this.#words ??= new DataView(this.#memory, this.#offset)
+    const words = this.#words
+    for (let at = length - 4; at > 0; at -= 4)
+      if (words.getInt32(one + at, true) !== words.getInt32(other + at, true)) return false
+    // A short part is compared together with the end of its header, which gives its length.
+    const first = Math.min(0, length - 4)
+    return words.getInt32(one + first, true) === words.getInt32(other + first, true)
+  }
+}
+
+const comparedBytesMax = 256
 const malformedLine = 'Protocol error: a line ends with CR and LF'
 const unfinished = -1
 const malformed = -2
 
 const wholeArgumentsMax = 1_000
 const sharedArgumentsMax = 64
-/** The second result of `endOfHeader`. */
-let headerNumber = 0
 
-/** Reads a header with a number of up to 6 digits. Returns where it ends, or -1 if there is no such header. */
-function endOfHeader(chunk: Buffer, from: number): number {
-  const last = Math.min(from + 7, chunk.length - 2)
-  let at = from + 1
-  let number = 0
-  for (; at < last; at++) {
-    const digit = (chunk[at] as number) - 0x30
-    if (digit < 0 || digit > 9) break
-    number = number * 10 + digit
+// A header is returned as one integer: its number, and in the lowest bits its length.
+const headerBits = 4
+const headerMask = 15
+
+/** Reads a header with a number of up to 6 digits, such as "*3" with CRLF. Returns -1 if there is no such header. */
+function headerAt(chunk: Buffer, from: number): number {
+  // No complete argument or request is shorter.
+  if (from + 5 >= chunk.length) return -1
+  let number = (chunk[from + 1] as number) - 0x30
+  if (number < 0 || number > 9) return -1
+  let at = from + 2
+  let next = chunk[at] as number
+  if (next !== carriageReturn) {
+    if (number === 0) return -1
+    for (const last = Math.min(from + 7, chunk.length - 2); next !== carriageReturn; next = chunk[++at] as number) {
+      if (next < 0x30 || next > 0x39 || at === last) return -1
+      number = number * 10 + next - 0x30
+    }
   }
-  headerNumber = number
-  if (at === from + 1 || (at > from + 2 && chunk[from + 1] === 0x30)) return -1
-  return chunk[at] === carriageReturn && chunk[at + 1] === lineFeed ? at + 2 : -1
+  return chunk[at + 1] === lineFeed ? (number << headerBits) | (at + 2 - from) : -1
 }
 
-/** Where the bytes of an argument begin if it is short, complete and valid; otherwise -1. Its length is `headerNumber`. */
-function startOfArgument(chunk: Buffer, from: number): number {
-  const start = from < chunk.length && chunk[from] === dollar ? endOfHeader(chunk, from) : -1
-  const end = start + headerNumber
-  const isWhole =
-    start !== -1 && end + 2 <= chunk.length && chunk[end] === carriageReturn && chunk[end + 1] === lineFeed
-  return isWhole ? start : -1
+/** The header of an argument that is short, complete and valid; otherwise -1. */
+function bulkAt(chunk: Buffer, from: number): number {
+  const header = headerAt(chunk, from)
+  const end = from + (header & headerMask) + (header >> headerBits)
+  if (header === -1 || end + 2 > chunk.length) return -1
+  return chunk[from] === dollar && chunk[end] === carriageReturn && chunk[end + 1] === lineFeed ? header : -1
 }
 
 /** A number that stands for up to three bytes; -1 for more. */

@@ -43,6 +43,7 @@ const put: Definition = {
   ...ofKey,
   name: 'PUT',
   sameAs: set,
+  isBlind: true,
   usage: 'PUT <key> <value>',
   flags: ['write'],
   count: 2,

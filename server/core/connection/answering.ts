@@ -3,18 +3,24 @@
 // The number of reads in a group adapts to the sizes of the values read so far. A group that reads long values therefore
 // stays short, which bounds the memory that one connection can make the server use.
 import { performance } from 'node:perf_hooks'
-import type { CommandDescription } from '../../base/protocol/description.ts'
+import { turn } from '../../base/net/turn.ts'
 import { type Reply, sizeOf } from '../../base/protocol/reply.ts'
 import type { Burst } from '../../base/protocol/resp-bursts.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import type { AdmittedRequest } from '../commands/base/command.ts'
+import type { AdmittedRequest, ResolvedCommand } from '../commands/base/command.ts'
 import { dispatch } from '../execute/dispatch.ts'
-import { admitBurst, answerGets, oks, refuseBurst, refusedSets } from '../execute/fast-path.ts'
+import {
+  type Asker,
+  answerGets,
+  type Encoded,
+  gatherGets,
+  isShort,
+  refusedBurst,
+  storeSets
+} from '../execute/fast-path.ts'
 import type { Output } from '../execute/sliced-execution.ts'
 import type { Limits } from './limits.ts'
-import { type Asker, lookahead } from './lookahead.ts'
 import type { Holder, Memory } from './memory.ts'
-import type { BarrierOutcome } from './read-barrier.ts'
 import type { ReplyWriter } from './reply-writer.ts'
 import type { Requests } from './requests.ts'
 
@@ -25,20 +31,25 @@ const growthMax = 8
 /** So many GETs leave a burst together, so that their keys are loaded from the disk at the same time. */
 const singlesMax = 32
 
-/** During CLIENT PAUSE the connection checks each request before it is admitted. */
-const oneByOne = { readsMax: 1, writesMax: 1 }
-
 export interface AnsweringContext {
-  readonly holder: Holder & { setWaiting(isWaiting: boolean): void }
+  readonly holder: Holder & { readonly hasInput: boolean; setWaiting(isWaiting: boolean): void }
   readonly writer: ReplyWriter
   readonly limits: Limits
   readonly memory: Memory
-  readonly onFault: (error: unknown) => void
+  /** One of these is called when replies were not ready at once: with the replies, or with an internal error. */
+  readonly resume: (replies: Reply[]) => void
+  readonly abandon: (error: unknown) => void
 }
 
-/** No replies yet. The same group has to be requested again once the read barrier has settled. */
-export interface BarrierNeeded {
-  readonly barrier: Promise<unknown>
+/** A burst that is being answered. */
+interface Pending {
+  readonly requests: Requests
+  readonly command: ResolvedCommand
+  /** All of it, of which the store may get only the first GETs. */
+  readonly whole: Burst
+  readonly asked: Burst
+  /** The wait for a read barrier counts as time of the requests. */
+  hasWaited: boolean
 }
 
 export class Answering implements Output, Asker {
@@ -54,11 +65,10 @@ export class Answering implements Output, Asker {
   #isLongNext = false
   #isLookingUp = false
   #beganMs = 0
-  /** The requests whose next GETs are part of the turn's common lookup. */
-  #prepared: Requests | undefined
-  /** The GETs that wait for a read barrier, and how that barrier ended. */
-  #waitingBurst: Burst | undefined
-  #barrierOutcome: BarrierOutcome | undefined
+  /** The time of the running requests, if they have been timed apart from those of other connections. */
+  #ranMs: number | undefined
+  #isLast = false
+  #pending: Pending | undefined
 
   constructor(caller: Caller, context: AnsweringContext) {
     this.#caller = caller
@@ -75,58 +85,69 @@ export class Answering implements Output, Asker {
     return this.#context.memory.hasRoom
   }
 
-  /** The time of the next requests counts from this call, or from before their wait for a read barrier. */
+  /** Only the last requests of the input wait for other connections, so that the rest is served within the turn's time. */
+  get mayGather(): boolean {
+    return this.#isLast && turn.isServing
+  }
+
+  get burst(): Burst {
+    return (this.#pending as Pending).asked
+  }
+
+  /** The time of the next requests counts from this call. */
   begin(): void {
-    this.#prepared = undefined
-    if (this.#waitingBurst === undefined) this.#beganMs = performance.now()
+    this.#beganMs = performance.now()
   }
 
-  barrierCompleted(outcome: BarrierOutcome): void {
-    this.#barrierOutcome = outcome
-  }
-
-  /** Adds the GETs that come next to the turn's common lookup, unless they have to wait. */
-  prepare(requests: Requests): void {
-    const { next } = requests
-    if (next?.kind !== 'burst' || next.name !== 'GET' || this.expectsLong) return
-    const caller = this.#caller
-    const { activity } = caller.server
-    const isCurrent = caller.reads.isCurrent || (next === this.#waitingBurst && this.#barrierOutcome === 'passed')
-    if (!isCurrent || activity.pause.mode !== undefined || caller.repliesToDrop !== 0) return
-    if (admitBurst(next, caller) && lookahead.add(next, caller.reads, caller.version, this)) this.#prepared = requests
-  }
-
-  lookedUp(burst: Burst, count: number, bytes: Buffer, micros: number): void {
-    try {
-      this.#prepared?.skip(count)
-      const waitedMicros = this.#waitingBurst === undefined ? undefined : this.#share(count)
-      this.#prepared = this.#waitingBurst = this.#barrierOutcome = undefined
-      this.#finishBurst(burst, count, [{ kind: 'encoded', bytes, count }], waitedMicros ?? micros)
-      this.#adapt(count)
-      this.#context.writer.addBorrowed(bytes, count)
-    } catch (error) {
-      this.#context.onFault(error)
-    }
+  ranFor(ms: number): void {
+    this.#ranMs = ms
   }
 
   /**
    * Answers the next group of requests, or its beginning; the unanswered rest comes first in the next call. There may
-   * be no replies at all. REQUIRES: `requests` is not at its end.
+   * be no replies at all. Returns undefined if it will call `resume` with them.
    */
-  next(requests: Requests): Reply[] | Promise<Reply[]> | BarrierNeeded {
-    const isPause = this.#caller.server.activity.pause.mode !== undefined
-    const group = requests.take(
-      isPause ? oneByOne : { readsMax: this.#readsMax, writesMax: this.#context.limits.batchMax }
-    )
-    const outcome = group === this.#waitingBurst ? this.#barrierOutcome : undefined
-    this.#waitingBurst = this.#barrierOutcome = undefined
+  next(requests: Requests): Reply[] | undefined {
+    const { holder, limits } = this.#context
+    const { next } = requests
+    const command = requests.takeBurst()
     this.isRead = false
-    if (!Array.isArray(group)) {
-      return group.name === 'GET' ? this.#startGets(group, requests, outcome) : this.#writeSets(group)
+    if (command !== undefined) {
+      this.#isLast = requests.isAtEnd && !holder.hasInput
+      return this.#startBurst(next as Burst, command, requests)
     }
+    // During CLIENT PAUSE the connection checks each request before it is admitted.
+    const isPause = this.#caller.server.activity.pause.mode !== undefined
+    const group = isPause ? requests.take(1, 1) : requests.take(this.#readsMax, limits.batchMax)
+    this.#isLast = requests.isAtEnd && !holder.hasInput
     const replies = dispatch(group, this.#caller, this)
     if (Array.isArray(replies)) return this.#finish(group, replies, requests)
-    return replies.then((late) => this.#finish(group, late, requests))
+    replies.then((late) => this.#resume(() => this.#finish(group, late, requests)), this.#context.abandon)
+    return undefined
+  }
+
+  answered(reply: Encoded | undefined, micros?: number): void {
+    const pending = this.#pending as Pending
+    const { whole, asked, hasWaited } = pending
+    if (whole.name === 'GET') {
+      // A value of another connection may have ended the common lookup.
+      const finish = () =>
+        this.#finishGets(pending, reply ?? answerGets(asked, this.#caller), hasWaited ? undefined : micros)
+      this.#resume(finish)
+      return
+    }
+    const finish = () => this.#resume(() => this.#finishBurst(pending, whole.count - whole.from, [reply as Reply]))
+    const backpressure = this.#caller.server.activity.quota.eviction?.backpressure()
+    if (backpressure === undefined) finish()
+    else backpressure.then(finish, this.#context.abandon)
+  }
+
+  reject(error: unknown): void {
+    const pending = this.#pending as Pending
+    refusedBurst(pending.whole, error, this.#caller).then(
+      (replies) => this.#resume(() => this.#finishBurst(pending, replies.length, replies)),
+      this.#context.abandon
+    )
   }
 
   async lookUp<Result>(isLong: boolean, read: () => Promise<Result>): Promise<Result> {
@@ -168,76 +189,77 @@ export class Answering implements Output, Asker {
     this.#isLookingUp = this.#isLongNext = false
   }
 
+  #resume(finish: () => Reply[]): void {
+    let replies: Reply[]
+    try {
+      replies = finish()
+    } catch (error) {
+      this.#context.abandon(error)
+      return
+    }
+    this.#context.resume(replies)
+  }
+
   #finish(group: readonly AdmittedRequest[], replies: Reply[], requests: Requests): Reply[] {
     if (replies.length < group.length) requests.putBack(group.slice(replies.length))
     const caller = this.#caller
     const micros = this.#share(replies.length)
-    for (const observer of caller.server.observers.answered)
-      for (let i = 0; i < replies.length; i++)
-        observer.answered(group[i] as AdmittedRequest, caller, replies[i] as Reply, micros)
+    for (const observer of caller.server.observers.always.answered) observer.answered(group, replies, caller, micros)
     this.bytes = sizeOf(replies)
     this.isRead = group[0]?.kind === 'read'
     if (this.isRead) this.#adapt(replies.length)
     return replies
   }
 
-  #finishBurst(burst: Burst, count: number, replies: Reply[], micros = this.#share(count)): Reply[] {
-    const caller = this.#caller
-    const command = caller.server.commands.get(burst.name) as CommandDescription
-    const answered = { command, burst, count, replies }
-    caller.lastCommand = command
-    for (const observer of caller.server.observers.answeredBurst) observer.answeredBurst(answered, caller, micros)
-    this.bytes = sizeOf(replies)
-    return replies
-  }
-
   /** The time since the last call for each of `count` requests, in microseconds. */
   #share(count: number): number {
-    const beganMs = this.#beganMs
-    this.#beganMs = performance.now()
-    return ((this.#beganMs - beganMs) * 1_000) / Math.max(count, 1)
+    const nowMs = performance.now()
+    const ms = this.#ranMs ?? nowMs - this.#beganMs
+    this.#beganMs = nowMs
+    this.#ranMs = undefined
+    return (ms * 1_000) / Math.max(count, 1)
   }
 
-  #writeSets(burst: Burst): Promise<Reply[]> {
-    const count = burst.count - burst.from
-    const refused = async (error: unknown) =>
-      this.#finishBurst(burst, count, await refusedSets(burst, error, this.#caller))
-    const { store, activity } = this.#caller.server
-    const { eviction } = activity.quota
-    try {
-      const written = store.putZeroCopy(burst)
-      const due = eviction === undefined ? written : written.then(() => eviction.backpressure())
-      return due.then(() => this.#finishBurst(burst, count, [oks(count)]), refused)
-    } catch (error) {
-      return refused(error)
-    }
-  }
-
-  #startGets(burst: Burst, requests: Requests, outcome: BarrierOutcome | undefined): Reply[] | BarrierNeeded {
-    if (typeof outcome === 'object')
-      return this.#finishBurst(burst, burst.count - burst.from, refuseBurst(burst, outcome.error, this.#caller))
-    const barrier = outcome === undefined ? this.#caller.reads.barrier() : undefined
-    if (barrier === undefined) return this.#runGets(burst, requests)
-    this.#waitingBurst = burst
-    requests.putBackBurst(burst)
-    return { barrier }
+  #startBurst(whole: Burst, command: ResolvedCommand, requests: Requests): Reply[] | undefined {
+    const caller = this.#caller
+    // The store reads all keys of a call before it knows which values fit, so the call gets no more keys than a group.
+    const isWhole = whole.name === 'SET' || whole.count - whole.from <= this.#readsMax
+    const asked = isWhole ? whole : { ...whole, count: whole.from + this.#readsMax }
+    const pending = { requests, command, whole, asked, hasWaited: false }
+    this.#pending = pending
+    if (whole.name === 'SET') return void storeSets(this, caller.server.store, turn.isServing)
+    if (this.expectsLong) return this.#finishGets(pending, undefined)
+    const barrier = caller.reads.barrier()
+    pending.hasWaited = barrier !== undefined
+    if (pending.hasWaited || (isWhole && this.mayGather && isShort(whole)))
+      return void gatherGets(this, caller, barrier)
+    return this.#finishGets(pending, answerGets(asked, caller))
   }
 
   /** A GET that has to wait for the disk, or whose value is long, is taken out of the burst and becomes a request. */
-  #runGets(burst: Burst, requests: Requests): Reply[] {
-    const { reads, version } = this.#caller
-    // The store reads all keys of a call before it knows which values fit, so the call gets no more keys than a group.
-    const bounded = { ...burst, count: Math.min(burst.count, burst.from + this.#readsMax) }
-    const answered = this.expectsLong ? undefined : answerGets(bounded, reads, version)
-    if (answered === undefined) {
+  #finishGets(pending: Pending, reply: Encoded | undefined, micros?: number): Reply[] {
+    const { requests, whole } = pending
+    if (reply === undefined) {
       this.bytes = 0
-      requests.putBackBurst(burst, Math.min(this.#readsMax, singlesMax))
+      this.#pending = undefined
+      requests.putBackBurst(whole, Math.min(this.#readsMax, singlesMax))
       return []
     }
-    const { reply, next } = answered
-    if (next < burst.count) requests.putBackBurst({ ...burst, from: next })
-    const replies = this.#finishBurst(burst, next - burst.from, [reply])
-    this.#adapt(next - burst.from)
+    const next = whole.from + reply.count
+    if (next < whole.count) requests.putBackBurst({ ...whole, from: next })
+    const replies = this.#finishBurst(pending, reply.count, [reply], micros)
+    this.#adapt(reply.count)
+    return replies
+  }
+
+  #finishBurst({ command, whole }: Pending, count: number, replies: Reply[], micros = this.#share(count)): Reply[] {
+    const caller = this.#caller
+    const answered = { command, burst: whole, count, replies }
+    this.#pending = undefined
+    caller.lastCommand = command
+    for (const observer of caller.server.observers.always.answeredBurst)
+      observer.answeredBurst(answered, caller, micros)
+    this.bytes = sizeOf(replies)
     return replies
   }
 

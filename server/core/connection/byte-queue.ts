@@ -55,12 +55,4 @@ export class ByteQueue {
     this.#chunks[0] = chunk.subarray(end)
     return chunk.subarray(0, end)
   }
-
-  /** Takes the next chunk if it is the only one and has at most `bytesMax` bytes. */
-  nextShort(bytesMax: number): Buffer | undefined {
-    const [chunk] = this.#chunks
-    if (this.#chunks.length !== 1 || chunk === undefined || chunk.length > bytesMax) return undefined
-    this.#bytes = 0
-    return this.#chunks.pop()
-  }
 }

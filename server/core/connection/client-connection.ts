@@ -7,9 +7,10 @@
 // about `replyBytesMax`, with published messages between them. Many clients send a whole pipeline before they read, so a
 // connection whose replies are not taken goes on reading, as far as memory.ts allows.
 
+import { assert } from '../../../lib/internal/base.ts'
 import { endpointText } from '../../base/net/addresses.ts'
 import { type Connection, endAndLinger } from '../../base/net/connection.ts'
-import { turn } from '../../base/net/turn.ts'
+import { type Servable, turn } from '../../base/net/turn.ts'
 import { errorReply, type Reply, sizeOf } from '../../base/protocol/reply.ts'
 import type { Codec } from '../../base/protocol/request.ts'
 import { RespCodec } from '../../base/protocol/resp.ts'
@@ -17,11 +18,10 @@ import type { Identity } from '../auth/users.ts'
 import type { Link, ServerView } from '../commands/base/caller.ts'
 import { Caller } from '../commands/base/caller.ts'
 import { subscriptionsOf } from '../services/pubsub/broker.ts'
-import { Answering, type BarrierNeeded } from './answering.ts'
+import { Answering } from './answering.ts'
 import type { Limits } from './limits.ts'
 import type { Memory } from './memory.ts'
 import { isPaused } from './pausing.ts'
-import { type BarrierOutcome, type BarrierWaiter, readBarrier } from './read-barrier.ts'
 import type { Writing } from './reply-writer.ts'
 import { ReplyWriter } from './reply-writer.ts'
 import { RequestReader } from './request-reader.ts'
@@ -43,16 +43,13 @@ export interface ConnectionContext {
   readonly onLimit?: ((client: string, setting: string) => void) | undefined
 }
 
-/** The reason why serving has to wait: for replies, for room in the socket, or for a read barrier. */
-type Wait = Promise<Reply[] | undefined> | BarrierNeeded
-
-/** Longer chunks are worth a lookup of their own and do not join the common lookup of a turn. */
-const preparedBytesMax = 1_024
+/** What serving waits for: a promise, such as for room in the socket, or replies, for which `Answering` calls back. */
+type Wait = Promise<undefined> | 'replies'
 
 /** With more undecoded input than this, other connections are served between two chunks. */
 const turnBytesMax = 128 * 2 ** 10
 
-export class ClientConnection implements Link, Writing, BarrierWaiter {
+export class ClientConnection implements Link, Writing, Servable {
   readonly caller: Caller
   readonly address: string
   readonly localAddress: string
@@ -103,8 +100,15 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
     this.#reader = new RequestReader(this.caller, this, context)
     this.#writer = new ReplyWriter(socket, this, context)
     this.#timeouts = new Timeouts(limits, this.#activeMs)
-    const onFault = (error: unknown) => this.#fail(error)
-    this.#answering = new Answering(this.caller, { holder: this, writer: this.#writer, limits, memory, onFault })
+    const [resume, abandon] = [this.#resume, this.#abandon]
+    this.#answering = new Answering(this.caller, {
+      holder: this,
+      writer: this.#writer,
+      limits,
+      memory,
+      resume,
+      abandon
+    })
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve
     })
@@ -144,6 +148,10 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
 
   get isServing(): boolean {
     return this.#isServing && !this.isWaiting
+  }
+
+  get hasInput(): boolean {
+    return this.#reader.undecodedBytes > 0
   }
 
   get codec(): Codec | undefined {
@@ -280,29 +288,11 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
     return this.stop()
   }
 
-  // ── called by the turn ───────────────────────────────────────────────────────────────────────────────────────
-
-  barrierCompleted(outcome: BarrierOutcome): void {
-    this.#answering.barrierCompleted(outcome)
-  }
-
-  /** Adds the GETs at the beginning of a short chunk to the turn's common lookup. */
-  prepare(): void {
-    if (!this.caller.isAuthenticated || this.#stage >= stages.closing || this.language !== 'resp') return
-    try {
-      // Requests that were decoded earlier come first: they waited for a read barrier or for this turn.
-      this.#requests ??= this.#reader.nextShort(preparedBytesMax)
-      if (this.#requests !== undefined) this.#answering.prepare(this.#requests)
-    } catch (error) {
-      this.#fail(error)
-    }
-  }
+  // ── serving ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   serve(): void {
     this.#resume(undefined)
   }
-
-  // ── serving ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   #receive(chunk: Buffer): void {
     if (this.#stage === stages.ended) return
@@ -328,15 +318,15 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
       if (replies !== undefined) this.#take(replies)
       const wait = this.#serveNow()
       if (wait === undefined) this.#served()
-      else if (wait instanceof Promise) wait.then(this.#resume, this.#abandon)
-      else readBarrier.wait(this, wait.barrier)
+      else if (wait !== 'replies') wait.then(this.#resume, this.#abandon)
     } catch (error) {
       this.#abandon(error)
     }
   }
 
   readonly #abandon = (error: unknown): void => {
-    this.#fail(error)
+    this.#context.onFault(error)
+    this.#socket.destroy()
     this.#served()
   }
 
@@ -346,6 +336,8 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
       const wait = this.#answerNow()
       if (wait !== undefined) return wait
       if (this.#stage === stages.closing) this.#end()
+      const isEncoded = this.#writer.isEmpty || this.hasEnded || this.#socket.destroyed
+      assert(isEncoded, 'input is decoded before all replies are encoded')
       this.#requests = this.hasEnded ? undefined : this.#reader.next()
       if (this.#requests === undefined) return undefined
       if (this.#reader.undecodedBytes > turnBytesMax) return new Promise((resolve) => setImmediate(resolve, undefined))
@@ -373,7 +365,7 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
       if (pause.mode !== undefined && isPaused(requests.next, pause.mode, this.caller))
         return writer.write() ?? pause.wait(this.caller)
       const next = this.#answering.next(requests)
-      if (!Array.isArray(next)) return next
+      if (next === undefined) return 'replies'
       this.#take(next)
     }
     this.#requests = undefined
@@ -403,11 +395,6 @@ export class ClientConnection implements Link, Writing, BarrierWaiter {
 
   get #isBetweenCalls(): boolean {
     return this.caller.transaction === undefined && this.caller.watched.size === 0 && !this.#reader.decoder.isUnfinished
-  }
-
-  #fail(error: unknown): void {
-    this.#context.onFault(error)
-    this.#socket.destroy()
   }
 
   // ── closing ──────────────────────────────────────────────────────────────────────────────────────────────────

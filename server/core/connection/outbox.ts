@@ -85,14 +85,6 @@ export class Outbox implements HeldOutput {
     this.#bytes += bytes
   }
 
-  /** Lets the socket copy short replies. Returns false, without an effect, if it cannot or other output comes first. */
-  sendCopy(bytes: Buffer): boolean {
-    const isFirst = this.#replies.length === 0 && this.#chunks === undefined && !this.#isHeld
-    if (!isFirst || this.#backlog.bytes > 0 || this.#socket.copies?.(bytes.length) !== true) return false
-    if (this.#owner.maySend(bytes.length)) this.#socket.write(bytes)
-    return true
-  }
-
   /** Adds a published message. Returns the size of the messages that the client has not taken. */
   push(reply: Reply, bytes: number): number {
     this.#pushedBytes = Math.min(this.#pushedBytes, this.unsentBytes) + bytes
@@ -182,7 +174,9 @@ export class Outbox implements HeldOutput {
       else this.#backlog.pushCopy(bytes)
       return false
     }
-    if (this.#owner.isServing) return this.#hold(bytes)
+    // A socket that copies short data sends it at the end of the turn by itself.
+    if (this.#owner.isServing && (this.#isHeld || this.#socket.copies?.(bytes.length) !== true))
+      return this.#hold(bytes)
     this.#writeHeld()
     return this.#write(bytes)
   }

@@ -95,12 +95,6 @@ export class ReplyWriter implements OutboxOwner {
     for (const message of messages) this.push(message)
   }
 
-  /** Adds `count` encoded replies whose bytes change after the call. */
-  addBorrowed(bytes: Buffer, count: number): void {
-    if (this.#delayed === undefined && this.#outbox.sendCopy(bytes)) return
-    this.add([{ kind: 'encoded', bytes: Buffer.from(bytes), count }], bytes.length, false)
-  }
-
   /** Sends the replies so far, and then the next chunks of one that `add` will complete. */
   async stream(chunks: Reply[]): Promise<void> {
     if (chunks.length > 0) {

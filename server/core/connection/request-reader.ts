@@ -80,19 +80,13 @@ export class RequestReader {
     this.#memory.input(this.#holder, this.decoder.heldBytes)
   }
 
-  /** Decodes the next chunk of input; undefined if there is none. REQUIRES: all earlier replies are encoded. */
+  /** Decodes the next chunk of input; undefined if there is none. */
   next(): Requests | undefined {
     const segment = this.#text && this.#nextSegment(this.#text)
     if (segment !== undefined) return segment
     this.#chunkBytes = 0
     // Before a login the input is decoded line by line, because other limits apply to what follows a successful AUTH.
     const chunk = this.#inbox.next(this.#limits.chunkBytesMax, !this.#caller.isAuthenticated)
-    return chunk && this.#decode(chunk)
-  }
-
-  /** Decodes the input if it is a single chunk of RESP with at most `bytesMax` bytes; undefined otherwise. */
-  nextShort(bytesMax: number): Requests | undefined {
-    const chunk = this.#text === undefined ? this.#inbox.nextShort(bytesMax) : undefined
     return chunk && this.#decode(chunk)
   }
 

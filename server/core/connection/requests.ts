@@ -1,21 +1,19 @@
 // Requests: the decoded requests of a chunk of input, taken group by group. A group is a burst for the fast path, or
 // consecutive requests that one job can execute. Requests are never reordered, so a client reads its own writes.
 
+import { assert } from '../../../lib/internal/base.ts'
 import { type Decoded, ownCopies } from '../../base/protocol/request.ts'
 import { type Burst, requestsOf } from '../../base/protocol/resp-bursts.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import type { AdmittedRequest } from '../commands/base/command.ts'
+import type { AdmittedRequest, ResolvedCommand } from '../commands/base/command.ts'
 import { accept } from '../execute/accept.ts'
+import { admitAlike, beginsRun } from '../execute/admit.ts'
 import { joins, standsAlone } from '../execute/dispatch.ts'
 import { admitBurst } from '../execute/fast-path.ts'
-
-export interface GroupSizes {
-  readonly readsMax: number
-  readonly writesMax: number
-}
+import type { ActiveObservers } from '../services/observers.ts'
 
 /** A SET burst up to this length joins the writes before it, which saves a batch. */
-const joiningBurstMax = 16
+const joinedBurstMax = 16
 
 export class Requests {
   readonly #decoded: Decoded[]
@@ -40,25 +38,28 @@ export class Requests {
     return this.#ahead[0] ?? this.#decoded[this.#at]
   }
 
-  /** Drops the first requests of the burst that comes next. */
-  skip(count: number): void {
-    const burst = this.#decoded[this.#at] as Burst
-    if (burst.from + count === burst.count) this.#at++
-    else this.#decoded[this.#at] = { ...burst, from: burst.from + count }
+  /** Takes the burst that comes next, and returns its command. Undefined if the next requests have to be taken as a group. */
+  takeBurst(): ResolvedCommand | undefined {
+    const { next } = this
+    const command = next?.kind === 'burst' ? admitBurst(next, this.#caller) : undefined
+    if (command !== undefined) this.#at++
+    return command
   }
 
-  /** Takes the longest group that begins with the next request. REQUIRES: the requests are not at their end. */
-  take({ readsMax, writesMax }: GroupSizes): AdmittedRequest[] | Burst {
-    const { next } = this
-    if (next?.kind === 'burst' && admitBurst(next, this.#caller)) return this.#decoded[this.#at++] as Burst
-    const first = this.#ahead[0] ?? this.#accept()
-    const countMax = standsAlone(first) ? 1 : first.kind === 'read' ? readsMax : writesMax
-    let count = 1
-    while (count < countMax && (count < this.#ahead.length || this.#mayJoin(first))) {
-      if (!joins(first, this.#ahead[count] ?? this.#accept())) break
-      count++
-    }
+  /** Takes the longest group that begins with the next request. */
+  take(readsMax: number, writesMax: number): AdmittedRequest[] {
+    assert(!this.isAtEnd, 'there is no further request')
+    const observers = this.#caller.server.observers.activeFor(this.#caller)
     const group = this.#ahead
+    let count = 0
+    for (let countMax = 1; count < countMax; count++) {
+      if (count === group.length && count > 0 && !this.#mayJoin(group[0] as AdmittedRequest)) break
+      const isNew = count === group.length
+      const request = isNew ? this.#accept(observers) : (group[count] as AdmittedRequest)
+      if (count > 0 && !joins(group[0] as AdmittedRequest, request)) break
+      if (count === 0 && !standsAlone(request)) countMax = request.kind === 'read' ? readsMax : writesMax
+      if (isNew && observers.admitted.length === 0) count += this.#acceptRun(request, countMax - count - 1)
+    }
     this.#ahead = count === group.length ? [] : group.splice(count)
     return group
   }
@@ -90,24 +91,41 @@ export class Requests {
     }
   }
 
+  /** Accepts up to so many requests that have the same command as the one that was just accepted. Returns their number. */
+  #acceptRun(first: AdmittedRequest, countMax: number): number {
+    const [decoded, ahead, start] = [this.#decoded, this.#ahead, this.#at]
+    const { access } = this.#caller
+    const end = Math.min(decoded.length, start + countMax)
+    if (start === end || !beginsRun(first, this.#caller)) return 0
+    let at = start
+    for (; at < end; at++) {
+      const sent = decoded[at] as Decoded
+      const request = sent.kind === 'request' && sent.name === first.name ? admitAlike(first, sent, access) : undefined
+      if (request === undefined) break
+      ahead[ahead.length] = request
+    }
+    this.#at = at
+    return at - start
+  }
+
   #mayJoin({ kind }: AdmittedRequest): boolean {
     const next = this.#decoded[this.#at]
     if (next?.kind !== 'burst') return next !== undefined
     return (
-      (kind === 'write' && next.name === 'SET' && next.count - next.from <= joiningBurstMax) ||
-      !admitBurst(next, this.#caller)
+      (kind === 'write' && next.name === 'SET' && next.count - next.from <= joinedBurstMax) ||
+      admitBurst(next, this.#caller) === undefined
     )
   }
 
-  #accept(): AdmittedRequest {
+  #accept(observers: ActiveObservers): AdmittedRequest {
     const decoded = this.#decoded[this.#at] as Decoded
     if (decoded.kind === 'burst') {
       this.#decoded.splice(this.#at, 1, ...requestsOf(decoded))
-      return this.#accept()
+      return this.#accept(observers)
     }
     this.#at++
-    const request = accept(decoded, this.#caller, this.#language)
-    this.#ahead.push(request)
+    const request = accept(decoded, this.#caller, this.#language, observers)
+    this.#ahead[this.#ahead.length] = request
     return request
   }
 }

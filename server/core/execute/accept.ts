@@ -10,13 +10,19 @@ import type { AdmittedRequest } from '../commands/base/command.ts'
 import { resolve } from '../commands/base/resolved.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
 import { varveOnce } from '../commands/sessions/session.ts'
+import type { ActiveObservers } from '../services/observers.ts'
 import { admit, unknown } from './admit.ts'
 import { unwrapOnce } from './once.ts'
 import { enqueue } from './transaction.ts'
 
-export function accept(decoded: Single, caller: Caller, language: 'resp' | 'line'): AdmittedRequest {
+export function accept(
+  decoded: Single,
+  caller: Caller,
+  language: 'resp' | 'line',
+  observers: ActiveObservers = caller.server.observers.activeFor(caller)
+): AdmittedRequest {
   if (decoded.kind !== 'request') return malformed(decoded)
-  return observed(admitted(decoded, caller, language), caller)
+  return observed(admitted(decoded, caller, language), caller, observers)
 }
 
 /** Permissions, statistics and observers see the inner command of VARVE.ONCE. */
@@ -27,7 +33,7 @@ export function admitted(sent: CommandRequest, caller: Caller, language: 'resp' 
     : request
 }
 
-function observed(request: AdmittedRequest, caller: Caller): AdmittedRequest {
+function observed(request: AdmittedRequest, caller: Caller, { admitted }: ActiveObservers): AdmittedRequest {
   const { transaction } = caller
   if (request.reply !== undefined) {
     if (isRefusal(request.reply)) recordDenial(caller, request.reply.denial)
@@ -35,7 +41,7 @@ function observed(request: AdmittedRequest, caller: Caller): AdmittedRequest {
     return request
   }
   caller.lastCommand = request.command
-  for (const observer of caller.server.observers.admitted) observer.admitted(request, caller)
+  for (let i = 0; i < admitted.length; i++) admitted[i]?.admitted(request, caller)
   if (transaction === undefined || request.command.flags.includes('no_multi')) return request
   return { ...request, kind: 'answered', reply: enqueue(request, transaction, caller) }
 }

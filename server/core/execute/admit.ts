@@ -14,7 +14,7 @@ import {
 import { refusalNamed, refusalText } from '../../base/protocol/refusals.ts'
 import { errorReply, type Reply } from '../../base/protocol/reply.ts'
 import { slotOf } from '../../base/topology/slots.ts'
-import { noAccess } from '../auth/access.ts'
+import { type Access, noAccess } from '../auth/access.ts'
 import { refusalOf } from '../auth/permission.ts'
 import type { Caller, Transaction } from '../commands/base/caller.ts'
 import type { AdmittedRequest, Command, ResolvedCommand } from '../commands/base/command.ts'
@@ -73,6 +73,27 @@ export function admit(
   if (!isImported && caller.server.activity.importGuard.refuses(command) && !caller.forwardsWrites)
     reply ??= importIsOpen
   return { name, spelt, args, command, kind: reply === undefined ? command.kind : 'answered', reply }
+}
+
+/**
+ * Whether further requests with the command of this accepted one depend on the state of the server only as it does. Only
+ * their arguments then need a check, by `admitAlike`.
+ */
+export const beginsRun = ({ name, command, reply, requestId }: AdmittedRequest, { link, server }: Caller): boolean =>
+  reply === undefined &&
+  requestId === undefined &&
+  name === command.name &&
+  command.blocking === undefined &&
+  !server.activity.quota.isExceeded &&
+  (!link.isOnClusterPort || server.cluster?.ports.movedTo === undefined)
+
+/** Returns undefined if the request is refused, for which `admit` then finds the reply. */
+export function admitAlike(first: AdmittedRequest, sent: CommandRequest, access: Access): AdmittedRequest | undefined {
+  const { name, spelt, args } = sent
+  const { command, kind } = first
+  if (formRefusal(command, args, 'resp') !== undefined || refusalOf(access, command, args) !== undefined)
+    return undefined
+  return { name, spelt, args, command, kind, reply: undefined }
 }
 
 /** A follower forwards EVALSHA as EVAL, which the user need not be allowed to run. */

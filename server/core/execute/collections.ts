@@ -2,15 +2,16 @@
 // concern only heads. Sub-entries can be reached only through a head, and each change of them writes it.
 import { CacheMiss, type DataFormat, type Entry, type Steps } from '../../../lib/internal/base.ts'
 import { type CollectionStore, type Thresholds, WorkspaceStore } from '../../../lib/internal/collections.ts'
-import type { Workspace } from '../../../lib/internal/workspace.ts'
+import { isSameKey, type Workspace } from '../../../lib/internal/workspace.ts'
 import type { Reply } from '../../base/protocol/reply.ts'
 import { needsClusterVersion, noIndexes, noJsonCommands } from '../commands/base/cluster-version.ts'
 import { CommandRefusal, type Keyspace } from '../commands/base/keyspace.ts'
 import { allowedFormat, type Key, systemDatabase } from '../store/store.ts'
+import type { Execution } from './execution.ts'
 
 /** @see DatabaseView */
 interface View extends Omit<Keyspace, 'collections'> {
-  readonly execution: { readonly workspace: Workspace; readonly mode: string; units: number; random(): number }
+  readonly execution: Pick<Execution, 'workspace' | 'mode' | 'units' | 'fetched' | 'random'>
   putSilently(key: Key, value: Uint8Array, expiresAt: number | undefined, flags: number): void
   delSilently(key: Key): void
   countWrite(isGranted: boolean, bytes: number): void
@@ -33,6 +34,9 @@ export function withUpgradeAdvice(reply: Reply): Reply {
 export class CommandCollections extends WorkspaceStore implements CollectionStore {
   readonly #db: View
   readonly #execution: View['execution']
+  /** The last two ids that were found equal. */
+  #fetchedId: Uint8Array | undefined
+  #openId: Uint8Array | undefined
 
   constructor(db: View) {
     super()
@@ -97,6 +101,40 @@ export class CommandCollections extends WorkspaceStore implements CollectionStor
 
   get(key: Key, wantsValue?: boolean): Entry | undefined {
     return this.#db.getAny(key, wantsValue)
+  }
+
+  fetchedValueOf(id: Uint8Array, member: Uint8Array): Buffer | undefined | null {
+    const { fetched, workspace } = this.#execution
+    if (workspace.writes.length > 0 || fetched.memberEntry === null || !this.#isFetched(id, member)) return null
+    const value = fetched.memberEntry?.value
+    this.countRead(value?.length ?? 0)
+    return value
+  }
+
+  fetchedKeyOf(id: Uint8Array, member: Uint8Array): Buffer | undefined {
+    const { fetched } = this.#execution
+    if (!this.#isFetched(id, member)) return undefined
+    fetched.memberKey ??= fetched.keys?.at(fetched.position)
+    return fetched.memberKey
+  }
+
+  /** An earlier request may have replaced the stored collection by another one. */
+  #isFetched(id: Uint8Array, member: Uint8Array): boolean {
+    const { fetched } = this.#execution
+    if (fetched.member !== member || fetched.id === undefined) return false
+    if (fetched.id === this.#fetchedId && id === this.#openId) return true
+    if (!isSameKey(fetched.id, id)) return false
+    this.#fetchedId = fetched.id
+    this.#openId = id
+    return true
+  }
+
+  override getSubEntry(key: Uint8Array, wantsValue: boolean): Buffer | undefined {
+    const { fetched, workspace } = this.#execution
+    if (fetched.memberKey !== key || fetched.memberEntry === null) return super.getSubEntry(key, wantsValue)
+    const value = workspace.getOver(systemDatabase, key, fetched.memberEntry)?.value
+    this.countRead(value?.length ?? 0)
+    return value
   }
 
   putHead(key: Key, value: Uint8Array, expiresAt: number | undefined, flags: number): void {

@@ -18,16 +18,15 @@ import type { Caller } from '../commands/base/caller.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import { withUpgradeAdvice } from './collections.ts'
 import { errorReplyTo, repeatable, replaced } from './errors.ts'
-import { Job } from './job.ts'
+import { areAlike, Job } from './job.ts'
 import { wrapOnce } from './once.ts'
 import type { Output } from './sliced-execution.ts'
 import { mayWait, runWaiting } from './waiting.ts'
 
 /** Whether `next` can be in the group that begins with `first`. */
 export const joins = (first: AdmittedRequest, next: AdmittedRequest): boolean =>
-  first.kind === next.kind &&
+  areAlike(first, next) &&
   !standsAlone(first) &&
-  first.requestId?.sessionId === next.requestId?.sessionId &&
   !mayWait(next) &&
   (next.command.acrossShards === undefined || first.command.acrossShards !== undefined)
 

@@ -1,86 +1,185 @@
-// The fast path: answers a burst of plain GET or SET requests (protocol/resp-bursts.ts) with one call of the store and
-// one buffer of replies. Whether it applies follows from `admit` and the observers, so it knows no single feature.
+// The fast path: answers a burst of plain GET or SET requests (protocol/resp-bursts.ts) without an object for each request.
+// The short bursts of a turn share one call of the store. Whether it applies follows from `admit` and the observers, so it
+// knows no single feature.
 
-import { noBytes } from '../../../lib/internal/base.ts'
+import { performance } from 'node:perf_hooks'
+import { copy, copyAll, noBytes, SlabBuffer, type Spans } from '../../../lib/internal/base.ts'
 import { missing, ok, type Reply } from '../../base/protocol/reply.ts'
 import { type Burst, burstItemsMax, requestsOf } from '../../base/protocol/resp-bursts.ts'
 import { encodeResp } from '../../base/protocol/resp-encoder.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import { needsIndexing } from '../store/decisions.ts'
-import { notServed } from '../store/shard-state.ts'
-import type { Reads } from '../store/store.ts'
+import type { ResolvedCommand } from '../commands/base/command.ts'
+import { needsRequests } from '../store/signals.ts'
+import type { Reads, Store } from '../store/store.ts'
 import { admit } from './admit.ts'
 import { dispatchAll, forwardRefused } from './dispatch.ts'
 import { errorReplyTo } from './errors.ts'
+import { type Barrier, type Gathered, Gathering } from './gathering.ts'
+
+export type Encoded = Extract<Reply, { kind: 'encoded' }>
+
+/** A connection that waits for its burst. None of its functions may throw. */
+export interface Asker extends Gathered {
+  readonly burst: Burst
+  /** Takes the replies to the first requests of the burst, if there are any, and the time of each if it was measured. */
+  answered(reply: Encoded | undefined, micros?: number): void
+}
 
 const samples = {
   GET: { name: 'GET', spelt: undefined, args: [noBytes] },
   SET: { name: 'SET', spelt: undefined, args: [noBytes, noBytes] }
 }
 
-/** False if the requests of the burst have to be accepted one by one. */
-export function admitBurst({ name }: Burst, caller: Caller): boolean {
+/** Returns the command of the burst, or undefined if its requests have to be accepted one by one. */
+export function admitBurst({ name }: Burst, caller: Caller): ResolvedCommand | undefined {
   // One request stands for all if the keys make no difference, and if each would be executed and answered at once.
-  if (!caller.access.isEveryKey || caller.database !== 0) return false
-  if (caller.transaction !== undefined || caller.repliesToDrop === 1) return false
-  const { command, kind } = admit(samples[name], caller, 'resp')
-  if (kind === 'answered' || (kind === 'write' && caller.forwardsWrites)) return false
-  return caller.server.observers.allowBurst(caller, command)
+  if (!caller.access.isEveryKey || caller.database !== 0) return undefined
+  if (caller.transaction !== undefined || caller.repliesToDrop === 1) return undefined
+  const { command, kind } = admit(name === 'GET' ? samples.GET : samples.SET, caller, 'resp')
+  if (kind === 'answered' || (kind === 'write' && caller.forwardsWrites)) return undefined
+  return caller.server.observers.allowBurst(caller, command) ? command : undefined
 }
 
-/** The largest total size of the replies of one call. Longer values are read one by one. */
-const targetBytes = 64 * 2 ** 10
-const target = Buffer.allocUnsafeSlow(targetBytes)
+/** Bursts in chunks of up to this size are joined, which copies their chunks. Longer ones are worth a call of their own. */
+const joinedChunkBytesMax = 2 * 2 ** 10
+const joinedMax = { bytes: 64 * 2 ** 10, count: 1_024 } as const
+
+export const isShort = ({ source }: Burst): boolean => source.length <= joinedChunkBytesMax
+
+/** Calls `run` for the askers in groups, with the bursts of each group as one. `width` is the number of spans of an item. */
+function inGroups(all: readonly Asker[], width: 2 | 4, run: (askers: readonly Asker[], joined: Spans) => void): void {
+  for (let start = 0, end = 0; start < all.length; start = end) {
+    let bytes = 0
+    let count = 0
+    for (; end < all.length && bytes < joinedMax.bytes && count < joinedMax.count; end++) {
+      const { burst } = all[end] as Asker
+      if (end > start && !(isShort(burst) && isShort((all[start] as Asker).burst))) break
+      bytes += burst.source.length
+      count += burst.count - burst.from
+    }
+    const askers = all.slice(start, end)
+    run(askers, askers.length === 1 ? (askers[0] as Asker).burst : joined(askers, width, bytes, count))
+  }
+}
+
+function joined(askers: readonly Asker[], width: number, bytes: number, count: number): Spans {
+  const { buffer, byteOffset } = Buffer.allocUnsafe(4 * width * count)
+  const spans = new Uint32Array(buffer, byteOffset, width * count)
+  const source = Buffer.allocUnsafe(bytes)
+  let [used, filled] = [0, 0]
+  for (const { burst } of askers) {
+    for (let at = width * burst.from; at < width * burst.count; at += 2) {
+      spans[filled++] = used + (burst.spans[at] as number)
+      spans[filled++] = burst.spans[at + 1] as number
+    }
+    used = copyAll(burst.source, source, used)
+  }
+  return { source, spans, from: 0, count }
+}
+
+// ── GET ──────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** The largest total size of the replies of one call, for one connection and for several. Longer values become requests. */
+const targetBytes = { alone: 64 * 2 ** 10, joined: 128 * 2 ** 10 } as const
+const target = Buffer.allocUnsafeSlow(targetBytes.joined)
 /** As many entries as a burst can have requests. */
 const ends = new Uint32Array(burstItemsMax)
-export const respOutputs = {
-  2: { target, missing: encodeResp([missing], 2), ends },
-  3: { target, missing: encodeResp([missing], 3), ends }
+
+function lookupsIn(version: 2 | 3) {
+  const outputOf = (bytes: number) => ({
+    target: target.subarray(0, bytes),
+    missing: encodeResp([missing], version),
+    ends
+  })
+  const [alone, several] = [outputOf(targetBytes.alone), outputOf(targetBytes.joined)]
+  const run = (all: readonly Asker[], reads: Reads): void =>
+    inGroups(all, 2, (askers, keys) => {
+      const beganMs = performance.now()
+      const replies = lookUp(askers, keys, reads, askers.length === 1 ? alone : several)
+      const micros = ((performance.now() - beganMs) * 1_000) / (keys.count - keys.from)
+      for (let i = 0; i < askers.length; i++) askers[i]?.answered(replies[i], micros)
+    })
+  return { alone, gathering: new Gathering(run) }
 }
 
-/**
- * Answers the GETs of a burst from `from` up to `next`. Returns undefined, without an effect, if the first value is not
- * in memory, is too long or is unreadable. REQUIRES: a barrier has passed.
- */
-export function answerGets(
-  burst: Burst,
+const lookups = { 2: lookupsIn(2), 3: lookupsIn(3) }
+
+/** Answers the GETs together with those of other connections. */
+export const gatherGets = (asker: Asker, { reads, version }: Caller, barrier: Barrier): void =>
+  lookups[version].gathering.add(asker, reads, barrier)
+
+/** Answers the first GETs of a burst at once. A read barrier has to have passed. */
+export const answerGets = (burst: Burst, { reads, version }: Caller): Encoded | undefined =>
+  lookUp([{ burst }], burst, reads, lookups[version].alone)[0]
+
+/** Returns a reply for each of the first bursts. It ends before a value that is not in memory, is too long or is unreadable. */
+function lookUp(
+  askers: readonly Pick<Asker, 'burst'>[],
+  keys: Spans,
   reads: Reads,
-  version: 2 | 3
-): { readonly reply: Reply; readonly next: number } | undefined {
-  const { from } = burst
-  let next: number | undefined
+  output: Parameters<Reads['getRespEncoded']>[1]
+): Encoded[] {
+  let answered = 0
   try {
-    next = reads.getRespEncoded(burst, respOutputs[version])
+    answered = (reads.getRespEncoded(keys, output) ?? keys.from) - keys.from
   } catch {
     // The error is reported when the requests are answered one by one.
   }
-  if (next === undefined || next === from) return undefined
-  const end = ends[next - from - 1] as number
-  const bytes = Buffer.allocUnsafe(end)
-  target.copy(bytes, 0, 0, end)
-  return { reply: { kind: 'encoded', bytes, count: next - from }, next }
+  const replies: Encoded[] = []
+  if (answered === 0) return replies
+  const bytes = Buffer.allocUnsafe(ends[answered - 1] as number)
+  copy(target, 0, bytes.length, bytes, 0)
+  if (askers.length === 1) return [{ kind: 'encoded', bytes, count: answered }]
+  const { buffer, byteOffset } = bytes
+  for (let first = 0, start = 0; first < answered; ) {
+    const { burst } = askers[replies.length] as Asker
+    const count = Math.min(burst.count - burst.from, answered - first)
+    first += count
+    const end = ends[first - 1] as number
+    replies.push({ kind: 'encoded', bytes: new SlabBuffer(buffer, byteOffset + start, end - start), count })
+    start = end
+  }
+  return replies
 }
 
-/** Returns a reply for each SET of a burst that the store has refused. */
-export function refusedSets(burst: Burst, error: unknown, caller: Caller): Reply[] | Promise<Reply[]> {
-  if (error === notServed || error === needsIndexing)
-    return dispatchAll(
-      requestsOf(burst).map((request) => admit(request, caller, 'resp')),
-      caller
-    )
-  const requests = requestsOf(burst).map((request) => ({ ...admit(request, caller, 'resp'), reply: undefined }))
-  return forwardRefused(refuseBurst(burst, error, caller), () => requests, caller)
+// ── SET ──────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+const puts = new Gathering<Asker, Store>((all, store) => inGroups(all, 4, (askers, spans) => put(askers, spans, store)))
+
+/** Stores the SETs. With `mayGather`, it waits until the turn has served its other connections. */
+export function storeSets(asker: Asker, store: Store, mayGather: boolean): void {
+  if (mayGather && isShort(asker.burst)) puts.add(asker, store)
+  else put([asker], asker.burst, store)
 }
 
-export const refuseBurst = (burst: Burst, error: unknown, caller: Caller): Reply[] =>
-  requestsOf(burst).map((request) => errorReplyTo(admit(request, caller, 'resp'), error, caller))
+function put(askers: readonly Asker[], spans: Spans, store: Store): void {
+  const answer = (): void => {
+    for (const asker of askers) asker.answered(oks(asker.burst.count - asker.burst.from))
+  }
+  const refuse = (error: unknown): void => {
+    for (const asker of askers) asker.reject(error)
+  }
+  try {
+    store.putZeroCopy(spans).then(answer, refuse)
+  } catch (error) {
+    queueMicrotask(() => refuse(error))
+  }
+}
 
 const okBytes = encodeResp([ok], 2)
 const allOks = Buffer.alloc(burstItemsMax * okBytes.length, okBytes)
-const okReplies: Reply[] = []
+const okReplies: Encoded[] = []
 
-/** One reply for all SETs of a burst. */
-export function oks(count: number): Reply {
+function oks(count: number): Encoded {
   okReplies[count] ??= { kind: 'encoded', bytes: allOks.subarray(0, count * okBytes.length), count }
   return okReplies[count]
+}
+
+/** Returns a reply for each request of a burst that the store has refused, or whose read barrier has failed. */
+export async function refusedBurst(burst: Burst, error: unknown, caller: Caller): Promise<Reply[]> {
+  const requests = requestsOf(burst).map((request) => admit(request, caller, 'resp'))
+  if (error === needsRequests) return dispatchAll(requests, caller)
+  const replies = requests.map((request) => errorReplyTo(request, error, caller))
+  if (burst.name === 'GET') return replies
+  return forwardRefused(replies, () => requests.map((request) => ({ ...request, reply: undefined })), caller)
 }

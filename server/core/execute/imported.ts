@@ -13,7 +13,8 @@ import { SlotError } from '../commands/base/slots.ts'
 import { replayCommands } from '../commands/import/replay.ts'
 import { importErrors } from '../store/import-record.ts'
 import { admit } from './admit.ts'
-import { DatabaseView, execute, retrying, transactionBytesMax } from './execution.ts'
+import { DatabaseView, execute, transactionBytesMax } from './database-view.ts'
+import { retrying } from './execution.ts'
 
 const ofReplay = new Map(replayCommands.map((command) => [command.name, resolve(command)]))
 const notOnData = errorReply('an import does not run it')
@@ -25,7 +26,7 @@ const isOnData = ({ name, run, flags, group }: Command): boolean =>
   run !== undefined && !flags.includes('alone') && group !== 'scripting' && (group !== 'varve' || name === 'XIMPORT')
 
 export function* runImported({ execution, caller }: DatabaseView, requests: Iterable<CommandRequest>): Steps<void> {
-  const db = new DatabaseView(execution, 0, 'transaction')
+  const db = new DatabaseView(execution, caller, 0, 'transaction')
   const [start, heldBytesMax] = [db.workspace.writes.length, transactionBytesMax(caller)]
   try {
     for (const sent of requests) {

@@ -1,23 +1,23 @@
-// OpenCollections: the collections that the commands of one execution have used. Scripts and pipelines use the same few
+// OpenCollections: the collections that the commands of one execution have used. The requests of a turn use the same few
 // again and again, so each is opened once, and in a short attempt it is also saved once.
 //
 // 1. A collection in here is the present state of its key, which may be missing. So each other write of the key has to
 //    `close` it first.
 // 2. The save of a collection may be *postponed*, unless it creates or deletes the key. So the workspace always knows
 //    which keys exist, but each other read of the key has to `close` it first.
-// 3. A rollback cannot restore postponed changes. So it has to go back to a savepoint at which there were none, and
-//    `clear` has to follow.
+// 3. A rollback cannot restore postponed changes. So it has to go back to a savepoint at which there were none.
 
-import { cacheBucketOf, cacheBuckets } from '../../../lib/internal/base.ts'
+import { assert, cacheBucketOf, cacheBuckets } from '../../../lib/internal/base.ts'
 import type { Collection, CollectionType } from '../../../lib/internal/collections.ts'
-import { compareKeys, type Workspace } from '../../../lib/internal/workspace.ts'
-
-/** A signal: a postponed save has failed. The requests since the last save have to run again, each command with its own. */
-export const needsOwnSaves = new Error('The commands have to save their collections themselves.')
+import { isSameKey, type Workspace, type Write } from '../../../lib/internal/workspace.ts'
+import { needsOwnSaves } from '../store/signals.ts'
+import { systemDatabase } from '../store/store.ts'
 
 interface Open {
   readonly database: number
   readonly collection: Collection<unknown>
+  /** The number of writes that the workspace had when it was added. */
+  readonly since: number
   /** The next one in its bucket. */
   next: Open | undefined
 }
@@ -31,7 +31,13 @@ export class OpenCollections {
   #buckets: (Open | undefined)[] | undefined
   /** The last one that was found. A command that has changed it asks for it again. */
   #last: Open | undefined
+  /** The bytes by which it was found. */
+  #lastKey: Uint8Array | undefined
   #count = 0
+  /** The writes below this position are known to keep rule 1. */
+  #checked = 0
+  /** A rollback has broken rule 3, so another one has to follow. */
+  #hasLost = false
   /** Some of them may be saved already. */
   readonly #postponed: Collection<unknown>[] = []
   readonly #execution: { readonly workspace: Workspace }
@@ -56,15 +62,19 @@ export class OpenCollections {
     return undefined
   }
 
-  /** REQUIRES: the collection is as the workspace has it, and no other one of its key is open. */
   add(database: number, collection: Collection<unknown>): void {
+    assert(!collection.isChanged && !collection.isPostponed, 'a collection with unsaved changes is opened')
+    assert(this.#find(database, collection.key) === undefined, 'a collection is open twice')
+    const since = this.#execution.workspace.writes.length
     if (this.#count === openMax) {
       if (this.hasPostponed) return
-      this.clear()
+      this.#clear()
     }
+    if (this.#count === 0) this.#checked = since
     this.#buckets ??= new Array(cacheBuckets)
     const bucket = cacheBucketOf(collection.key)
-    this.#buckets[bucket] = { database, collection, next: this.#buckets[bucket] }
+    this.#last = this.#buckets[bucket] = { database, collection, since, next: this.#buckets[bucket] }
+    this.#lastKey = collection.key
     this.#count++
   }
 
@@ -84,6 +94,7 @@ export class OpenCollections {
     let open = buckets[bucket]
     for (; open !== undefined && !isOf(open, database, key); open = open.next) before = open
     if (open === undefined) return
+    if (open.collection.isPostponed) this.#checkWrites()
     if (before === undefined) buckets[bucket] = open.next
     else before.next = open.next
     this.#last = undefined
@@ -97,28 +108,48 @@ export class OpenCollections {
   }
 
   saveAll(): void {
+    assert(!this.#hasLost, 'a rollback has lost postponed changes')
+    if (!this.hasPostponed) return
+    this.#checkWrites()
     for (const collection of this.#postponed) this.#savePostponed(collection)
     this.#postponed.length = 0
   }
 
   closeAll(): void {
     this.saveAll()
-    this.clear()
+    this.#clear()
   }
 
-  /** Forgets all collections and their postponed changes. */
-  clear(): void {
+  /** Forgets all collections and their postponed changes. `isLoss`: some of these were made before the savepoint. */
+  rollBack(isLoss: boolean): void {
+    this.#hasLost = isLoss
+    this.#clear()
+  }
+
+  #clear(): void {
     this.#buckets = this.#last = undefined
     this.#count = this.#postponed.length = 0
   }
 
   #find(database: number, key: Uint8Array): Collection<unknown> | undefined {
     let open = this.#last
-    if (open?.collection.key === key && open.database === database) return open.collection
+    if (key === this.#lastKey && open?.database === database) return open.collection
+    this.#lastKey = key
     open = this.#buckets?.[cacheBucketOf(key)]
     while (open !== undefined && !isOf(open, database, key)) open = open.next
     this.#last = open
     return open?.collection
+  }
+
+  /** A postponed save would replace a write that has broken rule 1. After a swap, writes have other numbers of databases. */
+  #checkWrites(): void {
+    const { writes, order } = this.#execution.workspace
+    for (; this.#checked < writes.length && order === undefined; this.#checked++) {
+      const write = writes[this.#checked] as Write
+      if (write.space >= systemDatabase || !('key' in write) || this.#find(write.space, write.key) === undefined)
+        continue
+      assert((this.#last as Open).since > this.#checked, 'the key of an open collection was written')
+    }
   }
 
   #savePostponed(collection: Collection<unknown>): void {
@@ -141,7 +172,5 @@ export class OpenCollections {
   }
 }
 
-const isOf = (open: Open, database: number, key: Uint8Array): boolean => {
-  const own = open.collection.key
-  return open.database === database && (own === key || (own.length === key.length && compareKeys(own, key) === 0))
-}
+const isOf = (open: Open, database: number, key: Uint8Array): boolean =>
+  open.database === database && isSameKey(open.collection.key, key)

@@ -15,7 +15,7 @@ import { argument } from '../../base/protocol/description.ts'
 import type { Reply } from '../../base/protocol/reply.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import { type Reads, systemDatabase } from '../store/store.ts'
-import type { DatabaseView } from './execution.ts'
+import type { DatabaseView } from './database-view.ts'
 
 /** A call of a command with `popsLast`, and its reply. */
 export interface Popped {

@@ -1,11 +1,8 @@
 // Sliced execution: runs one request that could not finish synchronously, because it takes long or needs the disk. It
 // runs on a snapshot, in slices of about a millisecond, between which other clients are served.
 //
-// It is not known beforehand what the request will do. So it begins in the cheapest mode, and starts again from its
-// beginning if it needs another:
-//
-//   snapshot ─┬─ it writes ─────────▶ locked      takes the write lock, runs on a new snapshot, and commits
-//             └─ its reply is long ─▶ streaming   sends the reply in chunks, as fast as the client reads them
+// It is not known beforehand what the request will do. So it begins in the cheapest mode, which only reads. Its job starts
+// it again in another mode if it needs the write lock, or has to send its reply in chunks (job.ts).
 //
 // Under the write lock no other client writes, so the snapshot remains the latest state until the commit, and the
 // request is atomic. Reads of other clients go on. The commit checks for the two writers that the lock cannot stop.
@@ -19,20 +16,26 @@ import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
 import { errorReply, type Reply } from '../../base/protocol/reply.ts'
 import { drainingMsMax } from '../commands/base/caller.ts'
 import { isHeavy, isQuery } from '../commands/base/command.ts'
-import { CommandRefusal, type Steps } from '../commands/base/keyspace.ts'
-import { fenced } from '../commands/base/slots.ts'
+import { CommandRefusal, isSteps, type Steps } from '../commands/base/keyspace.ts'
 import type { Supervision } from '../lua/scripts.ts'
 import { Conflict, type Isolation } from '../store/isolation.ts'
 import { onSnapshot } from '../store/reading.ts'
+import { fenced } from '../store/signals.ts'
 import { checkCommitSize } from '../store/sliced-commit.ts'
 import { type Key, type Snapshot, StoreError, systemDatabase } from '../store/store.ts'
 import { WriteLock } from '../store/write-lock.ts'
-import { Execution, needsLock, needsStreaming, type Runner, retrying } from './execution.ts'
+import { errorReplyTo, isRefusedByIndex } from './errors.ts'
+import { Execution, type Runner, retrying } from './execution.ts'
+import { JobRun } from './job-run.ts'
 
 /** The side of a connection that takes replies, and bounds their memory. */
 export interface Output {
   /** If false, reads of long values have to go through `lookUp`. */
   readonly hasRoom: boolean
+  /** Whether a read may wait until the turn has served its other connections. */
+  readonly mayGather: boolean
+  /** The requests have run together with those of other connections, and their own part has taken this time. */
+  ranFor(ms: number): void
   /** Runs a read that does not complete within the call, once the memory allows it. */
   lookUp<Result>(isLong: boolean, read: () => Promise<Result>): Promise<Result>
   /** Sends the next chunks of a reply. Resolves when the client is ready for more. */
@@ -42,34 +45,18 @@ export interface Output {
 }
 
 export interface SlicedJob extends Runner {
-  readonly database: number
   readonly sync: boolean
   readonly isRefusable: boolean
   readonly output: Output | undefined
-  /** Executes the first request. */
-  steps(execution: Execution): Steps<Reply[]>
+  leavesWaiters: boolean
 }
 
 /** The end of the queue of heavy commands (`isHeavy`). They run one at a time, which bounds their memory and load. */
 let calculating: Promise<unknown> = Promise.resolve()
 
-/** After this many conflicts with a program that shares the database, the client gets the error. */
-const attemptsMax = 5
-
 export const abandoned: Reply = errorReply(
   'The query was stopped, because its connection is closing. Keep it open until the reply.'
 )
-
-/** `ahead` are the keys of the next requests, which are prefetched meanwhile. */
-export async function executeInSlices(job: SlicedJob, ahead: readonly Key[]): Promise<Reply[]> {
-  for (let attempts = 1; ; attempts++) {
-    try {
-      return await attempt(job, ahead)
-    } catch (error) {
-      if (!(error instanceof Conflict && error.isClean) || attempts === attemptsMax) throw error
-    }
-  }
-}
 
 /**
  * Keeps a delayed request from running after its connection has closed. The client may have reconnected and written
@@ -79,9 +66,15 @@ export function checkConnected({ link }: Runner['caller']): void {
   if (link.isGone) throw new Error('The request did not run, because its connection is closed.')
 }
 
-function attempt(job: SlicedJob, ahead: readonly Key[]): Promise<Reply[]> {
+/** Calls `use` when the first request of the job may run. Scripts and heavy commands have to wait for others of their kind. */
+export function inSlices(job: SlicedJob, use: (execution: SlicedExecution) => Promise<Reply[]>): Promise<Reply[]> {
   const { caller, first } = job
-  const run = (supervision?: Supervision) => new SlicedExecution(job, supervision).run(ahead)
+  const run = async (supervision?: Supervision): Promise<Reply[]> => {
+    // The short attempt has run in this turn.
+    if (isQuery(first)) await setImmediate()
+    checkConnected(caller)
+    return use(new SlicedExecution(job, supervision))
+  }
   if (first.command.flags.includes('script')) return caller.server.scripts.supervise(caller.user, first, run)
   if (!isHeavy(first)) return run()
   const result = calculating.then(() => run())
@@ -89,7 +82,7 @@ function attempt(job: SlicedJob, ahead: readonly Key[]): Promise<Reply[]> {
   return result
 }
 
-class SlicedExecution {
+export class SlicedExecution {
   readonly #job: SlicedJob
   /** Only for a script. Its signal aborts the execution, as after SCRIPT KILL. */
   readonly #supervision: Supervision | undefined
@@ -102,25 +95,21 @@ class SlicedExecution {
     this.#supervision = supervision
   }
 
-  async run(ahead: readonly Key[]): Promise<Reply[]> {
+  /** The mode `snapshot`. `ahead` are the keys of the next requests, which are loaded meanwhile. */
+  async read(ahead: readonly Key[]): Promise<Reply[]> {
     const { caller, first, database } = this.#job
-    // The short attempt has run in this turn.
-    if (isQuery(first)) await setImmediate()
-    checkConnected(caller)
-    // A request of a client session always writes the session's record, which must not change after it was checked.
-    if (first.requestId !== undefined) return this.#runLocked()
     const reads = first.kind === 'read' ? caller.reads : caller.server.store.reads
     if (first.kind === 'write') await reads.barrier()
-    try {
-      return await onSnapshot(reads, async (source) => {
-        const [replies] = await Promise.all([this.#read(source, 'snapshot'), source.prefetch(database, ahead)])
-        return replies
-      })
-    } catch (error) {
-      if (error === needsLock) return this.#runLocked()
-      if (error !== needsStreaming) throw error
-    }
-    const source = await reads.pin()
+    return onSnapshot(reads, async (source) => {
+      const [replies] = await Promise.all([this.#read(source, 'snapshot'), source.prefetch(database, ahead)])
+      return replies
+    })
+  }
+
+  /** The mode `streaming`. */
+  async stream(): Promise<Reply[]> {
+    const { caller } = this.#job
+    const source = await caller.reads.pin()
     try {
       return await this.#read(source, 'streaming')
     } catch (error) {
@@ -140,7 +129,8 @@ class SlicedExecution {
     return replies
   }
 
-  async #runLocked(): Promise<Reply[]> {
+  /** The mode `locked`. */
+  async write(): Promise<Reply[]> {
     const { store } = this.#job.caller.server
     const lock = new WriteLock()
     this.#supervision?.holds(lock)
@@ -184,7 +174,7 @@ class SlicedExecution {
           flushed?.close()
           flushed = store.library === undefined ? await store.reads.pin() : store.reads.snapshot()
           execution.workspace = workspaceOn(flushed)
-          execution.open.clear()
+          execution.open.closeAll()
           execution.firstWrite = 0
         }
         const replies = await this.#drive(execution).catch((error: unknown) => {
@@ -203,12 +193,38 @@ class SlicedExecution {
     }
   }
 
+  *#steps(execution: Execution): Steps<Reply[]> {
+    const { caller, first } = this.#job
+    const { workspace } = execution
+    const run = new JobRun(this.#job, execution, 1)
+    const start = workspace.savepoint()
+    let reply: Reply
+    execution.beginRequest()
+    try {
+      const outcome = run.begin(first)
+      reply = isSteps(outcome) ? yield* outcome : outcome
+      yield* execution.endCommand() ?? []
+    } catch (error) {
+      // The refusal of an index depends on what the request has read, so it is a reply, unless a flush has stored a part.
+      if (!isRefusedByIndex(error) || execution.workspace !== workspace) throw error
+      execution.rollback(start)
+      execution.hits = execution.misses = 0
+      reply = errorReplyTo(first, error, caller)
+    }
+    run.finish(first, reply)
+    execution.workspace.markIndexed()
+    execution.countLookups()
+    run.saveSession()
+    this.#job.leavesWaiters = run.mayWakeWaiters && !run.db.isWaiting
+    return run.replies
+  }
+
   /** Runs the generator of the request to its end, and waits for whatever it yields. */
   async #drive(execution: Execution): Promise<Reply[]> {
     this.#supervision?.signal.throwIfAborted()
     const steps = retrying({ execution }, () => {
       if (this.#isPartlyStored) throw new Error('The request was interrupted. A part of it is written; check the keys.')
-      return this.#job.steps(execution)
+      return this.#steps(execution)
     }) as Steps<Reply[]>
     for (let step = steps.next(); ; ) {
       if (step.done === true) {

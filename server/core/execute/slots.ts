@@ -7,9 +7,10 @@ import { abortedIn } from '../../base/topology/shards/move-steps.ts'
 import type { Ownership } from '../../base/topology/shards/ownership.ts'
 import { commonSlotOf } from '../../base/topology/slots.ts'
 import type { Caller } from '../commands/base/caller.ts'
-import { checkAllSlots, crossSlot, fenced, notLocal, redirectTo } from '../commands/base/slots.ts'
+import { checkAllSlots, crossSlot, notLocal, redirectTo } from '../commands/base/slots.ts'
 import type { Invocation } from '../lua/host.ts'
 import { ownershipIn, writeRecord } from '../store/shard-state.ts'
+import { fenced } from '../store/signals.ts'
 import type { Key } from '../store/store.ts'
 
 export const noCluster = errorReply("Can not run script on cluster, 'no-cluster' flag is set.")

@@ -3,6 +3,7 @@
 //
 // Commands that concern the connection or the server are served afterwards, by the member that has the client.
 
+import { assert } from '../../../lib/internal/base.ts'
 import { keysOf } from '../../base/protocol/description.ts'
 import {
   arrayReply,
@@ -21,14 +22,15 @@ import type { Caller, Transaction } from '../commands/base/caller.ts'
 import type { AdmittedRequest, Command } from '../commands/base/command.ts'
 import type { Steps } from '../commands/base/keyspace.ts'
 import { resolve } from '../commands/base/resolved.ts'
-import { fenced } from '../commands/base/slots.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
 import { busyText } from '../lua/scripts.ts'
 import { endAll, isChanged, type Watched, watchesOf } from '../services/watched-keys.ts'
+import { fenced } from '../store/signals.ts'
 import { StoreError } from '../store/store.ts'
 import { admit } from './admit.ts'
+import { DatabaseView, execute, transactionBytesMax } from './database-view.ts'
 import { dispatch, serve } from './dispatch.ts'
-import { DatabaseView, execute, retrying, transactionBytesMax } from './execution.ts'
+import { retrying } from './execution.ts'
 import { removesOrMoves } from './reserve.ts'
 import { earlyRefusal } from './slots.ts'
 
@@ -114,7 +116,8 @@ export async function transact(
       if (watched.length > 0) prepared.push(caller.server.store.watches.catchUp(watchesOf(watched), since))
       return prepared.some((each) => each !== undefined) ? Promise.all(prepared) : undefined
     },
-    run: (db) => runAll(new DatabaseView((db as DatabaseView).execution, db.database, 'transaction'), requests, watched)
+    run: (db) =>
+      runAll(new DatabaseView((db as DatabaseView).execution, caller, db.database, 'transaction'), requests, watched)
   }
   const transaction = { requests, watched }
   const [reply] = await dispatch(
@@ -137,6 +140,7 @@ function* runAll(db: DatabaseView, requests: readonly AdmittedRequest[], watched
   }
   const replies: Reply[] = []
   const heldBytesMax = transactionBytesMax(db.caller)
+  assert(!db.execution.open.hasPostponed, 'a transaction begins behind postponed saves')
   const start = db.workspace.savepoint()
   let replyBytes = 0
   for (const request of requests) {

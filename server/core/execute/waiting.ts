@@ -9,6 +9,7 @@
 // If the server cannot continue a wait, as at a shutdown, it *releases* it: the connection closes without a reply.
 // Clients then send the request again, whereas they would take an empty reply for a timeout, and log an error reply.
 
+import { assert } from '../../../lib/internal/base.ts'
 import type { Wait as QueuedWait, SpaceNumbers, Waiter, WaitOutcome, Work } from '../../../lib/internal/collections.ts'
 import type { Workspace } from '../../../lib/internal/workspace.ts'
 import { errorReply, isNil, type Reply, unanswered } from '../../base/protocol/reply.ts'
@@ -19,9 +20,9 @@ import { refuse } from '../commands/base/arguments.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import type { AdmittedRequest, Blocking } from '../commands/base/command.ts'
 import type { Wait } from '../commands/base/keyspace.ts'
-import { fenced } from '../commands/base/slots.ts'
 import { recordDenial } from '../commands/connection/denials.ts'
 import type { ClientWait, Ending } from '../services/waits.ts'
+import { fenced } from '../store/signals.ts'
 import { systemDatabase, writtenNothing } from '../store/store.ts'
 import { noAuth } from './admit.ts'
 import { errorReplyTo } from './errors.ts'
@@ -38,8 +39,9 @@ const queueBytes = 600
 export const mayWait = ({ command, args, reply }: AdmittedRequest): boolean =>
   command.blocking !== undefined && reply === undefined && command.blocking.timeoutOf(args) !== undefined
 
-/** Never rejects. REQUIRES: `mayWait`. */
+/** Never rejects. */
 export function runWaiting(request: AdmittedRequest, caller: Caller, output?: Output): Reply[] | Promise<Reply[]> {
+  assert(mayWait(request), 'the request cannot wait')
   let waiting: WaitingRequest | undefined
   const onWait = (wait: Wait, isInOrder: boolean): void => {
     if (waiting === undefined && wait.keys.length > keysMin && !caller.hasRoomFor(queueBytes * wait.keys.length))

@@ -76,6 +76,8 @@ export class ScriptCache {
   readonly #byText = new Map<string, Entry>()
   /** Requests that were forwarded together have the same buffer. */
   readonly #digests = new WeakMap<Buffer, string>()
+  /** So have consecutive requests with the same short text. */
+  #lastText: { readonly bytes: Buffer; readonly source: string } | undefined
   #pinnedBytes = 0
   #otherBytes = 0
   readonly #limits: ScriptLimits
@@ -101,7 +103,9 @@ export class ScriptCache {
   parse(text: Buffer): Script | Reply {
     if (text.length > this.#limits.text.bytesMax) return this.#limits.text.refusal
     const isShort = text.length <= textKeyBytesMax
-    const known = isShort ? used(this.#byText.get(text.latin1Slice(0, text.length))) : this.get(this.#digestOf(text))
+    if (isShort && text !== this.#lastText?.bytes)
+      this.#lastText = { bytes: text, source: text.latin1Slice(0, text.length) }
+    const known = isShort ? used(this.#byText.get(this.#lastText?.source as string)) : this.get(this.#digestOf(text))
     if (known !== undefined) return known
     const [source, sha] = [text.latin1Slice(0, text.length), this.#digestOf(text)]
     const flags = flagsOf(source)

@@ -1,6 +1,6 @@
 // KeyUsage: notes which keys the commands use. With an evicting policy it passes the uses to the evictor. Otherwise they
 // serve only OBJECT IDLETIME, and a small table of times is enough.
-import { keyHash } from '../../../lib/internal/base.ts'
+import { keyHash, tableHash } from '../../../lib/internal/base.ts'
 import { type Arguments, argument, keysOf, oneKey } from '../../base/protocol/description.ts'
 import type { Entry } from '../store/store.ts'
 import { hashOf } from './eviction/eviction.ts'
@@ -8,6 +8,7 @@ import type { AnsweredBurst, ObservedClient, ObservedKeyspace, ObservedRequest, 
 import type { Quota } from './quota.ts'
 
 const cellBits = 16
+const cellShift = 30 - cellBits
 /** Redis reports longer values as `raw` in any case. */
 export const embeddedBytesMax = 44
 const longArgumentsMin = 1_000
@@ -39,11 +40,11 @@ export class KeyUsage implements Observer {
     if (this.#quota.eviction !== undefined) this.#allAccessed = this.#now
   }
 
-  executing({ command, args }: ObservedRequest, { caller }: ObservedKeyspace): void {
-    if (command.touchedKeys === undefined || (caller.isNoTouch && command.name !== 'TOUCH')) return
+  executing({ command, args }: ObservedRequest, db: ObservedKeyspace): void {
+    if (db.isRepeated || command.touchedKeys === undefined || (db.caller.isNoTouch && command.name !== 'TOUCH')) return
     if (this.#quota.eviction !== undefined && isSeenByEvictor(command)) return
-    if (command.touchedKeys === oneKey) this.#access(argument(args, 0))
-    else if (!this.#isRepeated(args)) for (const key of keysOf(command, args)) this.#access(key)
+    if (command.touchedKeys === oneKey) this.#access(argument(args, 0), db)
+    else if (!this.#isRepeated(args)) for (const key of keysOf(command, args)) this.#access(key, db)
   }
 
   /** A long request takes up to three attempts, each of which would visit all its keys. */
@@ -54,10 +55,10 @@ export class KeyUsage implements Observer {
     return isRepeated
   }
 
-  #access(key: Uint8Array): void {
+  #access(key: Uint8Array, db: ObservedKeyspace): void {
     const { eviction } = this.#quota
-    if (eviction === undefined) this.#accessed[cellOf(key, 0, key.length)] = this.#now
-    else eviction.touch(hashOf(key))
+    if (eviction !== undefined) eviction.touch(hashOf(key))
+    else this.#accessed[db.tableHashOf(key) >>> cellShift] = this.#now
   }
 
   answeredBurst({ burst: { name, source, spans, from }, count }: AnsweredBurst, client: ObservedClient): void {
@@ -121,8 +122,5 @@ const overwrites = new Set(['SET', 'SETEX', 'PSETEX', 'MSET', 'RESTORE', 'DEL', 
 const isSeenByEvictor = ({ name, flags }: ObservedRequest['command']): boolean =>
   overwrites.has(name) || flags.includes('script')
 
-function cellOf(bytes: Uint8Array, start: number, length: number): number {
-  let hash = length
-  for (let at = start; at < start + length; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x9e3779b1)
-  return hash >>> (32 - cellBits)
-}
+const cellOf = (bytes: Uint8Array, start: number, length: number): number =>
+  tableHash(bytes, start, start + length) >>> cellShift

@@ -26,13 +26,13 @@ export class Monitors implements Observer {
     this.#nowMs = nowMs
   }
 
-  ignores(): boolean {
-    return this.clients.size === 0
+  isActive(): boolean {
+    return this.clients.size > 0
   }
 
   /** The requests of a transaction are shown at its EXEC. */
   admitted(request: ObservedRequest, { link, transaction, database: selected }: ObservedClient): void {
-    if (this.ignores() || (transaction !== undefined && !request.command.flags.includes('no_multi'))) return
+    if (transaction !== undefined && !request.command.flags.includes('no_multi')) return
     const from = link.socketPath === undefined ? link.address || 'forwarded' : `unix:${link.socketPath}`
     let database = selected
     for (const queued of request.name === 'EXEC' && transaction?.isBroken === false ? transaction.requests : []) {
@@ -45,7 +45,7 @@ export class Monitors implements Observer {
   }
 
   executing(request: ObservedRequest, db: ObservedKeyspace): void {
-    if (this.ignores() || !db.isInScript) return
+    if (!db.isInScript) return
     const { database, heldBytes } = db
     const bytes = request.args.reduce((sum, { length }) => sum + length + 100, 0)
     if (heldBytes + bytes < heldBytesMax) db.afterWrite(() => this.#show(request, database, 'lua'), bytes)

@@ -1,9 +1,8 @@
 // Observers: the one list of everything that watches the requests of clients: MONITOR, tracking, keyspace notifications,
 // idle times, statistics and the slow log.
 //
-// Bursts of plain GET and SET take a fast path that creates no requests. An observer has to say how it goes with that:
+// An observer that is not active costs a request nothing. Bursts of plain GET and SET take a fast path that creates no requests. An observer has to say how it goes with that:
 // it accounts for a burst in `answeredBurst`, or it `ignores` the command. Otherwise the fast path is off.
-import type { Write } from '../../../lib/internal/workspace.ts'
 import type { CommandDescription, CommandRequest, KeyPositions } from '../../base/protocol/description.ts'
 import type { Reply } from '../../base/protocol/reply.ts'
 import type { Burst } from '../../base/protocol/resp-bursts.ts'
@@ -26,28 +25,23 @@ export interface ObservedClient {
   readonly isNoTouch: boolean
   readonly link: { readonly address: string; readonly socketPath?: string | undefined }
   readonly transaction: { readonly requests: readonly ObservedRequest[]; readonly isBroken: boolean } | undefined
-  readonly tracking: { admitted(request: ObservedRequest): void; executed(executed: Executed): void } | undefined
+  readonly tracking: { admitted(request: ObservedRequest): void } | undefined
 }
 
 /** An attempt to execute a request may be undone and repeated, so lasting effects have to go through `afterWrite`. */
 export interface ObservedKeyspace {
   readonly database: number
   readonly isInScript: boolean
+  /** The request has ended before, and runs again because another one was rolled back. */
+  readonly isRepeated: boolean
   readonly caller: Pick<ObservedClient, 'isNoTouch'>
   /** The size of the request's writes and deferred calls so far. */
   readonly heldBytes: number
+  /** It is computed once for the key of a request, which the workspace also needs. */
+  tableHashOf(key: Key): number
   get(key: Key, wantsValue: boolean): unknown
   getAny(key: Key, wantsValue: boolean): Entry | undefined
   afterWrite(call: () => void, bytes?: number): void
-}
-
-/** What the successful execution of a client's request has read and written. */
-export interface Executed {
-  readonly hits: number
-  readonly misses: number
-  /** Its own writes begin at `firstWrite`. */
-  readonly workspace: { readonly writes: readonly Write[]; logEachWrite(): void }
-  readonly firstWrite: number
 }
 
 export interface AnsweredBurst {
@@ -60,7 +54,9 @@ export interface AnsweredBurst {
 }
 
 export interface Observer {
-  /** Whether it needs to see nothing of this command at present. */
+  /** Whether it needs to see anything of this client at present. Observers of replies are always active. */
+  isActive?(client: ObservedClient): boolean
+  /** Whether a burst of this command can pass unseen, although the observer is active. */
   ignores?(client: ObservedClient, command: CommandDescription): boolean
   /** A request of a client is accepted, or about to be queued. */
   admitted?(request: ObservedRequest, client: ObservedClient): void
@@ -69,34 +65,64 @@ export interface Observer {
   /** A put is about to be made. */
   putting?(key: Key, db: ObservedKeyspace): void
   notified?(event: string, key: Key, db: ObservedKeyspace): void
-  executed?(executed: Executed, client: ObservedClient): void
-  /** The time is measured for the requests that ran together, and divided equally among them. */
-  answered?(request: ObservedRequest, client: ObservedClient, reply: Reply, micros: number): void
+  /** The first requests have these replies. Their time is divided equally among them. */
+  answered?(
+    requests: readonly ObservedRequest[],
+    replies: readonly Reply[],
+    client: ObservedClient,
+    micros: number
+  ): void
   answeredBurst?(answered: AnsweredBurst, client: ObservedClient, micros: number): void
 }
 
-type Hook = Exclude<keyof Observer, 'ignores'>
+type Hook = Exclude<keyof Observer, 'isActive' | 'ignores'>
 
-/** For each hook, the observers that have it. */
-export type Observers = { readonly [Name in Hook]: readonly Required<Pick<Observer, Name>>[] } & {
-  allowBurst(client: ObservedClient, command: CommandDescription): boolean
+/** For each hook, the active observers that have it. */
+export type ActiveObservers = { readonly [Name in Hook]: readonly Required<Pick<Observer, Name>>[] } & {
+  /** Those that do not account for bursts. */
+  readonly demanding: readonly Observer[]
 }
 
-export function observersOf(all: readonly Observer[]): Observers {
-  const having = <Name extends Hook>(name: Name) =>
-    all.filter((observer) => observer[name] !== undefined) as Required<Pick<Observer, Name>>[]
-  const demanding = all.filter(({ answeredBurst }) => answeredBurst === undefined)
-  return {
-    admitted: having('admitted'),
-    executing: having('executing'),
-    putting: having('putting'),
-    notified: having('notified'),
-    executed: having('executed'),
-    answered: having('answered'),
-    answeredBurst: having('answeredBurst'),
-    allowBurst: (client, command) => {
-      for (const observer of demanding) if (observer.ignores?.(client, command) !== true) return false
-      return true
+export class Observers {
+  /** Those that are active whatever the client is. */
+  readonly always: ActiveObservers
+  readonly #all: readonly Observer[]
+  readonly #switched: readonly Observer[]
+  /** By a number whose bits tell which of `#switched` are active. */
+  readonly #choices: ActiveObservers[] = []
+
+  constructor(all: readonly Observer[]) {
+    this.#all = all
+    this.#switched = all.filter(({ isActive }) => isActive !== undefined)
+    this.always = this.#choose(0)
+  }
+
+  activeFor(client: ObservedClient): ActiveObservers {
+    const switched = this.#switched
+    let bits = 0
+    for (let i = 0; i < switched.length; i++) if (switched[i]?.isActive?.(client) === true) bits |= 1 << i
+    return this.#choices[bits] ?? this.#choose(bits)
+  }
+
+  allowBurst(client: ObservedClient, command: CommandDescription): boolean {
+    for (const observer of this.activeFor(client).demanding)
+      if (observer.ignores?.(client, command) !== true) return false
+    return true
+  }
+
+  #choose(bits: number): ActiveObservers {
+    const active = this.#all.filter((one) => one.isActive === undefined || (bits >> this.#switched.indexOf(one)) & 1)
+    const having = <Name extends Hook>(name: Name) =>
+      active.filter((observer) => observer[name] !== undefined) as Required<Pick<Observer, Name>>[]
+    this.#choices[bits] = {
+      admitted: having('admitted'),
+      executing: having('executing'),
+      putting: having('putting'),
+      notified: having('notified'),
+      answered: having('answered'),
+      answeredBurst: having('answeredBurst'),
+      demanding: active.filter(({ answeredBurst }) => answeredBurst === undefined)
     }
+    return this.#choices[bits]
   }
 }

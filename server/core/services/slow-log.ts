@@ -49,10 +49,21 @@ export class SlowLog implements Observer {
     this.#shorten()
   }
 
-  answered({ command, args, reply }: ObservedRequest, client: ObservedClient, _: Reply, micros: number): void {
-    if (this.#isSlow(micros) && command.waitsForServers) return
-    this.spikes.note(micros)
-    if (this.#isSlow(micros) && reply?.kind !== 'error' && command.name !== '') this.#add(command, args, client, micros)
+  answered(
+    requests: readonly ObservedRequest[],
+    replies: readonly Reply[],
+    client: ObservedClient,
+    micros: number
+  ): void {
+    if (!this.#isSlow(micros)) {
+      if (replies.length > 0) this.spikes.note(micros)
+      return
+    }
+    for (const { command, args, reply } of requests.slice(0, replies.length)) {
+      if (command.waitsForServers) continue
+      this.spikes.note(micros)
+      if (reply?.kind !== 'error' && command.name !== '') this.#add(command, args, client, micros)
+    }
   }
 
   answeredBurst({ command, burst, count }: AnsweredBurst, client: ObservedClient, micros: number): void {

@@ -220,20 +220,19 @@ export class Databases {
     const record = recordWriteIn(all)
     if (record !== undefined) addWrite(batch, systemSpace, record)
     const ids: (number | undefined)[] = []
-    const note = (database: number, isPut: boolean): void => {
-      ids[database] ??= this.#idOf(database, isPut, idOf)
-    }
     for (const writes of all) {
-      if (isZeroCopy(writes)) note(0, true)
+      if (isZeroCopy(writes)) ids[0] ??= this.#idOf(0, true, idOf)
       else
         for (const write of writes) {
-          note(write.space, write.type === 'put')
+          ids[write.space] ??= this.#idOf(write.space, write.type === 'put', idOf)
           if (isIndexRecord(write)) this.#announce(batch, write, idOf)
         }
     }
     for (const writes of all) {
       if (isZeroCopy(writes)) batch.putZeroCopy(ids[0] as number, writes)
-      else for (const write of writes) if (!isRecordWrite(write)) addWrite(batch, ids[write.space], write)
+      else
+        for (const write of writes)
+          if (record === undefined || !isRecordWrite(write)) addWrite(batch, ids[write.space], write)
     }
     for (const database of swappedBy(order ?? [])) batch.put(systemSpace, swapKeyOf(database), 'true')
   }

@@ -4,6 +4,7 @@ import { CacheMiss, type Spans } from '../../../lib/internal/base.ts'
 import { type Workspace, type Write, writeBytes } from '../../../lib/internal/workspace.ts'
 import {
   type Decision,
+  type DecisionOutcome,
   type DecisionView,
   type Entry,
   type Key,
@@ -13,27 +14,15 @@ import {
   type StoreOperation
 } from './store.ts'
 
-export type DecisionOutcome = { readonly result: unknown } | { readonly error: unknown }
-
-/** `putZeroCopy` has written nothing, because the database has an index. The puts have to run as requests. */
-export const needsIndexing = new Error('The database has an index.')
-
-const none: DecisionView['following'] = () => undefined
-
-/**
- * If the decision throws, its writes are rolled back. After a CacheMiss the caller has to fetch and run it again.
- * `share` is the work that it may do in this batch, in units of about a microsecond.
- */
+/** If the decision throws, its writes are rolled back. After a CacheMiss the caller has to fetch and run it again. */
 export function runDecision(
   workspace: Workspace,
   decision: Decision,
-  share = 0,
-  following = none,
   indexes?: { updateNow(workspace: Workspace): void }
 ): DecisionOutcome | CacheMiss {
   const savepoint = workspace.savepoint()
   try {
-    const result = decision.decide(new View(workspace, decision.database ?? 0, share, following))
+    const result = decision.decide(new View(workspace, decision.database ?? 0))
     // A sliced execution has made its writes beforehand. Its `decide` has only checked that they are still valid.
     if (decision.workspace === undefined) indexes?.updateNow(workspace)
     else {
@@ -50,14 +39,10 @@ export function runDecision(
 /** What a decision reads and writes through: one numbered database of the workspace. */
 export class View implements DecisionView {
   readonly workspace: Workspace
-  readonly share: number
-  readonly following: DecisionView['following']
   readonly #database: number
 
-  constructor(workspace: Workspace, database: number, share = 0, following = none) {
+  constructor(workspace: Workspace, database: number) {
     this.workspace = workspace
-    this.share = share
-    this.following = following
     this.#database = database
   }
 

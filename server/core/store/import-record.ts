@@ -4,7 +4,7 @@
 // here by the clock, however far the import is behind. The import therefore *holds* each expiry time: it stores it about
 // a thousand years later. At its end it *releases* the times. A held time is recognised by its range, so a release can
 // be repeated, and leaves alone what clients have written meanwhile.
-import type { Source } from '../../../lib/internal/base.ts'
+import { assert, type Source } from '../../../lib/internal/base.ts'
 import { systemDatabase } from './store.ts'
 
 export interface ImportRecord {
@@ -46,8 +46,9 @@ export type Expiring = keyof typeof heldEndMs
 export const isHeld = (timeMs: number | undefined, of: Expiring): timeMs is number =>
   timeMs !== undefined && timeMs > holdMs && timeMs < holdMs + heldEndMs[of]
 
-/** REQUIRES: the time does not look like a held one. */
-export const heldTime = (timeMs: number, of: Expiring): number =>
-  timeMs < heldEndMs[of] ? Math.max(1, timeMs) + holdMs : Math.min(timeMs, Number.MAX_SAFE_INTEGER)
+export function heldTime(timeMs: number, of: Expiring): number {
+  assert(!isHeld(timeMs, of), 'a time is held twice')
+  return timeMs < heldEndMs[of] ? Math.max(1, timeMs) + holdMs : Math.min(timeMs, Number.MAX_SAFE_INTEGER)
+}
 
 export const releasedTime = (timeMs: number, of: Expiring): number => (isHeld(timeMs, of) ? timeMs - holdMs : timeMs)

@@ -1,9 +1,9 @@
 // DecisionQueue: puts the writes of all clients into one order, and stores them in batches.
 //
 // A *decision* is a synchronous function that reads and writes atomically, usually the job of one connection. The queue
-// collects the decisions of one turn of the event loop, and runs them one after the other on one workspace, so each
-// sees the writes of those before it. It stores the workspace as one batch, and then resolves their promises. Bursts of
-// plain SETs read nothing, and usually skip the workspace.
+// collects the decisions of one turn of the event loop, and runs them in order on one workspace, so each sees the writes
+// of those before it. Consecutive jobs run together (execute/attempt.ts). The queue stores the workspace as one batch,
+// and then resolves their promises. Bursts of plain SETs read nothing, and usually skip the workspace.
 //
 //   decide ─▶ #waiting ─▶ (end of the turn) run each on the workspace ─▶ write the batch ─▶ resolve
 //                                             └─▶ #carriedOver, if the batch ends early ─▶ the next batch
@@ -19,17 +19,21 @@
 // 6. An observer may insert an *urgent* decision ahead of those that wait, except under the write lock. Clients that
 //    are blocked in a command such as BLPOP are served in this way, before a later request can take their element.
 
-import { CacheMiss, noop, type Source, type Spans } from '../../../lib/internal/base.ts'
+import { assert, CacheMiss, noop, type Source, type Spans } from '../../../lib/internal/base.ts'
 import { fetchesMax } from '../../../lib/internal/store.ts'
 import { Workspace, type Write } from '../../../lib/internal/workspace.ts'
 import type { Ownership } from '../../base/topology/shards/ownership.ts'
 import { writesAt } from './databases.ts'
-import { bytesOf, type DecisionOutcome, needsIndexing, runDecision, View, writeDecision } from './decisions.ts'
+import { bytesOf, runDecision, View, writeDecision } from './decisions.ts'
 import type { Indexes } from './indexes/types.ts'
 import { checkServed, ownershipIn } from './shard-state.ts'
+import { needsRequests } from './signals.ts'
 import { eachSlice, isLong, writtenInSlices } from './sliced-commit.ts'
 import {
+  type Decided,
+  type Deciding,
   type Decision,
+  type DecisionOutcome,
   databaseIndexes,
   StoreError,
   type StoreOperation,
@@ -60,10 +64,7 @@ export interface QueuedDatabase {
   refusalOf(bytes: number, usesReserve?: boolean): Error | undefined
   /** Once a batch has this size, further decisions are carried over. */
   roomBytes(): number
-  /**
-   * The hash slots of this shard after all earlier batches. REQUIRES: `isAlwaysSynced`, because otherwise a burst may
-   * be written without a check of its slots.
-   */
+  /** The hash slots of this shard after all earlier batches. */
   ownership?(): Ownership | undefined
 }
 
@@ -141,6 +142,10 @@ export class DecisionQueue {
     this.#atEnd = options.atEnd ?? setImmediate
     this.#isAlwaysSynced = options.isAlwaysSynced ?? false
     this.#observers = options.observers ?? []
+    assert(
+      this.#isAlwaysSynced || database.ownership === undefined,
+      'a burst would be written without a check of its slots'
+    )
   }
 
   /** The size of all calls that have not been passed to the database. */
@@ -276,11 +281,9 @@ export class DecisionQueue {
     }
   }
 
-  /**
-   * Stores the large workspace of a sliced execution as a batch by itself (sliced-commit.ts). REQUIRES: the decision
-   * holds the write lock, and the decision that took the lock has run. So the queue is empty.
-   */
+  /** Stores the large workspace of a sliced execution as a batch by itself (sliced-commit.ts). */
   async #commitInSlices<Result>(decision: Decision<Result>, workspace: Workspace, sync: boolean): Promise<Result> {
+    assert(this.isLockedBy(decision) && this.#waiting.length === 0, 'a long workspace is stored beside other writes')
     const { grows, usesReserve, bytes } = workspace
     const refusal = grows || usesReserve ? this.#database.refusalOf(bytes, !grows) : undefined
     if (refusal !== undefined) throw refusal
@@ -371,26 +374,23 @@ export class DecisionQueue {
     const ends: number[] = []
     let fetched: Ran['fetched']
     let isSpent = false
-    const following = (distance: number) => waiting[outcomes.length + distance]?.decision
-    const { indexes } = this.#database
-    if (!this.isLocked) indexes?.beginBatch(workspace)
+    const decisionAt = (index: number) => waiting[outcomes.length + index]?.decision
+    if (!this.isLocked) this.#database.indexes?.beginBatch(workspace)
     this.#insertUrgent(waiting, 0)
-    for (const { decision } of waiting) {
+    for (let decision = decisionAt(0); decision !== undefined; decision = decisionAt(0)) {
       const from = workspace.writes.length
-      const indexUnits = indexes?.units ?? 0
-      const share = Math.floor(unitsLeft / (waiting.length - outcomes.length))
-      const outcome = runDecision(workspace, decision, share, following, indexes)
-      if (outcome instanceof CacheMiss) {
-        fetched = fetchFor(outcome, workspace, waiting.slice(outcomes.length))
+      const limits = { units: unitsLeft, bytes: roomBytes, share: unitsLeft / (waiting.length - outcomes.length) }
+      const decided = this.#runNext(decision, { workspace, limits, decisionAt })
+      if (decided instanceof CacheMiss) {
+        fetched = fetchFor(decided, workspace, waiting.slice(outcomes.length))
         break
       }
-      outcomes.push(outcome)
+      for (const outcome of decided.outcomes) outcomes.push(outcome)
       if (workspace.writes.length > from) {
         ends.push(workspace.writes.length)
         this.#show(workspace.writes, from, workspace.writes.length)
       }
-      unitsLeft -= (decision.units ?? decision.count ?? 1) + (indexes?.units ?? 0) - indexUnits
-      if (following(0)?.isDecided === true) continue
+      unitsLeft -= decided.units
       if (decision.lock === undefined) this.#insertUrgent(waiting, outcomes.length)
       if (workspace.order !== undefined || workspace.bytes >= roomBytes) break
       isSpent = unitsLeft <= 0
@@ -403,6 +403,15 @@ export class DecisionQueue {
     const hasResults = outcomes.some((outcome) => 'result' in outcome)
     const batch = { writes: workspace.logged(), bytes, byDecision, order, hasResults, isRead }
     return { workspace, outcomes, fetched, isSpent, batch }
+  }
+
+  #runNext(decision: Decision, batch: Deciding): Decided | CacheMiss {
+    if (decision.decideAll !== undefined) return decision.decideAll(batch)
+    const { indexes } = this.#database
+    const before = indexes?.units ?? 0
+    const outcome = runDecision(batch.workspace, decision, indexes)
+    if (outcome instanceof CacheMiss) return outcome
+    return { outcomes: [outcome], units: (decision.units ?? decision.count ?? 1) + (indexes?.units ?? 0) - before }
   }
 
   #insertUrgent(waiting: Waiting[], at: number): void {
@@ -457,7 +466,7 @@ interface Ran {
 
 /** An index may have been declared, or have come with a swap, while a burst has waited. */
 function checkUnindexed({ indexes }: QueuedDatabase): void {
-  if (indexes?.mayExistIn(0) === true) throw needsIndexing
+  if (indexes?.mayExistIn(0) === true) throw needsRequests
 }
 
 function placedDecision(puts: Spans, database: QueuedDatabase): Decision<void> {

@@ -5,13 +5,14 @@
 // 2. The commands of clients (execute/slots.ts), `putZeroCopy` and `getRespEncoded` are checked against it.
 //    All other calls of the store reach every key, which is how a move copies and deletes them.
 
-import { putFlags, type Source, type Spans } from '../../../lib/internal/base.ts'
+import { assert, putFlags, type Source, type Spans } from '../../../lib/internal/base.ts'
 import { Workspace, type Write } from '../../../lib/internal/workspace.ts'
 import { type MoveMarker, moveMarkerKey } from '../../base/topology/shards/moves.ts'
 import { Ownership } from '../../base/topology/shards/ownership.ts'
 import { parseRecord, type ShardRecord, shardRecordKey } from '../../base/topology/shards/record.ts'
 import { withoutSuperseded } from '../../base/topology/shards/suspension.ts'
 import { slotAt } from '../../base/topology/slots.ts'
+import { needsRequests } from './signals.ts'
 import { type BasicStore, type DecisionView, type ShardState, systemDatabase } from './store.ts'
 
 export type { ShardState }
@@ -21,9 +22,6 @@ export interface OwnedSource extends Source {
   readonly ownership?: Ownership | undefined
 }
 
-/** `putZeroCopy` has written nothing, because one of the keys is not served. */
-export const notServed = new Error('This shard does not serve the slot of a key.')
-
 const recordKey = Buffer.from(shardRecordKey)
 /** The workspaces that may have a write of the record. */
 const changed = new WeakSet<Workspace>()
@@ -32,8 +30,8 @@ const parsed = new WeakMap<Write, Ownership>()
 export const isRecordWrite = (write: Write): boolean =>
   write.space === systemDatabase && 'key' in write && write.key === recordKey
 
-/** REQUIRES: `isRecordWrite`. */
 export function ownershipAfter(write: Write): Ownership | undefined {
+  assert(isRecordWrite(write), 'the write is not of the record of a shard')
   if (write.type !== 'put') return undefined
   if (!parsed.has(write)) parsed.set(write, new Ownership(write.value.toString()))
   return parsed.get(write)
@@ -76,7 +74,7 @@ export function servedEnd({ source, spans, from, count }: Spans, width: 2 | 4, o
 }
 
 export function checkServed(puts: Spans, ownership: Ownership | undefined): void {
-  if (ownership !== undefined && servedEnd(puts, 4, ownership) < puts.count) throw notServed
+  if (ownership !== undefined && servedEnd(puts, 4, ownership) < puts.count) throw needsRequests
 }
 
 export class MemberShard implements ShardState {

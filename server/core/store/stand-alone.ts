@@ -171,7 +171,6 @@ export class DatabaseStore implements Store {
 }
 
 const readsOf = (databases: Databases): Reads => ({
-  isCurrent: true,
   barrier: () => undefined,
   getRespEncoded: (keys, respOutput) => databases.spaceOf(0).getRespEncoded(keys, respOutput),
   latest: (isShortOnly) => databases.source(false, isShortOnly === true ? 'short' : 'bounded'),

@@ -74,10 +74,6 @@ export interface DecisionView {
   readonly nowMs: number
   /** The workspace of the batch, whose spaces are the databases. @internal */
   readonly workspace: Workspace
-  /** The decision's share of the work that the batch may still do. @see Decision.units @internal */
-  readonly share: number
-  /** The decision that comes `distance` places after this one in the batch. @see Decision.isDecided @internal */
-  readonly following: (distance: number) => Decision | undefined
   /** Undefined if the entry does not exist or has expired. */
   get(key: Key): Entry | undefined
   put(key: Key, value: Uint8Array, expiresAt?: number): void
@@ -100,12 +96,39 @@ export interface Decision<Result = unknown> extends InDatabase {
   readonly count?: number
   /** The work of its last run, in units of about a microsecond; `count` if it is missing. @internal */
   readonly units?: number
-  /** An earlier decision has made its writes, so it belongs to the same batch. `decide` only returns the result. @internal */
-  readonly isDecided?: boolean
   /** The keys that `decide` reads. Over a remote server it can read no others. */
   readonly keys: readonly Key[]
   /** Must be a pure function, because it may run again. An exception rejects this decision only and undoes its writes. */
   readonly decide: (view: DecisionView) => Result
+  /** In a queue it takes the place of `decide`, and may run the next decisions too. It maintains the indexes. @internal */
+  decideAll?(batch: Deciding): Decided
+}
+
+/** @internal */
+export type DecisionOutcome = { readonly result: unknown } | { readonly error: unknown }
+
+/** The limits for decisions that run together. Work is in units of about a microsecond. @internal */
+export interface DecidingLimits {
+  /** No further decision begins after this much work, or once the workspace has this size. */
+  readonly units: number
+  readonly bytes: number
+  /** The work that is due to each decision. */
+  readonly share: number
+}
+
+/** A batch that is being built. @internal */
+export interface Deciding {
+  readonly workspace: Workspace
+  readonly limits: DecidingLimits
+  /** The decisions that have not run, from 0 on. */
+  decisionAt(index: number): Decision | undefined
+}
+
+/** @internal */
+export interface Decided {
+  /** One for each of the first decisions, at least one. A decision with an error has written nothing. */
+  readonly outcomes: readonly DecisionOutcome[]
+  readonly units: number
 }
 
 /**
@@ -182,8 +205,6 @@ export interface Snapshot extends Source {
  * @internal
  */
 export interface Reads {
-  /** Whether no read needs a barrier. */
-  readonly isCurrent: boolean
   /**
    * Resolves when the data here is recent enough for a read that begins now; undefined if it is. Concurrent calls may
    * share a promise.

@@ -4,6 +4,8 @@
 // A lock is used once. Its owner creates it and passes it with each of its decisions. The DecisionQueue treats it as
 // held from the first of these on, and hands every write without it to `after`, until the owner calls `release`.
 
+import { assert } from '../../../lib/internal/base.ts'
+
 interface Waiting {
   readonly isRefusable: boolean
   readonly resume: (refusal?: Error) => void
@@ -20,9 +22,9 @@ export class WriteLock {
   /**
    * Delays a call until `release`, which makes the calls synchronously and in their order, so that no new write
    * overtakes them. A refusable call may be made earlier, with the error that it has to throw.
-   * REQUIRES: the lock is not released.
    */
   after<Result>(call: (refusal?: Error) => Promise<Result>, isRefusable: boolean): Promise<Result> {
+    assert(!this.isReleased, 'a call waits for a lock that is released')
     return new Promise((resolve) => {
       // The inner promise turns an exception into a rejection of this call alone.
       const resume = (refusal?: Error): void => resolve(new Promise((begun) => begun(call(refusal))))

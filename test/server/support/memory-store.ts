@@ -8,11 +8,12 @@ import type { ClusterView } from '../../../server/base/topology/view.ts'
 import type { ChangeLog } from '../../../server/core/store/change-log.ts'
 import { Changes } from '../../../server/core/store/changes.ts'
 import { writesAt } from '../../../server/core/store/databases.ts'
-import { type DecisionOutcome, runDecision, writeDecision } from '../../../server/core/store/decisions.ts'
+import { runDecision, writeDecision } from '../../../server/core/store/decisions.ts'
 import { StoreIndexes } from '../../../server/core/store/indexes/store-indexes.ts'
 import { PinnedDatabase, readEntries, readValues } from '../../../server/core/store/reading.ts'
 import type {
   Decision,
+  DecisionOutcome,
   Key,
   Reads,
   Snapshot,
@@ -70,7 +71,6 @@ export class MemoryStore implements Store {
   }
 
   readonly reads: Reads = {
-    isCurrent: false,
     barrier: () => this.#gate,
     getRespEncoded: () => undefined,
     latest: () => this.#source(false),

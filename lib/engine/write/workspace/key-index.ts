@@ -1,8 +1,9 @@
 // KeyIndex: finds the newest write of a key in a list of writes, which grows and shrinks at its end.
 //
-// No call takes long, however many writes there are: the table grows by one bucket at a time (linear hashing), and its
-// memory by one chunk. A chain holds only the newest write of each key, so a key that is written often delays no other.
+// No call takes long, however many writes there are: a small table is built anew when it grows, and a large one grows by one
+// bucket at a time (linear hashing) and by one chunk of memory. A chain holds only the newest write of each key, so a key that is written often delays no other.
 
+import { tableHash } from '../../../base/hash.ts'
 import { allocateIntegers } from '../../../collections/structures/memory.ts'
 
 interface Keyed {
@@ -22,24 +23,31 @@ const bucketField = 4
 const fields = 5
 const chunkShift = 14
 const chunkRows = 1 << chunkShift
-const bucketsMin = 16
+const rowsMin = 32
 
 export class KeyIndex {
   count = 0
   readonly #writes: readonly unknown[]
-  readonly #chunks = [allocateIntegers(fields * 2 * bucketsMin).fill(none)]
-  #rows = 2 * bucketsMin
+  #first = allocateIntegers(fields * rowsMin).fill(none)
+  readonly #chunks = [this.#first]
+  #rows = rowsMin
   #keys = 0
-  #buckets = bucketsMin
+  #buckets = rowsMin
   /** The smallest number of the form 2^n - 1 that no bucket exceeds. */
-  #mask = bucketsMin - 1
+  #mask = rowsMin - 1
+  /** The key that was looked for last, which is usually the next one to be written. */
+  #foundKey: Uint8Array | undefined
+  #foundHash = 0
 
   constructor(writes: readonly unknown[]) {
     this.#writes = writes
   }
 
-  find(space: number, key: Uint8Array): number {
-    const hash = hashOf(space, key)
+  /** `keyHash`: the `tableHash` of the key, if the caller has it. */
+  find(space: number, key: Uint8Array, keyHash = tableHash(key, 0, key.length)): number {
+    const hash = inSpace(keyHash, space)
+    this.#foundKey = key
+    this.#foundHash = keyHash
     let at = this.#get(this.#bucketOf(hash), bucketField)
     while (at !== none && !this.#isOf(at, hash, space, key)) at = this.#get(at, nextField)
     return at
@@ -59,10 +67,11 @@ export class KeyIndex {
   push(write: Keyed | undefined): number {
     const at = this.count++
     if (at === this.#rows) this.#grow()
-    const hash = write === undefined ? none : hashOf(write.space, write.key)
-    this.#set(at, hashField, hash)
-    this.#set(at, newerField, none)
-    this.#set(at, olderField, none)
+    const hash = write === undefined ? none : this.#hashOf(write)
+    const chunk = this.#chunkOf(at)
+    const row = (at & (chunkRows - 1)) * fields
+    chunk[row + hashField] = hash
+    chunk[row + nextField] = chunk[row + newerField] = chunk[row + olderField] = none
     if (write === undefined) return none
     const bucket = this.#bucketOf(hash)
     let before = none
@@ -73,7 +82,6 @@ export class KeyIndex {
     }
     this.#link(bucket, before, at)
     if (older === none) {
-      this.#set(at, nextField, none)
       if (++this.#keys > this.#buckets) this.#split()
       return none
     }
@@ -98,6 +106,10 @@ export class KeyIndex {
       this.#set(older, newerField, none)
     }
     return older
+  }
+
+  #hashOf({ space, key }: Keyed): number {
+    return inSpace(key === this.#foundKey ? this.#foundHash : tableHash(key, 0, key.length), space)
   }
 
   #link(bucket: number, before: number, at: number): void {
@@ -133,25 +145,55 @@ export class KeyIndex {
       this.#rows += chunkRows
       return
     }
-    this.#rows *= 8
-    const grown = allocateIntegers(fields * this.#rows)
-    grown.set(this.#chunks[0] as Int32Array)
-    this.#chunks[0] = grown
+    const old = this.#first
+    const rows = allocateIntegers(8 * old.length).fill(none)
+    this.#buckets = this.#rows *= 8
+    this.#mask = this.#rows - 1
+    this.#first = this.#chunks[0] = rows
+    for (let row = 0, at = 0; row < old.length; row += fields, at++) {
+      const hash = old[row + hashField] as number
+      rows[row + hashField] = hash
+      rows[row + olderField] = old[row + olderField] as number
+      rows[row + newerField] = old[row + newerField] as number
+      if (hash === none || old[row + newerField] !== none) continue
+      const start = (hash & this.#mask) * fields + bucketField
+      rows[row + nextField] = rows[start] as number
+      rows[start] = at
+    }
   }
 
   #isOf(at: number, hash: number, space: number, key: Uint8Array): boolean {
     if (this.#get(at, hashField) !== hash) return false
     const write = this.#writes[at] as Keyed
-    return write.space === space && (write.key === key || compareKeys(write.key, key) === 0)
+    return write.space === space && isSameKey(write.key, key)
+  }
+
+  #chunkOf(row: number): Int32Array {
+    return row < chunkRows ? this.#first : (this.#chunks[row >> chunkShift] as Int32Array)
   }
 
   #get(row: number, field: number): number {
-    return (this.#chunks[row >> chunkShift] as Int32Array)[(row & (chunkRows - 1)) * fields + field] as number
+    return this.#chunkOf(row)[(row & (chunkRows - 1)) * fields + field] as number
   }
 
   #set(row: number, field: number, value: number): void {
-    ;(this.#chunks[row >> chunkShift] as Int32Array)[(row & (chunkRows - 1)) * fields + field] = value
+    this.#chunkOf(row)[(row & (chunkRows - 1)) * fields + field] = value
   }
+}
+
+const inSpace = (hash: number, space: number): number => (hash + Math.imul(space, 0x9e3779b1)) & 0x3fffffff
+
+/** It begins at the end, where keys with a common prefix differ. */
+export function isSameKey(a: Uint8Array, b: Uint8Array): boolean {
+  if (a === b) return true
+  const { length } = a
+  if (length !== b.length) return false
+  if (length > 64) return Buffer.compare(a, b) === 0
+  let i = length - 1
+  for (; i >= 3; i -= 4)
+    if (a[i] !== b[i] || a[i - 1] !== b[i - 1] || a[i - 2] !== b[i - 2] || a[i - 3] !== b[i - 3]) return false
+  for (; i >= 0; i--) if (a[i] !== b[i]) return false
+  return true
 }
 
 /** For short keys, a loop is faster than the call of `Buffer.compare`. */
@@ -160,19 +202,4 @@ export function compareKeys(a: Uint8Array, b: Uint8Array): number {
   if (length > 64) return Buffer.compare(a, b)
   for (let i = 0; i < length; i++) if (a[i] !== b[i]) return (a[i] as number) - (b[i] as number)
   return a.length - b.length
-}
-
-/** A number from 0 to below 2^30. */
-function hashOf(space: number, key: Uint8Array): number {
-  const { length } = key
-  let hash = space + (length << 8)
-  let i = 0
-  for (; i + 4 <= length; i += 4) {
-    const low = (key[i] as number) | ((key[i + 1] as number) << 8)
-    hash = Math.imul(hash ^ low ^ ((key[i + 2] as number) << 16) ^ ((key[i + 3] as number) << 24), 0x9e3779b1)
-    hash ^= hash >>> 15
-  }
-  for (; i < length; i++) hash = Math.imul(hash ^ (key[i] as number), 0x01000193)
-  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
-  return (hash ^ (hash >>> 13)) & 0x3fffffff
 }

@@ -22,6 +22,8 @@ export class MemberRun implements EncodedOperations {
   /** The size of the operations. */
   bytes = 0
   readonly #prefix: Uint8Array
+  /** The last key that had the prefix. A member is usually written after it was looked up. */
+  #lastKey: Uint8Array | undefined
   #buffer = Buffer.allocUnsafeSlow(firstBytes)
   #slots = new Int32Array(fields * firstSlots)
 
@@ -81,8 +83,11 @@ export class MemberRun implements EncodedOperations {
   }
 
   #hasPrefix(key: Uint8Array): boolean {
+    if (key === this.#lastKey) return true
     const prefix = this.#prefix
-    for (let i = subEntryPrefixBytes - 1; i >= 0; i--) if (key[i] !== prefix[i]) return false
+    for (let i = subEntryPrefixBytes - 1; i > 0; i -= 2)
+      if (key[i] !== prefix[i] || key[i - 1] !== prefix[i - 1]) return false
+    this.#lastKey = key
     return true
   }
 

@@ -7,10 +7,12 @@ import native from '#native'
 import { noBytes } from '../../../base/empty.ts'
 import { isCorruption, type VarveError } from '../../../base/errors.ts'
 import { cacheBucketOf, cacheBuckets } from '../../../base/hash.ts'
+import type { KeyList } from '../../../base/key-list.ts'
 import { isEmpty, rangeAfter } from '../../../base/key-ranges.ts'
 import { textOf } from '../../../base/key-text.ts'
 import {
   CacheMiss,
+  type Entries,
   type Entry,
   type Neighbourhood,
   type Neighbours,
@@ -19,8 +21,7 @@ import {
   type PageRange,
   type Pair,
   type Range,
-  type Source,
-  type Values
+  type Source
 } from '../../../base/source.ts'
 import { keyEncodingOf, valueEncodingOf } from '../../../bytes/encodings.ts'
 import { isPaged } from '../../../collections/structures/head.ts'
@@ -182,9 +183,14 @@ export class StoredSource implements Source {
     }, isLong)
   }
 
-  getMany(space: number, keys: readonly Uint8Array[]): Values | undefined {
-    const id = this.#idOf(space)
-    return id === undefined ? undefined : this.#reader().getMany(id, keys, this.#sequence, this.#timeMs)
+  getMany(space: number, keys: KeyList): Entries | undefined {
+    try {
+      const id = this.#idOf(space)
+      return id === undefined ? undefined : this.#reader().getMany(id, keys, this.#sequence, this.#timeMs)
+    } catch {
+      // `get` meets the same obstacle.
+      return undefined
+    }
   }
 
   page(space: number, range: PageRange, limits: PageLimits): Page {

@@ -8,9 +8,11 @@
 // 4. Writes carry the number that their space has in the source. A swap only changes `order`.
 
 import { noBytes } from '../../../base/empty.ts'
+import type { KeyList } from '../../../base/key-list.ts'
 import { rangeAfter } from '../../../base/key-ranges.ts'
 import {
   CacheMiss,
+  type Entries,
   type Entry,
   type Neighbourhood,
   type Neighbours,
@@ -20,8 +22,7 @@ import {
   type Pair,
   putFlags,
   type Range,
-  type Source,
-  type Values
+  type Source
 } from '../../../base/source.ts'
 import { isPaged } from '../../../collections/structures/head.ts'
 import { compareKeys } from './key-index.ts'
@@ -153,7 +154,16 @@ export class Workspace implements Source {
   get(space: number, key: Uint8Array, wantsValue = true): Entry | undefined {
     const own = this.#inSource(space)
     const write = this.#set.find(own, key, this.#end)
-    if (write === undefined) return this.#source.get(own, key, wantsValue)
+    return write === undefined ? this.#source.get(own, key, wantsValue) : this.#entryOf(write)
+  }
+
+  /** `get` for a key whose entry in the source is known. @see KeyIndex.find for `keyHash` */
+  getOver(space: number, key: Uint8Array, stored: Entry | undefined, keyHash?: number): Entry | undefined {
+    const write = this.#set.find(this.#inSource(space), key, this.#end, keyHash)
+    return write === undefined ? stored : this.#entryOf(write)
+  }
+
+  #entryOf(write: Write): Entry | undefined {
     if (write.type !== 'put') return undefined
     this.#isRead = true
     return {
@@ -168,11 +178,12 @@ export class Workspace implements Source {
     return this.#set.find(this.#inSource(space), key) !== undefined
   }
 
-  getMany(space: number, keys: readonly Uint8Array[]): Values | undefined {
+  /** `keyAt` returns a key of the list, if the caller has a Buffer of each. */
+  getMany(space: number, keys: KeyList, keyAt = (index: number): Uint8Array => keys.at(index)): Entries | undefined {
     const own = this.#inSource(space)
     const stored = this.#source.getMany?.(own, keys)
     if (this.writes.length === 0) return stored
-    return stored?.map((value, i) => (this.#set.find(own, keys[i] as Uint8Array) === undefined ? value : null))
+    return stored?.map((entry, i) => (this.#set.find(own, keyAt(i)) === undefined ? entry : null))
   }
 
   page(space: number, range: PageRange, limits: PageLimits): Page {
@@ -275,7 +286,7 @@ export class Workspace implements Source {
       this.#usesReserveAt = Math.min(this.#usesReserveAt, this.#set.nextPosition)
     } else if ((flags & putFlags.shrinking) === 0) {
       this.#checkRoom?.(this.bytes + bytes)
-      this.#growsAt = Math.min(this.#growsAt, this.#set.nextPosition)
+      if (this.#growsAt === never) this.#growsAt = this.#set.nextPosition
     }
     this.#bytes += bytes
     return flags

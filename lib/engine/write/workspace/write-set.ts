@@ -40,7 +40,7 @@ export const isHead = ({ flags = 0 }: Put): boolean => (flags & putFlags.typed) 
 /** Does nothing without a space. */
 export function addWrite(batch: Batch, space: number | undefined, write: Write): void {
   if (space === undefined) return
-  if (write.type === 'put') batch.put(space, write.key, write.value, write.expiresAt ?? 0, write.flags)
+  if (write.type === 'put') batch.putBytes(space, write.key, write.value, write.expiresAt ?? 0, write.flags)
   else if (write.type === 'deleteRange') batch.deleteRange(space, write.range.gte ?? noBytes, write.range.lt ?? null)
   else if (write.type === 'run') batch.addEncoded(write.run)
   else if (write.expiredAt === undefined) batch.del(space, write.key)
@@ -158,12 +158,13 @@ export class WriteSet {
   }
 
   /** The newest write below the position `end` that covers the key. It is never a run, but may be a part of one. */
-  find(space: number, key: Uint8Array, end: number = this.writes.length): Write | undefined {
+  find(space: number, key: Uint8Array, end: number = this.writes.length, keyHash?: number): Write | undefined {
     const { writes } = this
     if (writes.length === 0) return undefined
     const index = this.#indexed()
-    let at = index.find(space, key)
+    let at = index.find(space, key, keyHash)
     while (at >= end) at = index.olderOf(at)
+    if (this.#runs.length + this.#ranges.length === 0) return at < this.first ? undefined : writes[at]
     at = Math.max(at, this.first - 1)
     let inRun = -1
     for (let i = this.#runs.length - 1; i >= 0 && (this.#runs[i] as number) > at; i--) {

@@ -33,7 +33,6 @@ function refuseDue(): never {
 }
 
 export class MemberReads implements Reads {
-  readonly isCurrent = false
   readonly #context: MemberReadsContext
   readonly #stalenessMsMax: number | undefined
   #isRefreshing = false

@@ -3,17 +3,18 @@
 // have such a record committed. So no member reports an entry as expired that another member could still return.
 
 import type {
+  Entries,
   Entry,
+  KeyList,
   Neighbourhood,
   Neighbours,
   Page,
   PageLimits,
   PageRange,
   Range,
-  Source,
-  Values
+  Source
 } from '../../../../lib/internal/base.ts'
-import { shiftedHead, trailerOf } from '../../../../lib/internal/collections.ts'
+import { hasFieldExpiry, shiftedHead, trailerOf } from '../../../../lib/internal/collections.ts'
 import type { Ownership } from '../../../base/topology/shards/ownership.ts'
 import { ownershipIn } from '../../../core/store/shard-state.ts'
 import { type Snapshot, systemDatabase } from '../../../core/store/store.ts'
@@ -68,15 +69,25 @@ export class TimedSource implements Snapshot {
     const stored = this.#source.get(space, key, wantsValue)
     const entry = stored?.isTyped === true ? this.#withFieldTimes(stored) : stored
     if (entry?.expiresAt === undefined) return entry
-    if (entry.expiresAt > this.#due.dueMs)
-      return this.#leadMs === 0 ? entry : { ...entry, expiresAt: entry.expiresAt - this.#leadMs }
+    if (entry.expiresAt > this.#due.dueMs) return this.#inClientTime(entry)
     this.#due.onDue()
     return undefined
   }
 
-  /** Nothing in the system space expires. */
-  getMany(space: number, keys: readonly Uint8Array[]): Values | undefined {
-    return space === systemDatabase ? this.#source.getMany?.(space, keys) : undefined
+  /** It leaves the entries that may be due to `get`. Nothing in the system space expires. */
+  getMany(space: number, keys: KeyList): Entries | undefined {
+    let stored: Entries | undefined
+    try {
+      stored = this.#source.getMany?.(space, keys)
+    } catch {
+      // `get` reports why the source cannot be opened.
+    }
+    if (space === systemDatabase) return stored
+    return stored?.map((entry) => {
+      if (entry === undefined || entry === null) return entry
+      const isDue = entry.expiresAt !== undefined && entry.expiresAt <= this.#due.dueMs
+      return isDue || (entry.isTyped === true && hasFieldExpiry(entry.value)) ? null : this.#inClientTime(entry)
+    })
   }
 
   page(space: number, range: PageRange, limits: PageLimits): Page {
@@ -115,6 +126,11 @@ export class TimedSource implements Snapshot {
 
   close(): void {
     this.#source.close?.()
+  }
+
+  #inClientTime(entry: Entry): Entry {
+    const { expiresAt } = entry
+    return expiresAt === undefined || this.#leadMs === 0 ? entry : { ...entry, expiresAt: expiresAt - this.#leadMs }
   }
 
   /** The fields of a hash are due in the same way as entries. */

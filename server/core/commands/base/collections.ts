@@ -10,7 +10,6 @@ import {
   saveOver,
   typeOf
 } from '../../../../lib/internal/collections.ts'
-import { type Arguments, argument } from '../../../base/protocol/description.ts'
 import { integerReply, type Reply } from '../../../base/protocol/reply.ts'
 import { heldBytesMin } from '../../../base/protocol/request.ts'
 import { redisNameOf } from '../../../base/protocol/type-names.ts'
@@ -24,8 +23,6 @@ type Of<Type extends CollectionType> = InstanceType<(typeof classes)[Type]>
 export interface Opener<Kind> {
   /** For a command that reads. It counts as a hit or a miss. */
   read(db: Keyspace, key: Key): Kind
-  /** `read` for a command whose arguments are the key and a member, of which it reads the value or score. */
-  lookUp(db: Keyspace, args: Arguments): Kind
   /** For a command that writes. */
   get(db: Keyspace, key: Key): Kind
   /** An empty collection, for `store`. */
@@ -46,10 +43,6 @@ function createOpener<Type extends CollectionType>(type: Type): Opener<Of<Type>>
   }
   return {
     read: (db, key) => open(db, key, true),
-    lookUp: (db, args) => {
-      const following = () => db.following().map((next) => argument(next, 1))
-      return open(db, argument(args, 0), true).readAhead(argument(args, 1), following) as Of<Type>
-    },
     get: (db, key) => open(db, key, false),
     create: (db, key) => new Kind(db.collections, key, undefined) as Of<Type>
   }

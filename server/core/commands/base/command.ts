@@ -31,6 +31,10 @@ export interface Command extends CommandDescription {
   readonly obstaclesIn?: ObstaclesIn
   /** Whether this request of a command that may write is known not to, as a script with the flag no-writes is. */
   readonly onlyReads?: (args: Arguments, caller: Caller) => boolean
+  /** Set if it has one key and does not read it. Other commands with one key have its entry fetched beforehand. */
+  readonly isBlind?: true
+  /** The index of an argument that is a member of its collection, which is fetched too. -1 is the last one. */
+  readonly memberAt?: number
   /** Set if it pops from its first key, and its reply begins with the element. Returns whether that is the last one. */
   readonly popsLast?: (args: Arguments) => boolean
   /** Takes the place of the flag `heavy` if that depends on the arguments. */
@@ -74,6 +78,8 @@ export interface ResolvedCommand extends Command, Pick<ObservedCommand, 'touched
   readonly subcommands?: ReadonlyMap<string, ResolvedCommand>
   readonly kind: RequestKind
   readonly isWrite: boolean
+  readonly isFast: boolean
+  readonly readsKey: boolean
   /** Undefined if scripts may not call it. */
   readonly runInScript: Command['run']
   /** @see counterOf */

@@ -59,8 +59,6 @@ export interface Keyspace {
   readonly indexes: KeyspaceIndexes
   /** Set while a command that has waited runs again: the key that was written. */
   readonly readyKey: Buffer | undefined
-  /** The arguments of the next few requests that have the same command and key. */
-  following(): readonly Arguments[]
   /** The entry of a key that the client asks for. It counts as a hit or a miss. With a value, it has to be a string. */
   read(key: Key, wantsValue?: boolean): Entry | undefined
   /** The entry of a key that the command is going to write. With a value, it has to be a string. */

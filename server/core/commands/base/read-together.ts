@@ -1,14 +1,16 @@
 // Reads the values of many keys with few calls of the engine, which overlaps their waits for memory.
-import { noBytes, type Values } from '../../../../lib/internal/base.ts'
+import { type Entries, KeyList, noBytes } from '../../../../lib/internal/base.ts'
 import type { Keyspace } from './keyspace.ts'
 
 const keysAtOnce = { min: 8, max: 32 } as const
+/** Longer keys are not worth a copy. */
+const keyBytesMax = 1_024
 
 /**
  * The value of a plain string, or undefined for a missing key. Either counts as a call of `readAny`. Null means that the
  * command has to read the key itself.
  */
-export type ValueAt = (index: number) => Values[number]
+export type ValueAt = (index: number) => Buffer | undefined | null
 
 const readsNothing: ValueAt = () => null
 
@@ -20,18 +22,20 @@ export function readTogether(db: Keyspace, count: number, keyAt: (index: number)
   if (count < keysAtOnce.min) return readsNothing
   let start = 0
   let keys: Buffer[] = []
-  let values: Values | undefined
+  let entries: Entries | undefined
   return (index) => {
     if (index >= start + keys.length) {
       const next: Buffer[] = []
       for (let i = index; i < count && next.length < keysAtOnce.max; i++) next.push(keyAt(i) ?? noBytes)
-      values = next.some((key) => key !== noBytes) ? db.workspace.getMany(db.database, next) : undefined
+      const isWorthIt = next.some((key) => key !== noBytes) && next.every(({ length }) => length <= keyBytesMax)
+      entries = isWorthIt ? db.workspace.getMany(db.database, KeyList.of(next), (i) => next[i] as Buffer) : undefined
       start = index
       keys = next
     }
     const key = keys[index - start] as Buffer
-    const value = values === undefined || key === noBytes ? null : values[index - start]
-    if (value !== null) db.countRead(key, value)
-    return value
+    const entry = entries === undefined || key === noBytes ? null : entries[index - start]
+    if (entry === null || entry?.isTyped === true) return null
+    db.countRead(key, entry?.value)
+    return entry?.value
   }
 }

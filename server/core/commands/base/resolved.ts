@@ -1,7 +1,7 @@
 // Resolves the definitions of commands for a server. Every request asks the same questions about its command, so the
 // answers are derived once. All resolved commands also have the same properties in the same order, because V8 reads a
 // property several times faster if it meets only one shape.
-import { mayWrite } from '../../../base/protocol/description.ts'
+import { mayWrite, oneKey } from '../../../base/protocol/description.ts'
 import { counterOf } from '../../services/statistics/script-counts.ts'
 import type { Command, RequestKind, ResolvedCommand } from './command.ts'
 
@@ -18,6 +18,9 @@ export function resolve(command: Command): ResolvedCommand {
     name,
     kind: kindOf(command),
     isWrite: flags.includes('write'),
+    isFast: flags.includes('fast'),
+    readsKey: command.keys === oneKey && command.isBlind !== true,
+    memberAt: command.memberAt,
     touchedKeys: flags.includes('no_touch') ? undefined : command.keys,
     runInScript: isBarred ? undefined : (command.inScript ?? command.run),
     counter: counterOf(name),
@@ -31,6 +34,7 @@ export function resolve(command: Command): ResolvedCommand {
     prepare: command.prepare,
     keys: command.keys,
     flags,
+    isBlind: command.isBlind,
     serve: command.serve,
     inScript: command.inScript,
     obstaclesIn: command.obstaclesIn,

@@ -7,6 +7,7 @@ import type { Ownership } from '../../../base/topology/shards/ownership.ts'
 import { allSlots, sizeOf, slotsText } from '../../../base/topology/shards/slot-set.ts'
 import { commonSlotOf, slotCount } from '../../../base/topology/slots.ts'
 import { endpointOf } from '../../../base/topology/view.ts'
+import { fenced } from '../../store/signals.ts'
 import type { Key } from '../../store/store.ts'
 import type { Caller } from './caller.ts'
 
@@ -27,9 +28,6 @@ export const lacksSlots = (ownership: Ownership | undefined): boolean =>
 
 export const slotsReply = (ownership: Ownership | undefined): Reply =>
   textValue(slotsText(ownership === undefined ? allSlots : slotsIn(ownership.record.owned)))
-
-/** Ends an attempt, which has to be repeated through `pastFence`. */
-export const fenced = new Error('The request needs a fenced slot.')
 
 /** Undoes the whole request, which gets this reply. */
 export class SlotError extends Error {
@@ -85,24 +83,37 @@ export function checkAllSlots(ownership: Ownership | undefined): void {
   if (ownership?.isFenced === true) throw fenced
 }
 
-/** Repeats the attempt while it throws `fenced`, and gives up with a SlotError. The requests of a pipeline share the time. */
+/** The time for which one request waits at fences. The requests of a pipeline share it. */
+export class FenceWait {
+  readonly #caller: Caller
+  #untilMs: number | undefined
+
+  constructor(caller: Caller) {
+    this.#caller = caller
+  }
+
+  /** Resolves when the request should be tried again. Rejects with a SlotError once the time is over. */
+  async next(): Promise<void> {
+    const caller = this.#caller
+    const { server, link } = caller
+    if (link.activeMs < (gaveUpMs.get(caller) ?? 0)) throw new SlotError(tryAgain)
+    this.#untilMs ??= server.monotonicMs() + fenceWaitMs
+    const leftMs = Math.min(this.#untilMs - server.monotonicMs(), fenceWaitMs)
+    if (leftMs > 0) return nextRecord(caller, server.store.shard?.ownership?.isFenced === true ? leftMs : recheckMs)
+    gaveUpMs.set(caller, server.monotonicMs())
+    throw new SlotError(tryAgain)
+  }
+}
+
+/** Repeats the attempt while it throws `fenced`. */
 export async function pastFence<Result>(caller: Caller, attempt: () => Result | Promise<Result>): Promise<Result> {
-  const { server, link } = caller
-  let untilMs: number | undefined
-  for (;;) {
+  for (const wait = new FenceWait(caller); ; await wait.next()) {
     try {
       return await attempt()
     } catch (error) {
       if (error !== fenced) throw error
     }
-    if (link.activeMs < (gaveUpMs.get(caller) ?? 0)) throw new SlotError(tryAgain)
-    untilMs ??= server.monotonicMs() + fenceWaitMs
-    const leftMs = Math.min(untilMs - server.monotonicMs(), fenceWaitMs)
-    if (leftMs <= 0) break
-    await nextRecord(caller, server.store.shard?.ownership?.isFenced === true ? leftMs : recheckMs)
   }
-  gaveUpMs.set(caller, server.monotonicMs())
-  throw new SlotError(tryAgain)
 }
 
 function nextRecord({ server }: Caller, msMax: number): Promise<void> {

@@ -40,6 +40,7 @@ function setCommand(name: string, summary: string, reply: (added: number) => Rep
     flags: ['write', 'fast'],
     keyFlags: ['RW update'],
     keys: oneKey,
+    memberAt: 1,
     group: 'hash',
     summary,
     usage: 'key field value [field value ...]',
@@ -53,6 +54,7 @@ const hsetnx: Command = {
   flags: ['write', 'fast'],
   keyFlags: ['RW insert'],
   keys: oneKey,
+  memberAt: 1,
   group: 'hash',
   summary: 'Sets a field of a hash if it is missing.',
   usage: 'key field value',
@@ -69,6 +71,7 @@ const hdel: Command = {
   flags: ['write', 'allow_oom', 'fast'],
   keyFlags: ['RW delete'],
   keys: oneKey,
+  memberAt: 1,
   group: 'hash',
   summary: 'Removes fields of a hash, and returns how many existed.',
   usage: 'key field [field ...]',
@@ -85,6 +88,7 @@ const hincrby: Command = {
   flags: ['write', 'fast'],
   keyFlags: ['RW access update'],
   keys: oneKey,
+  memberAt: 1,
   group: 'hash',
   summary: 'Adds to the whole number in a field of a hash.',
   usage: 'key field increment',
@@ -108,6 +112,7 @@ const hincrbyfloat: Command = {
   flags: ['write', 'fast'],
   keyFlags: ['RW access update'],
   keys: oneKey,
+  memberAt: 1,
   group: 'hash',
   summary: 'Adds to the number in a field of a hash, which may have a fraction.',
   usage: 'key field increment',
@@ -132,10 +137,11 @@ const hget: Command = {
   flags: ['read', 'fast'],
   keyFlags: ['RO access'],
   keys: oneKey,
+  memberAt: 1,
   group: 'hash',
   summary: 'The value of a field of a hash.',
   usage: 'key field',
-  run: (db, args) => valueOrMissing(hashes.lookUp(db, args).get(argument(args, 1)))
+  run: (db, args) => valueOrMissing(hashes.read(db, argument(args, 0)).get(argument(args, 1)))
 }
 
 const hmget: Command = {
@@ -159,6 +165,7 @@ const hexists: Command = {
   flags: ['read', 'fast'],
   keyFlags: ['RO'],
   keys: oneKey,
+  memberAt: 1,
   group: 'hash',
   summary: 'Whether a hash has a field.',
   usage: 'key field',
@@ -171,6 +178,7 @@ const hstrlen: Command = {
   flags: ['read', 'fast'],
   keyFlags: ['RO'],
   keys: oneKey,
+  memberAt: 1,
   group: 'hash',
   summary: 'The length of the value of a field of a hash.',
   usage: 'key field',

@@ -91,6 +91,7 @@ const zadd: Command = {
   flags: ['write', 'fast'],
   keyFlags: ['RW update'],
   keys: oneKey,
+  memberAt: -1,
   group: 'sorted-set',
   summary: 'Adds members to a sorted set or changes their scores, and returns how many are new.',
   usage: 'key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]',
@@ -103,6 +104,7 @@ const zincrby: Command = {
   flags: ['write', 'fast'],
   keyFlags: ['RW access update'],
   keys: oneKey,
+  memberAt: -1,
   group: 'sorted-set',
   summary: 'Adds to the score of a member of a sorted set.',
   usage: 'key increment member',
@@ -115,6 +117,7 @@ const zrem: Command = {
   flags: ['write', 'allow_oom', 'fast'],
   keyFlags: ['RW delete'],
   keys: oneKey,
+  memberAt: 1,
   group: 'sorted-set',
   summary: 'Removes members of a sorted set, and returns how many existed.',
   usage: 'key member [member ...]',
@@ -143,10 +146,11 @@ const zscore: Command = {
   flags: ['read', 'fast'],
   keyFlags: ['RO access'],
   keys: oneKey,
+  memberAt: 1,
   group: 'sorted-set',
   summary: 'The score of a member of a sorted set.',
   usage: 'key member',
-  run: (db, args) => scoreReply(sortedSets.lookUp(db, args).scoreOf(argument(args, 1)))
+  run: (db, args) => scoreReply(sortedSets.read(db, argument(args, 0)).scoreOf(argument(args, 1)))
 }
 
 const zmscore: Command = {
@@ -170,6 +174,7 @@ const rankCommand = (name: string, isReverse: boolean): Command => ({
   flags: ['read', 'fast'],
   keyFlags: ['RO access'],
   keys: oneKey,
+  memberAt: 1,
   group: 'sorted-set',
   summary: `The rank of a member of a sorted set, counted from the ${isReverse ? 'highest' : 'lowest'} score.`,
   usage: 'key member [WITHSCORE]',
@@ -177,7 +182,7 @@ const rankCommand = (name: string, isReverse: boolean): Command => ({
     if (args.length > 3) refuse(`wrong number of arguments for '${name.toLowerCase()}' command`)
     const withScore = args.length === 3
     if (withScore && wordOf(argument(args, 2)) !== 'WITHSCORE') return syntaxError
-    const set = sortedSets.lookUp(db, args)
+    const set = sortedSets.read(db, argument(args, 0))
     const rank = set.rankOf(argument(args, 1))
     if (rank === undefined) return withScore ? missingArray : missing
     const reply = integerReply(isReverse ? set.size - 1 - rank : rank)

@@ -25,6 +25,7 @@ export const set: Command = {
   arity: -3,
   flags: ['write'],
   keys: oneKey,
+  isBlind: true,
   keyFlagsIn: (args) => {
     const words = args.slice(2).map(wordOf)
     if (words.includes('GET')) return ['RW access update']
@@ -112,6 +113,7 @@ function setWithExpiry(name: string, word: ExpiryWord, unit: string): Command {
     flags: ['write'],
     keyFlags: ['OW update'],
     keys: oneKey,
+    isBlind: true,
     group: 'string',
     summary: `Stores a value for so many ${unit}.`,
     usage: `key ${unit} value`,

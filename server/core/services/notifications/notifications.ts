@@ -134,22 +134,21 @@ export class Notifications implements Observer {
     return this.#stopExpiries !== undefined
   }
 
-  #isOn(): boolean {
+  isActive(): boolean {
     return this.#flags !== '' || this.#members.size > 0
   }
 
   ignores(_: ObservedClient, { flags }: CommandDescription): boolean {
-    return !this.#isOn() || ![...(flags.includes('write') ? '$gnoc' : 'm')].some((flag) => this.#wants(flag))
+    return ![...(flags.includes('write') ? '$gnoc' : 'm')].some((flag) => this.#wants(flag))
   }
 
   putting(key: Key, db: ObservedKeyspace): void {
-    if (!this.#isOn()) return
     if (this.#wantsOverwrites()) this.#overwrites.putting(key, db)
     if (this.#wants('n') && db.get(key, false) === undefined) this.notified('new', key, db)
   }
 
   notified(name: string, key: Key, db: Pick<ObservedKeyspace, 'database' | 'afterWrite'>): void {
-    if (!this.#isOn()) return
+    if (!this.isActive()) return
     if (!this.#wantsOverwrites()) this.#report(name, key, db)
     else for (const each of this.#overwrites.eventsWith(name, key, db)) this.#report(each, key, db)
   }

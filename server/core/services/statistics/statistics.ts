@@ -6,7 +6,7 @@
 
 import { carriageReturn } from '../../../base/protocol/line-ends.ts'
 import type { Reply } from '../../../base/protocol/reply.ts'
-import type { AnsweredBurst, Executed, ObservedClient, ObservedRequest, Observer } from '../observers.ts'
+import type { AnsweredBurst, ObservedClient, ObservedRequest, Observer } from '../observers.ts'
 import { ExpiringKeys } from './expiring-keys.ts'
 import { Samples } from './samples.ts'
 import { countsByName, type ScriptCounts } from './script-counts.ts'
@@ -122,17 +122,17 @@ export class Statistics implements Observer {
     }
   }
 
-  executed({ hits, misses }: Executed): void {
-    this.#counts.hits += hits
-    this.#counts.misses += misses
+  answered(requests: readonly ObservedRequest[], replies: readonly Reply[], _: ObservedClient, micros: number): void {
+    for (let start = 0, end = 0; start < replies.length; start = end) {
+      const { command } = requests[start] as ObservedRequest
+      while (end < replies.length && isPlainCall(requests[end] as ObservedRequest, command, replies[end] as Reply))
+        end++
+      if (end > start) this.#add(command.name, micros, end - start)
+      else this.#answeredOne(requests[start] as ObservedRequest, replies[end++] as Reply, micros)
+    }
   }
 
-  answered(
-    { command: { name }, reply: refusal }: ObservedRequest,
-    _: ObservedClient,
-    reply: Reply,
-    micros: number
-  ): void {
+  #answeredOne({ command: { name }, reply: refusal }: ObservedRequest, reply: Reply, micros: number): void {
     if (name !== '' && refusal?.kind !== 'error') this.#ran(name, micros, reply)
     else {
       if (name !== '') this.#tallyOf(name).rejected++
@@ -207,6 +207,12 @@ export class Statistics implements Observer {
     return tally
   }
 }
+
+/** Whether the request has run this command, with a reply that cannot be an error or contain one. */
+const isPlainCall = (request: ObservedRequest, command: object, { kind }: Reply): boolean =>
+  request.command === command &&
+  request.reply === undefined &&
+  (kind === 'integer' || kind === 'value' || kind === 'ok' || kind === 'missing')
 
 const bucketOf = (micros: number): number => Math.min(32 - Math.clz32(micros), durationBuckets - 1)
 

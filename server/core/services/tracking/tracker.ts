@@ -4,11 +4,12 @@
 // the reply is written, its invalidation waits until then. Otherwise the client would cache the reply for ever.
 
 import { textOf } from '../../../../lib/internal/base.ts'
+import type { Workspace } from '../../../../lib/internal/workspace.ts'
 import { argument, keysOf, wordOf } from '../../../base/protocol/description.ts'
 import { arrayReply, integerReply, missing, type Reply, textValue, valueReply } from '../../../base/protocol/reply.ts'
 import { canObserveKey } from '../../auth/access.ts'
 import { type Key, systemDatabase } from '../../store/store.ts'
-import type { Executed, ObservedClient, ObservedRequest, Observer } from '../observers.ts'
+import type { ObservedClient, ObservedRequest, Observer } from '../observers.ts'
 import { type Subscriber, subscriptionsOf } from '../pubsub/broker.ts'
 import { matchingPrefixes } from './prefixes.ts'
 import type { Tracked, TrackingTable } from './table.ts'
@@ -32,9 +33,8 @@ interface Caller extends Subscriber, Pick<ObservedClient, 'transaction'> {
 
 /** Passes the requests of each client to its tracker. */
 export const trackers: Observer = {
-  ignores: ({ tracking }) => tracking === undefined,
-  admitted: (request, { tracking }) => tracking?.admitted(request),
-  executed: (executed, { tracking }) => tracking?.executed(executed)
+  isActive: ({ tracking }) => tracking !== undefined,
+  admitted: (request, { tracking }) => tracking?.admitted(request)
 }
 
 const pushOf = (words: readonly string[], last: Reply): Reply => ({
@@ -92,8 +92,11 @@ export class Tracker implements Tracked {
     if (name !== 'MULTI' && !name.startsWith('CLIENT')) this.isCachingSet = false
   }
 
-  /** Changes do not name their writer, so the connection counts its own writes when they are decided. */
-  executed({ workspace, firstWrite }: Executed): void {
+  /**
+   * A request has succeeded, and its writes begin at `firstWrite`. Changes do not name their writer, so the connection
+   * counts its own.
+   */
+  executed({ workspace, firstWrite }: { readonly workspace: Workspace; readonly firstWrite: number }): void {
     if (!this.options.isNoLoop) return
     for (let at = firstWrite; at < workspace.writes.length; at++) {
       const write = workspace.writes[at]

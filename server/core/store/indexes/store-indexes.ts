@@ -4,7 +4,7 @@
 //    update, which adds the index entries for the later writes. So these are in the same atomic unit.
 // 2. An update precedes each declaration, so the writes of one update all have the same indexes.
 // 3. Under a single server the library maintains the indexes by function. A member marks them as outdated instead.
-import { CacheMiss, type Source, type Steps, textOf, type WorkCounter } from '../../../../lib/internal/base.ts'
+import { assert, CacheMiss, type Source, type Steps, textOf, type WorkCounter } from '../../../../lib/internal/base.ts'
 import {
   buildStep,
   catalogKey,
@@ -163,6 +163,7 @@ export class StoreIndexes implements Indexes {
   }
 
   *declaring(workspace: Workspace, database: number, definition: Definition, budget: WorkCounter): Steps<StoredIndex> {
+    assert(workspace.indexedEnd === workspace.writes.length, 'an index is declared after writes that are not indexed')
     const { databases, member } = this.#context
     const { name, format } = definition
     const { space } = workspace.beneath(database)

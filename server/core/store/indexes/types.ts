@@ -35,7 +35,7 @@ export interface Indexes {
   declare(workspace: Workspace, database: number, definition: Definition): StoredIndex
   /** Whether a declaration would change nothing. */
   isDeclared(index: StoredIndex, definition: Definition): boolean
-  /** Replaces an index with another declaration, and makes the first step of the build. REQUIRES: an update has preceded. */
+  /** Replaces an index with another declaration, and makes the first step of the build. */
   declaring(workspace: Workspace, database: number, definition: Definition, budget: WorkCounter): Steps<StoredIndex>
   drop(workspace: Workspace, index: Pick<StoredIndex, 'record'>): void
 }

@@ -1,7 +1,7 @@
 // A CollectionStore in memory, whose reads can fail at random as if they needed the disk.
 
 import { contains, rangeAfter } from '../../../../lib/base/key-ranges.ts'
-import { CacheMiss, type Entry, putFlags, type Steps, type Values } from '../../../../lib/base/source.ts'
+import { CacheMiss, type Entries, type Entry, putFlags, type Steps } from '../../../../lib/base/source.ts'
 import { type CollectionStore, defaultThresholds } from '../../../../lib/collections/structures/store.ts'
 import { randomOf } from '../../../support/random.mjs'
 
@@ -52,11 +52,12 @@ export class MemoryStore implements CollectionStore {
     return this.subEntries.get(textOf(key))
   }
 
-  getSubEntries(keys: readonly Uint8Array[]): Values {
+  getSubEntries(keys: readonly Uint8Array[]): Entries {
     return keys.map((key) => {
       if (this.coldShare > 0 && this.random() < this.coldShare) return null
       this.counts.reads++
-      return this.subEntries.get(textOf(key))
+      const value = this.subEntries.get(textOf(key))
+      return value && { value, sequence: 0, expiresAt: undefined }
     })
   }
 

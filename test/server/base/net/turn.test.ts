@@ -52,22 +52,18 @@ test('serveTogether serves within the call, after the sessions that already wait
   expect(seen.at(-1)).toBe('e')
 })
 
-test('all sessions are prepared before the first is served', async () => {
-  const { seen, session } = recorder()
-  const prepared = (name: string): Servable => ({
-    ...session(name),
-    prepare() {
-      seen.push(`prepare ${name}`)
-      turn.whenPrepared(() => void seen.push(`prepared ${name}`))
-    }
-  })
-  for (const name of ['a', 'b']) turn.serve(prepared(name))
-  turn.serve(session('c'))
+test('gathered work runs after the last connection, and before the output and the end of the turn', async () => {
+  const { seen, session, held } = recorder()
+  const gathers = () => {
+    turn.atEnd(() => void seen.push('end'))
+    turn.hold(held('a'))
+    turn.whenServed(() => void seen.push(`gathered, serving: ${turn.isServing}`))
+  }
+  turn.serve(session('a', gathers))
+  turn.serve(session('b'))
   await nextTurn()
-  expect(seen.splice(0)).toEqual(['prepare a', 'prepare b', 'prepared a', 'prepared b', 'a', 'b', 'c'])
-  turn.serve(prepared('alone'))
-  await nextTurn()
-  expect(seen).toEqual(['prepare alone', 'prepared alone', 'alone'])
+  expect(seen).toEqual(['a', 'b', 'gathered, serving: false', 'release a', 'end'])
+  expect(() => turn.whenServed(() => {})).toThrow('no turn is serving')
 })
 
 test('output outside a turn is released after the present callback', async () => {

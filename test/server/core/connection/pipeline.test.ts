@@ -2,7 +2,6 @@
 // fails.
 import { expect, test } from 'vitest'
 import { encodeReplies, LineCodec } from '../../../../server/base/protocol/text.ts'
-import type { AdmittedRequest } from '../../../../server/core/commands/base/command.ts'
 import { lineCommands } from '../../../../server/core/commands/line.ts'
 import { Requests } from '../../../../server/core/connection/requests.ts'
 import { dispatch } from '../../../../server/core/execute/dispatch.ts'
@@ -19,7 +18,7 @@ async function run(session: string, store: MemoryStore, groupSizes = sizes): Pro
   const requests = new Requests(decoded, caller, 'line')
   let replies = ''
   while (!requests.isAtEnd) {
-    const group = requests.take(groupSizes) as AdmittedRequest[]
+    const group = requests.take(groupSizes.readsMax, groupSizes.writesMax)
     const some = await dispatch(group, caller)
     requests.putBack(group.slice(some.length))
     replies += encodeReplies(some).toString()

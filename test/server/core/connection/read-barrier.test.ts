@@ -10,7 +10,6 @@ async function barrierStore() {
   const store = await databaseStore()
   const read = store.reads.getRespEncoded
   const state = { barriers: 0, lookups: 0, held: Promise.resolve(), error: undefined as Error | undefined }
-  Object.assign(store.reads, { isCurrent: false })
   let shared: Promise<void> | undefined
   store.reads.getRespEncoded = (...args) => {
     state.lookups++

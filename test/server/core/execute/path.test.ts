@@ -9,7 +9,7 @@ import { Caller } from '../../../../server/core/commands/base/caller.ts'
 import type { Command } from '../../../../server/core/commands/base/command.ts'
 import { commands } from '../../../../server/core/commands/table.ts'
 import { admitBurst } from '../../../../server/core/execute/fast-path.ts'
-import { type Observer, observersOf } from '../../../../server/core/services/observers.ts'
+import { type Observer, Observers } from '../../../../server/core/services/observers.ts'
 import type { Snapshot } from '../../../../server/core/store/store.ts'
 import { Server } from '../../../../server/start/server.ts'
 import { connectTo } from '../../support/ask.ts'
@@ -69,6 +69,7 @@ async function start() {
 /** The first read of the snapshot needs the disk. */
 function cold(source: Snapshot): Snapshot {
   const get = source.get.bind(source)
+  source.getMany = () => undefined
   source.get = () => {
     throw new CacheMiss(async () => (source.get = get))
   }
@@ -152,7 +153,10 @@ test('an observer turns the fast path off, unless it accounts for runs or ignore
   const { view } = (await start()).server
   const admits = (observer: Observer) =>
     ['GET', 'SET'].filter((name) =>
-      admitBurst({ name } as Burst, Caller.detached({ ...view, observers: observersOf([observer]) }, view.users.guest))
+      admitBurst(
+        { name } as Burst,
+        Caller.detached({ ...view, observers: new Observers([observer]) }, view.users.guest)
+      )
     )
   expect(admits({ executing() {} })).toEqual([])
   expect(admits({ executing() {}, answeredBurst() {} })).toEqual(['GET', 'SET'])

@@ -2,10 +2,12 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { CacheMiss } from '../../../../lib/base/source.ts'
 import { Collection } from '../../../../lib/collections/structures/collection.ts'
+import { StoredSource } from '../../../../lib/engine/write/workspace/stored-source.ts'
 import { CommandCollections } from '../../../../server/core/execute/collections.ts'
-import { Execution, tooLong } from '../../../../server/core/execute/execution.ts'
-import { needsOwnSaves, OpenCollections } from '../../../../server/core/execute/open-collections.ts'
+import { Execution } from '../../../../server/core/execute/execution.ts'
+import { OpenCollections } from '../../../../server/core/execute/open-collections.ts'
 import { Lua } from '../../../../server/core/lua/lua.ts'
+import { needsOwnSaves, tooLong } from '../../../../server/core/store/signals.ts'
 import { StoreError } from '../../../../server/core/store/store.ts'
 import { campaign, seedOf } from '../../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
@@ -214,13 +216,15 @@ test('lookups that are done together return values of any length, from memory an
   await ask('HSET h', ...fields.flatMap((field, i) => [field, values[i] as string]))
   const lookups = fields.flatMap((field, i) => [`HGET h ${field}`, ...(i % 4 === 0 ? ['HGET h missing'] : [])])
   const expected = values.flatMap((value, i) => [`$${value.length} ${value}`, ...(i % 4 === 0 ? ['$-1'] : [])])
-  const together = vi.spyOn(CommandCollections.prototype, 'getSubEntries')
+  const together = vi.spyOn(StoredSource.prototype, 'getMany')
   onTestFinished(() => together.mockRestore())
   for (let round = 0; round < 3; round++) {
     expect(await pipelined(ask, lookups)).toEqual(expected)
     await store.database.flush()
   }
-  expect(together.mock.results.flatMap(({ value }) => value).filter(Buffer.isBuffer).length).toBeGreaterThan(20)
+  expect(
+    together.mock.results.flatMap(({ value }) => value).filter((entry) => entry?.value.length === 4_000).length
+  ).toBeGreaterThan(20)
 })
 
 test('a pipeline saves its collection once', async () => {

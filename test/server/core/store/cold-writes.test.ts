@@ -14,10 +14,20 @@ import { atEnd, databaseStore, served } from '../../support/served.ts'
 function coolDisk() {
   const warm = new Set<string>()
   const waiting: ((error?: Error) => void)[] = []
-  const { get } = StoredSource.prototype
+  const { get, getMany } = StoredSource.prototype
+  const nameOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1')
+  const isCold = (key: Uint8Array): boolean =>
+    !warm.has(nameOf(key)) && (nameOf(key).startsWith('cold') || key[0] === 1)
+  const many = vi.spyOn(StoredSource.prototype, 'getMany').mockImplementation(function (
+    this: StoredSource,
+    space,
+    keys
+  ) {
+    return getMany.call(this, space, keys)?.map((entry, i) => (isCold(keys.at(i)) ? null : entry))
+  })
   const spy = vi.spyOn(StoredSource.prototype, 'get').mockImplementation(function (this: StoredSource, ...args) {
-    const name = Buffer.from(args[1]).toString('latin1')
-    if (warm.has(name) || !(name.startsWith('cold') || args[1][0] === 1)) return get.apply(this, args)
+    if (!isCold(args[1])) return get.apply(this, args)
+    const name = nameOf(args[1])
     throw new CacheMiss(async () => {
       const error = await new Promise<Error | undefined>((resolve) => waiting.push(resolve))
       if (error !== undefined) throw error
@@ -26,7 +36,7 @@ function coolDisk() {
   })
   const locks = vi.spyOn(WriteLock.prototype, 'release')
   atEnd(() => {
-    for (const one of [spy, locks]) one.mockRestore()
+    for (const one of [spy, many, locks]) one.mockRestore()
   })
   const pending = async (count: number): Promise<void> => {
     while (waiting.length < count) await new Promise(setImmediate)

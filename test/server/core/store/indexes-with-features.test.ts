@@ -2,8 +2,8 @@
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { ownVersion } from '../../../../server/cluster/member/membership/member-list.ts'
-import { needsIndexing } from '../../../../server/core/store/decisions.ts'
 import { heldTime } from '../../../../server/core/store/import-record.ts'
+import { needsRequests } from '../../../../server/core/store/signals.ts'
 import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
 import type { Store } from '../../../../server/core/store/store.ts'
 import { scratch } from '../../../support/directory.ts'
@@ -156,7 +156,7 @@ test.each([
     })
   )
   await call('SWAPDB', 0, 1)
-  expect(await written).toBe(needsIndexing)
+  expect(await written).toBe(needsRequests)
   await call('SET', 'a', user('x'))
   expect(await pipeline(call, [['SET', 'b', user('x')], ['CHECK']])).toEqual([duplicate, 'mail:1'])
 })

@@ -2,7 +2,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { Database } from '../../../../lib/database/database.ts'
 import { open, VarveError } from '../../../../lib/index.ts'
-import { needsIndexing } from '../../../../server/core/store/decisions.ts'
+import { needsRequests } from '../../../../server/core/store/signals.ts'
 import { DatabaseStore } from '../../../../server/core/store/stand-alone.ts'
 import { scratch } from '../../../support/directory.ts'
 import { ServedMembers } from '../../cluster/support/served-members.ts'
@@ -134,7 +134,7 @@ test('a burst of SET that waits behind a declaration is not written', async () =
     })
   )
   await call(...byTag)
-  expect([await written, await call('DBSIZE')]).toEqual([needsIndexing, 0])
+  expect([await written, await call('DBSIZE')]).toEqual([needsRequests, 0])
 })
 
 test('the requests of a burst that a declaration overtakes run in their order', async () => {

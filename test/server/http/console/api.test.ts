@@ -57,7 +57,7 @@ beforeAll(async () => {
   await local.store.write([...names.map((name) => put(name)), put('private'), put('other', 3)])
   const { view } = local.server
   const request = { name: 'GET', args: [Buffer.from('private')], command: resolve(get), reply: undefined }
-  view.slowLog.answered(request, Caller.detached(view, view.users.guest), ok, 1e6)
+  view.slowLog.answered([request], [ok], Caller.detached(view, view.users.guest), 1e6)
 })
 
 afterAll(async () => {

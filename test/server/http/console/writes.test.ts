@@ -140,7 +140,7 @@ describe('an edit', () => {
     ['f', 409, 'theirs']
   ])('checks again if the field %s is written between its check and its write', async (field, status, value) => {
     await ask('HSET', 'f', 'old')
-    const admitted = local.server.view.observers.admitted as unknown as Observer[]
+    const admitted = local.server.view.observers.always.admitted as unknown as Observer[]
     const interloper: Observer = {
       ignores: () => false,
       admitted({ name }) {

@@ -1,5 +1,7 @@
 // Members that a workspace keeps in runs are read, taken back and logged like single writes.
+
 import { expect, it, vi } from 'vitest'
+import { KeyList } from '../../../../../lib/base/key-list.ts'
 import { CacheMiss, type PageRange, putFlags, type Source } from '../../../../../lib/base/source.ts'
 import { Batch } from '../../../../../lib/bytes/batch.ts'
 import { operationsOf } from '../../../../../lib/bytes/batch-reader.ts'
@@ -10,10 +12,11 @@ import { ProposedWrites } from '../../../../../server/cluster/member/writes/prop
 import { randomOf } from '../../../../server/support/random.ts'
 
 const stored = Buffer.from('stored')
+const storedEntry = { value: stored, sequence: 1, expiresAt: undefined }
 const source: Source = {
   nowMs: 0,
   get: () => undefined,
-  getMany: (_, keys) => keys.map(() => stored),
+  getMany: (_, keys) => new Array(keys.count).fill(storedEntry),
   page: () => ({ entries: [], rest: undefined }),
   prefetch: async () => {},
   forget: () => {}
@@ -96,7 +99,7 @@ it('takes back the writes after a savepoint within a run, and knows whether the 
   workspace.writeMember(0, keyOf(1, 0), Buffer.from('taken back'), 0)
   workspace.rollback(savepoint)
   expect([workspace.get(0, keyOf(1, 0))?.value.toString(), workspace.grows]).toEqual(['kept', true])
-  expect(workspace.getMany(0, [keyOf(1, 299), keyOf(1, 300)])).toEqual([null, stored])
+  expect(workspace.getMany(0, KeyList.of([keyOf(1, 299), keyOf(1, 300)]))).toEqual([null, storedEntry])
 })
 
 it('writes members with equal hashes one by one, and limits the number of runs', () => {

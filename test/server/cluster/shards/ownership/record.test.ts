@@ -1,6 +1,6 @@
 // Tests that the ownership of a member is that of the state which it reads or writes.
 import { expect, test } from 'vitest'
-import { notServed } from '../../../../../server/core/store/shard-state.ts'
+import { needsRequests } from '../../../../../server/core/store/signals.ts'
 import { noise } from '../../../../support/layouts.ts'
 import { atEnd } from '../../../support/served.ts'
 import { Members } from '../../support/members.ts'
@@ -26,7 +26,7 @@ test('a write meets a fence that is only in its batch, or only proposed', async 
   const lost = fence().catch(() => 'lost')
   await members.pass(1)
   // Full batches do not wait for the one before them.
-  await expect(leader.putZeroCopy({ ...set, source: Buffer.alloc(300_000, '{b}v') })).rejects.toBe(notServed)
+  await expect(leader.putZeroCopy({ ...set, source: Buffer.alloc(300_000, '{b}v') })).rejects.toBe(needsRequests)
   let step: string | undefined
   leader
     .decide({

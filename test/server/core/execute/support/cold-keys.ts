@@ -67,7 +67,7 @@ export class ColdKeys {
       return page(space, range, limits)
     }
     source.getMany = (space, keys, ...rest) =>
-      getMany?.(space, keys, ...rest)?.map((item, i) => (this.#isCold(nameOf(space, keys[i])) ? null : item))
+      getMany?.(space, keys, ...rest)?.map((item, i) => (this.#isCold(nameOf(space, keys.at(i))) ? null : item))
     source.prefetch = (space, keys) => {
       const cold = keys.map((key) => nameOf(space, key)).filter((name) => this.#isCold(name))
       return Promise.all([prefetch(space, keys), ...cold.map((name) => this.#fetch(name))])

@@ -16,12 +16,50 @@ const mutant = (name: string, violates: Promised[], file: string, find: string, 
 /** Which of these shows a wrong write first depends on the requests after it. */
 const results: Promised[] = ['the replies are equal', 'the messages are equal', 'the data is equal']
 
+const once: Promised = 'a request takes effect once, in the order of its connection'
+const fault: Promised = 'the server answers without a fault'
+
 export const turnMutants: readonly TurnMutant[] = [
   mutant(
+    'admits a run of requests without checking their arguments and keys',
+    [...results, fault],
+    'connection/requests.ts',
+    'admitAlike(first, sent, access)',
+    '{ ...first, args: sent.args }'
+  ),
+  mutant(
+    'uses a fetched entry after its key was written',
+    results,
+    'execute/database-view.ts',
+    'workspace.getOver(database, key, stored, fetched.hash)',
+    'stored'
+  ),
+  mutant(
+    'uses a fetched member after it was written',
+    results,
+    'execute/collections.ts',
+    'workspace.getOver(systemDatabase, key, fetched.memberEntry)?.value',
+    'fetched.memberEntry?.value'
+  ),
+  mutant(
     'does not roll back a failed request',
-    [...results, 'a request takes effect once, in the order of its connection'],
-    'store/decisions.ts',
-    '    workspace.rollback(savepoint)\n',
+    [...results, once],
+    'execute/attempt.ts',
+    'execution.rollback(this.#savepoint)',
+    'execution.open.rollBack(false)'
+  ),
+  mutant(
+    'keeps the replies of the requests that it has rolled back',
+    [...results, once],
+    'execute/attempt.ts',
+    '      replies.length = kept\n',
+    ''
+  ),
+  mutant(
+    'counts the lookups of repeated requests twice',
+    ['the counters are equal'],
+    'execute/attempt.ts',
+    '    execution.hits = execution.misses = 0\n',
     ''
   ),
   mutant(
@@ -33,24 +71,24 @@ export const turnMutants: readonly TurnMutant[] = [
   ),
   mutant(
     'keeps its collections open over a rollback',
-    results,
+    [...results, fault],
     'execute/execution.ts',
-    'this.workspace.rollback(savepoint)\n    this.open.clear()',
-    'this.workspace.rollback(savepoint)'
+    '    this.open.rollBack(hadPostponed)\n',
+    ''
   ),
   mutant(
-    'joins the jobs of different users',
+    'runs the jobs of different users in one attempt',
     ['the replies are equal'],
-    'execute/joining.ts',
-    '  caller.access === other.caller.access &&\n',
+    'execute/attempt.ts',
+    'job.caller.access !== access || ',
     ''
   ),
   mutant(
     'serves waiters only after the whole job',
     ['waiters are served first, in their order'],
-    'execute/job.ts',
-    'mustServe = this.#wakesWaiters(execution, endsBatch)',
-    'mustServe = false'
+    'execute/attempt.ts',
+    'run.isFinal || run.mayWakeWaiters || this.#isAlone',
+    'run.isFinal || this.#isAlone'
   ),
   mutant(
     'lets other clients write during a sliced execution',

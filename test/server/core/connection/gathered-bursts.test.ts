@@ -1,13 +1,16 @@
-// Tests the common lookup of a turn, which reads the first GETs of all sessions in one call.
+// The short bursts of GETs or SETs that the connections send in one turn share a call of the store.
 
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect, test } from 'vitest'
 import type { Spans } from '../../../../lib/base/spans.ts'
+import { turn } from '../../../../server/base/net/turn.ts'
 import { type Burst, burstAt } from '../../../../server/base/protocol/resp-bursts.ts'
+import type { Caller } from '../../../../server/core/commands/base/caller.ts'
 import { ByteQueue } from '../../../../server/core/connection/byte-queue.ts'
-import { Lookahead } from '../../../../server/core/connection/lookahead.ts'
-import type { Reads, RespOutput } from '../../../../server/core/store/store.ts'
+import { gatherGets, storeSets } from '../../../../server/core/execute/fast-path.ts'
+import { writesAt } from '../../../../server/core/store/databases.ts'
+import type { Reads, RespOutput, Store } from '../../../../server/core/store/store.ts'
 import { RawClient, requestOf, respOf } from '../../support/raw-client.ts'
 import { atEnd, databaseStore, served } from '../../support/served.ts'
 import { stopTurnClock } from '../../support/turns.ts'
@@ -42,50 +45,68 @@ function storeOf() {
   return { calls, store: { getRespEncoded } as unknown as Reads }
 }
 
-/** A lookahead, and what it has passed on as "count text". */
-function aheadOf() {
-  const ahead = new Lookahead(() => {})
-  const asker = { lookedUp: (_: Burst, count: number, bytes: Buffer) => void replies.push(`${count} ${bytes}`) }
+/** Serves the bursts in one turn, and returns what each was given as "count text". */
+function lookUp(...bursts: (readonly [reads: Reads, keys: string[], version?: 2 | 3])[]): string[] {
   const replies: string[] = []
-  const add = (store: Reads, keys: string[], version: 2 | 3 = 2) => ahead.add(burstOf(...keys), store, version, asker)
-  const lookUp = () => {
-    ahead.lookUp()
-    return replies.splice(0)
+  const serve = (): void => {
+    for (const [i, [reads, keys, version = 2]] of bursts.entries()) {
+      const answered = (reply?: { count: number; bytes: Buffer }) => {
+        replies[i] = reply === undefined ? 'none' : `${reply.count} ${reply.bytes}`
+      }
+      gatherGets({ burst: burstOf(...keys), answered, reject() {} }, { reads, version } as Caller, undefined)
+    }
   }
-  return { add, lookUp }
+  turn.serveTogether(() => turn.serve({ serve }))
+  return replies
 }
 
 test('each burst gets its own replies from a common lookup', () => {
   const { calls, store } = storeOf()
-  const { add, lookUp } = aheadOf()
   const long = 'k'.repeat(100)
-  for (const keys of [['a', 'bb'], [long], ['', 'c']]) add(store, keys)
-  expect(lookUp()).toEqual(['2 [a][bb]', `1 [${long}]`, '2 [][c]'])
+  expect(lookUp([store, ['a', 'bb']], [store, [long]], [store, ['', 'c']])).toEqual([
+    '2 [a][bb]',
+    `1 [${long}]`,
+    '2 [][c]'
+  ])
   expect(calls).toEqual([['a', 'bb', long, '', 'c']])
-  add(store, ['x'])
-  expect(lookUp()).toEqual(['1 [x]'])
+  expect(lookUp([store, ['x']])).toEqual(['1 [x]'])
 })
 
-test('values that are not in memory, and all after them, are left to their sessions', () => {
+test('values that are not in memory, and all after them, are left to their connections', () => {
   const { store } = storeOf()
-  const { add, lookUp } = aheadOf()
-  for (const keys of [['a'], ['b', 'stop', 'c'], ['d']]) add(store, keys)
-  expect(lookUp()).toEqual(['1 [a]', '1 [b]'])
-  for (const key of ['a', 'throw']) add(store, [key])
-  expect(lookUp()).toEqual([])
+  expect(lookUp([store, ['a']], [store, ['b', 'stop', 'c']], [store, ['d']])).toEqual(['1 [a]', '1 [b]', 'none'])
+  expect(lookUp([store, ['a']], [store, ['throw']])).toEqual(['none', 'none'])
 })
 
-test('bursts that do not match and bursts that do not fit are not looked up', () => {
-  const { store } = storeOf()
-  const { add, lookUp } = aheadOf()
-  expect(add(store, ['a'])).toBe(true)
-  expect(add(store, ['a'], 3)).toBe(false)
-  expect(add(storeOf().store, ['a'])).toBe(false)
-  expect(add(store, ['k'.repeat(65_536 - 1)])).toBe(true)
-  expect(add(store, ['k'])).toBe(false)
-  expect(lookUp().length).toBe(2)
-  for (let i = 0; i < 1_024; i++) expect(add(store, ['a'])).toBe(true)
-  expect(add(store, ['a'])).toBe(false)
+test('bursts of another store or version, long ones, and those that do not fit have lookups of their own', () => {
+  const [{ calls, store }, other] = [storeOf(), storeOf()]
+  const long = 'k'.repeat(3_000)
+  const replies = lookUp([store, ['a']], [store, ['b'], 3], [store, ['c']], [store, [long]], [other.store, ['d']])
+  expect(replies).toEqual(['a', 'b', 'c', long, 'd'].map((key) => `1 [${key}]`))
+  expect([calls.splice(0), other.calls]).toEqual([[['a', 'c'], [long], ['b']], [['d']]])
+  expect(lookUp(...new Array(1_025).fill([store, ['a']]))).toEqual(new Array(1_025).fill('1 [a]'))
+  expect(calls.map(({ length }) => length)).toEqual([1_024, 1])
+})
+
+test('the SETs of a turn are one call of the store, and share its outcome', async () => {
+  const [calls, outcomes]: [string[][], unknown[]] = [[], []]
+  const putZeroCopy = async (puts: Spans) => {
+    if (calls.push(writesAt(puts).map((put) => (put.type === 'put' ? `${put.key}=${put.value}` : ''))) > 1) throw 'full'
+  }
+  const store = { putZeroCopy } as Store
+  const serve = (): void => {
+    for (const keys of [['a', 'b'], ['cc']]) {
+      const { burst } = burstAt(Buffer.concat(keys.map((key) => respOf('SET', key, `${key}!`))), 0, limits) as {
+        burst: Burst
+      }
+      const answered = (reply?: { bytes: Buffer }) => void outcomes.push(String(reply?.bytes))
+      storeSets({ burst, answered, reject: (error) => void outcomes.push(error) }, store, true)
+    }
+  }
+  for (let round = 0; round < 2; round++) turn.serveTogether(() => turn.serve({ serve }))
+  await Promise.resolve()
+  expect(calls[0]).toEqual(['a=a!', 'b=b!', 'cc=cc!'])
+  expect(outcomes).toEqual(['+OK\r\n+OK\r\n', '+OK\r\n', 'full', 'full'])
 })
 
 test('replies of a common lookup stay whole and in order, whatever their size and whatever follows them', async () => {
@@ -150,21 +171,19 @@ test('a byte queue returns its input in chunks, and by lines on request', () => 
   expect(inbox.next(10, false)).toBe(undefined)
   inbox.push(Buffer.from('one\ntwo'))
   inbox.push(Buffer.from('three'))
-  expect(inbox.nextShort(100)).toBe(undefined)
   expect(inbox.bytes).toBe(12)
   expect(String(inbox.next(100, true))).toBe('one\n')
   expect(String(inbox.next(2, true))).toBe('tw')
   expect(inbox.bytes).toBe(6)
   expect(String(inbox.next(100, false))).toBe('o')
-  expect(inbox.nextShort(4)).toBe(undefined)
-  expect(String(inbox.nextShort(5))).toBe('three')
+  expect(String(inbox.next(5, false))).toBe('three')
   expect(inbox.bytes).toBe(0)
   inbox.push(Buffer.from('more'))
   inbox.clear()
   expect([inbox.bytes, inbox.next(1, false)]).toEqual([0, undefined])
 })
 
-test('a chunk that was decoded before its turn is not replaced by the next one', async () => {
+test('chunks keep their order if they arrive while a turn exceeds its time', async () => {
   const store = await databaseStore()
   const putZeroCopy = store.putZeroCopy.bind(store)
   // Slow writes, so that turns exceed their time and chunks arrive in between.

@@ -1,4 +1,4 @@
-// The jobs of several clients on one key run as one. Nothing but their speed may show it.
+// The jobs of several clients run in one attempt. Nothing but their speed may show it.
 import { afterEach, expect, test, vi } from 'vitest'
 import { CacheMiss } from '../../../../lib/base/source.ts'
 import { Collection } from '../../../../lib/collections/structures/collection.ts'
@@ -65,7 +65,7 @@ test('a request that fails leaves those of the other clients alone', async () =>
   expect(await send(['LRANGE l 0 -1'])).toEqual(['*3 $1 a $1 b $1 c'])
 })
 
-test('all joined jobs fail with their batch, also if the first one has filled it', async () => {
+test('all jobs of an attempt fail with their batch, also if the first one has filled it', async () => {
   const { send } = await start()
   vi.spyOn(DatabaseWrites.prototype, 'roomBytes').mockReturnValue(1)
   vi.spyOn(DatabaseWrites.prototype, 'decide').mockImplementationOnce(async function (this: DatabaseWrites, run) {

@@ -1,0 +1,219 @@
+// Attempt: takes the requests of several jobs through the stages fetch, run and derive, synchronously and on one
+// workspace. No other code runs meanwhile, so each request is atomic.
+//
+// 1. Collections stay open from one request to the next, and their saves are postponed (open-collections.ts). So the
+//    requests share a savepoint, which is moved only where nothing is postponed or after all is saved.
+// 2. If a request throws, the workspace is rolled back, and the requests since the savepoint run again. The job ends
+//    before that request. If it is the first one, the job has a failure, and job.ts decides what follows.
+// 3. The savepoint is then moved past the repeated requests. So the time stays linear, however many requests fail.
+
+import { assert, sliceUnits } from '../../../lib/internal/base.ts'
+import type { Savepoint, Workspace } from '../../../lib/internal/workspace.ts'
+import type { AdmittedRequest } from '../commands/base/command.ts'
+import { isSteps } from '../commands/base/keyspace.ts'
+import { needsOwnSaves } from '../store/signals.ts'
+import type { DecidingLimits } from '../store/store.ts'
+import { errorReplyTo, isRefusedByIndex } from './errors.ts'
+import { Execution, type Runner, shortUnitsMax } from './execution.ts'
+import { declaredBy, type Fetched, fetchAll, fetchedMax, nothingFetched } from './fetch.ts'
+import { JobRun } from './job-run.ts'
+
+export const oneSlice: DecidingLimits = { units: 0, bytes: 0, share: 0 }
+
+/** The writes of an attempt are stored atomically, so its size is limited. */
+const sharedMax = { jobs: 256, bytes: 256 * 2 ** 10 } as const
+
+/** The first job, and those after it that can run in the same attempt. `jobAt` counts from 0. */
+export function sharingJobs<Job extends Runner>(jobAt: (index: number) => Job | undefined): Job[] {
+  const first = jobAt(0) as Job
+  const jobs = [first]
+  if (!first.isShareable) return jobs
+  // Open collections are used without a further check of the user's rights.
+  const { server, access } = first.caller
+  for (let job = jobAt(1), { bytes } = first; job?.isShareable === true; job = jobAt(jobs.length)) {
+    bytes += job.bytes
+    if (job.caller.server !== server || job.caller.access !== access || bytes > sharedMax.bytes) break
+    if (jobs.push(job) === sharedMax.jobs) break
+  }
+  return jobs
+}
+
+export class Attempt {
+  /** The work that it has done, also that which was rolled back. */
+  units = 0
+  readonly #runs: JobRun[]
+  readonly #execution: Execution
+  readonly #limits: DecidingLimits
+  /** A program that shares the database has an index by function, which can refuse a whole batch. So one request runs. */
+  readonly #isAlone: boolean
+  /** The position of the running job. */
+  #at = 0
+  /** The savepoint lies in the job at `#savedAt`, after `#savedCount` of its requests. */
+  #savepoint: Savepoint
+  #savedAt = 0
+  #savedCount = 0
+  /** The position of the last job in which a request has thrown. */
+  #failedAt = -1
+
+  constructor(jobs: readonly Runner[], workspace: Workspace, limits: DecidingLimits) {
+    const { first, caller } = jobs[0] as Runner
+    const execution = new Execution(jobs[0] as Runner, workspace, 'short')
+    const isAlone = first.kind === 'write' && caller.server.store.library?.hasIndexesByFunction === true
+    this.#runs = (isAlone ? jobs.slice(0, 1) : jobs).map(
+      (job) => new JobRun(job, execution, isAlone ? 1 : job.requests.length)
+    )
+    this.#execution = execution
+    this.#limits = limits
+    this.#isAlone = isAlone
+    this.#savepoint = workspace.savepoint()
+  }
+
+  /** Returns the runs of the first jobs, at least one. Each has replies or a failure. `onRun` follows each pass over a job. */
+  run(onRun?: (run: JobRun) => void): readonly JobRun[] {
+    const runs = this.#runs
+    const start = this.#savepoint
+    for (let isSaved = false; !isSaved; ) {
+      try {
+        for (; this.#at < runs.length; this.#at++) {
+          const run = runs[this.#at] as JobRun
+          this.#runJob(run)
+          onRun?.(run)
+          if (this.#at === this.#failedAt) this.#save()
+          if (this.#endsAfter(run)) runs.length = this.#at + 1
+        }
+        this.#at--
+        this.#save()
+        isSaved = true
+      } catch (obstacle) {
+        this.#rollBack(obstacle)
+      }
+    }
+    // A job of a client session has its attempt to itself.
+    const first = runs[0] as JobRun
+    try {
+      first.saveSession()
+    } catch (obstacle) {
+      this.#execution.rollback(start)
+      first.failure = { obstacle }
+    }
+    return runs
+  }
+
+  #runJob(run: JobRun): void {
+    const execution = this.#execution
+    const { job, replies } = run
+    // A job begins further requests until it has done its share of the work, but at least one slice and at most three.
+    const unitsMax = Math.max(sliceUnits, Math.min(this.#limits.share, shortUnitsMax - sliceUnits)) - run.units
+    const derives = run.isFinal || run.mayWakeWaiters || this.#isAlone
+    execution.beginJob(job, replies.length === 0)
+    while (replies.length < run.end) {
+      const at = replies.length
+      const request = job.requests[at] as AdmittedRequest
+      execution.beginRequest(run.fetched[at] ?? this.#fetch(), at < run.ended)
+      const outcome = run.begin(request)
+      const reply = isSteps(outcome) ? execution.finish(outcome) : outcome
+      const indexing = execution.endCommand()
+      if (indexing !== undefined) execution.finish(indexing)
+      run.finish(request, reply)
+      if (derives) this.#derive(run)
+      // A command that is not fast may have effects outside of the workspace, such as a cursor, and is costly to repeat.
+      const isRepeatable = request.command.isFast && !execution.hasIndexes && execution.mayPostpone !== false
+      if (!isRepeatable && !execution.open.hasPostponed) this.#save()
+      run.isSpent = execution.totalUnits >= unitsMax && replies.length >= run.ended
+      // A swap of databases ends its batch, so that WATCH sees each swap.
+      if (run.isSpent || run.leavesWaiters || execution.workspace.order !== undefined) run.end = replies.length
+    }
+    this.#count(run)
+  }
+
+  /** Fetches for the next request and those that follow it, also in later jobs. Returns the result for the next one. */
+  #fetch(): Fetched {
+    const runs = this.#runs
+    const { job, fetched, replies } = runs[this.#at] as JobRun
+    const all = new Array<Fetched>(fetchedMax)
+    let count = 0
+    for (let at = this.#at, left = fetchedMax; left > 0 && at < runs.length; at++) {
+      const run = runs[at] as JobRun
+      if (run.job.database !== job.database) break
+      for (let next = at === this.#at ? replies.length : 0; left > 0 && next < run.end; next++, left--) {
+        const one = declaredBy(run.job.requests[next] as AdmittedRequest, job.database)
+        run.fetched[next] = one
+        if (one !== nothingFetched) all[count++] = one
+      }
+    }
+    all.length = count
+    fetchAll(all, this.#execution.workspace)
+    return fetched[replies.length] as Fetched
+  }
+
+  /** Lets the clients that the last request has woken run on the same workspace, before the next request. */
+  #derive(run: JobRun): void {
+    const execution = this.#execution
+    const { workspace } = execution
+    const { waits } = run.job.caller.server
+    const endsBatch = this.#isAlone || workspace.order !== undefined
+    if (run.mayWakeWaiters && !run.db.isWaiting && (endsBatch || waits.wakeAfter(workspace, execution.firstWrite))) {
+      // They may change any key.
+      execution.open.closeAll()
+      const units = endsBatch ? undefined : waits.serveOn(workspace)
+      execution.spend(units ?? 0)
+      run.leavesWaiters = units === undefined
+    } else if (!run.isFinal) return
+    this.#save()
+  }
+
+  #endsAfter({ leavesWaiters }: JobRun): boolean {
+    const { workspace } = this.#execution
+    if (leavesWaiters || workspace.order !== undefined || workspace.bytes >= this.#limits.bytes) return true
+    // Work that was rolled back must not keep the attempt from getting past the failure.
+    return this.units >= this.#limits.units && this.#at >= this.#failedAt
+  }
+
+  /** Moves the savepoint behind the requests that have run. Throws `needsOwnSaves` if a collection cannot be saved. */
+  #save(): void {
+    const execution = this.#execution
+    execution.open.saveAll()
+    // The late saves are not of hashes, or there is no index.
+    execution.workspace.markIndexed()
+    execution.countLookups()
+    this.#savepoint = execution.workspace.savepoint()
+    this.#savedAt = this.#at
+    this.#savedCount = (this.#runs[this.#at] as JobRun).replies.length
+  }
+
+  #rollBack(obstacle: unknown): void {
+    const execution = this.#execution
+    const runs = this.#runs
+    const run = runs[this.#at] as JobRun
+    const failed = run.replies.length
+    this.#count(run)
+    let repeated = 0
+    for (let at = this.#savedAt; at <= this.#at; at++) {
+      const { replies } = runs[at] as JobRun
+      const kept = at === this.#savedAt ? this.#savedCount : 0
+      repeated += replies.length - kept
+      replies.length = kept
+    }
+    execution.rollback(this.#savepoint)
+    execution.hits = execution.misses = 0
+    if (obstacle === needsOwnSaves || (isRefusedByIndex(obstacle) && repeated > 0)) {
+      // From here on, the savepoint follows each request.
+      assert(execution.mayPostpone !== false, 'a request has failed behind others that are not saved')
+      execution.mayPostpone = false
+    } else if (isRefusedByIndex(obstacle)) {
+      // The refusal depends on what the request has read, so it is a reply like any other.
+      run.refusal = errorReplyTo(run.job.requests[failed] as AdmittedRequest, obstacle, run.job.caller)
+    } else {
+      run.end = failed
+      if (failed === 0) run.failure = { obstacle }
+    }
+    this.#failedAt = Math.max(this.#failedAt, this.#at)
+    this.#at = this.#savedAt
+  }
+
+  #count(run: JobRun): void {
+    const units = this.#execution.takeUnits()
+    run.units += units
+    this.units += units + run.replies.length
+  }
+}

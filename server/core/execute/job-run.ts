@@ -1,0 +1,89 @@
+// JobRun: the requests of one job within one execution, and what has become of them. A short attempt (attempt.ts) and a
+// sliced execution both begin and end each request here.
+
+import { keysOf } from '../../base/protocol/description.ts'
+import type { Reply } from '../../base/protocol/reply.ts'
+import type { AdmittedRequest } from '../commands/base/command.ts'
+import type { ReplyOrSteps } from '../commands/base/keyspace.ts'
+import { refusalOfKeys } from '../commands/base/slots.ts'
+import { type Step, stepOf } from '../services/sessions/request-id.ts'
+import { DatabaseView, execute } from './database-view.ts'
+import type { Execution, Runner } from './execution.ts'
+import type { Fetched } from './fetch.ts'
+
+export class JobRun {
+  readonly job: Runner
+  readonly db: DatabaseView
+  /** Whether it records the effect of each request as final, so that none can be repeated. */
+  readonly isFinal: boolean
+  /** The replies to its first requests. They count only if there is no failure. */
+  readonly replies: Reply[] = []
+  /** What the first request has thrown, or the saving of the client session. */
+  failure: { readonly obstacle: unknown } | undefined
+  /** The work that it has done, also that which was rolled back. */
+  units = 0
+  /** It has used up its share of the work. */
+  isSpent = false
+  /** Its writes may have woken blocked clients that are not served yet. */
+  leavesWaiters = false
+  /** The requests from this position on are left to the next job. */
+  end: number
+  /** The number of requests that have ended at least once. */
+  ended = 0
+  /** Takes the place of the next request's command, which an index has refused. */
+  refusal: Reply | undefined
+  /** By the position of the request. */
+  readonly fetched: (Fetched | undefined)[]
+  /** A client session records its replies, so that a request that is sent again is answered without running twice. */
+  #session: Step | undefined
+  #isRecorded = false
+
+  constructor(job: Runner, execution: Execution, end: number) {
+    this.job = job
+    this.db = new DatabaseView(execution, job.caller, job.database, job.first.requestId && 'session')
+    this.isFinal = job.first.requestId !== undefined || job.caller.tracking !== undefined
+    this.end = end
+    this.fetched = new Array(end)
+  }
+
+  begin(request: AdmittedRequest): ReplyOrSteps {
+    const { db, refusal } = this
+    const { requestId } = request
+    this.refusal = undefined
+    if (requestId !== undefined) {
+      this.#session ??= stepOf(db.workspace, requestId)
+      const recorded = this.#session.check(requestId)
+      this.#isRecorded = recorded !== undefined
+      if (recorded !== undefined) return recorded
+    }
+    return request.reply ?? refusal ?? slotRefusalOf(db, request) ?? execute(db, request)
+  }
+
+  /** Has to follow the update of the indexes. */
+  finish({ command, requestId }: AdmittedRequest, reply: Reply): void {
+    const { db, replies } = this
+    const { execution } = db
+    let sent = reply
+    if (execution.usedSlots !== undefined && db.readyKey === undefined) execution.usedSlots.end(command, db)
+    if (db.isWaiting) execution.hits = execution.misses = 0
+    else if (this.isFinal && !this.#isRecorded) {
+      execution.open.saveAll()
+      db.caller.tracking?.executed(execution)
+      if (requestId !== undefined) sent = (this.#session as Step).executed(requestId, reply)
+    }
+    this.ended = Math.max(this.ended, replies.push(sent))
+  }
+
+  saveSession(): void {
+    if (this.replies.length > 0 && !this.db.isWaiting) this.#session?.save()
+  }
+
+  /** Whether clients may be blocked on the keys that it writes. The loop that serves a waiter also serves those that it wakes. */
+  get mayWakeWaiters(): boolean {
+    const { caller, first, waiting } = this.job
+    return first.kind === 'write' && caller.server.waits.waiters.count > 0 && waiting?.readyKey === undefined
+  }
+}
+
+const slotRefusalOf = ({ ownership, caller }: DatabaseView, { command, args }: AdmittedRequest): Reply | undefined =>
+  ownership && refusalOfKeys(keysOf(command, args), ownership, caller)
