@@ -88,7 +88,11 @@ export class Tracker implements Tracked {
     const { transaction } = this.#caller
     if (transaction?.isBroken === false && name !== 'EXEC' && name !== 'DISCARD') return
     for (const key of this.#named.splice(0).flat()) this.#inUse.add(textOf(key))
-    for (const key of this.#queued.splice(0).flat()) this.#caller.server.trackingTable.remember(this.#id, textOf(key))
+    for (const key of this.#queued.splice(0).flat().map(textOf)) {
+      // The connection's earlier writes are stored. It has not heard of them if the key was not tracked.
+      this.#ownChanges.delete(key)
+      this.#caller.server.trackingTable.remember(this.#id, key)
+    }
     if (name !== 'MULTI' && !name.startsWith('CLIENT')) this.isCachingSet = false
   }
 

@@ -61,9 +61,7 @@ test.each([
   expect(await clients[0]?.ask(['HGET', 'key', 'field'])).toEqual([`$${succeeded}`])
 })
 
-// A known fault. The tracker counts its own SET, of which it never hears because the key is not tracked yet. It then takes
-// the other client's SET for that one. support/messages.ts leaves this case out of the comparison.
-test.fails('NOLOOP reports the change of a key that the same pipeline has written and then read', async () => {
+test('NOLOOP reports the change of a key that the same pipeline has written and then read', async () => {
   const [tracking, other] = (await clientsOf(2)) as [Client, Client]
   await tracking.ask(...pipeline('HELLO 3', 'CLIENT TRACKING ON NOLOOP'))
   const [replies] = await Promise.all([

@@ -76,8 +76,6 @@ export class Invalidations {
       else if (options !== undefined) {
         const wanted = this.#caches.after(other, pipeline)
         const cached = this.#caches.after(one, pipeline)
-        // A known fault, which turns.test.ts shows: NOLOOP may take a change for an earlier write of the same pipeline.
-        if (options.includes('NOLOOP')) for (const word of wordsOfWrites(pipeline)) cached.delete(word)
         const stale = [...cached].find((key) => !wanted.has(key))
         if (stale !== undefined)
           throw new Violation('a changed key is invalidated', `The cache of ${name} keeps an old value of ${stale}.`)
@@ -85,9 +83,6 @@ export class Invalidations {
     }
   }
 }
-
-const wordsOfWrites = ({ requests }: Pipeline): string[] =>
-  requests.flatMap(({ words }) => (commands.get(words[0] as string)?.flags.includes('read') === true ? [] : words))
 
 function reportedTo({ pushes }: Client): string[] {
   const all = pushes.map(({ value }) => keysIn(value))
