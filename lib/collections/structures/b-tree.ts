@@ -33,6 +33,7 @@ import {
   childOf,
   childrenOf,
   countAt,
+  countBetween,
   countIn,
   type Edge,
   findStarts,
@@ -174,10 +175,14 @@ export class BTree {
   search(probe: Probe, isAtItem = false): BTreePosition {
     const place = this.#top()
     for (let level = this.#height(); level > 0; ) {
-      const page = place.leaf
-      const count = findStarts(page, place.path === undefined ? rootStart : 0, firstItemAt)
+      const { leaf: page, path } = place
+      const count = findStarts(page, path === undefined ? rootStart : 0, firstItemAt)
       const index = this.#firstAfter(page, 1, count, firstItemAt, probe) - 1
-      for (let i = 0; i < index; i++) place.first += countAt(page, starts[i] as number)
+      // The parent has the sum of all counts, so the shorter side is enough.
+      place.first +=
+        path === undefined || 2 * index <= count
+          ? countBetween(page, 0, index)
+          : countAt(path.page, path.at) - countBetween(page, index, count)
       level = this.#descend(place, starts[index] as number, level)
     }
     const index = this.#firstAfter(place.leaf, 0, findStarts(place.leaf, 0, 0), 0, probe) - (isAtItem ? 1 : 0)

@@ -12,6 +12,7 @@ export { copy }
 export const numberBytes = 6
 
 export function startOf(bytes: Buffer, at: number): number {
+  if ((bytes[at] as number) < 128) return at + 1
   let next = at
   while ((bytes[next++] as number) >= 128);
   return next
@@ -97,8 +98,8 @@ export function spliced(bytes: Buffer, start: number, end: number, inserted: Uin
 }
 
 export function uint32At(bytes: Uint8Array, at: number): number {
-  const low = ((bytes[at + 1] as number) << 16) | ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number)
-  return (bytes[at] as number) * 2 ** 24 + low
+  const high = ((bytes[at] as number) << 24) | ((bytes[at + 1] as number) << 16)
+  return (high | ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number)) >>> 0
 }
 
 export function writeUint32(target: Uint8Array, at: number, number: number): void {

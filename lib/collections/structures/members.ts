@@ -54,27 +54,28 @@ export class MemberKeys {
   static readonly baseBytes: number = memberAt
   readonly id: Uint8Array
   readonly seed: number
-  // The rest of the id and the kind, as the integers that are stored.
+  // The prefix, the id and the kind, as the integers that are stored.
+  readonly #first: number
   readonly #second: number
   readonly #third: number
-  readonly #kind: number
+  readonly #last: number
 
   /** `kind`: one of `subEntryKinds`. */
   constructor(id: Uint8Array, kind: number = subEntryKinds.member) {
     this.id = id
     this.seed = uint32At(id, 0) | 0
-    this.#second = uint32At(id, 4) | 0
-    this.#third = uint32At(id, 8) | 0
-    this.#kind = kind
+    this.#first = (subEntryPrefix << 24) | (this.seed >>> 8)
+    this.#second = uint32At(id, 3) | 0
+    this.#third = uint32At(id, 7) | 0
+    this.#last = ((id[11] as number) << 8) | kind
   }
 
   /** `name` is a short member, or with `isDigest` the digest of a long one. Returns the size of the key. */
   write(target: DataView, at: number, name: Uint8Array, isDigest = false): number {
-    target.setUint8(at, subEntryPrefix)
-    target.setInt32(at + 1, this.seed)
-    target.setInt32(at + 5, this.#second)
-    target.setInt32(at + 9, this.#third)
-    target.setUint8(at + 13, this.#kind)
+    target.setInt32(at, this.#first)
+    target.setInt32(at + 4, this.#second)
+    target.setInt32(at + 8, this.#third)
+    target.setInt16(at + 12, this.#last)
     let hash = this.seed
     let i = 0
     // One pass copies and hashes. V8 checks the arrays again in each round, so a round takes four bytes.

@@ -65,10 +65,25 @@ export const starts: number[] = []
  * `itemAt` is the position of the item in a record.
  */
 export function findStarts(bytes: Buffer, start: number, itemAt: number): number {
+  const found = starts
+  const { length } = bytes
+  const offset = itemAt | 0
+  // V8 checks both arrays again in each round, so a round takes three records.
+  for (let count = 0, at = start | 0; ; count += 3) {
+    found[count] = at
+    if (at >= length) return count
+    found[count + 1] = at = endOf(bytes, at + offset)
+    if (at >= length) return count + 1
+    found[count + 2] = at = endOf(bytes, at + offset)
+    if (at >= length) return count + 2
+    at = endOf(bytes, at + offset)
+  }
+}
+
+/** The number of items below the children from the index `from` up to `to` among `starts`. */
+export function countBetween(bytes: Buffer, from: number, to: number): number {
   let count = 0
-  let at = start
-  for (; at < bytes.length; at = endOf(bytes, at + itemAt)) starts[count++] = at
-  starts[count] = at
+  for (let i = from; i < to; i++) count += countAt(bytes, starts[i] as number)
   return count
 }
 

@@ -128,19 +128,23 @@ uint64_t TableIndex::separator_trailer(uint32_t block) const {
   return DecodeFixed64(separators_ + ends_[block + 1] - kWord);
 }
 
-Slice TableIndex::CommonOf(uint32_t low, uint32_t high) const {
-  const Slice first = separator_key(low);
-  return first.substr(0, CommonBytes(first, separator_key(high - 1)));
-}
-
 void TableIndex::IndexRuns() {
   for (uint32_t low = 0, high = 0; low < blocks_; low = high) {
     while (high < blocks_ && prefixes_[high] == prefixes_[low]) ++high;
     if (high - low < kLongRun) continue;
     inner_.resize(blocks_);
-    const Slice common = CommonOf(low, high);
+    const Slice first = separator_key(low);
+    const Slice common = first.substr(0, CommonBytes(first, separator_key(high - 1)));
+    runs_.push_back({low, high, static_cast<uint32_t>(common.size())});
     for (uint32_t i = low; i < high; ++i) inner_[i] = KeyPrefix(separator_key(i), common);
   }
+}
+
+const TableIndex::Run* TableIndex::RunAt(uint32_t low, uint64_t prefix) const {
+  if (blocks_ - low < kLongRun || prefixes_[low + kLongRun - 1] != prefix) return nullptr;
+  const auto run = std::lower_bound(runs_.begin(), runs_.end(), low,
+                                    [](const Run& one, uint32_t at) { return one.low < at; });
+  return run != runs_.end() && run->low == low ? &*run : nullptr;
 }
 
 TableIndex::Near TableIndex::Approach(Slice key) const {
@@ -156,9 +160,10 @@ uint32_t TableIndex::Find(Near group, Slice key, uint64_t trailer) const {
   uint32_t low = group.first;
   low += static_cast<uint32_t>(
       CountBelow(prefixes_ + low, std::min(kGroupBlocks, blocks_ - low), group.prefix));
-  uint32_t high = RunEnd(prefixes_, group.prefix, low, blocks_);
-  if (high - low >= kLongRun && !inner_.empty()) {
-    const uint64_t word = KeyPrefix(key, CommonOf(low, high));
+  const Run* run = RunAt(low, group.prefix);
+  uint32_t high = run ? run->high : RunEnd(prefixes_, group.prefix, low, blocks_);
+  if (run) {
+    const uint64_t word = KeyPrefix(key, Slice(separator_key(low).data(), run->common_bytes));
     low += static_cast<uint32_t>(CountBelow(inner_.data() + low, high - low, word));
     high = RunEnd(inner_.data(), word, low, high);
   }

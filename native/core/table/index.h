@@ -59,12 +59,19 @@ class TableIndex {
   // Verifies that the separators ascend and that the prefixes match them. Takes O(n).
   Status Check() const;
   // The memory besides the section.
-  size_t own_bytes() const { return (summary_.size() + inner_.size()) * sizeof(uint64_t); }
+  size_t own_bytes() const {
+    return (summary_.size() + inner_.size()) * sizeof(uint64_t) + runs_.size() * sizeof(Run);
+  }
 
  private:
+  // The separators [low, high) have equal prefixes, and begin with the same `common_bytes`.
+  struct Run {
+    uint32_t low, high, common_bytes;
+  };
+
   void IndexRuns();
-  // What the separators [low, high) begin with.
-  Slice CommonOf(uint32_t low, uint32_t high) const;
+  // The long run that begins at this block and has this prefix, or null.
+  const Run* RunAt(uint32_t low, uint64_t prefix) const;
   int Compare(uint32_t block, Slice key, uint64_t trailer) const {
     return CompareEntries(separator_key(block), separator_trailer(block), key, trailer);
   }
@@ -79,6 +86,7 @@ class TableIndex {
   // For long runs of equal prefixes: KeyPrefix of each separator after the common start of its run.
   // Such runs arise from keys like "user:0000…" in a table that also has other keys.
   std::vector<uint64_t> inner_;
+  std::vector<Run> runs_;
 };
 
 }  // namespace varve

@@ -153,9 +153,10 @@ function writeLongText(text: string, version: 2 | 3): void {
 
 function writeBulk(value: Uint8Array): void {
   const { length } = value
-  writeNumber(0x24, length)
-  reserve(length + 2)
-  at = endLine(scratch, copyAll(value, scratch, at))
+  reserve(length + 32)
+  const target = scratch
+  target[at] = 0x24
+  at = endLine(target, copyAll(value, target, endLine(target, writeDigits(target, at + 1, length))))
 }
 
 /** Writes the type byte, the number and CRLF. REQUIRES: the number is a safe integer. */

@@ -229,26 +229,26 @@ export class RespCodec implements Codec {
     const headBytes = nameEnd + 2 - from
     // Requests with the same first argument share its Buffer, so later code knows by identity that they have one key.
     let key: Buffer | undefined
-    let keyStart = 0
-    let keyLength = -1
-    for (let first = from; ; ) {
+    let keyBytes = 0
+    for (let first = from, isSameKey = false; ; ) {
       const args = new Array<Buffer>(count - 1)
-      let at = first + headBytes
-      for (let i = 0; i < count - 1; i++) {
+      if (isSameKey) args[0] = key as Buffer
+      let at = first + headBytes + (isSameKey ? keyBytes : 0)
+      for (let i = isSameKey ? 1 : 0; i < count - 1; i++) {
         const bulk = bulkAt(chunk, at)
         const start = at + (bulk & headerMask)
         const length = bulk >> headerBits
         at = start + length + 2
         if (bulk === -1 || length > bulkBytesMax || at - 2 - first > requestBytesMax) return first === from ? -1 : first
-        if (i === 0 && (keyLength !== length || !views.areEqual(keyStart, start, length))) {
-          key = views.of(start, length)
-          keyStart = start
-          keyLength = length
-        }
-        args[i] = i === 0 ? (key as Buffer) : views.of(start, length)
+        args[i] = views.of(start, length)
+        if (i > 0) continue
+        key = args[0]
+        keyBytes = at - first - headBytes
       }
       this.#add(args)
-      if (at + headBytes > chunk.length || !views.areEqual(from, at, headBytes)) return at
+      const sharedBytes = headBytes + keyBytes
+      isSameKey = count > 1 && at + sharedBytes <= chunk.length && views.areEqual(first, at, sharedBytes)
+      if (!isSameKey && (at + headBytes > chunk.length || !views.areEqual(from, at, headBytes))) return at
       first = at
     }
   }
@@ -403,16 +403,14 @@ class Views {
     return new SlabBuffer(this.#memory, this.#offset + start, length)
   }
 
-  /** Compares two parts of the chunk from their ends, four bytes at a time. Long ones count as different. */
+  /** Compares the beginnings of two requests from their ends, four bytes at a time. Long ones count as different. */
   areEqual(one: number, other: number, length: number): boolean {
     if (length > comparedBytesMax) return false
     this.#words ??= new DataView(this.#memory, this.#offset)
     const words = this.#words
     for (let at = length - 4; at > 0; at -= 4)
       if (words.getInt32(one + at, true) !== words.getInt32(other + at, true)) return false
-    // A short part is compared together with the end of its header, which gives its length.
-    const first = Math.min(0, length - 4)
-    return words.getInt32(one + first, true) === words.getInt32(other + first, true)
+    return words.getInt32(one, true) === words.getInt32(other, true)
   }
 }
 
