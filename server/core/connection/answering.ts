@@ -16,6 +16,7 @@ import {
   gatherGets,
   isShort,
   refusedBurst,
+  storeGatheredSets,
   storeSets
 } from '../execute/fast-path.ts'
 import type { Output } from '../execute/sliced-execution.ts'
@@ -120,6 +121,7 @@ export class Answering implements Output, Asker {
     const isPause = this.#caller.server.activity.pause.mode !== undefined
     const group = isPause ? requests.take(1, 1) : requests.take(this.#readsMax, limits.batchMax)
     this.#isLast = requests.isAtEnd && !holder.hasInput
+    if (group[0]?.kind !== 'read') storeGatheredSets()
     const replies = dispatch(group, this.#caller, this)
     if (Array.isArray(replies)) return this.#finish(group, replies, requests)
     replies.then((late) => this.#resume(() => this.#finish(group, late, requests)), this.#context.abandon)

@@ -173,7 +173,7 @@ export class Attempt {
   #save(): void {
     const execution = this.#execution
     execution.open.saveAll()
-    // The late saves are not of hashes, or there is no index.
+    // With indexes, hashes were saved after each request, so these saves need no update of an index.
     execution.workspace.markIndexed()
     execution.countLookups()
     this.#savepoint = execution.workspace.savepoint()
@@ -203,9 +203,11 @@ export class Attempt {
     } else if (isRefusedByIndex(obstacle)) {
       // The refusal depends on what the request has read, so it is a reply like any other.
       run.refusal = errorReplyTo(run.job.requests[failed] as AdmittedRequest, obstacle, run.job.caller)
-    } else {
-      run.end = failed
-      if (failed === 0) run.failure = { obstacle }
+    } else if (run.end === 0) throw obstacle
+    else {
+      // If a save has thrown, no request was running. The job still loses one, so that the attempt comes to an end.
+      run.end = Math.min(failed, run.end - 1)
+      if (run.end === 0) run.failure = { obstacle }
     }
     this.#failedAt = Math.max(this.#failedAt, this.#at)
     this.#at = this.#savedAt

@@ -149,8 +149,14 @@ const puts = new Gathering<Asker, Store>((all, store) => inGroups(all, 4, (asker
 /** Stores the SETs. With `mayGather`, it waits until the turn has served its other connections. */
 export function storeSets(asker: Asker, store: Store, mayGather: boolean): void {
   if (mayGather && isShort(asker.burst)) puts.add(asker, store)
-  else put([asker], asker.burst, store)
+  else {
+    puts.flush()
+    put([asker], asker.burst, store)
+  }
 }
+
+/** Has to precede each request that is not a read, so that the SETs keep their place before it. */
+export const storeGatheredSets = (): void => puts.flush()
 
 function put(askers: readonly Asker[], spans: Spans, store: Store): void {
   const answer = (): void => {

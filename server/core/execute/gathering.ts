@@ -1,5 +1,5 @@
 // Gathering: collects what the connections of a turn want from the same target, and runs it together. That happens when
-// the last of them is served, or else when the read barrier has passed for which they all wait.
+// the last of them is served, or else when the read barrier for which they all wait has passed.
 
 import { turn } from '../../base/net/turn.ts'
 
@@ -11,7 +11,7 @@ export interface Gathered {
 export type Barrier = Promise<unknown> | undefined
 
 interface Group<Item, Target> {
-  readonly items: Item[]
+  items: Item[]
   readonly target: Target
   readonly barrier: Barrier
 }
@@ -33,17 +33,31 @@ export class Gathering<Item extends Gathered, Target> {
     else this.#begin({ items: [item], target, barrier })
   }
 
+  /** Runs the last group at once, unless it waits for a barrier. */
+  flush(): void {
+    const open = this.#open
+    if (open !== undefined && open.barrier === undefined) this.#end(open)
+  }
+
   #begin(group: Group<Item, Target>): void {
-    const close = (): Item[] => {
-      if (this.#open === group) this.#open = undefined
-      return group.items
-    }
-    const run = (): void => this.#run(close(), group.target)
+    const run = (): void => this.#end(group)
     const reject = (error: unknown): void => {
-      for (const item of close()) item.reject(error)
+      for (const item of this.#take(group)) item.reject(error)
     }
     this.#open = group
     if (group.barrier === undefined) turn.whenServed(run)
     else group.barrier.then(run, reject)
+  }
+
+  #end(group: Group<Item, Target>): void {
+    const items = this.#take(group)
+    if (items.length > 0) this.#run(items, group.target)
+  }
+
+  #take(group: Group<Item, Target>): Item[] {
+    const { items } = group
+    if (this.#open === group) this.#open = undefined
+    group.items = []
+    return items
   }
 }

@@ -248,7 +248,7 @@ export class Job implements Decision<Reply[]>, ReadJob, SlicedJob {
     const barrier = caller.reads.barrier()
     if (barrier === undefined && output?.mayGather !== true) return this.#takeRead(readAlone(this))
     return readInBatch(this, barrier).then((outcome) => {
-      if (barrier === undefined) output?.ranFor(this.ranMs)
+      if (barrier === undefined && outcome.failure === undefined) output?.ranFor(this.ranMs)
       return this.#takeRead(outcome)
     })
   }

@@ -251,6 +251,7 @@ export class SlicedExecution {
       if (chunks !== undefined && chunks.count > 0) await output?.send(chunks.take())
       await setImmediate()
     }
+    execution.observers = caller.server.observers.activeFor(caller)
     this.#supervision?.signal.throwIfAborted()
     if (first.kind === 'read' && caller.link.isGone) throw new Error('The connection is closed.')
     if (execution.mode !== 'snapshot' || !isQuery(first) || !caller.link.isDraining) return

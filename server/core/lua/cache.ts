@@ -76,7 +76,7 @@ export class ScriptCache {
   readonly #byText = new Map<string, Entry>()
   /** Requests that were forwarded together have the same buffer. */
   readonly #digests = new WeakMap<Buffer, string>()
-  /** So have consecutive requests with the same short text. */
+  /** Consecutive requests with the same short text have the same buffer. */
   #lastText: { readonly bytes: Buffer; readonly source: string } | undefined
   #pinnedBytes = 0
   #otherBytes = 0

@@ -1,8 +1,8 @@
 // Observers: the one list of everything that watches the requests of clients: MONITOR, tracking, keyspace notifications,
 // idle times, statistics and the slow log.
 //
-// An observer that is not active costs a request nothing. Bursts of plain GET and SET take a fast path that creates no requests. An observer has to say how it goes with that:
-// it accounts for a burst in `answeredBurst`, or it `ignores` the command. Otherwise the fast path is off.
+// An observer that is not active costs a request nothing. Bursts of plain GET and SET take a fast path that creates no
+// requests. That path is on only if each active observer accounts for a burst in `answeredBurst`, or `ignores` the command.
 import type { CommandDescription, CommandRequest, KeyPositions } from '../../base/protocol/description.ts'
 import type { Reply } from '../../base/protocol/reply.ts'
 import type { Burst } from '../../base/protocol/resp-bursts.ts'
@@ -84,7 +84,7 @@ export type ActiveObservers = { readonly [Name in Hook]: readonly Required<Pick<
 }
 
 export class Observers {
-  /** Those that are active whatever the client is. */
+  /** Those without `isActive`. */
   readonly always: ActiveObservers
   readonly #all: readonly Observer[]
   readonly #switched: readonly Observer[]

@@ -24,7 +24,7 @@ import { fetchesMax } from '../../../lib/internal/store.ts'
 import { Workspace, type Write } from '../../../lib/internal/workspace.ts'
 import type { Ownership } from '../../base/topology/shards/ownership.ts'
 import { writesAt } from './databases.ts'
-import { bytesOf, runDecision, View, writeDecision } from './decisions.ts'
+import { bytesOf, runDecision, runDecisions, View, writeDecision } from './decisions.ts'
 import type { Indexes } from './indexes/types.ts'
 import { checkServed, ownershipIn } from './shard-state.ts'
 import { needsRequests } from './signals.ts'
@@ -73,7 +73,7 @@ export interface DecidedBatch {
   readonly writes: readonly Write[]
   /** An upper bound for the size of `writes` in the log. */
   readonly bytes: number
-  /** The writes for the log, divided by decision, for a database that stores each decision separately. */
+  /** The writes for the log, divided by decision or attempt, for a database that stores each of them separately. */
   byDecision(): (readonly Write[])[]
   /** After the writes, database `i` gets the content of database `order[i]`. Undefined if there was no swap. */
   readonly order: readonly number[] | undefined
@@ -406,7 +406,7 @@ export class DecisionQueue {
   }
 
   #runNext(decision: Decision, batch: Deciding): Decided | CacheMiss {
-    if (decision.decideAll !== undefined) return decision.decideAll(batch)
+    if (decision.decideAll !== undefined) return runDecisions(decision, batch)
     const { indexes } = this.#database
     const before = indexes?.units ?? 0
     const outcome = runDecision(batch.workspace, decision, indexes)

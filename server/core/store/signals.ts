@@ -1,5 +1,6 @@
-// Signals: errors that are no failures. Code throws one when its request has to run in another way, and the request's
-// writes are then rolled back. The library's CacheMiss is such a signal too. execute/job.ts has the state that follows each.
+// Signals: errors that are not failures. Code throws one when its request has to run in another way, and the request's
+// writes are then rolled back. The library's CacheMiss is such a signal too. Most lead to another state of the job
+// (execute/job.ts).
 
 /** Thrown when a request exceeds the work or the memory of a short attempt. */
 export const tooLong = new Error('The request needs a sliced execution.')

@@ -1,7 +1,8 @@
 // KeyIndex: finds the newest write of a key in a list of writes, which grows and shrinks at its end.
 //
-// No call takes long, however many writes there are: a small table is built anew when it grows, and a large one grows by one
-// bucket at a time (linear hashing) and by one chunk of memory. A chain holds only the newest write of each key, so a key that is written often delays no other.
+// No call takes long, however many writes there are: a small table is built anew when it grows, and a large one grows by
+// one bucket at a time (linear hashing) and by one chunk of memory. A chain holds only the newest write of each key, so a
+// key that is written often delays no other.
 
 import { tableHash } from '../../../base/hash.ts'
 import { allocateIntegers } from '../../../collections/structures/memory.ts'

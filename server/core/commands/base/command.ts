@@ -31,7 +31,7 @@ export interface Command extends CommandDescription {
   readonly obstaclesIn?: ObstaclesIn
   /** Whether this request of a command that may write is known not to, as a script with the flag no-writes is. */
   readonly onlyReads?: (args: Arguments, caller: Caller) => boolean
-  /** Set if it has one key and does not read it. Other commands with one key have its entry fetched beforehand. */
+  /** Set if it has one key and usually does not read it. Other commands with one key have its entry fetched beforehand. */
   readonly isBlind?: true
   /** The index of an argument that is a member of its collection, which is fetched too. -1 is the last one. */
   readonly memberAt?: number

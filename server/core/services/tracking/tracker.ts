@@ -89,7 +89,7 @@ export class Tracker implements Tracked {
     if (transaction?.isBroken === false && name !== 'EXEC' && name !== 'DISCARD') return
     for (const key of this.#named.splice(0).flat()) this.#inUse.add(textOf(key))
     for (const key of this.#queued.splice(0).flat().map(textOf)) {
-      // The connection's earlier writes are stored. It has not heard of them if the key was not tracked.
+      // The writes that are counted so far are stored. The connection has not heard of them if the key was not tracked.
       this.#ownChanges.delete(key)
       this.#caller.server.trackingTable.remember(this.#id, key)
     }

@@ -7,6 +7,7 @@ import { Caller } from '../../../../server/core/commands/base/caller.ts'
 import { admit } from '../../../../server/core/execute/admit.ts'
 import { CommandCollections } from '../../../../server/core/execute/collections.ts'
 import { dispatchAll } from '../../../../server/core/execute/dispatch.ts'
+import { OpenCollections } from '../../../../server/core/execute/open-collections.ts'
 import { DatabaseWrites } from '../../../../server/core/store/database-writes.ts'
 import { StoreError } from '../../../../server/core/store/store.ts'
 import { seedOf } from '../../../support/campaign.ts'
@@ -113,4 +114,18 @@ test.each([0, 40])('each request of many clients takes effect once; a read in %i
   const ordered = [...scores].sort(([a, one], [b, other]) => one - other || (a < b ? -1 : 1))
   expect(await send(ordered.map(([member]) => `ZRANK z ${member}`))).toEqual(ordered.map((_, rank) => `:${rank}`))
   expect(await send(['LRANGE q 0 -1'])).toEqual([`*960 ${pushed.map((value) => `$100 ${value}`).join(' ')}`])
+})
+
+test.each([1, 5, 1_000])('each request gets a reply if saves fail up to %i times for an unknown cause', async (max) => {
+  const { send } = await start()
+  const { saveAll } = OpenCollections.prototype
+  let failures = 0
+  vi.spyOn(OpenCollections.prototype, 'saveAll').mockImplementation(function (this: OpenCollections) {
+    if (failures++ < max) throw new StoreError('TOO_LARGE', 'no room')
+    saveAll.call(this)
+  })
+  const replies = (await Promise.all([send(['RPUSH l b', 'RPUSH l c']), send(['RPUSH l d'])])).flat()
+  expect(failures).toBeLessThan(100)
+  vi.restoreAllMocks()
+  expect(await send(['LLEN l'])).toEqual([`:${1 + replies.filter((reply) => reply.startsWith(':')).length}`])
 })

@@ -1,6 +1,7 @@
 // A server takes the requests of a turn together. Its clients must get what they would get if each request ran alone, in
 // the order that the server took. support/run.ts explains the comparison.
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { ok } from '../../../../server/base/protocol/reply.ts'
 import { fullAccess } from '../../../../server/core/auth/access.ts'
 import type { Command } from '../../../../server/core/commands/base/command.ts'
 import { campaign, isLong, report, seedOf } from '../../../support/campaign.ts'
@@ -70,4 +71,56 @@ test('NOLOOP reports the change of a key that the same pipeline has written and 
   ])
   const [value] = await tracking.ask(['GET', 'key'])
   expect(replies[2] === value || tracking.pushes.length > 0).toBe(true)
+})
+
+test.each([
+  { later: 'INCR key', value: '$11' },
+  { later: 'SET key 1 EX 100', value: '$1' },
+  { later: 'FLUSHALL', value: '_$' }
+])('a plain SET takes effect before a later $later of the same turn', async ({ later, value }) => {
+  const [one, other] = (await clientsOf(2)) as [Client, Client]
+  await Promise.all([one.ask(['SET', 'key', '10']), other.ask(...pipeline(later))])
+  expect(await other.ask(['GET', 'key'])).toEqual([value])
+})
+
+test('the plain SET of a killed client does not replace a write that follows the kill', async () => {
+  const [killed, other] = (await clientsOf(2)) as [Client, Client]
+  await Promise.allSettled([
+    killed.ask(['SET', 'key', 'old']),
+    other.ask(...pipeline(`CLIENT KILL ID ${killed.caller.id}`, 'SET key new EX 100'))
+  ])
+  expect(await other.ask(['GET', 'key'])).toEqual(['$new'])
+})
+
+/** Adds the read TEST.WAIT, which needs a sliced execution and waits there for the result of `wait`. */
+function commandsWith(wait: () => Promise<unknown>) {
+  const all = new Map(commandsOfTest(false))
+  const command: Command = {
+    ...(all.get('STRLEN') as Command),
+    name: 'TEST.WAIT',
+    *run() {
+      yield Promise.resolve()
+      yield wait()
+      return ok
+    }
+  }
+  return all.set(command.name, command)
+}
+
+test('the slow log counts the time that a read takes in a sliced execution', async () => {
+  let nowMs = performance.now()
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
+  atEnd(() => clock.mockRestore())
+  const commands = commandsWith(async () => (nowMs += 500))
+  const [client] = (await clientsOf(1, commands)) as [Client]
+  await client.ask(['TEST.WAIT', 'key'])
+  expect(await client.ask(['SLOWLOG', 'LEN'])).toEqual([':1'])
+})
+
+test('an observer that begins during a sliced execution sees the rest of it', async () => {
+  const subscribe = () => listener.ask(...pipeline('CONFIG SET notify-keyspace-events Em', 'PSUBSCRIBE *'))
+  const [client, listener] = (await clientsOf(2, commandsWith(subscribe))) as [Client, Client]
+  await client.ask(...pipeline('MULTI', 'TEST.WAIT key', 'GET missing', 'EXEC'))
+  await listener.ask(['PING'])
+  expect(String(listener.replies)).toContain('keymiss')
 })
