@@ -233,7 +233,7 @@ export class RespCodec implements Codec {
     for (let first = from, isSameKey = false; ; ) {
       const args = new Array<Buffer>(count - 1)
       if (isSameKey) args[0] = key as Buffer
-      let at = first + headBytes + (isSameKey ? keyBytes : 0)
+      let at: number = first + headBytes + (isSameKey ? keyBytes : 0)
       for (let i = isSameKey ? 1 : 0; i < count - 1; i++) {
         const bulk = bulkAt(chunk, at)
         const start = at + (bulk & headerMask)
