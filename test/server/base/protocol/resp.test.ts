@@ -222,3 +222,23 @@ test('random bytes in random fragments are decoded like the whole input and like
   expect(inBursts).toBeGreaterThan(chunks / 500)
   report('RESP fuzz', { chunks, faulty, inBursts })
 })
+
+test('consecutive requests that differ in one byte, or not at all, are decoded like a reference decoder does', () => {
+  const random = randomOf(seedOf('similar requests'))
+  for (let round = 0; round < 300; round++) {
+    const words = ['HGET', 'k'.repeat(random.pick([0, 1, 3, 4, 9, 230, 300])), 'field'].slice(0, random.pick([1, 2, 3]))
+    const requests = Array.from({ length: 6 }, () => Buffer.from(respOf(...words)))
+    const changed = random.pick(requests)
+    changed[random.pick([...changed.keys()])] = random.pick([0x31, 0x6a, 0x0d])
+    const bytes = Buffer.concat(requests)
+    const read = decode([bytes]).requests.filter((request) => !request.startsWith('fatal'))
+    expect(read, JSON.stringify(bytes.toString('latin1'))).toEqual(plainly(bytes).requests)
+  }
+})
+
+test('consecutive requests on one key share its Buffer', () => {
+  const bytes = Buffer.concat(['a', 'a', 'b'].map((key) => respOf('HGET', key, 'field')))
+  const [first, second, third] = new RespCodec(limits).push(bytes).map((one) => one.kind === 'request' && one.args[0])
+  expect(second).toBe(first)
+  expect(String(third)).toBe('b')
+})

@@ -2,7 +2,7 @@
 // the order that the server took. support/run.ts explains the comparison.
 import { expect, test, vi } from 'vitest'
 import { ok } from '../../../../server/base/protocol/reply.ts'
-import { fullAccess } from '../../../../server/core/auth/access.ts'
+import { accessOf, fullAccess, type Grant, parseGrant } from '../../../../server/core/auth/access.ts'
 import type { Command } from '../../../../server/core/commands/base/command.ts'
 import { campaign, isLong, report, seedOf } from '../../../support/campaign.ts'
 import { atEnd, databaseStore, served } from '../../support/served.ts'
@@ -123,4 +123,23 @@ test('an observer that begins during a sliced execution sees the rest of it', as
   await client.ask(...pipeline('MULTI', 'TEST.WAIT key', 'GET missing', 'EXEC'))
   await listener.ask(['PING'])
   expect(String(listener.replies)).toContain('keymiss')
+})
+
+test("a command cannot use a forbidden collection that another user's request of the same turn has opened", async () => {
+  const commands = new Map(commandsOfTest(false))
+  const hget = commands.get('HGET') as Command
+  // It reads a key that it does not declare, as SORT does.
+  const run: Command['run'] = (db, args) => hget.run?.(db, args.slice(1)) ?? ok
+  commands.set('TEST.OTHER', { ...hget, name: 'TEST.OTHER', arity: 4, flags: ['write'], run })
+  const server = await served({ store: await databaseStore(), commands })
+  const restricted = accessOf('admin', [parseGrant(Buffer.from('own:*')) as Grant], fullAccess.channels)
+  const clients = [fullAccess, restricted].map((access) => new Client(server, { name: 'default', access }))
+  for (const client of clients) atEnd(() => client.close())
+  const [owner, other] = clients as [Client, Client]
+  await owner.ask(['HSET', 'secret', 'field', '1'])
+  const [, [reply]] = await Promise.all([
+    owner.ask(['HSET', 'secret', 'field', '2']),
+    other.ask(['TEST.OTHER', 'own:key', 'secret', 'field'])
+  ])
+  expect(String(reply)).toMatch(/^-NOPERM/)
 })

@@ -29,7 +29,7 @@ export const turnMutants: readonly TurnMutant[] = [
   ),
   mutant(
     'uses a fetched entry after its key was written',
-    results,
+    [...results, once],
     'execute/database-view.ts',
     'workspace.getOver(database, key, stored, fetched.hash)',
     'stored'
@@ -74,13 +74,6 @@ export const turnMutants: readonly TurnMutant[] = [
     [...results, fault],
     'execute/execution.ts',
     '    this.open.rollBack(hadPostponed)\n',
-    ''
-  ),
-  mutant(
-    'runs the jobs of different users in one attempt',
-    ['the replies are equal'],
-    'execute/attempt.ts',
-    'job.caller.access !== access || ',
     ''
   ),
   mutant(
