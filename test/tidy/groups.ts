@@ -177,6 +177,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/core/execute': [
     ...forCommands,
     ...internal('workspace store indexes'),
+    ...base('net'),
     ...core('lua commands'),
     ...commands('sessions pubsub connection import')
   ],
