@@ -139,7 +139,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...core('store auth')
   ],
   'server/core/lua': [...internal('base'), ...base('protocol'), ...core('store')],
-  'server/core/logging': [...base('config'), ...core('services lua')],
+  'server/core/logging': [...base('protocol config'), ...core('services lua')],
   'server/core/commands/base': [
     'lib',
     ...internal('base workspace collections indexes'),
@@ -156,7 +156,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'server/core/commands/geo': [...forCommands, ...commands('sorted-sets')],
   'server/core/commands/hyperloglog': forCommands,
   'server/core/commands/json': [...forCommands, ...internal('json')],
-  'server/core/commands/keys': [...forCommands, ...base('rdb net')],
+  'server/core/commands/keys': [...forCommands, ...base('rdb net'), ...commands('json')],
   'server/core/commands/search': [...forCommands, ...internal('indexes json'), ...commands('geo keys')],
   'server/core/commands/sync': [...forCommands, ...base('rdb'), ...core('lua')],
   'server/core/commands/import': [...forCommands, ...commands('streams')],
@@ -271,7 +271,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...cluster('raft transport member shards/moves shards/links'),
     ...server('start')
   ],
-  'server/cli/terminal': ['lib', ...internal('base'), ...base('net'), ...server('start')],
+  'server/cli/terminal': ['lib', ...internal('base'), ...base('protocol net'), ...server('start')],
   'server/cli/local': [
     'lib',
     ...internal('base tools'),

@@ -8,11 +8,20 @@ export function textOrBase64(bytes: Buffer): { readonly text: string; readonly i
     : { text: bytes.toString('base64'), isBase64: true }
 }
 
+/** The characters that can command a terminal, break a line, or change the order in which it is shown. */
+const controls = /[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu
+
+/** Escapes the control characters other than line feeds and tabs as JSON does, so that a line of JSON keeps its value. */
+export const withControlsEscaped = (text: string): string =>
+  text.replace(controls, (character) =>
+    character === '\n' || character === '\t' ? character : `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`
+  )
+
 /** Bytes as one line of readable text: control characters and invalid UTF-8 are escaped. */
 export function printable(bytes: Buffer): string {
   const { text, isBase64 } = textOrBase64(bytes)
   if (isBase64) return bytes.reduce((shown, byte) => shown + printableBytes[byte], '')
-  return text.replace(/[\\\p{Cc}]/gu, (character) => (character === '\\' ? '\\\\' : escapeOf(character)))
+  return text.replaceAll('\\', '\\\\').replace(controls, escapeOf)
 }
 
 const printableBytes: readonly string[] = Array.from({ length: 256 }, (_, byte) =>

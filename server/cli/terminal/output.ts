@@ -1,11 +1,13 @@
 // Output of the commands: results go to stdout, everything else to stderr. JSON is one object per line.
+// Text may contain stored data, so its control characters are escaped here. Bytes are printed as they are.
 
 import type { Writable } from 'node:stream'
+import { withControlsEscaped } from '../../base/protocol/printable.ts'
 import { exitCodes } from './exit.ts'
 
 /** Writes the text and its line break at once, so that output on stderr cannot appear between them. */
 export function print(line: string | Uint8Array): void {
-  if (typeof line === 'string') process.stdout.write(`${line}\n`)
+  if (typeof line === 'string') process.stdout.write(`${withControlsEscaped(line)}\n`)
   else {
     process.stdout.write(line)
     process.stdout.write('\n')
@@ -15,7 +17,7 @@ export function print(line: string | Uint8Array): void {
 export const printJson = (value: unknown): void => print(JSON.stringify(value))
 
 export const say = (line: string): void => {
-  process.stderr.write(`${line}\n`)
+  process.stderr.write(`${withControlsEscaped(line)}\n`)
 }
 
 /** A size as text, for example "1.5 GiB". */

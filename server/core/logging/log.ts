@@ -5,6 +5,7 @@ import type { Writable } from 'node:stream'
 import serializers from 'pino-std-serializers'
 import { configure } from 'safe-stable-stringify'
 import type { LogLevel } from '../../base/config/config.ts'
+import { withControlsEscaped } from '../../base/protocol/printable.ts'
 
 type Write = (message: string) => void
 type WriteFields = (fields: object, message: string) => void
@@ -139,5 +140,5 @@ function messageWithFields({ msg, err, ...others }: Readonly<Record<string, unkn
   const rest = Object.entries(others).map(([name, value]) => `${name}=${JSON.stringify(value)}`)
   const text = [msg, ...rest].join(' ')
   const stack = typeof err === 'object' && err !== null && 'stack' in err ? `\n${err.stack}` : ''
-  return text + stack
+  return withControlsEscaped(text + stack)
 }

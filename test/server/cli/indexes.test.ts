@@ -87,3 +87,26 @@ test('a misspelt directory is not created', async () => {
   expect((await run(['index', 'create', 'born', '--dir', path])).code).toBe(1)
   expect(existsSync(path)).toBe(false)
 })
+
+test('no output has the control characters of stored data, and JSON keeps their value', async () => {
+  const text = 'a\u202e\u2066\u200f\u061c\u2028\x9b\x1b'
+  const port = ['--port', String((await served({ store: await databaseStore() })).address.port)]
+  const writes = [`SET "s${text}" '{"n":1}'`, `HSET h n 1 "${text}" "${text}"`, `SET v "${text}"`, `NO${text}`]
+  const input = writes.join('\n').replaceAll('\u2028', '\\xe2\\x80\\xa8')
+  const printed = [await run(['shell', ...port], { input })]
+  const lines = [
+    ['index', 'create', text, 'n', '--hashes', '--numeric'],
+    ['index', 'list'],
+    ['index', 'verify'],
+    ['query', '--order-by', text],
+    ['query', '--order-by', text, '--explain'],
+    ['scan']
+  ]
+  for (const words of lines) for (const more of [[], ['--json']]) printed.push(await run([...words, ...port, ...more]))
+  for (const { stdout, stderr } of printed) {
+    expect(stdout).toMatch(/\\(u202e|xe2\\x80\\xae)|error/)
+    expect(stdout + stderr).toMatch(/^[ -~\n\t]*$/)
+  }
+  expect(JSON.parse((await run(['get', 'v', '--json', ...port])).stdout).value).toBe(text)
+  expect((await run(['get', 'v', ...port])).stdout).toBe(`${text}\n`)
+})

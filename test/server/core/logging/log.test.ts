@@ -60,3 +60,9 @@ test('a process ends normally although the reader of its log has closed the pipe
   child.stdin.end()
   expect(await exited).toEqual([0, null])
 })
+
+test('text lines have no control characters', () => {
+  const lines: string[] = []
+  logTo('info', textStream({ write: (line: string) => lines.push(line) > 0 })).info({ text: '\u202e\x9b' }, 'said')
+  expect(lines).toEqual([expect.stringContaining('said text="\\u202e\\u009b"\n')])
+})
