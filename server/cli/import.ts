@@ -1,11 +1,13 @@
 // `varve import <file>`: streams the entries of a file or another store to a server or into a data directory, shows
 // its progress, and reports at the end what it assumed and skipped.
 import { Command, Option } from 'commander'
+import type { Space } from '../../lib/index.ts'
 import { refuseShard } from '../cluster/shards/copies/directory.ts'
 import { addClientFlags, type ClientFlags, targetOf } from './connection/address.ts'
 import { TypeCounts, type TypeReport, typeSentences } from './connection/collections.ts'
 import { withServerOrShards } from './connection/shards.ts'
 import type { Target as Server } from './connection/wire.ts'
+import { CoveredStrings, type ListIndexes } from './import/covered-strings.ts'
 import { type FileEntry, isFirstPart, isLastPart, type Mapping, shown, timeUnits } from './import/entry.ts'
 import type { Input } from './import/input.ts'
 import { Preview } from './import/preview.ts'
@@ -18,7 +20,7 @@ import type { StoreOptions } from './import/stores/input.ts'
 import { ServerTarget } from './import/targets/server.ts'
 import { ShardsTarget } from './import/targets/shards.ts'
 import type { Failure, Target } from './import/targets/target.ts'
-import { refuseOtherStore, spaceNeedsDirectory, withDirectory } from './local/directory.ts'
+import { refuseOtherStore, spaceNeedsDirectory, spaceOf, withDirectory } from './local/directory.ts'
 import { refuseOptions, sourceOptions } from './source-options.ts'
 import { codeOf, type Exit, exit, exitCodes, isExit, messageOf } from './terminal/exit.ts'
 import { examples, print, printJson, say } from './terminal/output.ts'
@@ -215,7 +217,9 @@ async function check(input: Input, { json }: ImportFlags, reading: Reading): Pro
 
 async function write(input: Input, flags: ImportFlags, reading: Reading): Promise<void> {
   const { report } = reading
-  const summary = await withTarget(input, flags, (target) => load(input, target, reading))
+  const summary = await withTarget(input, flags, (target, listIndexes) =>
+    load(input, target, reading, new CoveredStrings(listIndexes, report, input.placeOf === undefined))
+  )
   if (flags.json) return printJson({ ...summary, ...report.json })
   print(`${summary.entries} ${input.noun} in ${summary.seconds} s, ${summary.entriesPerSecond} a second`)
   for (const sentence of [...typeSentences(summary), ...report.sentences]) say(sentence)
@@ -224,24 +228,33 @@ async function write(input: Input, flags: ImportFlags, reading: Reading): Promis
 async function withTarget(
   input: Input,
   flags: ImportFlags,
-  use: (target: Target) => Promise<Summary>
+  use: (target: Target, listIndexes: ListIndexes) => Promise<Summary>
 ): Promise<Summary> {
   const { dir, space } = flags
-  if (dir === undefined)
+  if (dir === undefined) {
+    const { password } = await targetOf(flags)
+    const login = { ...flags, ...(password !== undefined && { password }) }
+    const listIndexes: ListIndexes = async ({ db = flags.db ?? 0 }) =>
+      (await import('./indexes/server.ts')).withServerHost({ ...login, db }, (host) => host.list())
     return await withServerOrShards(
-      flags,
-      (wire) => use(new ServerTarget(wire, flags.db)),
-      (shards, map) => use(new ShardsTarget(map, shards))
+      login,
+      (wire) => use(new ServerTarget(wire, flags.db), listIndexes),
+      (shards, map) => use(new ShardsTarget(map, shards), listIndexes)
     )
+  }
   if (input.noun === 'commands') throw exit(exitCodes.usage, 'Redis commands are sent to a server: leave out --dir.')
   const { DirectoryTarget } = await import('./import/targets/directory.ts')
   return await withDirectory(dir, false, async (db) => {
     await refuseShard(db)
-    return use(new DirectoryTarget(db, { space, db: flags.db }))
+    return use(new DirectoryTarget(db, { space, db: flags.db }), async (place) => {
+      const { hostOf } = await import('./indexes/directory.ts')
+      const name = place.db === undefined ? (place.space ?? space) : undefined
+      return hostOf((await spaceOf(db, name, place.db ?? flags.db)) as Space<Buffer, Buffer>).list()
+    })
   })
 }
 
-async function load(input: Input, target: Target, reading: Reading): Promise<Summary> {
+async function load(input: Input, target: Target, reading: Reading, covered?: CoveredStrings): Promise<Summary> {
   const { name, method, total } = input
   const progress = new Progress('import')
   const showsProgress = !(target instanceof Preview) || process.stderr.isTTY
@@ -258,6 +271,8 @@ async function load(input: Input, target: Target, reading: Reading): Promise<Sum
   try {
     for await (const items of input.items()) {
       for (const item of items) {
+        const listing = covered?.note(item)
+        if (listing !== undefined) await listing
         const waiting = target.room()
         if (waiting !== undefined) await waiting
         if (target.failure !== undefined) break

@@ -20,6 +20,8 @@ export interface FileEntry {
   readonly db?: number | undefined
   /** Whether it is known that no member of its collection occurs twice, and that the elements of a stream fit together. */
   readonly isChecked?: boolean
+  /** The value is a document of RedisJSON at the source, and not a string. */
+  readonly isDocument?: boolean
 }
 
 export interface FileLibrary {

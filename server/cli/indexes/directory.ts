@@ -31,7 +31,7 @@ export async function withDirectoryHost<T>(
   })
 }
 
-function hostOf(space: BytesSpace): IndexHost {
+export function hostOf(space: BytesSpace): IndexHost {
   const checked = (query: KeyQuery): KeyQuery => {
     for (const name of Object.keys(query.where ?? {}).concat(query.orderBy ?? query.nearest?.index ?? []))
       builtIndex(sourceOf(space), name)

@@ -3,7 +3,7 @@ import { basename, join } from 'node:path'
 import { atOnce, noBytes } from '../../../../lib/internal/base.ts'
 import { redisNameOf } from '../../../base/protocol/type-names.ts'
 import type { KeyRecord } from '../../../base/rdb/read-file.ts'
-import { type RdbCollection, readValue } from '../../../base/rdb/read-value.ts'
+import { moduleTypes, type RdbCollection, readValue } from '../../../base/rdb/read-value.ts'
 import { skipValue } from '../../../base/rdb/skip-value.ts'
 import { bytesOfPart } from '../../../cli/connection/collections.ts'
 import { messageOf } from '../../../cli/terminal/exit.ts'
@@ -159,7 +159,7 @@ class EntryReader {
     for (const loss of value.losses ?? []) report.note(loss, shown(record.key))
   }
 
-  #entryOf({ key, database, expiresAt }: KeyRecord, value: Buffer, part: FileEntry['part']): FileEntry {
+  #entryOf({ key, type, database, expiresAt }: KeyRecord, value: Buffer, part: FileEntry['part']): FileEntry {
     return {
       line: this.#walk.offset,
       key: this.#prefix.length === 0 ? key : Buffer.concat([this.#prefix, key]),
@@ -167,7 +167,8 @@ class EntryReader {
       part,
       expiresAt: expiresAt === undefined ? undefined : Math.min(Math.max(expiresAt, 1), Number.MAX_SAFE_INTEGER),
       db: this.#walk.hasOneTarget ? undefined : database,
-      isChecked: true
+      isChecked: true,
+      isDocument: type === moduleTypes.annotated
     }
   }
 }

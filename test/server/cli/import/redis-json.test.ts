@@ -2,10 +2,12 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { atOnce } from '../../../../lib/base/source.ts'
+import { open } from '../../../../lib/index.ts'
 import { checksumOf } from '../../../../server/base/rdb/checksum.ts'
 import { differenceOf } from '../../../../server/cli/import/redis/follow/compare.ts'
 import { requestsOfCommand } from '../../../../server/cli/import/redis/follow/requests.ts'
 import { decodeDump } from '../../../../server/core/commands/keys/dump-format.ts'
+import { serve } from '../../../../server/start/index.ts'
 import { campaign, seedOf } from '../../../support/campaign.ts'
 import { drawsOf, randomOf } from '../../../support/random.mjs'
 import { directoryOf, dumpOf, logOf, partsOf, rdbOf, records } from '../../cli/support/aof.ts'
@@ -79,6 +81,34 @@ test.each([
   expect([code, stdout + stderr]).toEqual([0, expect.stringContaining('run their FT.CREATE again')])
   const ask = await connectTo({ port: server.port })
   expect([await ask('JSON.GET d n'), await ask('PEXPIRETIME d')]).toEqual([`$3 ${number}`, ':4000000000000'])
+})
+
+const covered = /Kept strings with JSON text, which the index "i" covers .*: (\d+), the first (.*)\./
+const strings = [records.string('d1', '{}'), records.string('d2', '{'), records.string('x', '{}')]
+const later = logOf('PERSIST d', 'PERSIST d1', 'SET d3 [1]', 'JSON.SET d4 $ {}')
+
+test.each([
+  ['a.rdb', { 'a.rdb': rdbOf(document, ...strings) }, ['1', 'is "d1"']],
+  ['', partsOf(rdbOf(document, ...strings), later), ['2', 'is "d1"']],
+  ['a.redis', { 'a.redis': 'JSON.SET d $ {}\nMSET x {} d1 [] d2 1\nSELECT 1\nSET d {}\n' }, ['1', 'in line 2']],
+  ['a.jsonl', { 'a.jsonl': '{"key":"x","value":{}}\n{"key":"d","value":{}}\n' }, ['1', 'in line 2']]
+])('an import reports the strings that an index ON JSON covers: %#', async (name, files, expected) => {
+  await using server = await startServer()
+  const ask = await connectTo({ port: server.port })
+  for (const line of ['i ON JSON PREFIX 1 d SCHEMA $.n TAG', 'h SCHEMA n TAG']) await ask(`FT.CREATE ${line}`)
+  const { stderr } = await run(['import', join(directoryOf(files), name), '--port', String(server.port)])
+  expect([covered.exec(stderr)?.slice(1), stderr.includes('"h"')]).toEqual([expected, false])
+})
+
+test('an import into a directory reports them too', async () => {
+  const directory = directoryOf({ 'a.rdb': rdbOf(document, ...strings) })
+  const db = await open(join(directory, 'data'))
+  const server = await serve({ db })
+  await (await server.client()).call('FT.CREATE i ON JSON PREFIX 1 d SCHEMA $.n TAG'.split(' '))
+  await server.close()
+  await db.close()
+  const { stderr } = await run(['import', join(directory, 'a.rdb'), '--dir', db.path])
+  expect(covered.exec(stderr)?.slice(1)).toEqual(['1', 'is "d1"'])
 })
 
 test('the JSON commands of a file get the prefix before their keys', async () => {

@@ -22,6 +22,8 @@ const kept = (expiresAt: number | undefined): number | undefined =>
 
 export class Base {
   readonly used = new UsedKeys()
+  /** The keys that `loadUsed` has written, except documents of RedisJSON. */
+  readonly plainKeys = new UsedKeys()
   readonly version: number
   /** The offset of the first command. */
   readonly end: number
@@ -73,6 +75,7 @@ export class Base {
     try {
       for await (const items of input.items()) {
         for (const item of items) {
+          if (isEntry(item) && item.isDocument !== true) this.plainKeys.add(item.key as Buffer)
           if (isEntry(item)) target.send({ ...item, db, expiresAt: kept(item.expiresAt) })
           else if ('code' in item)
             this.libraryLoads.push({ offset: item.line, name: 'FUNCTION', args: [Buffer.from('LOAD'), item.code] })

@@ -92,7 +92,7 @@ export class ReplayOutcome {
         const whole = this.#prefix.length === 0 ? key : Buffer.concat([this.#prefix, key])
         const entry = { line: 0, key: whole, value, expiresAt, db: this.hasOneTarget ? undefined : database }
         if (collection === undefined || (expiresAt ?? Number.POSITIVE_INFINITY) <= this.#options.nowMs) {
-          entries.push(entry)
+          entries.push({ ...entry, isDocument: !this.#replay.plainKeys.has(key) })
           continue
         }
         const { type, elementCount: size } = collection

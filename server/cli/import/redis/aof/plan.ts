@@ -65,16 +65,16 @@ export class UsedKeys {
     if (this.#hasAll || logged.name === 'SELECT') return
     const plan = planOf(logged)
     if ('reason' in plan) {
-      if (plan.key !== undefined) this.#add(plan.key)
+      if (plan.key !== undefined) this.add(plan.key)
       return
     }
     for (const step of plan) {
       this.#hasAll ||= usesUnnamedKeys(step)
-      for (const key of keysOf(step.command, step.args)) this.#add(key)
+      for (const key of keysOf(step.command, step.args)) this.add(key)
     }
   }
 
-  #add(key: Uint8Array): void {
+  add(key: Uint8Array): void {
     const bit = bitOf(key)
     this.#bits[bit >>> 3] = (this.#bits[bit >>> 3] as number) | (1 << (bit & 7))
   }

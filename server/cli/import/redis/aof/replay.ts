@@ -12,7 +12,7 @@ import type { RdbOptions } from '../rdb-check.ts'
 import { isIndexCommand, searchIndexesNote } from '../search-indexes.ts'
 import type { LoggedCommand } from './log.ts'
 import { encodeMark, type Mark, markCommand, usesOf } from './marks.ts'
-import { planOf, type Step } from './plan.ts'
+import { planOf, type Step, UsedKeys } from './plan.ts'
 import { failsInRedisToo, type Scratch, scratchFault } from './scratch.ts'
 import { ownPrefix, type RdbVersion } from './translate.ts'
 
@@ -40,6 +40,8 @@ const standInPrefix = Buffer.concat([ownPrefix, Buffer.from('long ')])
 const shownBytes = 100
 
 export class Replay {
+  /** The keys that were written as strings. The scratch database cannot tell them from documents of RedisJSON. */
+  readonly plainKeys: UsedKeys
   readonly #scratch: Scratch
   readonly #options: RdbOptions
   readonly #version: RdbVersion
@@ -51,7 +53,8 @@ export class Replay {
   #requests: AdmittedRequest[] = []
   #origins: LoggedCommand[] = []
 
-  constructor(scratch: Scratch, options: RdbOptions, version: RdbVersion) {
+  constructor(scratch: Scratch, options: RdbOptions, version: RdbVersion, plainKeys = new UsedKeys()) {
+    this.plainKeys = plainKeys
     this.#version = version
     this.#scratch = scratch
     this.#options = options
@@ -93,8 +96,10 @@ export class Replay {
       return
     }
     if (plan.length === 0 && isIndexCommand(logged.name)) this.#options.report.assume(searchIndexesNote)
-    for (const step of plan)
+    for (const step of plan) {
+      if (step.command.group === 'string') for (const key of keysOf(step.command, step.args)) this.plainKeys.add(key)
       this.#push(this.#scratch.admit({ name: step.name, args: this.#withShortKeys(step, logged) }), logged)
+    }
   }
 
   #push(request: AdmittedRequest, logged: LoggedCommand): void {
