@@ -8,7 +8,8 @@ import {
   type JsonPath,
   jsonLimits,
   Meter,
-  parseDocument
+  parseDocument,
+  rootNode
 } from '../../../../lib/internal/json.ts'
 import { type Arguments, argument, oneKey } from '../../../base/protocol/description.ts'
 import { errorReply, type Reply } from '../../../base/protocol/reply.ts'
@@ -17,7 +18,7 @@ import { refuse } from '../base/arguments.ts'
 import { noJsonCommands } from '../base/cluster-version.ts'
 import type { Command } from '../base/command.ts'
 import { type Keyspace, type Steps, wrongType } from '../base/keyspace.ts'
-import { valueBytesMax } from '../base/strings.ts'
+import { bitmapOf, isCollection, valueBytesMax } from '../base/strings.ts'
 
 /** One execution of a command, for one key. */
 export interface Call {
@@ -88,6 +89,25 @@ export function* checkReplaceable({ db }: Call, value: Buffer): Steps<void> {
 export function* readDocument({ db, key, meter }: Call): Steps<JsonDocument | undefined> {
   const entry = db.read(key)
   return entry && (yield* documentIn(entry.value, meter))
+}
+
+/** Whether the JSON commands read the value as an object or an array. */
+export function* holdsDocument(db: Keyspace, key: Buffer): Steps<boolean> {
+  const entry = yield* fetched(db.collections, () => db.getAny(key))
+  if (entry === undefined || isCollection(entry)) return false
+  // The first bytes rule out most strings, so that a long bitmap is not read.
+  const bitmap = bitmapOf(db, key, entry)
+  const head = Buffer.alloc(Math.min(bitmap.length, 16))
+  yield* bitmap.copyInto(head, 0)
+  if (!/^\s*([[{]|$)/.test(head.toString('latin1'))) return false
+  const { value } = yield* fetched(db.collections, () => db.whole(key, entry))
+  try {
+    const type = (yield* parseDocument(value, new Meter(db.collections))).typeOf(rootNode)
+    return type === 'object' || type === 'array'
+  } catch (error) {
+    if (error instanceof JsonError) return false
+    throw error
+  }
 }
 
 export function entryToChange({ db, key }: Call): Steps<Entry | undefined> {

@@ -21,6 +21,7 @@ import { typeNameOf } from '../base/collections.ts'
 import type { Command } from '../base/command.ts'
 import { eachKey, eachPage, type Keyspace, type Steps, type Walk } from '../base/keyspace.ts'
 import { cursorOf, invalidCursor, isAll, type ScanOptions, scanOptionsOf } from '../base/scan-options.ts'
+import { holdsDocument } from '../json/documents.ts'
 
 export const scan: Command = {
   name: 'SCAN',
@@ -54,12 +55,21 @@ function* scanFrom(db: Keyspace, cursor: string, { count, glob, type, hasTypes }
   const matching = keys.slice(0, count).filter((key) => glob === undefined || glob.matches(key))
   if (type === undefined && !hasTypes) return arrayReply([textValue(on), arrayReply(matching.map(valueReply))])
   const found: Reply[] = []
-  yield* eachKey(db, matching, (key) => {
-    const name = typeNameOf(db, key, db.get(key, false))
-    if (name !== (type ?? name)) return
+  const add = (key: Buffer, name: string): void => {
     found.push(valueReply(key))
     if (hasTypes) found.push(textValue(name))
-  })
+  }
+  if (type === 'rejson-rl') {
+    for (const key of matching) {
+      if (yield* holdsDocument(db, key)) add(key, 'string')
+      db.forget()
+      if (db.isSliceOver) yield
+    }
+  } else
+    yield* eachKey(db, matching, (key) => {
+      const name = typeNameOf(db, key, db.get(key, false))
+      if (name === (type ?? name)) add(key, name)
+    })
   return arrayReply([textValue(on), arrayReply(found)])
 }
 

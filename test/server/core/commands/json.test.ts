@@ -256,3 +256,23 @@ test('a cluster offers the commands and their category from version 5 on', async
   ] as const)
     expect(await ask(id, line)).toMatch(/need cluster version 5.*upgrade finalize/)
 })
+
+test('SCAN with TYPE ReJSON-RL lists the values that are read as an object or an array', async () => {
+  const ask = await start()
+  const long = JSON.stringify(Array(100_000).fill(1))
+  const documents = { array: '[]', long, object: '{"a":1}', paged: long, spaced: `${' '.repeat(20)}{}` }
+  const others = { broken: '{"a":', deep: `${'['.repeat(200)}${']'.repeat(200)}`, empty: '', number: '1', text: '"{}"' }
+  await ask('MSET', ...Object.entries({ ...documents, ...others }).flat())
+  for (const line of ['HSET hash a {}', 'SETBIT bits 100000000 1', 'SETBIT paged 15 0']) await ask(line)
+  const listed = `*2 0 *5 ${Object.keys(documents).join(' ')}`
+  expect(withoutLengths(await ask('SCAN 0 COUNT 100 TYPE ReJSON-RL'))).toBe(listed)
+  await dialogue(
+    ask,
+    `SCAN 0 MATCH o* TYPE string → *2 0 *1 object
+    TYPE object → +string
+    MULTI → +OK
+    JSON.SET other $ [1] → +QUEUED
+    SCAN 0 MATCH o* TYPE rejson-rl → +QUEUED
+    EXEC → *2 +OK *2 0 *2 object other`
+  )
+})
