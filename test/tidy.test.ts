@@ -162,6 +162,7 @@ describe('bans', () => {
     ['lib/engine/tree/lsm-tree.ts', 'const now = Date.now()'],
     ['lib/engine/tree/lsm-tree.ts', 'setTimeout(() => {}, 5)'],
     ['server/core/connection/client-connection.ts', `import { Command } from 'commander'`],
+    ['server/core/execute/errors.ts', 'canAccessRange(caller.access, {})'],
     ['lib/index.ts', '// @ts-ignore'],
     ['lib/index.ts', '// TODO later'],
     ['test/a.test.ts', `test.only('a', () => {})`],

@@ -52,6 +52,13 @@ export const bans: readonly Ban[] = [
     look: 'code'
   },
   {
+    what: 'a check of its own whether a user reads all keys',
+    pattern: /\bcanAccessRange\([\w.]+, \{\}(, needs\.read)?\)/g,
+    files: /^server\//,
+    instead: 'readsAllKeys of server/core/auth/access.ts',
+    look: 'code'
+  },
+  {
     what: 'commander outside the command line',
     pattern: /['"]commander['"]/g,
     files: /^(lib|server)\//,

@@ -21,13 +21,19 @@ const comparisonCost = 30
 const namedMax = 10
 
 /** Returns the first duplicates of an index whose build has found some. REQUIRES: the source is a snapshot. */
-export function* findDuplicates(index: StoredIndex, at: IndexSource, counter: WorkCounter): Steps<Duplicates> {
+export function* findDuplicates(
+  index: StoredIndex,
+  at: IndexSource,
+  counter: WorkCounter,
+  acceptsKey?: (key: string) => boolean
+): Steps<Duplicates> {
   const found: Duplicates = new Map()
   let [lastTerm, holder, keys] = ['', '', 0]
   const examine = (key: string, value: Buffer): boolean => {
     const primary = textOf(value)
     const term = termIn(index, key, primary)
     counter.spend(term === lastTerm ? comparisonCost : entryCost)
+    if (acceptsKey?.(primary) === false) return true
     // An index entry may be left over from a deleted range.
     if (term !== lastTerm || !hasTerm(index, at, holder, term)) [lastTerm, holder] = [term, primary]
     else if (hasTerm(index, at, primary, term)) {

@@ -53,7 +53,7 @@ export function* verifyIndex(
   )
   // Until the sweep has ended, extra index entries are expected, and reads skip them.
   const result = { ok: missing === 0 && (extra === 0 || !isOrphanFree), entries, missing, extra }
-  const found = record.duplicates === 'found' ? [...(yield* findDuplicates(index, at, counter))] : []
+  const found = record.duplicates === 'found' ? [...(yield* findDuplicates(index, at, counter, acceptsKey))] : []
   const duplicates = found.map(([term, keys]) => ({ indexKey: decodeOrdered(bytesOf(term)), keys }))
   return duplicates.length === 0 ? result : { ...result, ok: false, duplicates }
 }

@@ -68,6 +68,10 @@ const meets = ({ only }: Grant, need: Need): boolean => only === undefined || (n
 export const canAccessKey = ({ isEveryKey, keys }: Access, key: Key, need: Need = needs.read): boolean =>
   isEveryKey || keys.some((grant) => meets(grant, need) && covers(grant, key))
 
+/** Only such a user gets counts, plans and messages that depend on all keys. */
+export const readsAllKeys = ({ isEveryKey, keys }: Access): boolean =>
+  isEveryKey || keys.some((grant) => isEverything(grant) && meets(grant, needs.read))
+
 const fastRead = standIn('', 'read', 'fast')
 
 /** Whether tracking and notifications may name the key. A user with single commands may have cached it. */
@@ -78,7 +82,7 @@ const monitor = standIn('MONITOR', 'admin')
 
 /** MONITOR shows the keys, values and messages of all users. */
 export const canMonitor = (access: Access): boolean =>
-  canRun(access, monitor) && access.isEveryChannel && canAccessRange(access, {})
+  canRun(access, monitor) && access.isEveryChannel && readsAllKeys(access)
 
 export const canAccessChannel = ({ isEveryChannel, channels }: Access, channel: Key): boolean =>
   isEveryChannel || channels.some((grant) => covers(grant, channel))
@@ -142,7 +146,7 @@ export interface GrantedPart {
 
 /** The first part of a range, in the direction of reading, that may be read; undefined if none may. */
 export function grantedPart(access: Access, range: PageRange): GrantedPart | undefined {
-  if (access.isEveryKey) return { part: range, restAfter: (rest) => rest }
+  if (readsAllKeys(access)) return { part: range, restAfter: (rest) => rest }
   const granted = grantedRanges(access)
   for (const { gte, lt } of range.reverse === true ? granted.toReversed() : granted) {
     const part = {

@@ -2,7 +2,7 @@
 
 import type { Steps } from '../../../lib/internal/base.ts'
 import { countRanges } from '../../../lib/internal/workspace.ts'
-import { grantedRanges } from '../auth/access.ts'
+import { grantedRanges, readsAllKeys } from '../auth/access.ts'
 import { eachPage, type Keyspace } from '../commands/base/keyspace.ts'
 
 /** A short attempt has no snapshot. It counts up to this many keys itself, and leaves more to a sliced execution. */
@@ -13,7 +13,7 @@ export function* countKeys(db: Keyspace, execution: { readonly mode: string }): 
   if (few < fewKeys) return few
   if (db.ownership?.hasHiddenKeys === true) return yield* walk(db)
   const { access } = db.caller
-  const ranges = access.isEveryKey ? [{}] : grantedRanges(access)
+  const ranges = readsAllKeys(access) ? [{}] : grantedRanges(access)
   return (yield* countRanges(db.workspace, db.database, ranges, db.collections)) ?? (yield* walk(db))
 }
 

@@ -11,7 +11,7 @@ import { keysOf } from '../../base/protocol/description.ts'
 import { noLeaderTexts } from '../../base/protocol/not-executed.ts'
 import { errorReply, type Reply, unanswered, unknownOutcome } from '../../base/protocol/reply.ts'
 import { slotOf } from '../../base/topology/slots.ts'
-import { canAccessRange, NotGranted } from '../auth/access.ts'
+import { NotGranted, readsAllKeys } from '../auth/access.ts'
 import type { Caller } from '../commands/base/caller.ts'
 import type { AdmittedRequest } from '../commands/base/command.ts'
 import { SlotError } from '../commands/base/slots.ts'
@@ -41,7 +41,7 @@ function storeErrorReply(error: unknown, asker: Caller, key?: Key): Reply {
     case 'NO_LEADER':
       return errorReply(message, 'NO_LEADER')
     case 'VARVE_DUPLICATE_KEY':
-      return errorReply(canAccessRange(asker.access, {}) ? message : withoutKeys(message), 'DUPLICATE')
+      return errorReply(readsAllKeys(asker.access) ? message : withoutKeys(message), 'DUPLICATE')
     case 'BUSY':
       return errorReply(message, 'BUSY')
     case 'VARVE_HISTORY_GONE':

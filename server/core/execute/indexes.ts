@@ -11,7 +11,7 @@ import {
 } from '../../../lib/internal/indexes.ts'
 import { errorReply } from '../../base/protocol/reply.ts'
 import { slotOf } from '../../base/topology/slots.ts'
-import { canAccessKey } from '../auth/access.ts'
+import { canAccessKey, readsAllKeys } from '../auth/access.ts'
 import { noIndexes } from '../commands/base/cluster-version.ts'
 import { CommandRefusal, type Keyspace, type KeyspaceIndexes } from '../commands/base/keyspace.ts'
 import { Catalog, indexSourceOf } from '../store/indexes/catalog.ts'
@@ -39,7 +39,7 @@ export class CommandIndexes implements KeyspaceIndexes {
     const { caller, ownership } = this.#db
     const { access } = caller
     const hiding = ownership?.hasHiddenKeys === true ? ownership : undefined
-    if (access.isEveryKey && hiding === undefined) return undefined
+    if (readsAllKeys(access) && hiding === undefined) return undefined
     return (text) => {
       const key = Buffer.from(text, 'latin1')
       return canAccessKey(access, key) && (hiding?.owns(slotOf(key)) ?? true)

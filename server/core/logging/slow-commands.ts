@@ -19,7 +19,7 @@ const warnMicros = 1_000_000
 export function slowCommandLogger(log: Pick<Log, 'info' | 'warn'>, nowMs: () => number): (entry: SlowEntry) => void {
   const lastLineMs = { info: Number.NEGATIVE_INFINITY, warn: Number.NEGATIVE_INFINITY }
   let suppressed = 0
-  return ({ words: [command], micros, address }) => {
+  return ({ command, micros, address }) => {
     const level = micros >= warnMicros ? 'warn' : 'info'
     if (nowMs() - lastLineMs[level] < intervalMs) {
       suppressed++

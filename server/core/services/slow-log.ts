@@ -1,6 +1,6 @@
 // The most recent slow commands, for SLOWLOG. The number of entries and the stored part of their arguments are bounded.
 
-import { type Arguments, type CommandDescription, displayNameOf } from '../../base/protocol/description.ts'
+import { type CommandDescription, type CommandRequest, displayNameOf } from '../../base/protocol/description.ts'
 import { excerptOf } from '../../base/protocol/long-arguments.ts'
 import type { Reply } from '../../base/protocol/reply.ts'
 import { requestsOf } from '../../base/protocol/resp-bursts.ts'
@@ -11,7 +11,9 @@ export interface SlowEntry {
   readonly id: number
   readonly atMs: number
   readonly micros: number
-  /** The name and the shortened arguments. */
+  /** As in INFO commandstats, such as `config|get`. */
+  readonly command: string
+  /** The name as it was sent, and the shortened arguments. */
   readonly words: readonly string[]
   readonly address: string
   readonly clientName: string
@@ -59,17 +61,19 @@ export class SlowLog implements Observer {
       if (replies.length > 0) this.spikes.note(micros)
       return
     }
-    for (const { command, args, reply } of requests.slice(0, replies.length)) {
+    for (const request of requests.slice(0, replies.length)) {
+      const { command, reply } = request
       if (command.waitsForServers) continue
       this.spikes.note(micros)
-      if (reply?.kind !== 'error' && command.name !== '') this.#add(command, args, client, micros)
+      if (reply?.kind !== 'error' && command.name !== '') this.#add(command, request, client, micros)
     }
   }
 
   answeredBurst({ command, burst, count }: AnsweredBurst, client: ObservedClient, micros: number): void {
     this.spikes.note(micros)
     if (!this.#isSlow(micros)) return
-    for (const { args } of requestsOf({ ...burst, count: burst.from + count })) this.#add(command, args, client, micros)
+    for (const request of requestsOf({ ...burst, count: burst.from + count }))
+      this.#add(command, request, client, micros)
   }
 
   #isSlow(micros: number): boolean {
@@ -78,15 +82,17 @@ export class SlowLog implements Observer {
 
   #add(
     command: CommandDescription,
-    args: Arguments,
+    request: CommandRequest,
     { link: { address }, name }: ObservedClient,
     micros: number
   ): void {
-    const words = shownRequest(displayNameOf(command), args, command.flags.includes('secret'))
+    const shownName = displayNameOf(command)
+    const words = command.flags.includes('secret') ? redactedRequest(shownName) : shownRequest(request)
     const added = {
       id: this.#nextId++,
       atMs: this.#nowMs(),
       micros: Math.round(micros),
+      command: shownName,
       words,
       address,
       clientName: name
@@ -111,11 +117,12 @@ export class SlowLog implements Observer {
   }
 }
 
-/** The name and arguments of a request in the form that the slow log stores. */
-export function shownRequest(name: string, args: Arguments, isSecret: boolean): string[] {
-  if (isSecret) return [name, '(redacted)']
+/** The words of a request without its arguments. @see SlowEntry.command */
+export const redactedRequest = (command: string): string[] => [...command.split('|'), '(redacted)']
+
+function shownRequest({ name, spelt = name, args }: CommandRequest): string[] {
   const shown = args.length + 1 > wordsMax ? args.slice(0, wordsMax - 2) : args
-  const words = [name, ...shown.map(shownWord)]
+  const words = [spelt, ...shown.map(shownWord)]
   if (shown.length < args.length) words.push(`... (${args.length - shown.length} more arguments)`)
   return words
 }

@@ -1,5 +1,5 @@
 // Figures: what the tiles and charts of a server's overview show, beside its commands and its tree.
-import { type Access, canAccessRange } from '../../core/auth/access.ts'
+import { type Access, readsAllKeys } from '../../core/auth/access.ts'
 import { canRun } from '../../core/auth/command-rules.ts'
 import type { ServerView } from '../../core/commands/base/caller.ts'
 import { dbsize } from '../../core/commands/keys/scan.ts'
@@ -8,7 +8,7 @@ import type { Checks } from '../metrics/all.ts'
 import { KeyCount } from './key-count.ts'
 
 /** /metrics does not have the number of keys, so not everyone may see it. */
-const mayCount = (access: Access): boolean => canRun(access, dbsize) && canAccessRange(access, {})
+const mayCount = (access: Access): boolean => canRun(access, dbsize) && readsAllKeys(access)
 
 export class Figures {
   readonly #server: ServerView

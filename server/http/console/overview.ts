@@ -1,7 +1,7 @@
 // The figures that the console shows of a server. They are counters that exist anyway; the page derives the rates.
 
 import { endpointOf } from '../../base/topology/view.ts'
-import { type Access, canAccessRange } from '../../core/auth/access.ts'
+import { type Access, readsAllKeys } from '../../core/auth/access.ts'
 import { canRun, hasRole, standIn } from '../../core/auth/command-rules.ts'
 import type { ServedCluster, ServerView } from '../../core/commands/base/caller.ts'
 import { isOnline, lagOfMember } from '../../core/commands/cluster/replicas.ts'
@@ -33,7 +33,7 @@ export function overviewOf(server: ServerView, access: Access): object {
     backups: canRun(access, backupStatus) ? backups?.status : { newestMs: backups?.status.newestMs },
     archive: archiveOf(server, access),
     // Requests contain the keys and values of all users.
-    slow: canRun(access, slowLogGet) && canAccessRange(access, {}) ? slowRequestsOf(server) : undefined
+    slow: canRun(access, slowLogGet) && readsAllKeys(access) ? slowRequestsOf(server) : undefined
   }
 }
 

@@ -5,7 +5,7 @@ import { titleOf } from '../../base/topology/shards/operation.ts'
 import type { ShardsStatus } from '../../base/topology/shards/status.ts'
 import { slotOf } from '../../base/topology/slots.ts'
 import { endpointOf } from '../../base/topology/view.ts'
-import { type Access, canAccessRange } from '../../core/auth/access.ts'
+import { type Access, readsAllKeys } from '../../core/auth/access.ts'
 import { hasRole } from '../../core/auth/command-rules.ts'
 import type { ServerView } from '../../core/commands/base/caller.ts'
 import { fenceWaitMs } from '../../core/commands/base/slots.ts'
@@ -42,7 +42,7 @@ export class ConsoleShards {
     const shards = status.shards.map(({ move: _move, progress: _progress, keys, ...shard }) => {
       const members = shardOf(map, shard.id)?.members ?? []
       const online = members.filter(({ isOnline }) => isOnline).length
-      return { ...shard, members: members.length, online, keys: canAccessRange(access, {}) ? keys : undefined }
+      return { ...shard, members: members.length, online, keys: readsAllKeys(access) ? keys : undefined }
     })
     return {
       ownId,

@@ -8,7 +8,15 @@ test('logs at most one line per second, with the number of omitted commands', ()
   const write = (line: object | string) => void lines.push(line)
   const log = slowCommandLogger({ info: write, warn: write }, () => nowMs)
   const slow = (command: string) =>
-    log({ id: 0, atMs: nowMs, micros: 12_345, words: [command, 'secret key'], address: '10.0.0.1:5', clientName: '' })
+    log({
+      id: 0,
+      atMs: nowMs,
+      micros: 12_345,
+      command,
+      words: [command, 'secret key'],
+      address: '10.0.0.1:5',
+      clientName: ''
+    })
   slow('get')
   slow('set')
   nowMs += 999
@@ -29,7 +37,7 @@ test('warns only of a command that took a second, even right after a line about 
   const writer = (level: string) => (line: object | string) => void lines.push([level, line])
   const log = slowCommandLogger({ info: writer('info'), warn: writer('warn') }, () => 0)
   for (const micros of [999_999, 20_000, 1_000_000, 2_000_000])
-    log({ id: 0, atMs: 0, micros, words: ['function|restore'], address: '10.0.0.1:5', clientName: '' })
+    log({ id: 0, atMs: 0, micros, command: 'function|restore', words: [], address: '10.0.0.1:5', clientName: '' })
   expect(lines).toMatchObject([
     ['info', { micros: 999_999 }],
     ['warn', { micros: 1_000_000, others: 1 }]

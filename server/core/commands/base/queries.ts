@@ -114,3 +114,5 @@ export function* mergedRows<Row extends Ranked>(
   }
   return merged
 }
+
+export const planWithheld = 'Only a user who may read all keys can see the plan and its costs.'

@@ -6,7 +6,7 @@ import { errorReply, missing, ok, type Reply, textValue } from '../../../base/pr
 import { parseMap } from '../../../base/topology/shards/map-parser.ts'
 import { isRefusal, type JoinRequest, refusal, type ShardChange } from '../../../base/topology/shards/status.ts'
 import type { Claim, ShardsView } from '../../../base/topology/shards/view.ts'
-import { canAccessRange } from '../../auth/access.ts'
+import { readsAllKeys } from '../../auth/access.ts'
 import { standIn } from '../../auth/command-rules.ts'
 import { decodeUser, encodeUser, isName, keyOfUser, type User } from '../../auth/user.ts'
 import { uniqueIndexesOf } from '../../store/shard-indexes.ts'
@@ -78,7 +78,7 @@ const status: Command = {
   waitsForServers: true,
   group: 'varve',
   summary: 'The state of all shards, of their moves and of etcd as JSON, or nil if the cluster is not sharded.',
-  serve: (caller) => answer(caller, ({ control }) => control.status())
+  serve: (caller) => answer(caller, ({ control }) => control.status(readsAllKeys(caller.access)))
 }
 
 const progress: Command = {
@@ -140,8 +140,7 @@ const shardCheck: Command = {
   serve: async ({ server, access }, args) => {
     const seconds = smallNumberOf(argument(args, 0)) ?? -1
     if (seconds < 0 || seconds > secondsMax) return errorReply(`the time is from 0 to ${secondsMax} seconds`)
-    if (!canAccessRange(access, {}))
-      return errorReply('the counts show keys, so the user needs access to all', 'NOPERM')
+    if (!readsAllKeys(access)) return errorReply('the counts show keys, so the user needs access to all', 'NOPERM')
     if (server.store.shard?.ownership !== undefined)
       return errorReply('this cluster has shards already, and refuses such requests: see CROSSSLOT in INFO errorstats')
     const counts = server.activity.crossSlots.countFor(seconds * 1_000)

@@ -20,6 +20,7 @@ import { type Command, notInTransaction } from '../base/command.ts'
 import { wholeNumberOf } from '../base/number.ts'
 import { endRevokedSubscriptions } from '../pubsub/rights.ts'
 import { modeOf } from '../server/info.ts'
+import { modulesReply } from '../server/modules.ts'
 import { nameFault } from './client.ts'
 import { recordDenial } from './denials.ts'
 
@@ -159,7 +160,7 @@ function answer(caller: Caller, { version, name }: Hello): Reply {
       [textValue('id'), integerReply(caller.id)],
       [textValue('mode'), textValue(modeOf(caller))],
       [textValue('role'), textValue(role === 'LEADER' ? 'master' : 'replica')],
-      [textValue('modules'), arrayReply([])],
+      [textValue('modules'), modulesReply(caller.server)],
       ...(shardId === undefined ? [] : [[textValue('shard'), textValue(shardId)] as const])
     ]
   }

@@ -1,15 +1,11 @@
-// How the commands of this folder find an index, and what they may tell about it.
+// How the commands of this folder find an index.
 import { nearest } from '../../../../lib/internal/base.ts'
 import type { StoredIndex } from '../../../../lib/internal/indexes.ts'
 import { errorReply } from '../../../base/protocol/reply.ts'
-import { canAccessRange } from '../../auth/access.ts'
 import { refuse } from '../base/arguments.ts'
 import type { Keyspace } from '../base/keyspace.ts'
 
 const shownLengthMax = 64
-
-/** Other users get no numbers and messages that concern the whole index. */
-export const readsAllKeys = ({ caller }: Keyspace): boolean => canAccessRange(caller.access, {})
 
 export function indexNamed({ indexes }: Keyspace, name: string): StoredIndex {
   const index = indexes.named(name)

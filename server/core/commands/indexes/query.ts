@@ -32,11 +32,12 @@ import {
   valueReply
 } from '../../../base/protocol/reply.ts'
 import { heldBytesMin } from '../../../base/protocol/request.ts'
+import { readsAllKeys } from '../../auth/access.ts'
 import { refuse } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
-import { mergedRows, type Part, queryCommand, type Ranked } from '../base/queries.ts'
-import { indexNamed, readsAllKeys } from './access.ts'
+import { mergedRows, type Part, planWithheld, queryCommand, type Ranked } from '../base/queries.ts'
+import { indexNamed } from './access.ts'
 import { type Clauses, clausesUsage, parseClauses, refuseInvalid, usedIndexes } from './arguments.ts'
 
 function fieldIndexNamed(db: Keyspace, name: string): StoredIndex {
@@ -225,9 +226,11 @@ export const count: Command = {
   })
 }
 
-/** The numbers of index keys would tell whether some forbidden entry has a value. */
-const withheld = {
-  reason: 'Only a user who may read all keys can see the reason and the costs.',
+/** The choice of a plan and its costs would tell whether some forbidden entry has a value. */
+const withheld: Omit<Explanation, 'results'> = {
+  indexes: [],
+  sorts: false,
+  reason: planWithheld,
   entriesRead: 0,
   keysVisited: 0
 }
@@ -241,7 +244,7 @@ export const explain: Command = {
     usedIndexes,
     *part(db, clauses) {
       const plan = yield* withPlanned(db, clauses, explainPlanned)
-      return { rows: [], summary: readsAllKeys(db) ? plan : { ...plan, ...withheld } }
+      return { rows: [], summary: readsAllKeys(db.caller.access) ? plan : { ...plan, ...withheld } }
     },
     reply: (parts, clauses) =>
       planReply(

@@ -24,13 +24,14 @@ import {
   textValue,
   valueReply
 } from '../../../base/protocol/reply.ts'
+import { readsAllKeys } from '../../auth/access.ts'
 import type { ArgumentReader } from '../base/argument-reader.ts'
 import { refuse, syntaxError } from '../base/arguments.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { declaringCommand, type Part, queryCommand, type Ranked } from '../base/queries.ts'
-import { indexNamed, readsAllKeys, refuseMissing } from './access.ts'
+import { indexNamed, refuseMissing } from './access.ts'
 import {
   nameIn,
   readerOf,
@@ -128,7 +129,7 @@ function* statusesIn(db: Keyspace, wanted: string | undefined): Steps<Part<Statu
   )
   for (const index of stored) if (isWanted(index.record)) statuses.push(yield* statusOf(index, at, db.collections))
   const rows = statuses.map((status) => ({
-    ...(readsAllKeys(db) ? status : withoutDetails(status)),
+    ...(readsAllKeys(db.caller.access) ? status : withoutDetails(status)),
     rank: status.name
   }))
   return { rows, summary: stored.map(({ record }) => record.name) }
@@ -192,13 +193,9 @@ function* verifyPart(db: Keyspace, name: string): Steps<Part<DuplicateRow, Index
   const at = yield* db.indexes.open()
   const index = yield* fetched(db.collections, () => indexNamed(db, name))
   if (!index.isComplete) refuse(`The index '${name}' is not built. VARVE.INDEX LIST shows its state.`)
-  const { acceptsKey } = db.indexes
-  const { duplicates = [], ...counts } = yield* verifyIndex(index, at, db.collections, acceptsKey)
-  const rows = duplicates.map(({ indexKey, keys }) => ({
-    rank: indexKeyText(indexKey),
-    keys: keys.filter((key) => acceptsKey?.(key) !== false)
-  }))
-  return { rows: rows.filter(({ keys }) => keys.length > 1), summary: counts }
+  const { duplicates = [], ...counts } = yield* verifyIndex(index, at, db.collections, db.indexes.acceptsKey)
+  const rows = duplicates.map(({ indexKey, keys }) => ({ rank: indexKeyText(indexKey), keys }))
+  return { rows, summary: counts }
 }
 
 const duplicateReply = ({ rank, keys }: DuplicateRow): Reply =>

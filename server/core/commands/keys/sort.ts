@@ -24,7 +24,7 @@ import { type Arguments, argument, oneKey, wordOf } from '../../../base/protocol
 import { errorReply, type Reply, valueOrMissing } from '../../../base/protocol/reply.ts'
 import { requestSetting } from '../../../base/protocol/request.ts'
 import { slotOf } from '../../../base/topology/slots.ts'
-import { canAccessRange } from '../../auth/access.ts'
+import { readsAllKeys } from '../../auth/access.ts'
 import { keyBytesMax } from '../../store/store.ts'
 import { ArgumentReader } from '../base/argument-reader.ts'
 import { refuse, syntaxError } from '../base/arguments.ts'
@@ -66,7 +66,7 @@ function optionsOf(db: Keyspace, args: Arguments, mayStore: boolean): Options {
     else if (option === 'BY' || option === 'GET') {
       const pattern = reader.bytes()
       if (option === 'BY' && !pattern.includes(star)) options.keepsOrder = true
-      else if (!canAccessRange(db.caller.access, {}))
+      else if (!readsAllKeys(db.caller.access))
         refuse(`${option} option of SORT denied due to insufficient ACL permissions.`)
       else if (leavesSlot(pattern, argument(args, 0)) && !db.mayLeaveSlot(pattern))
         refuse(

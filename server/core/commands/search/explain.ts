@@ -2,10 +2,10 @@
 // planner decides while it reads, so the query runs.
 import { explain } from '../../../../lib/internal/indexes.ts'
 import { textValue } from '../../../base/protocol/reply.ts'
-import { canAccessRange } from '../../auth/access.ts'
+import { readsAllKeys } from '../../auth/access.ts'
 import type { Command } from '../base/command.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
-import { type Part, queryCommand, type Ranked } from '../base/queries.ts'
+import { type Part, planWithheld, queryCommand, type Ranked } from '../base/queries.ts'
 import { findIndex, noSuchIndex, shortened, usedIndexes } from './common.ts'
 import type { Bound, FieldName, ParsedQuery, QueryNode, TextNode } from './parser.ts'
 import { planOf, type SearchRequest, searchRequestOf } from './search.ts'
@@ -50,10 +50,10 @@ const treeOf = ({ filter, knn }: ParsedQuery): string =>
 function* part(db: Keyspace, request: SearchRequest, isWhole: boolean): Steps<Part<Ranked, string>> {
   const index = (yield* findIndex(db, request.options.index)) ?? noSuchIndex(request.options.index)
   const { query } = yield* planOf(db, index, request, isWhole)
+  // The planner chooses by all documents, so even the number of the user's own that it reads depends on the others.
+  if (!readsAllKeys(db.caller.access)) return { rows: [], summary: '' }
   const { reason, entriesRead } = yield* explain(index.reader, query)
-  // A plan also counts the documents that the user may not read.
-  const plan = canAccessRange(db.caller.access, {}) ? `Plan: ${reason} ` : ''
-  return { rows: [], summary: `${plan}Documents read: ${entriesRead}.\n` }
+  return { rows: [], summary: `Plan: ${reason} Documents read: ${entriesRead}.\n` }
 }
 
 export const ftExplain: Command = {
@@ -67,6 +67,9 @@ export const ftExplain: Command = {
     parse: searchRequestOf,
     usedIndexes,
     part,
-    reply: (parts, { query }) => textValue(`${treeOf(query)}\n${parts.map(({ summary }) => summary).join('')}`)
+    reply(parts, { query }) {
+      const plans = parts.map(({ summary }) => summary).join('')
+      return textValue(`${treeOf(query)}\n${plans || `${planWithheld}\n`}`)
+    }
   })
 }

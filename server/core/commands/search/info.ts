@@ -11,6 +11,7 @@ import {
   textValue,
   valueReply
 } from '../../../base/protocol/reply.ts'
+import { readsAllKeys } from '../../auth/access.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
@@ -29,7 +30,8 @@ function* part(db: Keyspace, name: string): Steps<Part<Ranked, State>> {
   const { stored, compiled, reader, all } = (yield* findIndex(db, name)) ?? unknownIndex()
   const total = yield* totalOf(reader, { all, acceptsKey: db.indexes.acceptsKey })
   const { progress, isComplete } = stored
-  const built = isComplete ? 1 : Math.min(0.99, (progress?.done ?? 0) / (progress?.total || total || 1))
+  const done = readsAllKeys(db.caller.access) ? (progress?.done ?? 0) : 0
+  const built = isComplete ? 1 : Math.min(0.99, done / (progress?.total || total || 1))
   return {
     rows: [],
     summary: { schema: compiled.schema, documents: total, built, hasFailed: progress?.failure !== undefined }

@@ -10,9 +10,9 @@ import {
   type Reply,
   textValue
 } from '../../../base/protocol/reply.ts'
-import { canMonitor } from '../../auth/access.ts'
+import { canMonitor, readsAllKeys } from '../../auth/access.ts'
 import type { LatencySpikes, Spike } from '../../services/latency-spikes.ts'
-import type { SlowEntry } from '../../services/slow-log.ts'
+import { redactedRequest, type SlowEntry } from '../../services/slow-log.ts'
 import type { Tally } from '../../services/statistics/statistics.ts'
 import type { Caller } from '../base/caller.ts'
 import { type Command, notInTransaction } from '../base/command.ts'
@@ -27,13 +27,16 @@ const get: Command = {
   arity: -2,
   usage: '[<count>]',
   summary: 'The newest slow commands, 10 or as many as asked for; -1: all.',
-  serve: ({ server: { slowLog } }, [first]) => {
+  serve: ({ server: { slowLog }, access }, [first]) => {
     const count = first === undefined ? 10n : wholeNumberOf(first)
     if (count === undefined || count < -1n) {
       return errorReply('count should be greater than or equal to -1')
     }
     const countMax = count === -1n ? slowLog.length : Number(count)
-    return arrayReply(slowLog.newest(countMax).map(slowReply))
+    // The arguments have the keys and values of all users.
+    const shown = (entry: SlowEntry): SlowEntry =>
+      readsAllKeys(access) ? entry : { ...entry, words: redactedRequest(entry.command) }
+    return arrayReply(slowLog.newest(countMax).map(shown).map(slowReply))
   }
 }
 

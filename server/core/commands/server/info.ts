@@ -6,7 +6,7 @@ import { totalmem } from 'node:os'
 import type { ArchiveStats } from '../../../../lib/index.ts'
 import { type Arguments, displayNameOf } from '../../../base/protocol/description.ts'
 import { redisVersion } from '../../../base/protocol/redis-version.ts'
-import { canAccessRange } from '../../auth/access.ts'
+import { readsAllKeys } from '../../auth/access.ts'
 import { hasRole } from '../../auth/command-rules.ts'
 import type { Tally } from '../../services/statistics/statistics.ts'
 import type { Caller, ServerView } from '../base/caller.ts'
@@ -14,6 +14,7 @@ import type { Command } from '../base/command.ts'
 import { backupFields } from './backup.ts'
 import { clusterFields, replication, shardFields } from './info-cluster.ts'
 import { type Fields, type Section, textOfSections } from './info-text.ts'
+import { moduleFields } from './modules.ts'
 
 function statistics({ statistics: { counts, samples, expiring }, broker, trackingTable }: ServerView): Fields {
   expiring.countDue()
@@ -303,7 +304,7 @@ const sections: readonly Section[] = [
   { title: 'Stats', fields: statistics },
   { title: 'Replication', fields: replication },
   { title: 'CPU', fields: cpu },
-  { title: 'Modules', fields: () => [] },
+  { title: 'Modules', fields: moduleFields },
   { title: 'Commandstats', fields: commandStatistics, isExtra: true },
   { title: 'Errorstats', fields: errorStatistics },
   { title: 'Latencystats', fields: latencyStatistics, isExtra: true },
@@ -331,15 +332,15 @@ export const info: Command = {
   inScript: ({ caller }, args) => textOfSections(sectionsFor(args, caller), caller)
 }
 
-/** The counts of keys are shown only to users that may read all keys. */
-export const seesAllKeys = ({ access }: Caller): boolean => canAccessRange(access, {}) && hasRole(access, 'read')
+/** INFO and MEMORY STATS need no role, but their counts of keys do. */
+export const mayCountKeys = ({ access }: Caller): boolean => readsAllKeys(access) && hasRole(access, 'read')
 
 function sectionsFor(args: Arguments, caller: Caller): Section[] {
   const isShard = caller.server.cluster?.shards?.map !== undefined
   const wanted = sections
     .filter(({ fields }) => isShard || fields !== shardFields)
     .filter(wantedBy(new Set(args.map((word) => word.toString('latin1', 0, 32).toLowerCase()))))
-  if (seesAllKeys(caller)) return wanted
+  if (mayCountKeys(caller)) return wanted
   return wanted.map((section) => (section.fields === keyspace ? { ...section, fields: () => [] } : section))
 }
 

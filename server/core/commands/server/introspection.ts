@@ -29,6 +29,7 @@ import type { ServerView } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
 import { container } from '../base/container.ts'
 import { docsOf, infoOf, setOf } from './command-reply.ts'
+import { modules } from './modules.ts'
 
 const common = { flags: [], group: 'server' } as const
 
@@ -92,8 +93,10 @@ function filterOf(args: Arguments): ((command: CommandDescription) => boolean) |
   if (args.length !== 3 || wordOf(argument(args, 0)) !== 'FILTERBY') return syntaxError
   const value = argument(args, 2)
   switch (wordOf(argument(args, 1))) {
-    case 'MODULE':
-      return () => false
+    case 'MODULE': {
+      const module = modules.find(({ name }) => name.toUpperCase() === wordOf(value))
+      return ({ group }) => group === module?.group
+    }
     case 'ACLCAT': {
       const category = value.toString('latin1', 0, 64).toLowerCase()
       return (command) => categoriesOf(command).some((each) => each === category)

@@ -4,7 +4,7 @@
 import { integerReply, mapReply, type Reply } from '../../../base/protocol/reply.ts'
 import type { Caller } from '../base/caller.ts'
 import type { Command } from '../base/command.ts'
-import { memory, seesAllKeys } from './info.ts'
+import { mayCountKeys, memory } from './info.ts'
 
 const common = { arity: 2, flags: [], group: 'server' } as const
 const text = (text: string): Reply => ({ kind: 'text', text })
@@ -25,7 +25,7 @@ const infoFields = {
 async function statsOf(caller: Caller): Promise<Reply> {
   const { server } = caller
   const counts: Record<string, Reply> = {}
-  if (seesAllKeys(caller)) {
+  if (mayCountKeys(caller)) {
     await server.activity.summarize()
     counts['keys.count'] = integerReply(server.activity.summaries.reduce((sum, { keys }) => sum + keys, 0))
   }

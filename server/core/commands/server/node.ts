@@ -1,4 +1,4 @@
-// ROLE, TIME, MODULE, DEBUG, LOLWUT and SHUTDOWN: the commands about this node, as in Redis, and answers for features
+// ROLE, TIME, DEBUG, LOLWUT and SHUTDOWN: the commands about this node, as in Redis, and answers for features
 // that varve does not have.
 
 import { wordOf } from '../../../base/protocol/description.ts'
@@ -14,7 +14,6 @@ import { lastLeaderOf, leaderOf, leads } from '../../../base/topology/view.ts'
 import { syntaxError } from '../base/arguments.ts'
 import type { Caller, ServedCluster } from '../base/caller.ts'
 import { alsoInScripts, type Command, refusedCommand } from '../base/command.ts'
-import { container } from '../base/container.ts'
 import { unknownOption } from '../base/refused-options.ts'
 import { isOnline, offsetOf, replicasOf } from '../cluster/replicas.ts'
 
@@ -64,19 +63,6 @@ export const time: Command = {
     return arrayReply([textValue(String(seconds)), textValue(String(micros))])
   })
 }
-
-const moduleList: Command = {
-  name: 'MODULE LIST',
-  arity: 2,
-  flags: ['admin'],
-  group: 'server',
-  summary: 'No modules.',
-  serve: () => emptyArray
-}
-
-export const moduleCommand = container({ name: 'MODULE', group: 'server', summary: 'There are no modules.' }, [
-  moduleList
-])
 
 export const debug = refusedCommand('DEBUG', -2)
 

@@ -13,7 +13,7 @@ import { chunkBytesMax, RdbFileWriter } from '../../../base/rdb/write-file.ts'
 import { Encoding, writtenVersions } from '../../../base/rdb/write-value.ts'
 import { slotsIn } from '../../../base/topology/shards/map.ts'
 import { slotsText } from '../../../base/topology/shards/slot-set.ts'
-import { canAccessRange } from '../../auth/access.ts'
+import { readsAllKeys } from '../../auth/access.ts'
 import { storedLibraries } from '../../lua/function-store.ts'
 import { PinnedDatabase } from '../../store/reading.ts'
 import type { SnapshotStore } from '../../store/snapshot-collections.ts'
@@ -157,7 +157,7 @@ const sync: Command = {
   serve: async (caller, args, _, output) => {
     const options = announced.get(caller)
     if (!options?.isFileOnly || args.length > 0 || output === undefined) return errorReply(refusalText('SYNC'))
-    if (!canAccessRange(caller.access, {})) return errorReply('SYNC needs a grant to read all keys', 'NOPERM')
+    if (!readsAllKeys(caller.access)) return errorReply('SYNC needs a grant to read all keys', 'NOPERM')
     const pinned = new PinnedDatabase(caller.reads, 0, 'owned')
     try {
       const ownership = await pinned.ownership()

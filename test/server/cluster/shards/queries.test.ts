@@ -173,3 +173,18 @@ test('a shard without cluster version 5 prevents declarations, and gets no slots
   expect(await a('VARVE.COUNT', 'WHERE', 'n', '>', 9)).toBe(10)
   version.mockRestore()
 })
+
+test('the status of shards has counts of keys only for a user who may read all keys', async () => {
+  const { a } = await filled()
+  const counts = async () =>
+    JSON.parse(String(await a('VARVE.SHARDS STATUS'))).shards.map(({ keys }: { keys?: number }) => typeof keys)
+  expect(await counts()).toEqual(['number', 'number'])
+  for (const line of [
+    'ACL SETUSER root on >root ~* &* +@all',
+    'AUTH root root',
+    'ACL SETUSER ann on >ann ~k1* +@read',
+    'AUTH ann ann'
+  ])
+    expect(await a(line)).toBe('OK')
+  expect(await counts()).toEqual(['undefined', 'undefined'])
+})

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { Server } from '../../../../server/start/server.ts'
 import { hasCommand, skipUnless } from '../../../support/skip.ts'
-import { peerAt } from '../../support/ask.ts'
+import { connectTo, peerAt } from '../../support/ask.ts'
 import { RawClient, requestOf } from '../../support/raw-client.ts'
 import { type RedisServer, startRedis } from '../../support/redis-server.ts'
 import { atEnd, clientOf, databaseStore, FakeClock, served } from '../../support/served.ts'
@@ -59,7 +59,6 @@ config get SLOWLOG-MAX-*
 config foo
 config rewrite x
 config resetstat
-module list
 module
 acl whoami
 acl
@@ -237,6 +236,26 @@ describe('information about the server', () => {
     expect(text).not.toContain('s3cret')
     expect(text).toContain('$4\r\nauth\r\n$10\r\n(redacted)\r\n')
     expect(text).toContain(`${'v'.repeat(128)}... (72 more bytes)\r\n`)
+  })
+
+  test('the slow log has the words as they were sent, and of a secret request those of its command', async () => {
+    const ask = await connectTo((await served()).address)
+    for (const line of ['CONFIG SET slowlog-log-slower-than 0', 'Config GET port', 'CONFIG SET timeout 0'])
+      await ask(line)
+    expect(await ask('SLOWLOG GET 2')).toMatch(
+      /\*3 \$6 config \$3 set \$10 \(redacted\) .* \*3 \$6 Config \$3 GET \$4 port /
+    )
+  })
+
+  test('MODULE LIST, HELLO, INFO and COMMAND LIST name the same modules', async () => {
+    const ask = await connectTo((await served()).address)
+    const modules = await ask('MODULE LIST')
+    const rest = '$3 ver :20600 $4 path $0  $4 args *0'
+    expect(modules).toBe(`*2 *8 $4 name $6 search ${rest} *8 $4 name $6 ReJSON ${rest}`)
+    expect(await ask('HELLO')).toContain(`modules ${modules}`)
+    expect(await ask('INFO modules')).toMatch(/module:name=search,ver=20600,.* module:name=ReJSON,ver=20600,/)
+    expect(await ask('COMMAND LIST FILTERBY MODULE search')).toMatch(/^\*\d+( \$\d+ ft\.\w+)+$/)
+    expect(await ask('COMMAND LIST FILTERBY MODULE rejson')).toMatch(/^\*\d+( \$\d+ json\.\w+)+$/)
   })
 
   test.each(['GETKEYS', 'GETKEYSANDFLAGS'])('the slow log hides the request in COMMAND %s', async (name) => {

@@ -113,8 +113,8 @@ test('statistics and the slow log include the requests of bursts', async () => {
   const [info, slow] = await peer.ask([requestOf('INFO', 'commandstats'), requestOf('SLOWLOG', 'GET', '3')])
   expect(info).toMatch(/cmdstat_set:calls=2,/)
   expect(info).toMatch(/cmdstat_get:calls=1,/)
-  expect(slow).toContain('$3\r\nget\r\n$1\r\na\r\n')
-  expect(slow).toContain('$3\r\nset\r\n$1\r\nb\r\n$1\r\n2\r\n')
+  expect(slow).toContain('$3\r\nGET\r\n$1\r\na\r\n')
+  expect(slow).toContain('$3\r\nSET\r\n$1\r\nb\r\n$1\r\n2\r\n')
 })
 
 test('each request of a refused burst gets its own reply', async () => {

@@ -133,7 +133,9 @@ test('a user finds and counts only readable keys, and changes only the indexes o
     expect(await send(line)).toMatch(/^-NOPERM/)
   expect(await search('@t:{x}', 'LIMIT 0 1')).toEqual([1, 'b', ['t', 'x']])
   expect(await send('FT.INFO i')).toHaveProperty('9', 1)
-  expect(await send('FT.EXPLAIN i @t:{x}')).toContain('read: 1.')
+  expect(await send('FT.EXPLAIN i @t:{x}')).toBe(
+    'TAG:@t {x}\nOnly a user who may read all keys can see the plan and its costs.\n'
+  )
   expect([await send('FT.CREATE j PREFIX 1 b SCHEMA t TAG'), await send('FT.DROPINDEX j DD')]).toEqual(['OK', 'OK'])
   expect(await search('*')).toEqual([0])
 })

@@ -63,7 +63,9 @@ test('a server: filters, own writes, permissions, and an index that is being bui
   expect(await call('ACL', 'SETUSER', 'u', 'on', '>secret-of-u', '~k7*', '+@all')).toBe('OK')
   expect(await call('AUTH', 'u', 'secret-of-u')).toBe('OK')
   expect(await call(...knn(100))).toEqual([3, 'k79', 'k78', 'k77'])
-  expect(await call('FT.EXPLAIN', 'i', '@t:{3*}')).toBe('TAG:@t {3*}\nDocuments read: 1.\n')
+  expect(await call('FT.EXPLAIN', 'i', '@t:{3*}')).toBe(
+    'TAG:@t {3*}\nOnly a user who may read all keys can see the plan and its costs.\n'
+  )
 })
 
 test('a cluster: followers, own writes, and expiry', async () => {
