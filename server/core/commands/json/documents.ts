@@ -95,11 +95,14 @@ export function* readDocument({ db, key, meter }: Call): Steps<JsonDocument | un
 export function* holdsDocument(db: Keyspace, key: Buffer): Steps<boolean> {
   const entry = yield* fetched(db.collections, () => db.getAny(key))
   if (entry === undefined || isCollection(entry)) return false
-  // The first bytes rule out most strings, so that a long bitmap is not read.
+  // The first and last bytes rule out most strings, so that a long bitmap is not read.
   const bitmap = bitmapOf(db, key, entry)
-  const head = Buffer.alloc(Math.min(bitmap.length, 16))
+  const length = Math.min(bitmap.length, 16)
+  const [head, tail] = [Buffer.alloc(length), Buffer.alloc(length)]
   yield* bitmap.copyInto(head, 0)
   if (!/^\s*([[{]|$)/.test(head.toString('latin1'))) return false
+  yield* bitmap.copyInto(tail, bitmap.length - length)
+  if (!/(^|[\]}])\s*$/.test(tail.toString('latin1'))) return false
   const { value } = yield* fetched(db.collections, () => db.whole(key, entry))
   try {
     const type = (yield* parseDocument(value, new Meter(db.collections))).typeOf(rootNode)

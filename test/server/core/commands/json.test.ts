@@ -1,6 +1,6 @@
 // The JSON commands: their replies, a model of their changes, and how they work with other features.
 import { query } from 'json-p3'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { open } from '../../../../lib/index.ts'
 import { generatorOf, type Json } from '../../../lib/json/support/values.ts'
 import { campaign } from '../../../support/campaign.ts'
@@ -275,4 +275,12 @@ test('SCAN with TYPE ReJSON-RL lists the values that are read as an object or an
     SCAN 0 MATCH o* TYPE rejson-rl → +QUEUED
     EXEC → *2 +OK *2 0 *2 object other`
   )
+})
+
+test('SCAN with TYPE ReJSON-RL does not join the pages of a bitmap that only begins like a document', async () => {
+  const ask = await start()
+  for (const line of ['SET bits [', 'SETBIT bits 100000000 1']) await ask(line)
+  using alloc = vi.spyOn(Buffer, 'alloc')
+  expect(withoutLengths(await ask('SCAN 0 TYPE ReJSON-RL'))).toBe('*2 0 *0')
+  expect(alloc.mock.calls.filter(([size]) => size > 10_000_000)).toEqual([])
 })
