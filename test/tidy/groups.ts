@@ -289,7 +289,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     ...cli('terminal local')
   ],
   'server/cli/export': forTransfers,
-  'server/cli/import': [...forTransfers, ...cli('export')],
+  'server/cli/import': [...forTransfers, ...internal('json'), ...cli('export')],
   'server/cli': [
     'lib',
     ...internal('base collections client indexes member tools'),

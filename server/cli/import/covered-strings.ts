@@ -1,5 +1,7 @@
 // CoveredStrings: reports the imported strings that an index ON JSON of the target covers. In Redis it would cover only
 // the documents of JSON.SET. The indexes of a database are asked for at its first string that may be JSON.
+import { atOnce } from '../../../lib/internal/base.ts'
+import { JsonError, Meter, parseDocument, rootNode } from '../../../lib/internal/json.ts'
 import { type FileEntry, shown } from './entry.ts'
 import { type Item, isCommand, isEntry } from './read.ts'
 import { isSelect } from './read-redis.ts'
@@ -45,9 +47,14 @@ const mayBeDocument = (value: Text): boolean =>
 
 function isDocument(value: Text): boolean {
   try {
-    return JSON.parse(String(value)) instanceof Object
-  } catch {
-    return false
+    const type = atOnce(parseDocument(typeof value === 'string' ? Buffer.from(value) : value, new Meter())).typeOf(
+      rootNode
+    )
+    return type === 'object' || type === 'array'
+  } catch (error) {
+    if (!(error instanceof JsonError)) throw error
+    // An index also covers a document that exceeds a limit.
+    return !error.isSyntax
   }
 }
 

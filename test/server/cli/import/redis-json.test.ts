@@ -1,11 +1,13 @@
 // The documents of RedisJSON in RESTORE and in each kind of import.
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { atOnce } from '../../../../lib/base/source.ts'
 import { open } from '../../../../lib/index.ts'
 import { checksumOf } from '../../../../server/base/rdb/checksum.ts'
+import { CoveredStrings } from '../../../../server/cli/import/covered-strings.ts'
 import { differenceOf } from '../../../../server/cli/import/redis/follow/compare.ts'
 import { requestsOfCommand } from '../../../../server/cli/import/redis/follow/requests.ts'
+import { Report } from '../../../../server/cli/import/report.ts'
 import { decodeDump } from '../../../../server/core/commands/keys/dump-format.ts'
 import { serve } from '../../../../server/start/index.ts'
 import { campaign, seedOf } from '../../../support/campaign.ts'
@@ -98,6 +100,18 @@ test.each([
   for (const line of ['i ON JSON PREFIX 1 d SCHEMA $.n TAG', 'h SCHEMA n TAG']) await ask(`FT.CREATE ${line}`)
   const { stderr } = await run(['import', join(directoryOf(files), name), '--port', String(server.port)])
   expect([covered.exec(stderr)?.slice(1), stderr.includes('"h"')]).toEqual([expected, false])
+})
+
+test('an import does not build the objects of such a string, which could fill the heap', async () => {
+  const declaration = JSON.stringify({ schema: { on: 'json', prefixes: [''] } })
+  const report = new Report()
+  const strings = new CoveredStrings(async () => [{ name: 'i', declaration }], report, true)
+  const value = `[${'{},'.repeat(1_000)}{}]`
+  using parse = vi.spyOn(JSON, 'parse')
+  for (const one of [value, `${value},`, ' 1'])
+    await strings.note({ line: 1, key: 'k', value: one, expiresAt: undefined })
+  expect(parse).not.toHaveBeenCalledWith(value)
+  expect(report.json).toMatchObject({ kept: [{ count: 1 }] })
 })
 
 test('an import into a directory reports them too', async () => {
