@@ -79,6 +79,15 @@ export interface Neighbours {
   readonly rest: Range | undefined
 }
 
+/** Gets a value as a part of a buffer, which is valid only during the call. It must not read a source. */
+export type ValueVisitor = (bytes: DataView, start: number, end: number) => void
+
+export interface Visited {
+  readonly count: number
+  /** The range after the visited entries; undefined at its end. */
+  readonly rest: Range | undefined
+}
+
 export interface Source {
   /** The time by which entries have expired, in milliseconds since 1970. */
   readonly nowMs: number
@@ -98,6 +107,11 @@ export interface Source {
   countUpTo?(space: number, range: Range, keysMax: number): number | undefined
   /** `count` at once, from what earlier counts have found. Undefined if the range is new to them, or has changed. */
   recallCount?(space: number, range: Range): number | undefined
+  /**
+   * Visits the first values of a range, much faster than a page returns them. Undefined if only a page can read the
+   * first one, as when it needs the disk. REQUIRES: the space has no heads. @internal
+   */
+  visitValues?(space: number, range: Range, visit: ValueVisitor): Visited | undefined
   /**
    * Compares the first few megabytes of a range on a thread. Undefined if the source cannot do that, as without a
    * snapshot, or if the range is empty. The caller then reads a page, and may ask again for the rest. @internal

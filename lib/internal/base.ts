@@ -46,7 +46,9 @@ export {
   putFlags,
   type Range,
   type Source,
-  type Steps
+  type Steps,
+  type ValueVisitor,
+  type Visited
 } from '../base/source.ts'
 export type { Spans } from '../base/spans.ts'
 export { isUrl, urlFault } from '../base/urls.ts'

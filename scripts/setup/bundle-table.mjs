@@ -72,7 +72,7 @@ const rules = [
   ['declarations', /^lib\/indexes\/model\/(declaration|vector)$/],
   ['indexes', /^lib\/indexes\//],
   ['sources', /^lib\/(changes\/key-counts|database\/(served-indexes|shared-handle))$/],
-  ['sources', /^lib\/engine\/(write\/workspace\/stored-source|read\/(bitmap-scan|counted-ranges|neighbours))$/],
+  ['sources', /^lib\/engine\/(write\/workspace\/stored-source|read\/(bitmap-scan|counted-ranges|neighbours|visit))$/],
   ['feeds', /^lib\/(changes\/|engine\/log\/entry$)/],
   ['archive', /^lib\/(backup\/archive\/|components\/archiving$|options\/archive$)/],
   ['s3', /^lib\/backup\/buckets\/aws\//],

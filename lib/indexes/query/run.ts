@@ -6,6 +6,7 @@ import type { Steps } from '../../base/source.ts'
 import { everything, prefixed } from '../model/spans.ts'
 import { isKeyedByTerm } from '../model/stored-index.ts'
 import type { Explanation } from '../model/types.ts'
+import { countByHashJoin } from './hash-count.ts'
 import { runNearest } from './nearest.ts'
 import { type Choice, explanationOf, Search, type Sink, spansOf } from './planner.ts'
 import {
@@ -14,6 +15,7 @@ import {
   isIndexed,
   type Match,
   type PlannedQuery,
+  type Predicate,
   type QueryResult,
   severalTermOf
 } from './query.ts'
@@ -33,7 +35,7 @@ export function* runQuery(reader: QueryReader, query: PlannedQuery): Steps<Query
   if (reader.hasOwnWrites) yield* search.addOwn(reader.ownKeys())
   yield* search.sink.finish()
   if (query.wantsTotal === true)
-    total ??= search.isExhausted ? search.found : yield* (countsFirst ? totalByDocuments : totalOf)(reader, query)
+    total ??= search.isExhausted ? search.found : yield* (countsFirst ? totalByCandidates : totalOf)(reader, query)
   return new SearchResult(search, choice, total)
 }
 
@@ -71,7 +73,7 @@ const discarding = (): Sink => ({ add: noop })
 export function* totalOf(reader: QueryReader, query: PlannedQuery): Steps<number> {
   if (query.nearest !== undefined)
     return (yield* runNearest(reader, { ...query, limit: 0, wantsTotal: true }, query.nearest)).total as number
-  return (yield* totalByEntries(reader, query)) ?? (yield* totalByDocuments(reader, query))
+  return (yield* totalByEntries(reader, query)) ?? (yield* totalByCandidates(reader, query))
 }
 
 const dependsOnOrder = ({ order, after, eachTerm }: PlannedQuery): boolean =>
@@ -82,22 +84,35 @@ function selectAll(reader: QueryReader, query: PlannedQuery): Selection {
   return new Selection(reader, { ...query, order, offset: 0, limit: undefined })
 }
 
-function* totalByDocuments(reader: QueryReader, query: PlannedQuery): Steps<number> {
-  const search = new Search(selectAll(reader, query), discarding)
+/** Returns the conjuncts of a query, of which one is indexed; undefined if index entries cannot prove its matches. */
+function* provableConjunctsOf(selection: Selection, query: PlannedQuery): Steps<readonly Predicate[] | undefined> {
+  if (dependsOnOrder(query) || query.filter !== undefined) return undefined
+  const { conjuncts, reader } = selection
+  const required = conjuncts.some(isIndexed) ? conjuncts : query.all && [...conjuncts, query.all]
+  if (required === undefined) return undefined
+  for (const index of new Set(conditionsIn(required).map(({ index }) => index)))
+    if (!index.isComplete || !(yield* reader.isExact(index))) return undefined
+  return required
+}
+
+/** Counts the matches among the keys of the smallest range, by a hash join or else by testing their documents. */
+function* totalByCandidates(reader: QueryReader, query: PlannedQuery): Steps<number> {
+  const selection = selectAll(reader, query)
+  const required = yield* provableConjunctsOf(selection, query)
+  const joined = required && (yield* countByHashJoin(selection, required))
+  if (joined !== undefined) return joined
+  const search = new Search(selection, discarding)
   yield* search.run()
   yield* search.addOwn(reader.ownKeys())
   return search.found
 }
 
-/** Counts the matches by index entries. Returns undefined if the documents have to be tested. */
+/** Counts the matches by counting or merging index entries. Returns undefined if that cannot give their number. */
 function* totalByEntries(reader: QueryReader, query: PlannedQuery): Steps<number | undefined> {
-  if (dependsOnOrder(query) || query.filter !== undefined) return undefined
   const selection = selectAll(reader, query)
   const { conjuncts } = selection
-  const required = conjuncts.some(isIndexed) ? conjuncts : query.all && [...conjuncts, query.all]
+  const required = yield* provableConjunctsOf(selection, query)
   if (required === undefined) return undefined
-  for (const index of new Set(conditionsIn(required).map(({ index }) => index)))
-    if (!index.isComplete || !(yield* reader.isExact(index))) return undefined
   const first = required[0]
   if (query.acceptsKey === undefined && first !== undefined) {
     if (required.length === 1 && first instanceof Condition) {

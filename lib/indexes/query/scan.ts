@@ -3,8 +3,8 @@
 // - `Scan` returns the candidates in ranges of an index or of the keys, in the order in which they are stored.
 // - `Merge` returns the keys that meet a tree of equalities, in their order. The index entries of one term are sorted by
 //   key, so it holds one page for each term, and skips to the first key that could still match.
-// - `expand` turns a range, such as a prefix, into the equalities that a merge needs. A range itself cannot be merged or
-//   counted without reading documents, because one document may have several of its terms.
+// - `expand` turns a range, such as a prefix, into the equalities that a merge needs. A range itself cannot be merged,
+//   because its entries are not in the order of the keys.
 
 import type { Steps } from '../../base/source.ts'
 import { behind, intersection, isEmpty, prefixed, type Span } from '../model/spans.ts'

@@ -21,7 +21,9 @@ import {
   type PageRange,
   type Pair,
   type Range,
-  type Source
+  type Source,
+  type ValueVisitor,
+  type Visited
 } from '../../../base/source.ts'
 import { keyEncodingOf, valueEncodingOf } from '../../../bytes/encodings.ts'
 import { isPaged } from '../../../collections/structures/head.ts'
@@ -35,6 +37,7 @@ import { PageReader } from '../../read/page-reader.ts'
 import { diskNeeded, type Tier, tiers } from '../../read/reader.ts'
 import type { Slabs } from '../../read/slabs.ts'
 import type { Snapshot } from '../../read/snapshot.ts'
+import { visitValues } from '../../read/visit.ts'
 import type { FileGc } from '../../tree/file-gc.ts'
 import type { LsmTree } from '../../tree/lsm-tree.ts'
 import type { Applier } from '../applier.ts'
@@ -241,6 +244,14 @@ export class StoredSource implements Source {
       keys += counted
     }
     return keys
+  }
+
+  visitValues(space: number, range: Range, visit: ValueVisitor): Visited | undefined {
+    const id = this.#idOf(space)
+    if (id === undefined || isEmpty(range)) return { count: 0, rest: undefined }
+    const engine = this.#options.snapshot?.engine ?? this.#context.engine
+    const context = { engine, space: id, sequence: this.#sequence, nowMs: this.nowMs, tier: this.#tier }
+    return visitValues(context, range, visit)
   }
 
   /** @see KeyCounts.countBriefly */

@@ -22,7 +22,9 @@ import {
   type Pair,
   putFlags,
   type Range,
-  type Source
+  type Source,
+  type ValueVisitor,
+  type Visited
 } from '../../../base/source.ts'
 import { isPaged } from '../../../collections/structures/head.ts'
 import { compareKeys } from './key-index.ts'
@@ -246,6 +248,10 @@ export class Workspace implements Source {
 
   recallCount(space: number, range: Range): number | undefined {
     return this.writes.length === 0 ? this.#source.recallCount?.(this.#inSource(space), range) : undefined
+  }
+
+  visitValues(space: number, range: Range, visit: ValueVisitor): Visited | undefined {
+    return this.writes.length === 0 ? this.#source.visitValues?.(this.#inSource(space), range, visit) : undefined
   }
 
   /** The source, which lacks the writes, and the number that a space has there. */

@@ -12,7 +12,9 @@ import type {
   PageLimits,
   PageRange,
   Range,
-  Source
+  Source,
+  ValueVisitor,
+  Visited
 } from '../../../../lib/internal/base.ts'
 import { hasFieldExpiry, shiftedHead, trailerOf } from '../../../../lib/internal/collections.ts'
 import type { Ownership } from '../../../base/topology/shards/ownership.ts'
@@ -109,6 +111,11 @@ export class TimedSource implements Snapshot {
   recallCount(space: number, range: Range): number | undefined {
     if (this.#due.mayBeDue()) this.#due.onDue()
     return this.#source.recallCount?.(space, range)
+  }
+
+  visitValues(space: number, range: Range, visit: ValueVisitor): Visited | undefined {
+    if (this.#due.mayBeDue()) this.#due.onDue()
+    return this.#source.visitValues?.(space, range, visit)
   }
 
   nearest(space: number, range: Range, around: Neighbourhood): Promise<Neighbours> | undefined {

@@ -22,11 +22,12 @@ async function filled() {
 }
 
 test.each([
-  'FT.SEARCH docs * SORTBY tag',
-  'FT.SEARCH docs @tag:{ta*}',
-  'VARVE.QUERY ORDERBY n LIMIT 5000',
-  'VARVE.COUNT WHERE n >= 0'
-])('%s ends when its client has gone', async (line) => {
+  ['FT.SEARCH docs * SORTBY tag', 'documents'],
+  ['FT.SEARCH docs @tag:{*a*}', 'documents'],
+  ['FT.SEARCH docs @tag:{ta*}', 'entries'],
+  ['VARVE.QUERY ORDERBY n LIMIT 5000', 'documents'],
+  ['VARVE.COUNT WHERE n >= 0', 'entries']
+])('%s ends when its client has gone, while it reads %s', async (line, read) => {
   const { store, port } = await filled()
   using serve = vi.spyOn(ClientConnection.prototype, 'serve')
   const isGone = () => (serve.mock.contexts[0] as ClientConnection).isGone
@@ -35,29 +36,35 @@ test.each([
     client.socket.resetAndDestroy()
     while (!isGone()) await setImmediate()
   }
-  // The client leaves while the query waits for its hundredth document.
+  // The client leaves while the query waits for its hundredth document, or its first part of the index entries.
   const snapshot = store.reads.snapshot()
   const [get, close] = [snapshot.get.bind(snapshot), snapshot.close.bind(snapshot)]
+  const last = read === 'documents' ? 100 : 1
   let reads = 0
   snapshot.get = (space, ...rest) => {
-    if (space === 0 && ++reads === 100) throw new CacheMiss(leave)
+    if (read === 'documents' && space === 0 && ++reads === last) throw new CacheMiss(leave)
     return get(space, ...rest)
+  }
+  snapshot.visitValues = () => {
+    if (read === 'entries' && ++reads === last) throw new CacheMiss(leave)
+    return undefined
   }
   const closed = new Promise((resolve) => (snapshot.close = () => resolve(close())))
   vi.spyOn(store.reads, 'snapshot').mockReturnValueOnce(snapshot)
   await Promise.all([client.ask([line.split(' ')]), closed])
-  expect([isGone(), reads]).toEqual([true, 100])
+  expect([isGone(), reads]).toEqual([true, last])
 })
 
 test.each([
-  [0, documents],
+  [0, [documents]],
   [400, { message: expect.stringContaining('The query was stopped') }]
 ])('after the end of the input, only a query is stopped, after a second; a slice takes %d ms', async (ms, reply) => {
   const { port } = await filled()
   let nowMs = performance.now()
   using _clock = vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += ms))
   const client = new DecodingClient({ port })
-  const replies = client.ask(['VARVE.COUNT WHERE n >= 0', 'DBSIZE', 'KEYS *:1999'].map((line) => line.split(' ')))
+  const lines = ['FT.SEARCH docs @tag:{*a*} LIMIT 0 0', 'DBSIZE', 'KEYS *:1999']
+  const replies = client.ask(lines.map((line) => line.split(' ')))
   client.socket.end()
   expect(await replies).toMatchObject([reply, documents, { length: 1 }])
 })
