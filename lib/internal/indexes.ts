@@ -21,6 +21,7 @@ export {
 export { termOf } from '../indexes/model/spans.ts'
 export type { StoredIndex } from '../indexes/model/stored-index.ts'
 export { dimensionsMax, queryVectorOf } from '../indexes/model/vector.ts'
+export { type BadVectors, badVectorsOf } from '../indexes/query/bad-vectors.ts'
 export { distance } from '../indexes/query/nearest.ts'
 export { type AnyQuery, cursorAfter, plannedOf } from '../indexes/query/options.ts'
 export {

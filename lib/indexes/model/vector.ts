@@ -47,6 +47,17 @@ export function vectorOfBytes(bytes: Uint8Array, { dimensions }: VectorOptions):
   return bytes
 }
 
+/** Says what is wrong with the bytes or the JSON value of a field. REQUIRES: it is not a vector of this index. */
+export function problemOfVector(value: unknown, { dimensions }: VectorOptions): string {
+  if (types.isUint8Array(value)) {
+    const needed = dimensions * componentBytes
+    if (value.length !== needed)
+      return `has ${value.length} bytes, but needs ${needed}: a 32-bit float for each of its ${dimensions} dimensions`
+  } else if (!isList(value)) return 'is not an array of numbers'
+  else if (value.length !== dimensions) return `has ${value.length} dimensions, but needs ${dimensions}`
+  return 'has a component that is not a finite 32-bit float'
+}
+
 /** Checks and copies the vector of a query, which is given as numbers or in the stored form. */
 export function queryVectorOf(given: unknown, { dimensions }: Pick<VectorOptions, 'dimensions'>): Float32Array {
   const isBytes = types.isUint8Array(given)

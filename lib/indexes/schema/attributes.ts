@@ -9,7 +9,7 @@ import type { Attribute, Coverage } from '../model/attribute.ts'
 import type { Document } from '../model/document.ts'
 import { checkTermCount, checkTextLength, DocumentTooLarge } from '../model/heap-bound.ts'
 import { behind, type Span, termOf } from '../model/spans.ts'
-import { vectorOfBytes, vectorOfJson } from '../model/vector.ts'
+import { problemOfVector, vectorOfBytes, vectorOfJson } from '../model/vector.ts'
 import { caseFolded } from './case-folding.ts'
 import type { Schema, SchemaField, VectorField } from './schema.ts'
 import { decimalOf, pointsIn, stringsIn, tagsIn } from './values.ts'
@@ -140,6 +140,14 @@ export class CompiledField {
     return stringsIn(this.valuesOf(document)).map((text) =>
       text === '' && indexesEmpty ? [''] : wordsIn(text).filter((word) => !this.#stopWords.has(word))
     )
+  }
+
+  /** Says why the value of a VECTOR field is not indexed; undefined if it is, or if it is missing or null. */
+  vectorProblemOf(document: Document): string | undefined {
+    const { name, identifier } = this.declared
+    const value = this.path ? this.path.select(document.json(), document.bytes)[0] : document.field(identifier)?.value
+    if (value === undefined || value === null || this.attribute.vectorOf?.(document) !== undefined) return undefined
+    return `The vector of the field '${name}' ${problemOfVector(value, this.declared as VectorField)}.`
   }
 
   #keysOf(document: Document): readonly (string | number)[] {

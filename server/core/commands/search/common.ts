@@ -58,6 +58,21 @@ export function unsupported(what: string, reason: string): never {
 
 export const noRanking = 'varve does not rank results. Use SORTBY'
 
+/**
+ * The languages that are written without spaces between words. The dictionaries of `Intl.Segmenter` differ between
+ * versions of Node.js, so with them a member could not find or remove the terms that another has stored.
+ */
+const unspacedLanguages: readonly string[] = ['CHINESE', 'JAPANESE', 'THAI', 'LAO', 'KHMER', 'BURMESE', 'TIBETAN']
+
+/** Refuses a LANGUAGE, in upper case, whose words varve would not find. Any other would only choose the stemming. */
+export function checkLanguage(language: string): void {
+  if (!unspacedLanguages.includes(language)) return
+  unsupported(
+    `LANGUAGE ${language.toLowerCase()}`,
+    'varve splits text only at spaces and punctuation. Leave it out, and store the text with spaces between its words or search for *word*'
+  )
+}
+
 /** A name that the client has sent, for a message. */
 export const shortened = (text: string): string => (text.length > 128 ? `${text.slice(0, 128)}…` : text)
 

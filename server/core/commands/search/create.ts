@@ -26,6 +26,7 @@ import { refusalOfOption } from '../base/refused-options.ts'
 import { deleteKey } from '../keys/delete.ts'
 import {
   badArguments,
+  checkLanguage,
   fail,
   findIndex,
   nameOf,
@@ -43,9 +44,9 @@ import {
   usedIndexes
 } from './common.ts'
 
-/** These concern ranking, stemming or the memory of Redis. */
+/** These concern ranking, stemming or the memory of Redis. docs/server/search.md lists them. */
 const ignoredFlags = ['MAXTEXTFIELDS', 'NOOFFSETS', 'NOHL', 'NOFIELDS', 'NOFREQS']
-const ignoredWithValue = ['LANGUAGE', 'LANGUAGE_FIELD', 'SCORE', 'SCORE_FIELD']
+const ignoredWithValue = ['LANGUAGE_FIELD', 'SCORE', 'SCORE_FIELD']
 const vectorTuning = ['INITIAL_CAP', 'BLOCK_SIZE', 'M', 'EF_CONSTRUCTION', 'EF_RUNTIME', 'EPSILON']
 
 function readWord<Word extends string>(reader: ArgumentReader, ...words: readonly Word[]): Word {
@@ -68,16 +69,19 @@ function schemaIn(args: Arguments): Schema {
   let on: Schema['on'] = 'hash'
   let prefixes: string[] = []
   let stopWords: string[] | undefined
+  let language = ''
   while (reader.take('SCHEMA') === undefined) {
     if (reader.isAtEnd) fail('No schema found')
     const option = reader.option()
     if (option === 'ON') on = readWord(reader, 'HASH', 'JSON') === 'HASH' ? 'hash' : 'json'
     else if (option === 'PREFIX') prefixes = readList(reader).map((prefix) => nameOf(prefix, 'latin1'))
     else if (option === 'STOPWORDS') stopWords = readList(reader).map((word) => caseFolded(nameOf(word)))
+    else if (option === 'LANGUAGE') language = wordOf(reader.bytes())
     else if (ignoredWithValue.includes(option)) reader.bytes()
     else if (!ignoredFlags.includes(option)) refuseOption('FT.CREATE', option)
   }
   const fields = fieldsOf(reader, on)
+  if (fields.some(({ type, flags }) => type === 'TEXT' && !flags.includes('NOINDEX'))) checkLanguage(language)
   return { on, prefixes: prefixes.length > 0 ? prefixes : [''], fields, ...(stopWords && { stopWords }) }
 }
 

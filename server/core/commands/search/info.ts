@@ -1,6 +1,12 @@
 // FT.INFO index describes an index, and FT._LIST names all of them.
 import { fetched } from '../../../../lib/internal/collections.ts'
-import { type Schema, type SchemaField, totalOf } from '../../../../lib/internal/indexes.ts'
+import {
+  type BadVectors,
+  badVectorsOf,
+  type Schema,
+  type SchemaField,
+  totalOf
+} from '../../../../lib/internal/indexes.ts'
 import { argument } from '../../../base/protocol/description.ts'
 import {
   arrayReply,
@@ -24,17 +30,28 @@ interface State {
   /** From 0 to 1, which only a complete index has. */
   readonly built: number
   readonly hasFailed: boolean
+  /** A shard with varve 0.4.0 does not report them. */
+  readonly badVectors?: BadVectors
 }
 
 function* part(db: Keyspace, name: string): Steps<Part<Ranked, State>> {
   const { stored, compiled, reader, all } = (yield* findIndex(db, name)) ?? unknownIndex()
-  const total = yield* totalOf(reader, { all, acceptsKey: db.indexes.acceptsKey })
+  const documents = { all, acceptsKey: db.indexes.acceptsKey }
+  const total = yield* totalOf(reader, documents)
+  const vectorFields = [...compiled.fields.values()].filter(({ declared }) => declared.type === 'VECTOR')
+  const badVectors = yield* badVectorsOf(reader, documents, vectorFields)
   const { progress, isComplete } = stored
   const done = readsAllKeys(db.caller.access) ? (progress?.done ?? 0) : 0
   const built = isComplete ? 1 : Math.min(0.99, done / (progress?.total || total || 1))
   return {
     rows: [],
-    summary: { schema: compiled.schema, documents: total, built, hasFailed: progress?.failure !== undefined }
+    summary: {
+      schema: compiled.schema,
+      documents: total,
+      built,
+      hasFailed: progress?.failure !== undefined,
+      badVectors
+    }
   }
 }
 
@@ -69,12 +86,28 @@ function fieldReply(field: SchemaField, version: 2 | 3): Reply {
 const zeros = (names: string, zero: Reply = doubleReply(0)): Record<string, Reply> =>
   Object.fromEntries(names.split(/\s+/).map((name) => [name, zero]))
 
+/** The section of Redis that names the last failure. Only a bad vector has one. */
+function errorsOf(states: readonly State[], failures: Reply): Record<string, Reply> {
+  const last = states.findLast(({ badVectors }) => badVectors?.last !== undefined)?.badVectors?.last
+  if (last === undefined) return {}
+  return {
+    'Index Errors': mapReply({
+      'indexing failures': failures,
+      'last indexing error': textValue(last.problem),
+      'last indexing error key': valueReply(Buffer.from(last.key, 'latin1'))
+    })
+  }
+}
+
 /** node-redis 4 reads the fields by their positions. */
 function reply(parts: readonly Part<Ranked, State>[], name: string, { version }: Pick<Caller, 'version'>): Reply {
   const states = parts.map(({ summary }) => summary)
   const { on, prefixes, fields, stopWords } = (states[0] as State).schema
   const documents = integerReply(states.reduce((sum, state) => sum + state.documents, 0))
   const built = states.reduce((sum, state) => sum + state.built, 0) / states.length
+  const failures = integerReply(
+    states.reduce((sum, { hasFailed, badVectors }) => sum + Number(hasFailed) + (badVectors?.documents ?? 0), 0)
+  )
   return mapReply({
     index_name: textValue(name),
     index_options: arrayReply([]),
@@ -91,7 +124,7 @@ function reply(parts: readonly Part<Ranked, State>[], name: string, { version }:
     total_inverted_index_blocks: integerReply(0),
     ...zeros(`offset_vectors_sz_mb doc_table_size_mb sortable_values_size_mb key_table_size_mb records_per_doc_avg
       bytes_per_record_avg offsets_per_term_avg offset_bits_per_record_avg`),
-    hash_indexing_failures: integerReply(states.filter(({ hasFailed }) => hasFailed).length),
+    hash_indexing_failures: failures,
     indexing: integerReply(states.some((state) => state.built < 1 && !state.hasFailed) ? 1 : 0),
     percent_indexed: doubleReply(built),
     gc_stats: mapReply(
@@ -99,7 +132,8 @@ function reply(parts: readonly Part<Ranked, State>[], name: string, { version }:
         gc_blocks_denied`)
     ),
     cursor_stats: mapReply(zeros('global_idle global_total index_capacity index_total', integerReply(0))),
-    ...(stopWords && { stopwords_list: arrayReply(stopWords.map(textValue)) })
+    ...(stopWords && { stopwords_list: arrayReply(stopWords.map(textValue)) }),
+    ...errorsOf(states, failures)
   })
 }
 

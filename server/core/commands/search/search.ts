@@ -15,7 +15,7 @@ import {
 } from '../../../../lib/internal/indexes.ts'
 import { JsonError, type JsonPath, Meter, parseDocument, stringBytesOf } from '../../../../lib/internal/json.ts'
 import { headOf } from '../../../base/protocol/chunks.ts'
-import { type Arguments, argument } from '../../../base/protocol/description.ts'
+import { type Arguments, argument, wordOf } from '../../../base/protocol/description.ts'
 import { HeldItems, itemsReply } from '../../../base/protocol/held-items.ts'
 import { arrayReply, integerReply, type Reply, simpleReply, valueReply } from '../../../base/protocol/reply.ts'
 import type { ArgumentReader } from '../base/argument-reader.ts'
@@ -24,6 +24,7 @@ import type { Command } from '../base/command.ts'
 import type { Keyspace, Steps } from '../base/keyspace.ts'
 import { mergedRows, type Part, queryCommand, type Ranked } from '../base/queries.ts'
 import {
+  checkLanguage,
   fail,
   findIndex,
   nameOf,
@@ -51,6 +52,8 @@ interface SearchOptions {
   readonly index: string
   readonly text: string
   dialect: number
+  /** In upper case. */
+  language: string
   parameters: ReadonlyMap<string, Buffer> | undefined
   offset: number
   limit: number
@@ -75,6 +78,7 @@ export function* searchRequestOf(args: Arguments): Steps<SearchRequest> {
     index: nameOf(argument(args, 0)),
     text: text.toString(),
     dialect: 1,
+    language: '',
     parameters: undefined,
     offset: 0,
     limit: 10,
@@ -85,7 +89,14 @@ export function* searchRequestOf(args: Arguments): Steps<SearchRequest> {
     isDescending: false
   }
   for (const reader = readerOf(args, 2); !reader.isAtEnd; ) readOption(reader, options)
-  return { options, query: yield* parseQuery(options) }
+  const query = yield* parseQuery(options)
+  if (options.language !== '' && searchesWords(query.filter)) checkLanguage(options.language)
+  return { options, query }
+}
+
+function searchesWords(node: QueryNode): boolean {
+  if (node.kind === 'and' || node.kind === 'or') return node.operands.some(searchesWords)
+  return node.kind === 'not' ? searchesWords(node.operand) : 'fields' in node
 }
 
 function readOption(reader: ArgumentReader, options: SearchOptions): void {
@@ -116,10 +127,12 @@ function readOption(reader: ArgumentReader, options: SearchOptions): void {
     case 'WITHOUTCOUNT':
       options.wantsTotal = option === 'WITHCOUNT'
       break
+    case 'LANGUAGE':
+      options.language = wordOf(reader.bytes())
+      break
     // These have no effect: there is no stemming, and there are no partial results.
     case 'VERBATIM':
       break
-    case 'LANGUAGE':
     case 'TIMEOUT':
       reader.bytes()
       break
