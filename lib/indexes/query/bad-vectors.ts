@@ -1,7 +1,8 @@
 // Finds the documents of a schema whose VECTOR field has a value that is no vector of that field, such as one of another
 // length. Nothing is stored about them. They are among the documents that have no index entry of the vector, and only
-// those are read.
+// those are read if the index is complete and exact.
 
+import { noop } from '../../base/empty.ts'
 import { textOf } from '../../base/key-text.ts'
 import type { Page, PageRange, Steps } from '../../base/source.ts'
 import { isRefusal } from '../model/definition.ts'
@@ -9,9 +10,10 @@ import type { Document } from '../model/document.ts'
 import { everything, prefixed, type Span } from '../model/spans.ts'
 import type { CompiledField } from '../schema/attributes.ts'
 import { rangeOf } from '../write/slices.ts'
+import { Search } from './planner.ts'
 import type { Condition } from './query.ts'
 import { fetched, type IndexPage, type QueryReader } from './reader.ts'
-import { totalOf } from './run.ts'
+import { Selection } from './selection.ts'
 
 export interface BadVectors {
   readonly documents: number
@@ -25,7 +27,7 @@ interface Documents {
   readonly acceptsKey: ((key: string) => boolean) | undefined
 }
 
-/** The most documents of a complete index that are read. Many may rightly have no vector. */
+/** The most documents that are read. Many may rightly have no vector. */
 const documentsMax = 10_000
 const pageLimits = { entriesMax: 256, bytesMax: 2 ** 18 }
 
@@ -39,13 +41,15 @@ export function* badVectorsOf(
   let last: BadVectors['last']
   const test = (document: Document): boolean => {
     const problem = problemOf(document, fields)
+    reader.spend(fields.length + (document.size >>> 6))
     if (problem !== undefined && document.key >= (last?.key ?? '')) last = { key: document.key, problem }
     return problem !== undefined
   }
   if (fields.length === 0) return { documents: 0, last }
-  if (!index.isComplete || !(yield* reader.isExact(index)))
-    return { documents: yield* totalOf(reader, { ...documents, where: { test } }), last }
-  const count = yield* countAmongUnindexed(reader, documents, fields, test)
+  const isExact = index.isComplete && (yield* reader.isExact(index))
+  const count = yield* isExact
+    ? countAmongUnindexed(reader, documents, fields, test)
+    : countAmongFirst(reader, documents, test)
   return { documents: count, last }
 }
 
@@ -59,6 +63,22 @@ function problemOf(document: Document, fields: readonly CompiledField[]): string
     if (!isRefusal(error)) throw error
   }
   return undefined
+}
+
+function* countAmongFirst(
+  reader: QueryReader,
+  documents: Documents,
+  test: (document: Document) => boolean
+): Steps<number> {
+  let count = 0
+  // Every document passes, so the limit is on those that are read.
+  const filter = (document: Document): boolean => {
+    if (test(document)) count++
+    return true
+  }
+  const selection = new Selection(reader, { ...documents, filter, limit: documentsMax })
+  yield* new Search(selection, () => ({ add: noop })).run(false)
+  return count
 }
 
 function* countAmongUnindexed(
@@ -96,7 +116,7 @@ function* countAmongUnindexed(
       })
       if (isBad) count++
       if (++read === documentsMax) return count
-      if (reader.spend(3 + fields.length)) yield
+      if (reader.spend(3)) yield
     }
     span = page.rest
   }

@@ -1,6 +1,7 @@
 // What search does not do: vectors that it cannot index, languages that it cannot split, and options without an effect.
 import { readFileSync } from 'node:fs'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { type QueryReader, readerOn } from '../../../../../lib/indexes/query/reader.ts'
 import { useCheapHashes, usersWith } from '../../../support/users.ts'
 import { searching, vectorOf } from './support/searching.ts'
 
@@ -47,6 +48,25 @@ test('FT.INFO counts the JSON documents with a bad vector, also before the index
   expect(failuresIn(early)).toEqual(expected)
   await expect.poll(async () => String(await send('FT.INFO i')), { timeout: 30_000 }).toContain(',indexing,0,')
   expect(failuresIn(await send('FT.INFO i'))).toEqual(expected)
+})
+
+test('FT.INFO reads at most 10 000 documents for their vectors, also before the index is built', async () => {
+  const { send } = await searching()
+  await send('MSET', ...Array.from({ length: 10_010 }, (_, i) => [`k${10_000 + i}`, '{"v":1}']).flat())
+  for (const line of ['MULTI', `FT.CREATE i ON JSON SCHEMA $.v AS v ${vector}`, 'FT.INFO i']) await send(line)
+  const [, early] = (await send('EXEC')) as unknown[]
+  expect(String(early)).toContain(',indexing,1,')
+  expect(failuresIn(early)).toEqual([10_000, 'k19999', expect.stringContaining('is not an array')])
+})
+
+test('FT.INFO counts the bytes of a long bad vector as work', async () => {
+  const { send } = await searching()
+  await send(`FT.CREATE i SCHEMA v ${vector}`)
+  await send('HSET a v', Buffer.alloc(2 ** 20))
+  const readers: QueryReader = Object.getPrototypeOf(readerOn({} as never, {} as never))
+  using spend = vi.spyOn(readers, 'spend')
+  expect(failuresIn(await send('FT.INFO i'))[0]).toBe(1)
+  expect(Math.max(...spend.mock.calls.flat())).toBeGreaterThan(10_000)
 })
 
 test('a language without spaces is refused where words are indexed or searched', async () => {
