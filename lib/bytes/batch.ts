@@ -23,6 +23,7 @@ import {
   kindPutTypedExpiring,
   kindRangeTombstone,
   kindTombstone,
+  varintBytes,
   writeVarint
 } from './operations.ts'
 
@@ -395,10 +396,6 @@ export class Batch {
   #varint(value: number): void {
     this.#end = writeVarint(this.#bytes, this.#end, value)
   }
-}
-
-function varintBytes(value: number): number {
-  return value < 128 ? 1 : value < 16_384 ? 2 : value < 2_097_152 ? 3 : value < 268_435_456 ? 4 : 5
 }
 
 function checkKeyBytes(bytes: number): void {

@@ -44,3 +44,7 @@ export function writeVarint(bytes: Uint8Array, start: number, number: number): n
   bytes[at] = rest
   return at + 1
 }
+
+export function varintBytes(value: number): number {
+  return value < 128 ? 1 : value < 16_384 ? 2 : value < 2_097_152 ? 3 : value < 268_435_456 ? 4 : 5
+}

@@ -18,6 +18,7 @@ export {
   recordPrefix,
   touchCatalog
 } from '../indexes/model/records.ts'
+export type { Sink } from '../indexes/model/sink.ts'
 export { termOf } from '../indexes/model/spans.ts'
 export type { StoredIndex } from '../indexes/model/stored-index.ts'
 export { dimensionsMax, queryVectorOf } from '../indexes/model/vector.ts'

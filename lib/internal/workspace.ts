@@ -7,6 +7,7 @@ export {
   addWrite,
   contentBytesOf,
   isHead,
+  shiftedRun,
   type Write,
   WriteSet,
   writeBytes

@@ -61,7 +61,7 @@ const rules = [
   ],
   ['eviction', /^lib\/(eviction\/|database\/evictor-of$)/],
   ['structures', /^lib\/(collections\/structures\/|engine\/write\/workspace\/(counting|workspace)$)/],
-  ['write-sets', /^lib\/engine\/write\/workspace\/(key-index|member-run|write-set)$/],
+  ['write-sets', /^lib\/engine\/write\/workspace\/(entry-run|key-index|member-run|run-table|write-set)$/],
   ['json', /^lib\/json\//],
   ['typed', /^lib\/collections\/api\//],
   ['collections', /^lib\/(collections\/|repair\/collections\/|database\/exclusive-writes$)/],

@@ -1,6 +1,7 @@
 // The two ways to run an operation (operations.ts). `runAtOnce` is synchronous, and gives up if the operation needs the
 // disk or too much time. `runInSlices` waits for the disk, and lets the event loop continue. A slice is the work
 // between two yields of the operation's generator.
+import { checkHeap } from '../../base/heap.ts'
 import { CacheMiss, type Steps } from '../../base/source.ts'
 import type { Turn } from '../../engine/read/turn.ts'
 import { isSteps } from './operations.ts'
@@ -65,6 +66,7 @@ export async function finish(
   for (let step = latest; ; step = steps.next()) {
     if (step.done === true) return step.value
     if (step.value instanceof CacheMiss) await step.value.fetch()
+    checkHeap('call', store.workspace.heapBytes)
     store.units = 0
     const pause = turn.spend(sliceWeight)
     if (pause !== undefined) await pause

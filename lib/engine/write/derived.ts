@@ -1,6 +1,7 @@
 // Derived: entries that are computed from those of a space and written in the same batch. indexes/ computes them, and
 // `Completion` adds them to a batch.
 
+import { checkHeapAt, heapCosts } from '../../base/heap.ts'
 import type { Batch } from '../../bytes/batch.ts'
 import { type LoggedOperation, operationsOf } from '../../bytes/batch-reader.ts'
 import type { Workspace } from './workspace/workspace.ts'
@@ -27,7 +28,9 @@ export type Deriving = Pick<Derived, 'derive'>
 
 /** Completes the open batch, which writes into these spaces. REQUIRES: all earlier writes are applied. */
 function addDerived(batch: Batch, spaces: ReadonlyMap<number, Deriving>, fetches: Fetches | undefined): void {
-  const operations = [...operationsOf(batch.openPayload(), true)]
+  const operations: LoggedOperation[] = []
+  for (const operation of operationsOf(batch.openPayload(), true))
+    checkHeapAt('batch', operations.push(operation), heapCosts.write)
   for (const [id, derived] of spaces) {
     if (operations.some(({ space }) => space === id)) derived.derive(operations, batch, fetches)
   }

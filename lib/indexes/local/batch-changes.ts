@@ -1,5 +1,6 @@
 // Derives the index writes of a batch of the library. REQUIRES, for all functions: earlier writes are applied.
 
+import { checkHeapAt, heapCosts } from '../../base/heap.ts'
 import { textOf } from '../../base/key-text.ts'
 import { CacheMiss, putFlags, type Range } from '../../base/source.ts'
 import type { LoggedOperation } from '../../bytes/batch-reader.ts'
@@ -35,6 +36,7 @@ export function changesOf(before: IndexSource, operations: readonly LoggedOperat
         operation.expiresAt,
         operation.isTyped ? putFlags.typed : 0
       )
+    checkHeapAt('batch', workspace.writes.length, heapCosts.write)
     if (space !== before.documents) continue
     if (operation.type === 'deleteRange') changes.ranges.push(operation.range)
     else changes.keys.push(operation.key)
@@ -80,7 +82,11 @@ export function deriveChanges(
       else for (const live of indexes) live.orphanGc.addRange(range, before.source.nowMs)
     })
   }
-  const distinct = keys.length < 2 ? keys : new Map(keys.map((key) => [textOf(key), key])).values()
-  for (const key of distinct) fetching(fetches, () => derivation.key(key))
+  const seen = keys.length < 2 ? undefined : new Set<string>()
+  for (const key of keys) {
+    if (seen !== undefined && seen.size === seen.add(textOf(key)).size) continue
+    checkHeapAt('batch', seen?.size ?? 1, heapCosts.write)
+    fetching(fetches, () => derivation.key(key))
+  }
   if (derivation.hasLeftOrphans) for (const live of indexes) live.orphanGc.addWholeIndex()
 }

@@ -53,7 +53,7 @@ export function jsonOf(bytes: Buffer): unknown {
 
 /** Parses the value or a field at a key, as `jsonOf` does. It throws a DocumentTooLarge if the heap is too small. */
 export function boundedJsonOf(key: string, bytes: Buffer): unknown {
-  checkJsonSize(key, bytes)
+  if (mayBeJson(bytes[0])) checkJsonSize(key, bytes)
   return jsonOf(bytes)
 }
 

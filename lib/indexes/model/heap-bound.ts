@@ -1,26 +1,14 @@
-// Bounds the heap that one document takes while it is indexed. A small value or term needs many times its size as
-// text, and a full heap ends the process. The costs below are estimates in bytes.
+// Refuses a document that does not fit the heap while it is indexed (base/heap.ts).
 
 import { VarveError } from '../../base/errors.ts'
+import { heapCosts as costs, fitsHeap as fits, fitsHeapAsText } from '../../base/heap.ts'
 import { bytesOf } from '../../base/key-text.ts'
 import { shownKey } from '../../bytes/explained.ts'
 
 /** The error with which an index refuses a document that does not fit the heap. */
 export class DocumentTooLarge extends VarveError {}
 
-const costs = { term: 512, splitCharacter: 16, element: 16, member: 48, container: 64 } as const
-/** A size for which every heap has room. Below it, the size of the heap is not looked up. */
-const harmlessBytes = 4 * 2 ** 20
 const [quote, backslash, comma, colon, openArray, openObject, closeArray, closeObject] = bytesOf('"\\,:[{]}')
-
-let bytesMax: number | undefined
-
-/** Whether so many bytes fit a quarter of the heap. A write holds both the old and the new document. */
-function fits(bytes: number): boolean {
-  if (bytes <= harmlessBytes) return true
-  bytesMax ??= process.getBuiltinModule('node:v8').getHeapStatistics().heap_size_limit / 4
-  return bytes <= bytesMax
-}
 
 function refuse(key: string, excess: string): never {
   throw new DocumentTooLarge(
@@ -29,8 +17,9 @@ function refuse(key: string, excess: string): never {
   )
 }
 
-export function checkTermCount(key: string, count: number): void {
-  if (!fits(count * costs.term)) refuse(key, 'too many index keys')
+/** `length` is that of all terms together, if they can be long. */
+export function checkTermCount(key: string, count: number, length = 0): void {
+  if (!fits(count * costs.term) || !fitsHeapAsText(length)) refuse(key, 'too many index keys')
 }
 
 /** Throws if a text is too long to be split into words or tags. */
@@ -39,6 +28,7 @@ export function checkTextLength(key: string, length: number): void {
 }
 
 export function checkJsonSize(key: string, json: Buffer): void {
+  if (!fitsHeapAsText(json.length)) refuse(key, 'too much text')
   if (!fits(json.length * costs.container) && !parsedFits(json)) refuse(key, 'too many JSON values')
 }
 

@@ -385,6 +385,7 @@ export class DatabaseView implements Keyspace, ObservedKeyspace {
       if (mayStream && items.weightAt(count) > streamedBytesMin) throw needsStreaming
       if (items.bytes > heldBytesMin && items.bytes > room) throw this.#tooLarge('reply')
       if (isAlone) room -= itemBytes
+      else this.execution.replyItems++
       items.add(item)
     }
     return { add, end: () => items.end(shape) }

@@ -5,7 +5,7 @@
 // yields after each slice. In a short attempt (attempt.ts) a job gives up after four slices. A sliced execution
 // (sliced-execution.ts) lets the event loop continue after each.
 
-import { CacheMiss, sliceUnits } from '../../../lib/internal/base.ts'
+import { CacheMiss, checkHeap, heapCosts, sliceUnits } from '../../../lib/internal/base.ts'
 import { type Collection, isPaged } from '../../../lib/internal/collections.ts'
 import type { Savepoint, Workspace } from '../../../lib/internal/workspace.ts'
 import type { CommandRequest } from '../../base/protocol/description.ts'
@@ -20,6 +20,7 @@ import type { CrossSlots, UsedSlots } from '../services/cross-slots.ts'
 import type { ActiveObservers } from '../services/observers.ts'
 import { ownershipIn } from '../store/shard-state.ts'
 import { tooLong } from '../store/signals.ts'
+import { checkCommitSize } from '../store/sliced-commit.ts'
 import type { Entry, Key } from '../store/store.ts'
 import { isLongPaged, WholeStrings } from '../store/whole-strings.ts'
 import { type Fetched, nothingFetched } from './fetch.ts'
@@ -135,6 +136,8 @@ export class Execution {
   usedSlots: UsedSlots | undefined
   /** The size of its writes and its callbacks of `afterWrite`. */
   bytes = 0
+  /** The items in the replies of its commands, if it is a transaction or script. */
+  replyItems = 0
   /** Its first write lets it use the reserve of a full disk (reserve.ts). */
   #mayUseReserve = false
   /** It has changed a collection and postponed the save. */
@@ -263,7 +266,7 @@ export class Execution {
   beginRequest(fetched = nothingFetched, isRepeated = false): void {
     this.fetched = fetched
     this.isRepeated = isRepeated
-    this.bytes = this.open.lateWrites = 0
+    this.bytes = this.replyItems = this.open.lateWrites = 0
     this.#hasPostponed = false
     this.firstWrite = this.workspace.writes.length
     this.usedSlots = this.#crossSlots.begin()
@@ -281,6 +284,12 @@ export class Execution {
    */
   compact(start: number): void {
     if (this.mode !== 'short') this.bytes -= this.workspace.compact(start)
+  }
+
+  /** Throws if the request holds too much memory. A sliced execution calls it at each pause. */
+  checkMemory(): void {
+    checkCommitSize(this.workspace)
+    checkHeap('request', this.workspace.heapBytes + this.replyItems * heapCosts.buffer)
   }
 
   /** Throws `tooLong` if a short attempt must end. */

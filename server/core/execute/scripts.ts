@@ -3,8 +3,7 @@
 // compiled form can run in steps. A long transaction chooses for each of its scripts, because a call from the worker
 // thread costs two switches of threads.
 
-import { getHeapStatistics } from 'node:v8'
-import { CacheMiss } from '../../../lib/internal/base.ts'
+import { CacheMiss, checkHeap } from '../../../lib/internal/base.ts'
 import { type Arguments, acceptsCount, keysOf, spellingOf } from '../../base/protocol/description.ts'
 import { errorReply, integerReply, ok, type Reply, sizeOf } from '../../base/protocol/reply.ts'
 import { isRefusal, refusalOf } from '../auth/permission.ts'
@@ -138,7 +137,7 @@ function* runLong(calls: Calls, invocation: Invocation): Steps<Reply> {
         execution.units += callUnits.long
         // Only the clock shows how long this thread has waited for the worker.
         if (execution.isSliceOver || performance.now() > sliceEndMs) {
-          checkHeap(execution.bytes)
+          checkHeap('script', execution.bytes)
           yield
           sliceEndMs = performance.now() + sliceMs
         }
@@ -154,15 +153,6 @@ function* runLong(calls: Calls, invocation: Invocation): Steps<Reply> {
 
 function checkSize(bytes: number, { bytesMax, message }: SizeLimit): void {
   if (bytes > bytesMax) throw new StoreError('TOO_LARGE', message)
-}
-
-/** Millions of small writes or messages can fill the heap of Node.js before they reach a limit, which ends the process. */
-function checkHeap(heldBytes: number): void {
-  if (heldBytes < 64 * 2 ** 20) return
-  const heap = getHeapStatistics()
-  if (heap.used_heap_size < 0.7 * heap.heap_size_limit) return
-  const advice = 'Nothing was written; divide its work, or raise --max-old-space-size in NODE_OPTIONS.'
-  throw new StoreError('TOO_LARGE', `The writes and messages of the script fill the heap of Node.js. ${advice}`)
 }
 
 const bytesOf = (words: readonly Buffer[]): number => words.reduce((sum, { length }) => sum + length + 64, 0)

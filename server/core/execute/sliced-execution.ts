@@ -242,11 +242,11 @@ export class SlicedExecution {
   /** Waits for a fetch or a promise. `undefined` marks the end of a slice, and waits for the next turn. */
   async #await(awaited: CacheMiss | Promise<unknown> | undefined, execution: Execution): Promise<void> {
     const { caller, first, output } = this.#job
+    execution.checkMemory()
     if (awaited instanceof CacheMiss) await Promise.all([awaited.fetch(), awaited.isLong && setImmediate()])
     else if (awaited !== undefined) await awaited
     else {
       execution.endSlice()
-      checkCommitSize(execution.workspace)
       const { chunks } = execution
       if (chunks !== undefined && chunks.count > 0) await output?.send(chunks.take())
       await setImmediate()

@@ -3,7 +3,7 @@
 //
 // Commands that concern the connection or the server are served afterwards, by the member that has the client.
 
-import { assert } from '../../../lib/internal/base.ts'
+import { assert, fillsHeap, heapCosts } from '../../../lib/internal/base.ts'
 import { keysOf } from '../../base/protocol/description.ts'
 import {
   arrayReply,
@@ -57,15 +57,23 @@ export function enqueue(request: AdmittedRequest, transaction: Transaction, call
   if (transaction.isBroken) return queued
   transaction.argumentCount += args.length
   transaction.bytes += args.reduce((sum, { length }) => sum + length, requestBytes)
-  if ((transaction.bytes > heldBytesMin || transaction.argumentCount > argumentsMin) && !caller.mayKeep()) {
+  const limit = exceededBy(transaction, caller)
+  if (limit !== undefined) {
     transaction.isBroken = true
     transaction.requests.length = transaction.bytes = transaction.argumentCount = 0
-    return errorReply(`the transaction is too large; divide it, or raise ${requestSetting}`, 'TOO_LARGE')
+    return errorReply(`the transaction is too large; divide it, or raise ${limit}`, 'TOO_LARGE')
   }
   // The request outlives the chunk that its arguments lie in.
   transaction.requests.push({ ...request, args: ownCopies(args) })
   if (command.flags.includes('write')) transaction.firstWrite ??= transaction.requests.at(-1)
   return queued
+}
+
+/** The setting that keeps a transaction from growing, if there is one. */
+function exceededBy({ bytes, argumentCount, requests }: Transaction, caller: Caller): string | undefined {
+  if ((bytes > heldBytesMin || argumentCount > argumentsMin) && !caller.mayKeep()) return requestSetting
+  const heldBytes = requests.length * requestBytes + argumentCount * heapCosts.buffer
+  return fillsHeap(heldBytes) ? '--max-old-space-size in NODE_OPTIONS' : undefined
 }
 
 export async function exec(transaction: Transaction, caller: Caller): Promise<Reply> {
@@ -74,7 +82,9 @@ export async function exec(transaction: Transaction, caller: Caller): Promise<Re
     if (caller.server.scripts.isBusy) return abortedBy(`BUSY ${busyText}`)
     if (transaction.isBroken) return aborted
     // The rights of the user and the state of the server may have changed since the requests were queued.
-    const requests = transaction.requests.map((request) => admit(request, caller, 'resp', transaction))
+    const { requests } = transaction
+    // Each replaces its queued form, because the heap may have no room for both.
+    for (const [i, request] of requests.entries()) requests[i] = admit(request, caller, 'resp', transaction)
     const refusal = requests.find(({ reply }) => reply !== undefined)?.reply
     if (isRefusal(refusal)) recordDenial(caller, refusal.denial, 'multi')
     if (refusal?.kind === 'error') return refusal.code === 'OOM' ? abortedBy(`OOM ${refusal.message}`) : refusal

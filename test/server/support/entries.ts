@@ -3,6 +3,7 @@
 import { contains, rangeAfter } from '../../../lib/base/key-ranges.ts'
 import type { Entry, Pair } from '../../../lib/base/source.ts'
 import type { Write } from '../../../lib/engine/write/workspace/write-set.ts'
+import { writeIn } from '../../../lib/engine/write/workspace/write-set.ts'
 import { databaseIndexes, type Key, type Snapshot } from '../../../server/core/store/store.ts'
 
 interface Batch {
@@ -67,12 +68,11 @@ export class Entries {
 
 function singleWritesOf(write: Write): Exclude<Write, { type: 'run' }>[] {
   if (write.type !== 'run') return [write]
-  const { space, run } = write
   const writes: Exclude<Write, { type: 'run' }>[] = []
-  for (let at = 0; at < run.bytes; ) {
-    const { key, value, next } = run.operationAt(at)
-    writes.push(value ? { type: 'put', space, key, value, expiresAt: undefined } : { type: 'del', space, key })
-    at = next
+  for (let at = 0; at < write.run.bytes; ) {
+    const found = writeIn(write, at)
+    writes.push(found.write)
+    at = found.next
   }
   return writes
 }

@@ -1,11 +1,13 @@
 // Counts the keys of a source that may be a workspace. A snapshot knows the number of its own keys, and the writes on top
 // of it correct that.
 
+import { checkHeapAt, heapCosts } from '../../../base/heap.ts'
 import { textOf } from '../../../base/key-text.ts'
 import type { WorkCounter } from '../../../base/slices.ts'
 import { CacheMiss, type Range, type Source, type Steps } from '../../../base/source.ts'
 import { compareKeys } from './key-index.ts'
 import { Workspace } from './workspace.ts'
+import { hasSpace } from './write-set.ts'
 
 const prefetchedKeys = 32
 
@@ -25,9 +27,10 @@ export function* countRanges(
   for (const write of top instanceof Workspace ? top.writes : []) {
     counter.spend(1)
     if (counter.isSliceOver) yield
-    if (write.space !== space || write.type === 'run') continue
-    if (write.type === 'deleteRange') return undefined
-    if (ranges.some((range) => isIn(range, write.key))) written.set(textOf(write.key), Buffer.from(write.key))
+    if (!hasSpace(write, space)) continue
+    if (write.type === 'deleteRange' || write.type === 'run') return undefined
+    if (!ranges.some((range) => isIn(range, write.key))) continue
+    checkHeapAt('request', written.set(textOf(write.key), Buffer.from(write.key)).size, heapCosts.write)
   }
   let count = 0
   yield new CacheMiss(async () => {

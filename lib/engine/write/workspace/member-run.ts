@@ -4,17 +4,20 @@
 import { SlabBuffer } from '../../../base/slab-buffer.ts'
 import { type EncodedOperations, encodeSystemWrite, kindPut, systemWriteBytes } from '../../../bytes/operations.ts'
 import { hashIn, subEntryPrefixBytes } from '../../../collections/structures/sub-entries.ts'
+import {
+  fields,
+  firstBytes,
+  firstSlots,
+  grownSlots,
+  growth,
+  hashField,
+  positionField,
+  probesMax,
+  runMax
+} from './run-table.ts'
 
-/** Neither growing a run nor copying it into its batch takes more than a few milliseconds. */
-const runMax = { count: 2 ** 17, bytes: 2 ** 22 } as const
-const [firstSlots, firstBytes, growth] = [2 ** 10, 2 ** 14, 4]
 /** A longer key and value are not worth copying. */
 const contentBytesMax = 1_280
-/** Members that were chosen for their equal hashes end a run, and so cannot make it slow. */
-const probesMax = 128
-
-// A slot has the hash of a key, and the position of its newest operation plus one; 0 if the slot is free.
-const [hashField, positionField, fields] = [0, 1, 2]
 
 export class MemberRun implements EncodedOperations {
   count = 0
@@ -42,7 +45,7 @@ export class MemberRun implements EncodedOperations {
     const endMax = this.bytes + systemWriteBytes + contentBytes
     if (contentBytes > contentBytesMax || endMax > runMax.bytes || this.count === runMax.count) return false
     if (!this.#hasPrefix(key)) return false
-    if (2 * fields * this.count === this.#slots.length) this.#growSlots()
+    if (2 * fields * this.count === this.#slots.length) this.#slots = grownSlots(this.#slots)
     const hash = hashIn(key)
     const slot = this.#slotOf(hash, key, probesMax)
     if (slot < 0) return false
@@ -116,19 +119,5 @@ export class MemberRun implements EncodedOperations {
     const grown = Buffer.allocUnsafeSlow(growth * this.#buffer.length)
     grown.set(this.encoded)
     this.#buffer = grown
-  }
-
-  #growSlots(): void {
-    const old = this.#slots
-    const slots = new Int32Array(growth * old.length)
-    const mask = slots.length - fields
-    for (let from = 0; from < old.length; from += fields) {
-      if (old[from + positionField] === 0) continue
-      let slot = (old[from + hashField] as number) & mask
-      while (slots[slot + positionField] !== 0) slot = (slot + fields) & mask
-      slots[slot + hashField] = old[from + hashField] as number
-      slots[slot + positionField] = old[from + positionField] as number
-    }
-    this.#slots = slots
   }
 }

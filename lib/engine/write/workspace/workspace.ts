@@ -8,6 +8,7 @@
 // 4. Writes carry the number that their space has in the source. A swap only changes `order`.
 
 import { noBytes } from '../../../base/empty.ts'
+import { heapCosts } from '../../../base/heap.ts'
 import type { KeyList } from '../../../base/key-list.ts'
 import { rangeAfter } from '../../../base/key-ranges.ts'
 import {
@@ -25,6 +26,7 @@ import {
   type Source
 } from '../../../base/source.ts'
 import { isPaged } from '../../../collections/structures/head.ts'
+import type { EntryWrite } from './entry-run.ts'
 import { compareKeys } from './key-index.ts'
 import { isHead, type Put, type Write, WriteSet, writeBytes } from './write-set.ts'
 
@@ -97,6 +99,11 @@ export class Workspace implements Source {
   /** @see WriteSet.operations */
   get operations(): number {
     return this.#set.operations
+  }
+
+  /** The estimated size of the writes and the calls in the heap. */
+  get heapBytes(): number {
+    return this.#set.heapBytes + this.#calls.length * heapCosts.callback
   }
 
   /** Whether the value of a write may be used after it is stored: a read has returned one, or `keepValues` was called. */
@@ -276,6 +283,17 @@ export class Workspace implements Source {
     if (value === undefined) this.#bytes += key.length + writeBytes
     const flags = value === undefined ? 0 : this.#countPut(key.length + value.length + writeBytes, ownFlags)
     this.#set.addMember(this.#inSource(space), key, value, flags)
+  }
+
+  /** `put`, or without a value `del`, for an index entry. @see WriteSet.addEntry */
+  writeEntry(entry: EntryWrite, id: number, ownFlags = 0): void {
+    const { key, value, expiresAt } = entry
+    if (value !== undefined && (expiresAt === undefined || expiresAt > this.nowMs)) {
+      this.#set.addEntry(entry, id, this.#countPut(key.length + value.length + writeBytes, ownFlags))
+      return
+    }
+    this.#bytes += key.length + writeBytes
+    this.#set.addEntry(value === undefined ? entry : { ...entry, value: undefined }, id, 0)
   }
 
   /** Throws if there is no room for a put of this size. Returns its flags. */

@@ -1,10 +1,12 @@
 // WriteSet: writes in their order, which can be found by key and taken back from the end. The indexes are brought up to
 // date by the reads that need them, so a few writes that nothing reads cost one element of an array each.
 import { noBytes } from '../../../base/empty.ts'
+import { heapCosts } from '../../../base/heap.ts'
 import { contains } from '../../../base/key-ranges.ts'
 import { SortedKeys } from '../../../base/sorted-keys.ts'
 import { type PageRange, putFlags, type Range } from '../../../base/source.ts'
 import type { Batch } from '../../../bytes/batch.ts'
+import { EntryRun, type EntryWrite } from './entry-run.ts'
 import { compareKeys, KeyIndex, none } from './key-index.ts'
 import { MemberRun } from './member-run.ts'
 
@@ -18,11 +20,11 @@ export interface Put {
   readonly flags?: number
 }
 
-/** Many writes of the system space. */
+/** Many writes of the system space, or of the spaces of indexes. `space` is that of the first. */
 interface Run {
   readonly type: 'run'
   readonly space: number
-  readonly run: MemberRun
+  readonly run: MemberRun | EntryRun
 }
 
 export type Write =
@@ -55,8 +57,28 @@ export function contentBytesOf(write: Write): number {
 }
 
 /** A put, or without a value a delete. */
-const writeOf = (space: number, key: Uint8Array, value: Uint8Array | undefined, flags: number): Write =>
-  value === undefined ? { type: 'del', space, key } : { type: 'put', space, key, value, expiresAt: undefined, flags }
+const writeOf = (
+  space: number,
+  key: Uint8Array,
+  value: Uint8Array | undefined,
+  flags: number,
+  expiresAt?: number
+): Single => (value === undefined ? { type: 'del', space, key } : { type: 'put', space, key, value, expiresAt, flags })
+
+type Single = Extract<Write, { key: Uint8Array }>
+
+/** The write at a position of a run, without its flags, and the position of the next one. */
+export function writeIn({ space, run }: Run, at: number): { readonly write: Single; readonly next: number } {
+  const found: Partial<EntryWrite> & Pick<EntryWrite, 'key' | 'value'> & { next: number } = run.operationAt(at)
+  return { write: writeOf(found.space ?? space, found.key, found.value, 0, found.expiresAt), next: found.next }
+}
+
+export const hasSpace = (write: Write, space: number): boolean =>
+  write.space === space || (write.type === 'run' && write.run instanceof EntryRun && write.run.spaces.has(space))
+
+/** Returns a run whose entries expire so much later. */
+export const shiftedRun = (write: Run, byMs: number): Run =>
+  write.run instanceof EntryRun ? { ...write, run: write.run.shifted(byMs) } : write
 
 const isMerged = (write: Write): write is Put => write.type === 'put' && ((write.flags ?? 0) & putFlags.merged) !== 0
 
@@ -68,10 +90,12 @@ const copiedBytesMax = 8_192
 /** So many keys are sorted, and so many writes are examined for that, in a few milliseconds. */
 const sortedAtOnceMax = { keys: 2_000, writes: 50_000 } as const
 
-/** A run begins after so many consecutive writes of members. */
+/** A run begins after so many consecutive writes of members or index entries. */
 const beforeRun = 256
 /** Each lookup searches all runs, so their number is limited. */
 const runsMax = 32
+/** Beyond `runsMax`, so many index entries still begin a run, because they could fill the heap. */
+const manyEntries = 8_192
 
 /** The keys of the puts of one space below the position `end`. Some may be of puts that were taken back. */
 interface Sorted {
@@ -97,8 +121,8 @@ export class WriteSet {
   /** The positions of the runs. */
   readonly #runs: number[] = []
   /** The run that the last write is, while it may grow. */
-  #openRun: MemberRun | undefined
-  /** The number of the last writes that `addMember` has added one by one. */
+  #openRun: Run['run'] | undefined
+  /** The number of the last writes that `addMember` or `addEntry` has added one by one. */
   #members = 0
   #sorted: Map<number, Sorted> | undefined
 
@@ -107,6 +131,13 @@ export class WriteSet {
     let count = this.writes.length
     for (const at of this.#runs) count += (this.writes[at] as Run).run.count - 1
     return count
+  }
+
+  /** The estimated size of the writes in the heap. */
+  get heapBytes(): number {
+    let bytes = this.writes.length * heapCosts.write
+    for (const { keys } of this.#sorted?.values() ?? []) bytes += keys.size * heapCosts.buffer
+    return bytes
   }
 
   /** The next write gets this position or the one after it. */
@@ -123,14 +154,14 @@ export class WriteSet {
 
   /** `add` for a set that is never logged. It takes a run apart, without the flags of its puts, if there are too many. */
   addForReads(write: Write): void {
-    if (write.type !== 'run' || this.#runs.length < runsMax) {
+    if (write.type !== 'run' || this.#runs.length < runsMax || write.run.count >= manyEntries) {
       this.add(write)
       return
     }
     for (let at = 0; at < write.run.bytes; ) {
-      const { key, value, next } = write.run.operationAt(at)
-      this.add(writeOf(write.space, key, value, 0))
-      at = next
+      const found = writeIn(write, at)
+      this.add(found.write)
+      at = found.next
     }
   }
 
@@ -141,13 +172,28 @@ export class WriteSet {
   addMember(space: number, key: Uint8Array, value: Uint8Array | undefined, flags: number): void {
     const isGrowing = value !== undefined && (flags & putFlags.shrinking) === 0
     const run = this.#members >= beforeRun && this.#runs.length < runsMax ? new MemberRun(key) : this.#openRun
-    if (run?.add(key, value, isGrowing) === true) {
+    if (run instanceof MemberRun && run.add(key, value, isGrowing)) {
       if (run !== this.#openRun) this.add({ type: 'run', space, run })
       this.#openRun = run
       return
     }
     const members = run === undefined ? this.#members : 0
     this.add(writeOf(space, key, value, flags))
+    this.#members = members + 1
+  }
+
+  /** `addMember` for an index entry. `id` is the number that its space has in the log. */
+  addEntry(entry: EntryWrite, id: number, flags: number): void {
+    const { space, key, value, expiresAt } = entry
+    const begins = this.#members >= (this.#runs.length < runsMax ? beforeRun : manyEntries)
+    const run = begins ? new EntryRun(space - id) : this.#openRun
+    if (run instanceof EntryRun && run.add(entry, value !== undefined && (flags & putFlags.shrinking) === 0)) {
+      if (begins) this.add({ type: 'run', space, run })
+      this.#openRun = run
+      return
+    }
+    const members = run === undefined ? this.#members : 0
+    this.add(writeOf(space, key, value, flags, expiresAt))
     this.#members = members + 1
   }
 
@@ -169,7 +215,7 @@ export class WriteSet {
     let inRun = -1
     for (let i = this.#runs.length - 1; i >= 0 && (this.#runs[i] as number) > at; i--) {
       const write = writes[this.#runs[i] as number] as Run
-      if (write.space === space && (this.#runs[i] as number) < end) inRun = write.run.find(key)
+      if ((this.#runs[i] as number) < end && hasSpace(write, space)) inRun = write.run.find(key, space)
       if (inRun >= 0) at = this.#runs[i] as number
     }
     const ranges = this.#ranges
@@ -177,7 +223,7 @@ export class WriteSet {
       const write = writes[ranges[i] as number] as Extract<Write, { type: 'deleteRange' }>
       if (write.space === space && (ranges[i] as number) < end && contains(write.range, key)) return write
     }
-    if (inRun >= 0) return writeOf(space, key, (writes[at] as Run).run.operationAt(inRun).value, 0)
+    if (inRun >= 0) return writeIn(writes[at] as Run, inRun).write
     return at < this.first ? undefined : writes[at]
   }
 
@@ -223,8 +269,8 @@ export class WriteSet {
     const end = Math.min(writes.length, sorted.end + sortedAtOnceMax.writes)
     for (let left = sortedAtOnceMax.keys; sorted.end < end && left > 0; sorted.end++) {
       const write = writes[sorted.end] as Write
-      if (write.space === space && write.type === 'run') {
-        left -= sortRun(sorted, write.run, left)
+      if (write.type === 'run' && hasSpace(write, space)) {
+        left -= sortRun(sorted, write, space, left)
         if (sorted.endInRun > 0) break
       }
       if (write.space !== space || write.type !== 'put') continue
@@ -303,11 +349,12 @@ export class WriteSet {
 }
 
 /** Sorts the keys of up to `countMax` further operations of a run, and returns their number. After its last, `endInRun` is 0. */
-function sortRun(sorted: Sorted, run: MemberRun, countMax: number): number {
+function sortRun(sorted: Sorted, all: Run, space: number, countMax: number): number {
+  const { run } = all
   let count = 0
   for (; sorted.endInRun < run.bytes && count < countMax; count++) {
-    const { key, value, next } = run.operationAt(sorted.endInRun)
-    if (value !== undefined) sorted.keys.add(key)
+    const { write, next } = writeIn(all, sorted.endInRun)
+    if (write.type === 'put' && write.space === space) sorted.keys.add(write.key)
     sorted.endInRun = next
   }
   if (sorted.endInRun === run.bytes) sorted.endInRun = 0

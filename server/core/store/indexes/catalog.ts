@@ -1,13 +1,14 @@
 // Catalog: the indexes of the numbered databases in one state of the store.
-import type { Source } from '../../../../lib/internal/base.ts'
+import type { Range, Source } from '../../../../lib/internal/base.ts'
 import {
   catalogKey,
   type IndexRecord,
   type IndexSource,
   recordPrefix,
+  type Sink,
   type StoredIndex
 } from '../../../../lib/internal/indexes.ts'
-import { compareKeys, type Write } from '../../../../lib/internal/workspace.ts'
+import { compareKeys, type Workspace, type Write } from '../../../../lib/internal/workspace.ts'
 import { indexSpaceOf, systemDatabase } from '../space-numbers.ts'
 
 const none: readonly never[] = []
@@ -51,6 +52,29 @@ export const indexSourceOf = (source: Source, database: number): IndexSource => 
   system: systemDatabase,
   entriesOf: indexSpaceOf
 })
+
+/** Takes the writes of indexes, and keeps their entries outside of the heap if they are many. */
+export class WorkspaceSink implements Sink {
+  readonly #workspace: Workspace
+
+  constructor(workspace: Workspace) {
+    this.#workspace = workspace
+  }
+
+  put(space: number, key: Uint8Array, value: Uint8Array, expiresAt?: number, flags?: number): void {
+    if (space <= systemDatabase) this.#workspace.put(space, key, value, expiresAt, flags)
+    else this.#workspace.writeEntry({ space, key, value, expiresAt }, space - systemDatabase, flags)
+  }
+
+  del(space: number, key: Uint8Array): void {
+    if (space <= systemDatabase) this.#workspace.del(space, key)
+    else this.#workspace.writeEntry({ space, key, value: undefined, expiresAt: undefined }, space - systemDatabase)
+  }
+
+  deleteRange(space: number, range: Range): void {
+    this.#workspace.deleteRange(space, range)
+  }
+}
 
 export const changesCatalog = (write: Write): boolean =>
   write.space === systemDatabase && write.type === 'put' && compareKeys(write.key, catalogKey) === 0

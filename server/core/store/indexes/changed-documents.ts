@@ -3,7 +3,7 @@ import { CacheMiss, type Range, type Steps, type WorkCounter } from '../../../..
 import { Derivation, type StoredIndex } from '../../../../lib/internal/indexes.ts'
 import type { Workspace, Write } from '../../../../lib/internal/workspace.ts'
 import { type Key, systemDatabase } from '../store.ts'
-import { indexSourceOf } from './catalog.ts'
+import { indexSourceOf, WorkspaceSink } from './catalog.ts'
 
 export interface Changed {
   readonly database: number
@@ -42,7 +42,7 @@ export function* changedIn({ writes, indexedEnd }: Workspace, budget: WorkCounte
 export function derivationOn(workspace: Workspace, database: number, indexes: readonly StoredIndex[]): Derivation {
   const before = indexSourceOf(workspace.upTo(workspace.indexedEnd), database)
   const after = indexSourceOf(workspace.order === undefined ? workspace : workspace.upTo(), database)
-  return new Derivation(indexes, before, after, workspace)
+  return new Derivation(indexes, before, after, new WorkspaceSink(workspace))
 }
 
 export function* deriveAll(
