@@ -1,6 +1,6 @@
 // What the server needs of the index engine.
 
-export type { Attribute } from '../indexes/model/attribute.ts'
+export { type Attribute, longUnits } from '../indexes/model/attribute.ts'
 export { isOutdatedIn, markIn, readCatalog, recordsIn } from '../indexes/model/catalog.ts'
 export { checkedDeclaration, type Declaration, type FieldDeclaration } from '../indexes/model/declaration.ts'
 export { Definition, fieldEncodings, isRefusal } from '../indexes/model/definition.ts'
@@ -30,19 +30,22 @@ export {
   type Match,
   type Order,
   type PlannedQuery,
-  type Predicate
+  type Predicate,
+  type Test
 } from '../indexes/query/query.ts'
 export { type QueryReader, readerOn } from '../indexes/query/reader.ts'
 export { explain, runQuery, totalOf } from '../indexes/query/run.ts'
 export { expand } from '../indexes/query/scan.ts'
 export { type CompiledField, type CompiledSchema, compiledOf } from '../indexes/schema/attributes.ts'
 export { caseFolded } from '../indexes/schema/case-folding.ts'
+export type { Piece } from '../indexes/schema/pieces.ts'
 export type { FieldFlag, Schema, SchemaField, TagField, VectorField } from '../indexes/schema/schema.ts'
 export { comparedTag, decimalOf, pointsIn, tagsIn, trimmedTag } from '../indexes/schema/values.ts'
 export { indexKeyOfText, keyCharactersMax, withoutEscapes, wordSeparators, wordsIn } from '../indexes/schema/words.ts'
 export { buildStep, needsBuild } from '../indexes/write/build.ts'
 export { Derivation } from '../indexes/write/derive.ts'
-export { entriesOfDocument } from '../indexes/write/entries.ts'
+export type { Unfinished } from '../indexes/write/document-build.ts'
+export { entriesOfDocument, type IndexEntry } from '../indexes/write/entries.ts'
 export { rangeOf, retried, stepCounter, stepUnits } from '../indexes/write/slices.ts'
 export { type IndexStatus, statusOf, statusOfFunction } from '../indexes/write/status.ts'
 export { sweepStep } from '../indexes/write/sweep.ts'

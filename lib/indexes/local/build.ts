@@ -33,16 +33,16 @@ export class Build {
   }
 
   async run(): Promise<void> {
-    let step = await this.#step(await this.#load())
-    for (; !step.isDone; step = await this.#step()) await this.#report(step.state)
+    let step = await this.#step({ loaded: await this.#load() })
+    for (; !step.isDone; step = await this.#step({ unfinished: step.unfinished })) await this.#report(step.state)
     const { done, failure } = step.state
     if (failure !== undefined) this.refusal ??= new VarveError('VARVE_TOO_LARGE', failure)
     this.#index.definition.onProgress?.(done, done)
   }
 
-  #step(loaded?: BuildState): Promise<BuildStep> {
+  #step(from: Pick<BuildOptions, 'loaded' | 'unfinished'>): Promise<BuildStep> {
     return this.#runner.write((at, sink, counter) => {
-      const step = buildStep(this.#index, at, sink, { ...this.#optionsWith(counter), loaded })
+      const step = buildStep(this.#index, at, sink, { ...this.#optionsWith(counter), ...from })
       // The very next write has to use the new form of the index entries.
       Object.assign(this.#index.record, step.record)
       return step
@@ -106,7 +106,9 @@ export class Build {
     do {
       step = await this.#runner.write((at, sink, counter) => {
         const from: BuildState | undefined = step?.state ?? buildStateIn(at.source, at.system, index.record.id)
-        return from && addDocuments(index, at, sink, from, this.#optionsWith(counter))
+        return (
+          from && addDocuments(index, at, sink, from, { ...this.#optionsWith(counter), unfinished: step?.unfinished })
+        )
       }, load)
       if (step === undefined || !isCurrent()) return undefined
       await this.#report(step.state)

@@ -16,6 +16,8 @@ import type { IndexStore } from './store.ts'
 const firstKeys = 16
 const probes = 12
 const keptEntriesMin = 8
+/** The most index entries of one document that are looked up. */
+const documentEntriesMax = 1_000
 /** The size of values after which a sample ends, because the comparison blocks the event loop. */
 const bytesMax = 1 << 20
 
@@ -31,9 +33,14 @@ export function agreesWithIndex(live: LiveIndex, isOrphanFree: boolean): boolean
     // The build that follows reports a refusal.
     const refusals: Error[] = []
     const entries = entriesOfDocument(live, documentAt(at, primary), (error) => refusals.push(error))
+    let [left, isComplete] = [documentEntriesMax, true]
+    for (const entry of entries) {
+      isComplete = isStored(live, at, entry)
+      if (!isComplete || --left === 0) break
+    }
     // A process with a larger heap has indexed it.
     if (refusals[0] instanceof DocumentTooLarge) continue
-    if (refusals.length > 0 || !entries.every((entry) => isStored(live, at, entry))) return false
+    if (refusals.length > 0 || !isComplete) return false
   }
   return (
     !isOrphanFree || [...entriesOf(store, record.id, nowMs)].every(([key, { value }]) => isBacked(live, at, key, value))

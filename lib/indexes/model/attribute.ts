@@ -1,5 +1,7 @@
 // Attribute: a part of an index, which turns a document into terms or into one vector.
 
+import type { WorkCounter } from '../../base/slices.ts'
+import type { Steps } from '../../base/source.ts'
 import type { Document } from './document.ts'
 import type { Span } from './spans.ts'
 import type { VectorOptions } from './vector.ts'
@@ -11,6 +13,13 @@ export interface Attribute {
   readonly prefix: string
   /** Returns the terms of a document. For a vector, the only term is the prefix. */
   termsOf(document: Document): ReadonlySet<string>
+  /** Set if `termsOf` may take long. */
+  readonly sliced?: {
+    /** Estimates the work of `termsOf` that does not show in the number of terms. */
+    unitsOf(document: Document): number
+    /** `termsOf` in slices. It reads nothing that `unitsOf` has not read. */
+    termsOf(document: Document, counter: WorkCounter): Steps<ReadonlySet<string>>
+  }
   /** Returns the time at which the terms of the document expire. */
   expiryOf(document: Document): number | undefined
   /** Whether a document with several terms gets the extra term `prefix + '\xff'`, so that it can be counted once. */
@@ -30,3 +39,18 @@ export interface Coverage {
 }
 
 export const noTerms: ReadonlySet<string> = new Set()
+
+/** From this estimate on, the work on an attribute is done in slices. */
+export const longUnits = 512
+
+/** Returns the steps that compute the terms, if that takes long. Otherwise it counts the work, and the caller calls `termsOf`. */
+export function termsInSteps(
+  { sliced }: Attribute,
+  document: Document,
+  counter: WorkCounter
+): Steps<ReadonlySet<string>> | undefined {
+  const units = sliced?.unitsOf(document) ?? 0
+  if (units >= longUnits) return sliced?.termsOf(document, counter)
+  if (units > 0) counter.spend(units)
+  return undefined
+}

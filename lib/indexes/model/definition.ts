@@ -5,6 +5,8 @@ import type { DataFormat } from '../../base/data-format.ts'
 import { invalid, VarveError } from '../../base/errors.ts'
 import { bytesOf } from '../../base/key-text.ts'
 import { keyBytesMax } from '../../base/keys.ts'
+import type { WorkCounter } from '../../base/slices.ts'
+import type { Steps } from '../../base/source.ts'
 import { decodeBytes } from '../../bytes/codec.ts'
 import { type Encodings, keyEncodingOf, valueEncodingOf } from '../../bytes/encodings.ts'
 import { explained, shown, shownKey } from '../../bytes/explained.ts'
@@ -22,7 +24,7 @@ import {
 import type { Document } from './document.ts'
 import { type KeySource, keysOfFields, vectorAttribute } from './fields.ts'
 import { checkTermCount, DocumentTooLarge } from './heap-bound.ts'
-import { everything, type Span, termOf } from './spans.ts'
+import { contains, everything, type Span, termOf } from './spans.ts'
 import type { IndexFields, IndexKeys, IndexOptions } from './types.ts'
 
 export type KeysOf = (value: unknown, key: unknown) => IndexKeys
@@ -121,6 +123,15 @@ export class Definition implements Coverage {
     return document.key.length <= schemaKeyBytesMax && this.#schema.covers(document)
   }
 
+  /** Returns the steps that have to precede `covers` and the attributes, if they read the document as long JSON. */
+  parsing(document: Document | undefined, counter: WorkCounter): Steps<void> | undefined {
+    const steps = document?.parsing?.(counter)
+    const { declaration } = this
+    if (steps === undefined || declaration === undefined) return undefined
+    const readsJson = !('schema' in declaration) || declaration.schema.on === 'json'
+    return readsJson && this.keys.some((span) => contains(span, (document as Document).key)) ? steps : undefined
+  }
+
   /** Returns the attribute to which a term or the key of an index entry belongs. */
   attributeAt(term: string): Attribute | undefined {
     return this.attributes.find(({ prefix }) => term.startsWith(prefix))
@@ -149,10 +160,41 @@ export class Definition implements Coverage {
       try {
         return this.#termsOf(document.key, source.keysOf(document))
       } catch (error) {
-        throw document.kind === 'hash' && isOfRead(error) ? error : this.#refusal(document.key, error)
+        throw this.#errorOf(document, error)
       }
     }
-    return { name: this.name, prefix: '', termsOf, expiryOf: (document) => source.expiryOf(document) }
+    const sliced: Attribute['sliced'] = {
+      unitsOf: (document) => {
+        // This reads the fields of a hash, which then count in its size.
+        if (document.kind === 'hash') source.expiryOf(document)
+        return 32 * (document.size >>> 12)
+      },
+      termsOf: (document, counter) => this.#termsInSteps(source, document, counter)
+    }
+    return { name: this.name, prefix: '', termsOf, sliced, expiryOf: (document) => source.expiryOf(document) }
+  }
+
+  #errorOf(document: Document, error: unknown): unknown {
+    return document.kind === 'hash' && isOfRead(error) ? error : this.#refusal(document.key, error)
+  }
+
+  *#termsInSteps(source: KeySource, document: Document, counter: WorkCounter): Steps<ReadonlySet<string>> {
+    const terms = new Set<string>()
+    let keys: readonly unknown[] | undefined
+    // Only a JSON value is parsed once for all indexes.
+    counter.spend(document.size >>> (document.kind === 'hash' || this.keysOf !== undefined ? 6 : 10))
+    for (let at = 0, length = 0; keys === undefined || at < keys.length; at++) {
+      const before = length
+      try {
+        keys ??= source.keysOf(document)
+        length = this.#addTerm(terms, length, document.key, keys[at])
+      } catch (error) {
+        throw this.#errorOf(document, error)
+      }
+      counter.spend(1 + ((length - before) >>> 7))
+      if (counter.isSliceOver) yield
+    }
+    return terms
   }
 
   #termsOf(primary: string, keys: readonly unknown[]): ReadonlySet<string> {
@@ -161,17 +203,23 @@ export class Definition implements Coverage {
     const last = this.#last
     if (last !== undefined && only === last.key && primary.length <= last.primaryBytes) return last.terms
     const terms = new Set<string>()
-    for (const one of keys) {
-      if (one === undefined || one === null) continue
-      const term = termOf(one)
-      if (term.length + (this.isUnique ? 0 : primary.length) > keyBytesMax) {
-        const text = `An index key and the key of its entry are limited to ${keyBytesMax} bytes together.`
-        throw new VarveError('VARVE_TOO_LARGE', text)
-      }
-      checkTermCount(primary, terms.add(term).size)
-    }
+    let length = 0
+    for (const one of keys) length = this.#addTerm(terms, length, primary, one)
     if (typeof only === 'string') this.#last = { key: only, primaryBytes: primary.length, terms }
     return terms
+  }
+
+  /** `length` is that of all terms together. Returns the new length. */
+  #addTerm(terms: Set<string>, length: number, primary: string, key: unknown): number {
+    if (key === undefined || key === null) return length
+    const term = termOf(key)
+    if (term.length + (this.isUnique ? 0 : primary.length) > keyBytesMax) {
+      const text = `An index key and the key of its entry are limited to ${keyBytesMax} bytes together.`
+      throw new VarveError('VARVE_TOO_LARGE', text)
+    }
+    const sum = terms.size < terms.add(term).size ? length + term.length : length
+    checkTermCount(primary, terms.size, sum)
+    return sum
   }
 
   #refusal(primary: string, error: unknown): Error {

@@ -2,12 +2,14 @@
 
 import { noop } from '../../base/empty.ts'
 import { bytesOf } from '../../base/key-text.ts'
-import type { Entry, Source } from '../../base/source.ts'
+import type { WorkCounter } from '../../base/slices.ts'
+import type { Entry, Source, Steps } from '../../base/source.ts'
 import { parseJson } from '../../bytes/json.ts'
 import { StoredHash } from '../../collections/structures/hash.ts'
 import { isDamagedCollection, knownTypeOf } from '../../collections/structures/head.ts'
 import { type CollectionStore, defaultThresholds } from '../../collections/structures/store.ts'
-import { checkJsonSize } from './heap-bound.ts'
+import { checkingJsonSize, checkJsonSize, DocumentTooLarge } from './heap-bound.ts'
+import { parseLongJson } from './long-json.ts'
 
 /** A source, and the numbers that it has for the spaces that indexes use. */
 export interface IndexSource {
@@ -37,11 +39,15 @@ export interface Document {
   readonly size: number
   /** Returns the parsed JSON, which all callers share; undefined for other data. It may throw a DocumentTooLarge. */
   json(): unknown
+  /** Returns the steps after which `json` takes no time; undefined if it needs none. */
+  parsing?(counter: WorkCounter): Steps<void> | undefined
   /** Returns a field of a hash; undefined if the field is missing or has expired, or if the document is a value. */
   field(name: string): Field | undefined
 }
 
 const unparsed = Symbol('unparsed')
+/** A longer text is parsed in slices, which takes up to twice the time. */
+const parsedAtOnceBytesMax = 2 ** 18
 
 export function jsonOf(bytes: Buffer): unknown {
   try {
@@ -80,7 +86,24 @@ export class ValueDocument implements Document {
 
   json(): unknown {
     if (this.#json === unparsed) this.#json = boundedJsonOf(this.key, this.bytes)
+    if (this.#json instanceof DocumentTooLarge) throw this.#json
     return this.#json
+  }
+
+  parsing(counter: WorkCounter): Steps<void> | undefined {
+    const isLong = this.size > parsedAtOnceBytesMax && this.#json === unparsed && mayBeJson(this.bytes[0])
+    return isLong ? this.#parse(counter) : undefined
+  }
+
+  *#parse(counter: WorkCounter): Steps<void> {
+    try {
+      yield* checkingJsonSize(this.key, this.bytes, counter)
+      this.#json = yield* parseLongJson(this.bytes, counter)
+    } catch (error) {
+      if (error instanceof DocumentTooLarge) this.#json = error
+      else if (error instanceof SyntaxError) this.#json = undefined
+      else throw error
+    }
   }
 
   field(): undefined {

@@ -3,6 +3,8 @@
 import { VarveError } from '../../base/errors.ts'
 import { heapCosts as costs, fitsHeap as fits, fitsHeapAsText } from '../../base/heap.ts'
 import { bytesOf } from '../../base/key-text.ts'
+import { unsliced, type WorkCounter } from '../../base/slices.ts'
+import { atOnce, type Steps } from '../../base/source.ts'
 import { shownKey } from '../../bytes/explained.ts'
 
 /** The error with which an index refuses a document that does not fit the heap. */
@@ -27,15 +29,29 @@ export function checkTextLength(key: string, length: number): void {
   if (!fits(length * costs.splitCharacter)) refuse(key, 'too much text')
 }
 
+export function checkValueCount(key: string, count: number): void {
+  if (!fits(count * costs.element)) refuse(key, 'too many JSON values')
+}
+
 export function checkJsonSize(key: string, json: Buffer): void {
+  if (!fits(json.length * costs.container)) atOnce(checkingJsonSize(key, json, unsliced))
+}
+
+/** `checkJsonSize` in slices. */
+export function* checkingJsonSize(key: string, json: Buffer, counter: WorkCounter): Steps<void> {
   if (!fitsHeapAsText(json.length)) refuse(key, 'too much text')
-  if (!fits(json.length * costs.container) && !parsedFits(json)) refuse(key, 'too many JSON values')
+  if (!fits(json.length * costs.container) && !(yield* parsedFits(json, counter))) refuse(key, 'too many JSON values')
 }
 
 // Whether the parsed JSON fits the heap. Only the first whole value counts, because a parser stops after it.
-function parsedFits(json: Buffer): boolean {
+function* parsedFits(json: Buffer, counter: WorkCounter): Steps<boolean> {
   let [bytes, depth] = [0, 0]
-  for (let at = 0; at < json.length; at++) {
+  for (let at = 0, countedAt = 0; at < json.length; at++) {
+    if (at - countedAt >= 2 ** 15) {
+      counter.spend((at - countedAt) >>> 7)
+      countedAt = at
+      if (counter.isSliceOver) yield
+    }
     const byte = json[at] as number
     if (byte === openArray || byte === openObject) {
       bytes += costs.container
@@ -50,7 +66,7 @@ function parsedFits(json: Buffer): boolean {
   return true
 }
 
-function closingQuoteAfter(json: Buffer, start: number): number {
+export function closingQuoteAfter(json: Buffer, start: number): number {
   let at = start + 1
   while (at < json.length && json[at] !== quote) at += json[at] === backslash ? 2 : 1
   return at

@@ -1,7 +1,9 @@
 // StoredIndex: an index in one state of the database, and the keys of its entries (records.ts).
 
 import { allocateKey } from '../../base/slab-buffer.ts'
-import { type Attribute, noTerms } from './attribute.ts'
+import { unsliced, type WorkCounter } from '../../base/slices.ts'
+import { atOnce, type Steps } from '../../base/source.ts'
+import { type Attribute, noTerms, termsInSteps } from './attribute.ts'
 import { type Definition, isRefusal } from './definition.ts'
 import { type Document, documentAt, type IndexSource } from './document.ts'
 import { DocumentTooLarge } from './heap-bound.ts'
@@ -55,20 +57,58 @@ export function indexedTermsOf(attribute: Attribute, document: Document | undefi
   try {
     return document === undefined ? noTerms : attribute.termsOf(document)
   } catch (error) {
-    if (error instanceof DocumentTooLarge) return unknownTerms
-    if (isRefusal(error)) return noTerms
+    return termsAfter(error)
+  }
+}
+
+function termsAfter(error: unknown): ReadonlySet<string> {
+  if (error instanceof DocumentTooLarge) return unknownTerms
+  if (isRefusal(error)) return noTerms
+  throw error
+}
+
+/** `termsInSteps` for `indexedTermsOf`. */
+export function indexedTermsInSteps(
+  attribute: Attribute,
+  document: Document | undefined,
+  counter: WorkCounter
+): Steps<ReadonlySet<string>> | undefined {
+  try {
+    const steps = document && termsInSteps(attribute, document, counter)
+    return steps && withoutRefusal(steps)
+  } catch (error) {
+    if (isRefusal(error)) return undefined
     throw error
   }
+}
+
+function* withoutRefusal(steps: Steps<ReadonlySet<string>>): Steps<ReadonlySet<string>> {
+  try {
+    return yield* steps
+  } catch (error) {
+    return termsAfter(error)
+  }
+}
+
+/** `indexedTermsOf` that counts its work, but does not pause. */
+export function countedTermsOf(
+  attribute: Attribute,
+  document: Document | undefined,
+  counter: WorkCounter
+): ReadonlySet<string> {
+  const steps = indexedTermsInSteps(attribute, document, counter)
+  return steps === undefined ? indexedTermsOf(attribute, document) : atOnce(steps)
 }
 
 /** Returns the terms of a document in the attribute to which `term` belongs. */
 export function termsBeside(
   { definition }: StoredIndex,
   document: Document | undefined,
-  term: string
+  term: string,
+  counter: WorkCounter = unsliced
 ): ReadonlySet<string> {
   const attribute = definition.attributeAt(term)
-  return attribute === undefined ? noTerms : indexedTermsOf(attribute, coveredBy(definition, document))
+  return attribute === undefined ? noTerms : countedTermsOf(attribute, coveredBy(definition, document), counter)
 }
 
 /** Whether the document with this key still has the term of its index entry. One that is too large keeps its terms. */

@@ -3,6 +3,8 @@
 
 import { invalid } from '../../base/errors.ts'
 import { checkOptions } from '../../base/known-options.ts'
+import type { WorkCounter } from '../../base/slices.ts'
+import type { Steps } from '../../base/source.ts'
 import { describeType } from '../../bytes/codec.ts'
 import { explained, shown } from '../../bytes/explained.ts'
 import type { Attribute } from '../model/attribute.ts'
@@ -101,7 +103,13 @@ export type Predicate =
   | { readonly and: readonly Predicate[] }
   | { readonly or: readonly Predicate[] }
   | { readonly not: Predicate }
-  | { test(document: Document): boolean }
+  | Test
+
+export interface Test {
+  test(document: Document): boolean
+  /** Returns the steps that take the place of `test`, if that takes long. The steps throw no CacheMiss. */
+  testInSteps?(document: Document, counter: WorkCounter): Steps<boolean> | undefined
+}
 
 export function childrenOf(predicate: Predicate): readonly Predicate[] {
   if ('and' in predicate) return predicate.and

@@ -1,6 +1,7 @@
 // Results: collects the matches of one plan, and applies the offset and the limits.
 
 import { VarveError } from '../../base/errors.ts'
+import { checkHeap } from '../../base/heap.ts'
 import type { Steps } from '../../base/source.ts'
 import type { Document } from '../model/document.ts'
 import type { Match, Ranked } from './query.ts'
@@ -9,6 +10,8 @@ import type { Selection } from './selection.ts'
 
 /** The approximate memory of a match, without its rank and its document. */
 const matchBytes = 200
+/** A match keeps its parsed document, which may take so many times the size of its text. */
+const parsedFactor = 16
 /** The most bytes of documents that a sort keeps if the reader has limits. Beyond that it keeps only the ranks. */
 const sortedDocumentBytesMax = 2 ** 20
 
@@ -78,6 +81,7 @@ export class Results {
 
   #check(count: number): void {
     const { limits } = this.#selection.reader
+    if (limits !== undefined) checkHeap('query', parsedFactor * this.#bytes)
     if (limits === undefined || count <= 1 || (count <= limits.matchesMax && this.#bytes <= limits.bytesMax)) return
     throw new VarveError(
       'VARVE_TOO_LARGE',

@@ -1,10 +1,12 @@
 // Selection: the conditions and the order of a query. It decides whether a document belongs to the result, and where.
 
+import { sliceUnits, unsliced } from '../../base/slices.ts'
 import { CacheMiss, type Steps } from '../../base/source.ts'
-import type { Attribute } from '../model/attribute.ts'
+import { type Attribute, longUnits } from '../model/attribute.ts'
 import type { Document } from '../model/document.ts'
 import { beyond, contains, everything, intersection, type Span } from '../model/spans.ts'
-import { Condition, conjunctsOf, type Match, type PlannedQuery, type Predicate } from './query.ts'
+import { LongTest, Pause } from './long-test.ts'
+import { Condition, conditionsIn, conjunctsOf, type Match, type PlannedQuery, type Predicate } from './query.ts'
 import type { QueryReader, Stored } from './reader.ts'
 
 /** A document that may belong to the result, and the index entry through which it was found. */
@@ -20,6 +22,15 @@ export interface Candidate {
 /** Returns the condition on the attribute of the order, if `where` requires one. */
 export const requiredOrderOf = ({ order }: PlannedQuery, conjuncts: readonly Predicate[]): Condition | undefined =>
   order && conjuncts.find((one): one is Condition => one instanceof Condition && one.attribute === order.attribute)
+
+/** The test of a longer document can pause from its beginning. */
+const shortBytesMax = 2 ** 14
+
+// A value that is not longer than `shortBytesMax` takes long only because of a path, and a hash because of its fields.
+const isLong = ({ index: { definition }, attribute }: Condition, document: Document): boolean =>
+  (definition.fields === undefined ? definition.keysOf === undefined : document.kind === 'hash') &&
+  definition.covers(document) &&
+  (attribute.sliced?.unitsOf(document) ?? 0) >= longUnits
 
 export class Selection {
   readonly reader: QueryReader
@@ -41,6 +52,8 @@ export class Selection {
   /** A cache of the terms of the document under test, because a tree may have many conditions on one attribute. */
   readonly #terms: Map<Attribute, ReadonlySet<string>> | undefined
   #units = 0
+  /** Set once the test of the document has turned out to take long. */
+  #long: LongTest | undefined
 
   constructor(reader: QueryReader, query: PlannedQuery) {
     const { order, after, keys = everything } = query
@@ -77,19 +90,32 @@ export class Selection {
     if (isAccepted) this.entriesRead++
     this.#units = 3
     this.settledBytes = 0
+    this.#long = undefined
     while (isAccepted && contains(this.keys, key)) {
       try {
         document ??= reader.document(key, candidate.ahead)
+        if (document !== undefined && document.size > shortBytesMax && this.#long === undefined) {
+          this.#long = new LongTest(reader, document)
+          for (const { index } of this.#conditions()) yield* index.definition.parsing(document, this.#long) ?? []
+        }
         match = document && this.#match(candidate, document)
         reader.forget()
         break
       } catch (error) {
-        if (!(error instanceof CacheMiss)) throw error
-        yield error
+        if (error instanceof Pause) yield* error.steps
+        else if (error instanceof CacheMiss) yield error
+        else throw error
       }
     }
-    if (reader.spend(this.#units)) yield
+    // A long test has counted its work itself.
+    const units = this.#long === undefined ? this.#units : Math.min(this.#units, sliceUnits)
+    this.#long = undefined
+    if (reader.spend(units)) yield
     return match
+  }
+
+  #conditions(): Condition[] {
+    return conditionsIn([...this.conjuncts, this.order ?? [], this.query.all ?? []].flat())
   }
 
   /** Returns one match for each accepted term of a document, as `eachTerm` asks. It may throw a CacheMiss. */
@@ -124,7 +150,7 @@ export class Selection {
 
   // Whether the document enters the result at this term. Without `eachTerm`, only its first accepted term counts.
   #isTakenAt(through: Condition, term: string, document: Document): boolean {
-    if (this.query.eachTerm === true && through === this.order) return this.#termsOf(through, document).has(term)
+    if (this.query.eachTerm === true && through === this.order) return this.#hasTerm(through, term, document)
     return this.#firstTerm(through, document) === term
   }
 
@@ -138,11 +164,31 @@ export class Selection {
     if ('and' in predicate) return predicate.and.every((one) => this.#holds(one, document))
     if ('or' in predicate) return predicate.or.some((one) => this.#holds(one, document))
     if ('not' in predicate) return !this.#holds(predicate.not, document)
+    if (
+      this.#long !== undefined ||
+      this.#units > sliceUnits ||
+      predicate.testInSteps?.(document, unsliced) !== undefined
+    )
+      return this.#longOf(document).passes(predicate)
     this.#units += 1 + (document.size >>> 6)
     return predicate.test(document)
   }
 
   #firstTerm(condition: Condition, document: Document): string | undefined {
+    const isShort = this.#long === undefined && this.#units <= sliceUnits && !isLong(condition, document)
+    return isShort ? this.#findFirstTerm(condition, document) : this.#firstTermOfLong(condition, document)
+  }
+
+  #firstTermOfLong(condition: Condition, document: Document): string | undefined {
+    return this.#longOf(document).verdictOn(condition, condition, () => this.#findFirstTerm(condition, document))
+  }
+
+  #hasTerm(condition: Condition, term: string, document: Document): boolean {
+    const decide = (): boolean => this.#termsOf(condition, document).has(term)
+    return this.#long === undefined ? decide() : this.#long.verdictOn(this.query, condition, decide)
+  }
+
+  #findFirstTerm(condition: Condition, document: Document): string | undefined {
     const terms = this.#termsOf(condition, document)
     this.#units += 0.1
     if (condition.term !== undefined) return terms.has(condition.term) ? condition.term : undefined
@@ -153,8 +199,13 @@ export class Selection {
     return first
   }
 
+  #longOf(document: Document): LongTest {
+    this.#long ??= new LongTest(this.reader, document)
+    return this.#long
+  }
+
   #termsOf(condition: Condition, document: Document): ReadonlySet<string> {
-    let terms = this.#terms?.get(condition.attribute)
+    let terms = this.#long?.termsOf(condition) ?? this.#terms?.get(condition.attribute)
     if (terms !== undefined) return terms
     terms = this.reader.termsOf(document, condition)
     this.#terms?.set(condition.attribute, terms)

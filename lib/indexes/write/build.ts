@@ -16,8 +16,9 @@ import {
 import type { Sink } from '../model/sink.ts'
 import { intersection, isEmpty } from '../model/spans.ts'
 import { hasTerm, isKeyedByTerm, type StoredIndex } from '../model/stored-index.ts'
-import { entriesOfDocument, holderOf } from './entries.ts'
-import { costOf, entryCost, passStep, rangeOf, stepCounter } from './slices.ts'
+import { DocumentBuild, type StepContext, type Unfinished } from './document-build.ts'
+import { holderOf, type IndexEntry } from './entries.ts'
+import { costOf, passStep, rangeOf, stepCounter } from './slices.ts'
 
 export interface BuildOptions {
   readonly counter?: WorkCounter
@@ -25,6 +26,8 @@ export interface BuildOptions {
   readonly total?: number | undefined
   /** The state after a bulk load, which is ahead of the stored one. */
   readonly loaded?: BuildState | undefined
+  /** That of the last step, if its writes are stored. Without it, a long document begins again. */
+  readonly unfinished?: Unfinished | undefined
   readonly onRefusal?: (error: Error) => void
 }
 
@@ -34,6 +37,8 @@ export interface BuildStep {
   readonly isDone: boolean
   /** The new record, if the step has found the first duplicate. */
   readonly record?: IndexRecord
+  /** The document within which the step has ended. */
+  readonly unfinished?: Unfinished | undefined
 }
 
 export const needsBuild = ({ isComplete, progress }: StoredIndex): boolean =>
@@ -58,7 +63,7 @@ export function buildStep(index: StoredIndex, at: IndexSource, sink: Sink, optio
   const state = isDone ? { ...step.state, failure: step.state.refusal } : step.state
   if (isDone && state.failure === undefined) noteComplete(sink, at.system, id)
   else putBuildState(sink, at.system, id, state)
-  return { state, isDone }
+  return { state, isDone, unfinished: step.unfinished }
 }
 
 /** Writes only the index entries of a step. Returns undefined at a duplicate that the index cannot store. */
@@ -82,23 +87,29 @@ export function addDocuments(
     state.refusal ??= error.message
     options.onRefusal?.(error)
   }
-  const visit = (key: string, keyBytes: Buffer): boolean => {
-    const document = documentAt(at, key, keyBytes)
-    const entries = entriesOfDocument(index, document, onRefusal)
-    hasDuplicate =
-      claimed !== undefined && entries.some(({ term }) => claimed.has(term) || isTaken(index, at, term, key))
+  const add = ({ term, key, value, expiresAt }: IndexEntry, primary: string): boolean => {
+    hasDuplicate = claimed !== undefined && (claimed.has(term) || isTaken(index, at, term, primary))
     if (hasDuplicate) return false
-    for (const entry of entries) {
-      claimed?.add(entry.term)
-      sink.put(at.entriesOf(record.id), entry.key, entry.value, entry.expiresAt)
-      counter.spend(entryCost + (entry.value.length >>> 8))
-    }
-    state.done++
-    counter.spend(costOf(document))
+    claimed?.add(term)
+    sink.put(at.entriesOf(record.id), key, value, expiresAt)
     return true
+  }
+  const context: StepContext = { index, at, counter, add, onRefusal }
+  const begin = (key: string, keyBytes: Buffer): DocumentBuild | undefined => {
+    const document = documentAt(at, key, keyBytes)
+    counter.spend(costOf(document))
+    return document && new DocumentBuild(document, keyBytes, context)
+  }
+  let unfinished: Unfinished | undefined
+  const visit = (key: string, keyBytes: Buffer): boolean => {
+    unfinished = (DocumentBuild.resumed(options.unfinished, key, context) ?? begin(key, keyBytes))?.advance()
+    if (unfinished === undefined) state.done++
+    else state.next = key
+    return unfinished === undefined && !hasDuplicate
   }
   const range = { ...rangeOf(span), values: false, collections: definition.coversHashes }
   const next = passStep({ source: at.source, space: at.documents, range, visit }, counter) ?? following?.start
+  if (unfinished !== undefined) return { state, isDone: false, unfinished }
   return hasDuplicate ? undefined : { state: { ...state, next: next ?? state.end }, isDone: next === undefined }
 }
 

@@ -1,15 +1,17 @@
 // Derivation: adds to an atomic write the index writes that follow from its changes of documents.
 //
 // 1. Only the states before and after the whole batch count, so two documents can exchange their unique keys.
-// 2. `key` and `range` read before they write, so they can be repeated after a CacheMiss. After any other error, such as
-//    VARVE_DUPLICATE_KEY, the caller has to undo the batch.
+// 2. `range` reads before it writes, so it can be repeated after a CacheMiss. After any other error, such as
+//    VARVE_DUPLICATE_KEY, and after a CacheMiss of `key`, the caller has to undo the batch.
 // 3. A term that a document keeps needs no write, even during a build, which has added it or will add it.
 // 4. The puts are shrinking: the writes of the documents decide whether a full disk accepts the batch.
+// 5. It holds the terms of one attribute at a time, and passes each write to the sink at once.
 
+import { checkHeap, heapCosts } from '../../base/heap.ts'
 import { textOf } from '../../base/key-text.ts'
-import type { WorkCounter } from '../../base/slices.ts'
-import { type PageRange, putFlags, type Range, type Steps } from '../../base/source.ts'
-import { type Attribute, noTerms } from '../model/attribute.ts'
+import { unsliced, type WorkCounter } from '../../base/slices.ts'
+import { CacheMiss, type PageRange, putFlags, type Range, type Steps } from '../../base/source.ts'
+import { type Attribute, noTerms, termsInSteps } from '../model/attribute.ts'
 import { type Document, documentAt, HashDocument, type IndexSource } from '../model/document.ts'
 import { noteOrphans } from '../model/records.ts'
 import type { Sink } from '../model/sink.ts'
@@ -17,6 +19,7 @@ import { contains, everything, prefixed } from '../model/spans.ts'
 import {
   coveredBy,
   hasTerm,
+  indexedTermsInSteps,
   indexedTermsOf,
   isKeyedByTerm,
   type StoredIndex,
@@ -25,28 +28,35 @@ import {
 } from '../model/stored-index.ts'
 import { duplicateError } from './duplicates.ts'
 import { holderOf } from './entries.ts'
-import { costOf, entryCost, rangeOf, retried, termCost } from './slices.ts'
-
-/** A planned write of an index entry: a put, or a delete if it has no value. */
-interface Planned {
-  readonly index: StoredIndex
-  readonly term: string
-  readonly value: Uint8Array | undefined
-  readonly expiresAt: number | undefined
-}
+import { costOf, DocumentCounter, entryUnitsOf, rangeOf, retried, termCost } from './slices.ts'
 
 /** The state of the derivation for one changed key. */
 interface Change {
   readonly key: string
   readonly keyBytes: Uint8Array
-  readonly writes: Planned[]
-  terms: number
+  readonly counter: WorkCounter
+  /** The index that is being updated, and the documents as far as it covers them. */
+  index: StoredIndex
+  before: Document | undefined
+  after: Document | undefined
   hasUnknownTerms: boolean
+}
+
+/** The terms of one attribute before and after a change, and what the new index entries have besides. */
+interface Difference {
+  readonly old: ReadonlySet<string>
+  readonly terms: ReadonlySet<string>
+  readonly value: Uint8Array
+  readonly expiresAt: number | undefined
+  /** Whether the entries of the terms that stay need no write. */
+  readonly isSame: boolean
 }
 
 /** The most keys of a deleted range that are read during the write. A larger range is left to a sweep. */
 const listedKeysMax = 256
 const listedPagesMax = 16
+/** A document with less work is derived without a pause, so that a server needs no sliced execution for it. */
+const unpausedUnitsMax = 10_000
 const pageLimits = { entriesMax: 64, bytesMax: 2 ** 18 }
 
 export class Derivation {
@@ -59,6 +69,7 @@ export class Derivation {
   #isCleared = false
   /** The keys that have taken a term of a unique index in this batch, by `claimOf`. */
   #claims: Map<string, string> | undefined
+  #claimedBytes = 0
 
   /** The sink numbers the spaces as `after` does. REQUIRES: both sources have the same time. */
   constructor(indexes: readonly StoredIndex[], before: IndexSource, after: IndexSource, sink: Sink) {
@@ -93,25 +104,53 @@ export class Derivation {
     return undefined
   }
 
-  /** Derives the index writes of a changed key, and returns the units of work. The sink keeps `keyBytes`. */
+  /** `keyInSteps` without a pause. Returns the units of work. */
   key(keyBytes: Uint8Array): number {
+    const counter = new DocumentCounter(unsliced, 0)
+    const awaited = this.keyInSteps(keyBytes, counter, false).next().value
+    if (awaited !== undefined) throw awaited
+    return counter.units
+  }
+
+  /** Derives the index writes of a changed key. The sink keeps `keyBytes`. */
+  *keyInSteps(keyBytes: Uint8Array, whole: WorkCounter, mayPause = true): Steps<void> {
     const key = textOf(keyBytes)
-    if (!this.#mayCover(key)) return 1
-    const before = this.#isCleared ? undefined : documentAt(this.#before, key, keyBytes)
-    const after = documentAt(this.#after, key, keyBytes)
-    const change: Change = { key, keyBytes, writes: [], terms: 0, hasUnknownTerms: false }
-    for (const index of this.#indexes) {
-      const old = coveredBy(index.definition, before)
-      const next = coveredBy(index.definition, after)
-      if (old === undefined && next === undefined) continue
-      for (const attribute of index.definition.attributes) this.#compare(index, attribute, old, next, change)
+    if (!this.#mayCover(key)) return whole.spend(1)
+    let before: Document | undefined
+    let after: Document | undefined
+    for (;;) {
+      try {
+        before ??= this.#isCleared ? undefined : documentAt(this.#before, key, keyBytes)
+        after = documentAt(this.#after, key, keyBytes)
+        break
+      } catch (error) {
+        yield missOf(error)
+      }
     }
-    for (const write of change.writes) this.#write(write, change)
+    const counter = new DocumentCounter(whole, unpausedUnitsMax)
+    const first = this.#indexes[0] as StoredIndex
+    const change: Change = { key, keyBytes, counter, index: first, before, after, hasUnknownTerms: false }
+    for (let i = 0; i < this.#indexes.length; i++) {
+      change.index = this.#indexes[i] as StoredIndex
+      const { definition } = change.index
+      const parsingOld = mayPause ? definition.parsing(before, counter) : undefined
+      if (parsingOld !== undefined) yield* parsingOld
+      const parsing = mayPause ? definition.parsing(after, counter) : undefined
+      if (parsing !== undefined) yield* parsing
+      change.before = coveredBy(definition, before)
+      change.after = coveredBy(definition, after)
+      if (change.before === undefined && change.after === undefined) continue
+      for (let at = 0; at < definition.attributes.length; at++) {
+        const rest = this.#update(definition.attributes[at] as Attribute, change)
+        if (rest !== undefined) yield* rest
+        if (counter.isSliceOver) yield
+      }
+    }
     if (change.hasUnknownTerms || (before instanceof HashDocument && before.isDamaged)) {
       this.hasLeftOrphans = true
       this.#noteOrphans()
     }
-    return costOf(before) + costOf(after) + termCost * change.terms + entryCost * change.writes.length
+    counter.spend(costOf(before) + costOf(after))
   }
 
   /** Derives the index writes of the whole batch, in slices. A key may be listed several times. */
@@ -126,7 +165,8 @@ export class Derivation {
     for (const list of lists) {
       for (const key of list) {
         const isNew = seen.size < seen.add(textOf(key)).size
-        counter.spend(isNew ? yield* retried(() => this.key(key)) : 1)
+        if (isNew) yield* this.keyInSteps(key, counter)
+        else counter.spend(1)
         this.#before.source.forget()
         if (counter.isSliceOver) yield
       }
@@ -142,36 +182,85 @@ export class Derivation {
     for (const { record } of this.#indexes) noteOrphans(this.#sink, this.#after.system, record.id)
   }
 
-  #compare(
-    index: StoredIndex,
-    attribute: Attribute,
-    before: Document | undefined,
-    after: Document | undefined,
-    change: Change
-  ): void {
-    const { key, writes } = change
-    const old = indexedTermsOf(attribute, before)
-    const terms = after === undefined ? noTerms : attribute.termsOf(after)
-    if (old === unknownTerms) change.hasUnknownTerms = true
-    change.terms += old.size + terms.size
-    for (const term of old)
-      if (!terms.has(term) && this.#holds(index, term, key))
-        writes.push({ index, term, value: undefined, expiresAt: undefined })
-    if (after === undefined || terms.size === 0) return
-    const expiresAt = attribute.expiryOf(after)
-    const vector = attribute.vectorOf?.(after)
-    const isSame =
-      before !== undefined &&
-      old.size > 0 &&
-      attribute.expiryOf(before) === expiresAt &&
-      (vector === undefined || Buffer.compare(vector, attribute.vectorOf?.(before) as Uint8Array) === 0)
-    for (const term of terms) {
-      // Duplicates from the time before the index may keep their term.
-      if (old.has(term)) {
-        if (isSame || !this.#holds(index, term, key)) continue
-      } else if (index.definition.isUnique) this.#checkUnique(index, term, key)
-      writes.push({ index, term, value: vector ?? change.keyBytes, expiresAt })
+  /** Updates the entries of an attribute. If that takes long or needs the disk, it returns the steps that do it. */
+  #update(attribute: Attribute, change: Change): Steps<void> | undefined {
+    const { before, after, counter } = change
+    let difference: Difference
+    try {
+      const oldSteps = indexedTermsInSteps(attribute, before, counter)
+      const steps = after && termsInSteps(attribute, after, counter)
+      if (oldSteps !== undefined || steps !== undefined) return this.#updateLong(attribute, change, oldSteps, steps)
+      const old = indexedTermsOf(attribute, before)
+      difference = differenceOf(attribute, change, old, after === undefined ? noTerms : attribute.termsOf(after))
+    } catch (error) {
+      return this.#updateAfter(missOf(error), attribute, change)
     }
+    const { old, terms } = difference
+    // The writes of a unique index read, and those of long keys take long.
+    if (change.index.definition.isUnique || (old.size + terms.size) * (64 + change.key.length) > 2 ** 18)
+      return this.#writeAll(difference, change)
+    for (const term of old) this.#remove(term, difference, change)
+    for (const term of terms) this.#add(term, difference, change)
+    return undefined
+  }
+
+  *#updateAfter(miss: CacheMiss, attribute: Attribute, change: Change): Steps<void> {
+    yield miss
+    yield* this.#update(attribute, change) ?? []
+  }
+
+  *#updateLong(
+    attribute: Attribute,
+    change: Change,
+    oldSteps: Steps<ReadonlySet<string>> | undefined,
+    steps: Steps<ReadonlySet<string>> | undefined
+  ): Steps<void> {
+    const { before, after } = change
+    const old = oldSteps === undefined ? indexedTermsOf(attribute, before) : yield* oldSteps
+    const terms = steps === undefined ? after && attribute.termsOf(after) : yield* steps
+    yield* this.#writeAll(differenceOf(attribute, change, old, terms ?? noTerms), change)
+  }
+
+  *#writeAll(difference: Difference, change: Change): Steps<void> {
+    for (let pass = 0; pass < 2; pass++) {
+      const isOld = pass === 0
+      for (const term of isOld ? difference.old : difference.terms) {
+        for (;;) {
+          try {
+            if (isOld) this.#remove(term, difference, change)
+            else this.#add(term, difference, change)
+            break
+          } catch (error) {
+            yield missOf(error)
+          }
+        }
+        if (change.counter.isSliceOver) yield
+      }
+    }
+  }
+
+  #remove(term: string, { terms }: Difference, { index, key, keyBytes, counter }: Change): void {
+    counter.spend(termCost)
+    if (terms.has(term) || !this.#holds(index, term, key)) return
+    const storedKey = storedKeyBytesOf(index, term, keyBytes)
+    this.#sink.del(this.#after.entriesOf(index.record.id), storedKey)
+    counter.spend(entryUnitsOf(storedKey, undefined))
+  }
+
+  #add(term: string, { old, value, expiresAt, isSame }: Difference, { index, key, keyBytes, counter }: Change): void {
+    const { isUnique } = index.definition
+    counter.spend(termCost)
+    // Duplicates from the time before the index may keep their term.
+    if (old.has(term)) {
+      if (isSame || !this.#holds(index, term, key)) return
+    } else if (isUnique) this.#checkUnique(index, term, key)
+    const storedKey = storedKeyBytesOf(index, term, keyBytes)
+    this.#sink.put(this.#after.entriesOf(index.record.id), storedKey, value, expiresAt, putFlags.shrinking)
+    counter.spend(entryUnitsOf(storedKey, value))
+    if (!isUnique) return
+    this.#claims = (this.#claims ?? new Map()).set(claimOf(index, term), key)
+    this.#claimedBytes += heapCosts.write + term.length
+    if (this.#claims.size % 64 === 0) checkHeap('write', this.#claimedBytes)
   }
 
   // Whether the index entry of an old term is still that of this key. A build may have given it to a duplicate.
@@ -202,17 +291,32 @@ export class Derivation {
     }
     return undefined
   }
+}
 
-  #write({ index, term, value, expiresAt }: Planned, { key, keyBytes }: Change): void {
-    const space = this.#after.entriesOf(index.record.id)
-    const storedKey = storedKeyBytesOf(index, term, keyBytes)
-    if (value === undefined) {
-      this.#sink.del(space, storedKey)
-      return
-    }
-    this.#sink.put(space, storedKey, value, expiresAt, putFlags.shrinking)
-    if (index.definition.isUnique) this.#claims = (this.#claims ?? new Map()).set(claimOf(index, term), key)
-  }
+/** Throws any error but a CacheMiss. */
+function missOf(error: unknown): CacheMiss {
+  if (error instanceof CacheMiss) return error
+  throw error
+}
+
+function differenceOf(
+  attribute: Attribute,
+  change: Change,
+  old: ReadonlySet<string>,
+  terms: ReadonlySet<string>
+): Difference {
+  const { before, after, keyBytes } = change
+  if (old === unknownTerms) change.hasUnknownTerms = true
+  if (after === undefined || terms.size === 0)
+    return { old, terms, value: keyBytes, expiresAt: undefined, isSame: false }
+  const expiresAt = attribute.expiryOf(after)
+  const vector = attribute.vectorOf?.(after)
+  const isSame =
+    before !== undefined &&
+    old.size > 0 &&
+    attribute.expiryOf(before) === expiresAt &&
+    (vector === undefined || Buffer.compare(vector, attribute.vectorOf?.(before) as Uint8Array) === 0)
+  return { old, terms, value: vector ?? keyBytes, expiresAt, isSame }
 }
 
 const claimOf = ({ record }: StoredIndex, term: string): string => `${record.id} ${term}`

@@ -1,6 +1,7 @@
 // The index entries of one document.
 
 import { bytesOf, textOf } from '../../base/key-text.ts'
+import type { Attribute } from '../model/attribute.ts'
 import { isRefusal } from '../model/definition.ts'
 import type { Document, IndexSource } from '../model/document.ts'
 import { type StoredIndex, storedKeyBytesOf } from '../model/stored-index.ts'
@@ -12,28 +13,37 @@ export interface IndexEntry {
   readonly expiresAt: number | undefined
 }
 
-/** Returns the index entries of a document. A refusal of the document goes to `onRefusal`, and is not thrown. */
-export function entriesOfDocument(
+/**
+ * Returns the index entries of a document, and holds the terms of one attribute at a time. A refusal of the document goes
+ * to `onRefusal`, and is not thrown.
+ */
+export function* entriesOfDocument(
   index: StoredIndex,
   document: Document | undefined,
   onRefusal?: (error: Error) => void
-): IndexEntry[] {
-  const entries: IndexEntry[] = []
-  if (document === undefined || !index.definition.covers(document)) return entries
-  const primary = bytesOf(document.key)
+): Generator<IndexEntry, void> {
+  if (document === undefined || !index.definition.covers(document)) return
   try {
-    for (const attribute of index.definition.attributes) {
-      const terms = attribute.termsOf(document)
-      if (terms.size === 0) continue
-      const value = attribute.vectorOf?.(document) ?? primary
-      const expiresAt = attribute.expiryOf(document)
-      for (const term of terms) entries.push({ term, key: storedKeyBytesOf(index, term, primary), value, expiresAt })
-    }
+    for (const attribute of index.definition.attributes)
+      yield* entriesOfTerms(index, attribute, document, attribute.termsOf(document))
   } catch (error) {
     if (!isRefusal(error)) throw error
     onRefusal?.(error)
   }
-  return entries
+}
+
+/** REQUIRES: the terms are those of the attribute, so that the document has read all that it needs. */
+export function* entriesOfTerms(
+  index: StoredIndex,
+  attribute: Attribute,
+  document: Document,
+  terms: ReadonlySet<string>
+): Generator<IndexEntry, void> {
+  if (terms.size === 0) return
+  const primary = bytesOf(document.key)
+  const value = attribute.vectorOf?.(document) ?? primary
+  const expiresAt = attribute.expiryOf(document)
+  for (const term of terms) yield { term, key: storedKeyBytesOf(index, term, primary), value, expiresAt }
 }
 
 export function isStored({ record }: StoredIndex, at: IndexSource, { key, value, expiresAt }: IndexEntry): boolean {

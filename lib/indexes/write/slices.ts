@@ -17,6 +17,37 @@ export const termCost = 1
 /** The work of reading or writing an index entry. */
 export const entryCost = 4
 
+/** The work of writing an index entry. */
+export const entryUnitsOf = (key: Uint8Array, value: Uint8Array | undefined): number =>
+  entryCost + ((key.length + (value?.length ?? 0)) >>> 8)
+
+/** Counts the work on one document as a part of other work. It pauses only after some work, so most documents never do. */
+export class DocumentCounter implements WorkCounter {
+  units = 0
+  #whole: WorkCounter
+  readonly #unitsMin: number
+
+  constructor(whole: WorkCounter, unitsMin: number) {
+    this.#whole = whole
+    this.#unitsMin = unitsMin
+  }
+
+  get isSliceOver(): boolean {
+    return this.units >= this.#unitsMin && this.#whole.isSliceOver
+  }
+
+  spend(units: number): void {
+    this.units += units
+    this.#whole.spend(units)
+  }
+
+  /** Continues in another step. */
+  begin(whole: WorkCounter): void {
+    this.#whole = whole
+    this.units = 0
+  }
+}
+
 export const rangeOf = ({ start, end }: Span): PageRange =>
   end === undefined ? { gte: bytesOf(start) } : { gte: bytesOf(start), lt: bytesOf(end) }
 

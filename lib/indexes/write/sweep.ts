@@ -9,8 +9,18 @@ import { documentAt, type IndexSource } from '../model/document.ts'
 import { markKey, noteSwept } from '../model/records.ts'
 import type { Sink } from '../model/sink.ts'
 import type { Span } from '../model/spans.ts'
-import { isKeyedByTerm, mayInclude, primaryOf, type StoredIndex, termIn, termsBeside } from '../model/stored-index.ts'
-import { entriesOfDocument, holderOf, type IndexEntry } from './entries.ts'
+import {
+  countedTermsOf,
+  coveredBy,
+  isKeyedByTerm,
+  mayInclude,
+  primaryOf,
+  type StoredIndex,
+  storedKeyBytesOf,
+  termIn,
+  termsBeside
+} from '../model/stored-index.ts'
+import { holderOf } from './entries.ts'
 import { costOf, entryCost, passStep, rangeOf, stepCounter, termCost } from './slices.ts'
 
 /** Makes one step from the stored position, which `noteOrphans` resets. Returns whether the sweep has ended. */
@@ -41,7 +51,7 @@ export function sweepEntries(
     const primary = primaryOf(index, key, value)
     const document = documentAt(at, primary)
     const term = termIn(index, key, primary)
-    const terms = termsBeside(index, document, term)
+    const terms = termsBeside(index, document, term, counter)
     if (!mayInclude(terms, term)) sink.del(space, keyBytes)
     counter.spend(costOf(document) + termCost * terms.size + entryCost)
   }
@@ -66,14 +76,20 @@ export function sweepDeleted(
   const space = at.entriesOf(index.record.id)
   const visit = (primary: string, keyBytes: Buffer): void => {
     const document = documentAt(before, primary, keyBytes)
-    const old = entriesOfDocument(index, document)
-    const kept = new Set(entriesOfDocument(index, documentAt(at, primary, keyBytes)).map(({ term }) => term))
-    // Another document may have taken the term of a unique index.
-    const isOrphan = ({ term }: IndexEntry): boolean =>
-      !kept.has(term) && (!isKeyedByTerm(index) || holderOf(index, at, term) === primary)
-    for (const { key } of old.filter(isOrphan)) sink.del(space, key)
+    const old = coveredBy(index.definition, document)
+    const present = coveredBy(index.definition, documentAt(at, primary, keyBytes))
+    // After a CacheMiss the next step repeats these deletes, which does no harm.
+    for (const attribute of index.definition.attributes) {
+      const terms = countedTermsOf(attribute, old, counter)
+      const kept = countedTermsOf(attribute, present, counter)
+      // Another document may have taken the term of a unique index.
+      for (const term of terms)
+        if (!mayInclude(kept, term) && (!isKeyedByTerm(index) || holderOf(index, at, term) === primary))
+          sink.del(space, storedKeyBytesOf(index, term, keyBytes))
+      counter.spend(entryCost * terms.size + termCost * kept.size)
+    }
     onDocument()
-    counter.spend(2 * costOf(document) + entryCost * old.length + termCost * kept.size)
+    counter.spend(2 * costOf(document))
   }
   const range = { ...rangeOf(span), values: false, collections: index.definition.coversHashes }
   return passStep({ source: before.source, space: before.documents, range, visit }, counter)

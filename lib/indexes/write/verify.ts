@@ -4,11 +4,13 @@ import { bytesOf } from '../../base/key-text.ts'
 import type { WorkCounter } from '../../base/slices.ts'
 import type { Steps } from '../../base/source.ts'
 import { decodeOrdered } from '../../bytes/ordered.ts'
-import { documentAt, type IndexSource } from '../model/document.ts'
-import { coveredBy, primaryOf, type StoredIndex } from '../model/stored-index.ts'
+import { type Attribute, termsInSteps } from '../model/attribute.ts'
+import { isRefusal } from '../model/definition.ts'
+import { type Document, documentAt, type IndexSource } from '../model/document.ts'
+import { primaryOf, type StoredIndex } from '../model/stored-index.ts'
 import type { IndexVerification } from '../model/types.ts'
 import { findDuplicates } from './duplicates.ts'
-import { entriesOfDocument, type IndexEntry, isStored } from './entries.ts'
+import { entriesOfTerms, isStored } from './entries.ts'
 import { costOf, entryCost, rangeOf, retried, termCost, wholePass } from './slices.ts'
 
 /**
@@ -24,20 +26,30 @@ export function* verifyIndex(
   const { definition, record, isOrphanFree } = index
   const { source } = at
   let [entries, missing, extra] = [0, 0, 0]
-  const read = (key: string, keyBytes: Buffer): IndexEntry[] => {
-    const document = acceptsKey?.(key) === false ? undefined : documentAt(at, key, keyBytes)
-    const expected = entriesOfDocument(index, document, () => missing++)
-    if (coveredBy(definition, document) !== undefined) entries++
-    counter.spend(2 * (costOf(document) + termCost * expected.length))
-    return expected
-  }
   function* visit(key: string, keyBytes: Buffer): Steps<void> {
-    for (const entry of yield* retried(() => read(key, keyBytes))) {
+    const document = acceptsKey?.(key) === false ? undefined : yield* retried(() => documentAt(at, key, keyBytes))
+    yield* definition.parsing(document, counter) ?? []
+    if (document !== undefined && definition.covers(document)) {
+      entries++
+      try {
+        for (const attribute of definition.attributes) yield* compare(attribute, document)
+      } catch (error) {
+        if (!isRefusal(error)) throw error
+        missing++
+      }
+    }
+    counter.spend(2 * costOf(document))
+  }
+  function* compare(attribute: Attribute, document: Document): Steps<void> {
+    const steps = yield* retried(() => termsInSteps(attribute, document, counter))
+    const terms = yield* steps ?? retried(() => attribute.termsOf(document))
+    for (const entry of entriesOfTerms(index, attribute, document, terms)) {
       if (counter.isSliceOver) yield
       if (yield* retried(() => isStored(index, at, entry))) extra--
       else missing++
-      counter.spend(2 * entryCost)
+      counter.spend(2 * (termCost + entryCost))
     }
+    if (counter.isSliceOver) yield
   }
   for (const span of definition.keys) {
     const range = { ...rangeOf(span), values: false, collections: definition.coversHashes }

@@ -1,4 +1,5 @@
 // JsonPath: a compiled path of RedisJSON. It is a JSONPath such as `$.a[0]`, or a *legacy path* such as `.a[0]` or `a[0]`.
+import { unsliced, type WorkCounter } from '../../base/slices.ts'
 import { atOnce, type Steps } from '../../base/source.ts'
 import type { JsonDocument } from '../document.ts'
 import { JsonError, jsonLimits } from '../limits.ts'
@@ -69,25 +70,35 @@ export class JsonPath {
   select(json: unknown, bytes: Buffer): unknown[] {
     const found: unknown[] = []
     if (json === undefined) return found
-    if (this.#plain === undefined) return this.#selectInText(bytes)
+    if (this.#plain === undefined)
+      return Array.from(atOnce(this.selectTexts(bytes, unsliced)), (text): unknown => JSON.parse(text.toString()))
     walk(json, this.#plain, 0, found)
     return found
   }
 
-  #selectInText(bytes: Buffer): unknown[] {
-    const meter = new Meter(undefined, Math.min(jsonLimits.workMs, 20 + bytes.length / 500))
+  /** Whether `select` needs only the parsed value, and takes no longer than visiting it. */
+  get isPlain(): boolean {
+    return this.#plain !== undefined
+  }
+
+  /** The texts of what `select` returns, found in slices. REQUIRES: the path is not plain, and the bytes are JSON. */
+  *selectTexts(bytes: Buffer, counter: WorkCounter): Steps<Iterable<Buffer>> {
+    // Stored indexes depend on this limit, and on the work that counts towards it.
+    const meter = new Meter(counter, Math.min(jsonLimits.workMs, 20 + bytes.length / 500))
     try {
-      const document = atOnce(parseDocument(bytes, meter))
-      return atOnce(this.find(document, meter)).map((node): unknown => {
-        const text = document.textOf(node)
-        meter.add(300 + 10 * text.length)
-        return JSON.parse(text.toString())
-      })
+      const document = yield* parseDocument(bytes, meter)
+      const nodes = yield* this.find(document, meter)
+      for (const node of nodes) if (meter.add(300 + 10 * document.textOf(node).length)) yield
+      return textsOf(document, nodes)
     } catch (error) {
       if (error instanceof JsonError) return []
       throw error
     }
   }
+}
+
+function* textsOf(document: JsonDocument, nodes: readonly number[]): Generator<Buffer> {
+  for (const node of nodes) yield document.textOf(node)
 }
 
 function walk(value: unknown, selectors: readonly Selector[], at: number, found: unknown[]): void {

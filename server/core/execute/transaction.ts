@@ -82,9 +82,12 @@ export async function exec(transaction: Transaction, caller: Caller): Promise<Re
     if (caller.server.scripts.isBusy) return abortedBy(`BUSY ${busyText}`)
     if (transaction.isBroken) return aborted
     // The rights of the user and the state of the server may have changed since the requests were queued.
-    const { requests } = transaction
     // Each replaces its queued form, because the heap may have no room for both.
-    for (const [i, request] of requests.entries()) requests[i] = admit(request, caller, 'resp', transaction)
+    const requests = transaction.requests.map((request, i, all) => {
+      const admitted = admit(request, caller, 'resp', transaction)
+      all[i] = admitted
+      return admitted
+    })
     const refusal = requests.find(({ reply }) => reply !== undefined)?.reply
     if (isRefusal(refusal)) recordDenial(caller, refusal.denial, 'multi')
     if (refusal?.kind === 'error') return refusal.code === 'OOM' ? abortedBy(`OOM ${refusal.message}`) : refusal

@@ -8,10 +8,11 @@ import {
   type StoredIndex,
   stepCounter,
   stepUnits,
-  sweepStep
+  sweepStep,
+  type Unfinished
 } from '../../../lib/internal/indexes.ts'
 import { leads } from '../../base/topology/view.ts'
-import { indexSourceOf } from '../store/indexes/catalog.ts'
+import { indexSourceOf, WorkspaceSink } from '../store/indexes/catalog.ts'
 import { type DecisionView, databaseIndexes, type Store } from '../store/store.ts'
 import type { Pause } from './pause.ts'
 
@@ -21,6 +22,8 @@ interface Task {
   uncounted: StoredIndex | undefined
   /** The number of keys that the build visits, once they are counted. */
   total?: number
+  /** The document within which the last step has ended. */
+  unfinished?: Unfinished | undefined
 }
 
 const hasWork = (index: StoredIndex): boolean => needsBuild(index) || !index.isOrphanFree
@@ -84,7 +87,8 @@ export class IndexBuilds {
     while (this.#tasks.size > 0) {
       for (const [id, task] of this.#tasks) {
         const decision = { keys: [], units: stepUnits, decide: (view: DecisionView) => this.#step(view, id, task) }
-        const goesOn = this.#mayWrite && (await this.#store.decide(decision).catch(() => false))
+        const goesOn = this.#mayWrite && (await this.#store.decide(decision).catch(() => false as const))
+        task.unfinished = typeof goesOn === 'object' ? goesOn : undefined
         if (!goesOn) this.#tasks.delete(id)
         else if (task.uncounted !== undefined) this.#count(task.uncounted, task).catch(noop)
       }
@@ -93,13 +97,14 @@ export class IndexBuilds {
   }
 
   /** Returns false if the index needs no work, or is not in this database any more. */
-  #step({ workspace }: DecisionView, id: number, { database, total }: Task): boolean {
+  #step({ workspace }: DecisionView, id: number, { database, total, unfinished }: Task): Unfinished | boolean {
     const indexes = this.#store.indexes.catalogIn(workspace).of(database)
     const index = indexes.find(({ record }) => record.id === id)
     if (index === undefined || !hasWork(index)) return false
     const [at, counter] = [indexSourceOf(workspace, database), stepCounter()]
-    if (needsBuild(index)) buildStep(index, at, workspace, { counter, total })
-    else sweepStep(index, at, workspace, counter)
+    if (needsBuild(index))
+      return buildStep(index, at, new WorkspaceSink(workspace), { counter, total, unfinished }).unfinished ?? true
+    sweepStep(index, at, workspace, counter)
     return true
   }
 }

@@ -1,6 +1,6 @@
-// An index refuses the documents that would exhaust the heap of its server.
+// A server with a small heap stores large writes, or refuses them and goes on.
 import { once } from 'node:events'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { Wire } from '../../../server/cli/connection/wire.ts'
 import { scratch } from '../../support/directory.ts'
 import { startServerProcess } from '../../support/varve.ts'
@@ -70,4 +70,48 @@ test('an index stays right if only a larger heap can read some of its documents'
   await withHeap(1024, async (ask) => {
     expect(await ask('VARVE.QUERY WHERE f = 1 KEYS')).toBe(',b')
   })
+})
+
+async function withSmallHeap() {
+  const { port } = await startServerProcess(['--port', '0', '--data-dir', scratch()], {
+    NODE_OPTIONS: '--max-old-space-size=64'
+  })
+  const wire = await Wire.connect({ host: '127.0.0.1', port })
+  onTestFinished(() => wire[Symbol.asyncDispose]())
+  return (line: string, ...more: string[]) => wire.call(...line.split(' '), ...more).then(String, String)
+}
+
+const wordsOf = (count: number, first = 0): string => Array.from({ length: count }, (_, i) => `w${first + i}`).join()
+
+test('the index entries of a transaction need no room in the heap', async () => {
+  const ask = await withSmallHeap()
+  await ask('FT.CREATE i SCHEMA text TEXT')
+  await ask('MULTI')
+  await Promise.all(Array.from({ length: 100 }, (_, i) => ask(`HSET k${i} text`, wordsOf(3_500, i))))
+  expect(await ask('EXEC')).toBe(new Array(100).fill(1).join())
+  expect(await ask('FT.SEARCH i w3590 LIMIT 0 0')).toBe('9')
+})
+
+test('nor do those of a document with many fields', { tags: 'long' }, async () => {
+  const ask = await withSmallHeap()
+  const names = Array.from({ length: 20 }, (_, i) => `f${i}`)
+  const write = (key: string) => ask(`HSET ${key}`, ...names.flatMap((name) => [name, wordsOf(20_000)]))
+  await write('built')
+  await ask(`FT.CREATE i SCHEMA ${names.join(' TAG ')} TAG`)
+  await expect.poll(() => ask('VARVE.INDEX LIST'), { timeout: 60_000 }).toContain('ready')
+  expect(await write('written')).toBe('20')
+  expect(await ask('FT.SEARCH i @f19:{w19999} NOCONTENT')).toBe('2,built,written')
+})
+
+test('a script or transaction that fills the heap is refused', { tags: 'long' }, async () => {
+  const ask = await withSmallHeap()
+  const refusal = /TOO_LARGE.*--max-old-space-size/
+  expect(await ask('EVAL', "for i = 1, 3e6 do redis.call('SET', 'k' .. i, i) end", '0')).toMatch(refusal)
+  await ask('MULTI')
+  const pairs = wordsOf(1_000).split(',')
+  const replies: string[] = []
+  for (let i = 0; i < 1_000; i++) replies.push(await ask('MSET', ...pairs))
+  expect(replies.find((reply) => reply !== 'QUEUED')).toMatch(refusal)
+  expect(await ask('EXEC')).toContain('EXECABORT')
+  expect(await ask('DBSIZE')).toBe('0')
 })

@@ -239,7 +239,7 @@ export class Workspace implements Source {
 
   /**
    * The entries as they were before the write at a position, by default with all present and later writes. Its spaces
-   * have the numbers that the writes carry. REQUIRES: `markIndexed` was called at that position.
+   * have the numbers that the writes carry. REQUIRES: `markIndexed` or `savepoint` was called at that position.
    */
   upTo(end: number = never): Source {
     const view = new Workspace(this.#source, { writes: this.#set })

@@ -4,12 +4,18 @@
 // 1. Each batch with a piece of a hash writes all its index entries again. So none is missing after the last piece.
 // 2. An unreadable hash, or one that is renamed during the move, can leave orphans in an index. So the move ends by
 //    asking for a sweep.
-import { textOf } from '../../../../lib/internal/base.ts'
+import { type Source, textOf } from '../../../../lib/internal/base.ts'
 import { idOf, isOwnerKey } from '../../../../lib/internal/collections.ts'
-import { documentAt, entriesOfDocument, noteOrphans, type StoredIndex } from '../../../../lib/internal/indexes.ts'
+import {
+  documentAt,
+  entriesOfDocument,
+  type IndexEntry,
+  noteOrphans,
+  type StoredIndex
+} from '../../../../lib/internal/indexes.ts'
 import { operationsOf } from '../../../../lib/internal/store.ts'
 import type { Workspace } from '../../../../lib/internal/workspace.ts'
-import { indexSourceOf } from '../../../core/store/indexes/catalog.ts'
+import { indexSourceOf, WorkspaceSink } from '../../../core/store/indexes/catalog.ts'
 import { indexesIn } from '../../../core/store/shard-indexes.ts'
 import { indexSpaceOf, type Store, systemDatabase } from '../../../core/store/store.ts'
 
@@ -35,16 +41,18 @@ function largeKeysIn(batch: Uint8Array): Map<number, Set<string>> {
 export function indexingLargeHashes(store: Store, workspace: Workspace, batch: Uint8Array, write: () => void): void {
   const indexes = hashIndexesIn(store, workspace)
   const keys = indexes.length === 0 ? undefined : largeKeysIn(batch)
-  const entries = () =>
-    indexes.flatMap(([database, index]) =>
-      [...(keys?.get(database) ?? [])]
-        .flatMap((key) => entriesOfDocument(index, documentAt(indexSourceOf(workspace, database), key)))
-        .map((entry) => ({ ...entry, space: indexSpaceOf(index.record.id) }))
-    )
-  const before = entries()
+  const sink = new WorkspaceSink(workspace)
+  const forEachEntry = (source: Source, visit: (space: number, entry: IndexEntry) => void): void => {
+    for (const [database, index] of indexes)
+      for (const key of keys?.get(database) ?? [])
+        for (const entry of entriesOfDocument(index, documentAt(indexSourceOf(source, database), key)))
+          visit(indexSpaceOf(index.record.id), entry)
+  }
+  const before = keys && workspace.upTo(workspace.savepoint().writes)
   write()
-  for (const { space, key } of before) workspace.del(space, key)
-  for (const { space, key, value, expiresAt } of entries()) workspace.put(space, key, value, expiresAt)
+  if (before === undefined) return
+  forEachEntry(before, (space, { key }) => sink.del(space, key))
+  forEachEntry(workspace, (space, { key, value, expiresAt }) => sink.put(space, key, value, expiresAt))
 }
 
 /** Has to be in the entry with which the target takes over, or ends its cleanup. */

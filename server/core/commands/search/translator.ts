@@ -11,11 +11,14 @@ import {
   expand,
   indexKeyOfText,
   keyCharactersMax,
+  longUnits,
+  type Piece,
   type Predicate,
   pointsIn,
   queryVectorOf,
   type SchemaField,
   type TagField,
+  type Test,
   tagsIn,
   trimmedTag,
   type VectorField
@@ -181,28 +184,39 @@ export class Translator {
     return new Condition(this.#index.stored, range, attribute)
   }
 
-  #test(test: (document: Document) => boolean): Predicate {
+  #test(test: Test['test'], testInSteps?: Test['testInSteps']): Predicate {
     if (++this.#tests > searchLimits.documentTests)
       fail(
         `The query has more than ${searchLimits.documentTests} phrases, wildcards, fuzzy words, circles and vector ranges`
       )
-    return { test }
+    return testInSteps === undefined ? { test } : { test, testInSteps }
+  }
+
+  /** A test that reads a field. For a long one, `begin` returns the test of its pieces, of which one has to pass. */
+  #testOf(field: CompiledField, test: Test['test'], begin: () => (piece: Piece) => boolean): Predicate {
+    return this.#test(test, (document, counter) =>
+      field.unitsOf(document) < longUnits ? undefined : field.somePiece(document, counter, begin())
+    )
   }
 
   /** The words or tags of each value. */
   #wordsOf(field: CompiledField, document: Document): string[][] {
     if (this.#tested?.document !== document) this.#tested = { document, words: new Map() }
-    const { declared } = field
-    const lists =
-      this.#tested.words.get(field) ??
-      (declared.type === 'TAG' ? [tagsIn(declared, field.valuesOf(document))] : field.wordsOf(document))
+    const lists = this.#tested.words.get(field) ?? listsIn(field, field.valuesOf(document))
     this.#tested.words.set(field, lists)
     for (const { length } of lists) this.#work.spend(1 + (length >>> 2))
     return lists
   }
 
   #anyWord(field: CompiledField, matches: (word: string) => boolean): Predicate {
-    return this.#test((document) => this.#wordsOf(field, document).some((words) => words.some(matches)))
+    const hasMatch = (lists: string[][]): boolean => lists.some((words) => words.some(matches))
+    return this.#testOf(
+      field,
+      (document) => hasMatch(this.#wordsOf(field, document)),
+      () =>
+        ({ values }) =>
+          hasMatch(listsIn(field, values))
+    )
   }
 
   #tag(field: CompiledField, tag: Pattern): Predicate {
@@ -237,7 +251,11 @@ export class Translator {
     return this.#inTexts(node, (field) => {
       const conditions = words.map((word) => this.#pattern(field, [word]))
       if (words.length === 1) return allOf(conditions)
-      const test = this.#test((each) => this.#wordsOf(field, each).some((all) => phraseText(all).includes(phrase)))
+      const test = this.#testOf(
+        field,
+        (each) => this.#wordsOf(field, each).some((all) => phraseText(all).includes(phrase)),
+        () => phraseInPieces(field, words)
+      )
       return { and: [...conditions, test] }
     })
   }
@@ -246,10 +264,31 @@ export class Translator {
     // The extra meter covers rounding.
     const degrees = degreesOf((meters + 1) / earthRadius)
     const band = this.#condition(field, { gte: center.latitude - degrees, lte: center.latitude + degrees })
-    const test = this.#test((each) =>
-      pointsIn(field.valuesOf(each)).some((point) => distanceOf(center, point) <= meters)
+    const isNear = (values: readonly unknown[]): boolean =>
+      pointsIn(values).some((point) => distanceOf(center, point) <= meters)
+    const test = this.#testOf(
+      field,
+      (each) => isNear(field.valuesOf(each)),
+      () =>
+        ({ values }) =>
+          isNear(values)
     )
     return { and: [band, test] }
+  }
+}
+
+const listsIn = (field: CompiledField, values: readonly unknown[]): string[][] =>
+  field.declared.type === 'TAG' ? [tagsIn(field.declared, values)] : field.wordsIn(values)
+
+/** Returns a test for the consecutive pieces of a field. A phrase may begin in one and end in a later one. */
+function phraseInPieces(field: CompiledField, words: readonly string[]): (piece: Piece) => boolean {
+  const phrase = phraseText(words)
+  let last: string[] = []
+  return ({ values, isContinued }) => {
+    const lists = field.wordsIn(values)
+    if (isContinued) lists[0] = last.concat(lists[0] ?? [])
+    last = lists.at(-1)?.slice(-words.length) ?? []
+    return lists.some((all) => phraseText(all).includes(phrase))
   }
 }
 

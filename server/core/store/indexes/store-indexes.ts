@@ -21,7 +21,8 @@ import {
   retried,
   type StoredIndex,
   stepCounter,
-  touchCatalog
+  touchCatalog,
+  type Unfinished
 } from '../../../../lib/internal/indexes.ts'
 import { unsorted, type Workspace, type Write } from '../../../../lib/internal/workspace.ts'
 import { noLeaderTexts } from '../../../base/protocol/not-executed.ts'
@@ -138,12 +139,14 @@ export class StoreIndexes implements Indexes {
   }
 
   update(workspace: Workspace, budget: WorkCounter): Steps<void> | undefined {
+    let steps: Steps<void> | undefined
     try {
-      if (this.#updateOne(workspace, budget)) return void workspace.markIndexed()
+      steps = this.#stepsOf(workspace, budget)
     } catch (error) {
       if (!(error instanceof CacheMiss)) throw error
+      steps = this.#updateAll(workspace, budget)
     }
-    return this.#updateAll(workspace, budget)
+    return steps === undefined ? void workspace.markIndexed() : allOrNothing(workspace, steps)
   }
 
   updateNow(workspace: Workspace): void {
@@ -185,10 +188,11 @@ export class StoreIndexes implements Indexes {
     this.#declaredIn.add(spaceName)
     putNewIndex(workspace, systemDatabase, record)
     const [at, step] = [indexSourceOf(workspace, database), partOf(budget)]
-    for (;;) {
+    for (let unfinished: Unfinished | undefined; ; ) {
       const index = yield* retried(current)
       if (isLarge || !needsBuild(index) || step.isSliceOver) return index
-      yield* retried(() => buildStep(index, at, workspace, { counter: step }))
+      const options = { counter: step, unfinished }
+      unfinished = (yield* retried(() => buildStep(index, at, workspace, options))).unfinished
       // The next update has to find these index entries in the state before its writes.
       workspace.markIndexed()
       step.spend(catalogUnits * (catalog.records.length + 1))
@@ -199,36 +203,28 @@ export class StoreIndexes implements Indexes {
     eraseIndex(workspace, indexSourceOf(workspace, 0), record.id)
   }
 
-  /** Most requests write one document, and need no generator. Returns false, without an effect, for the others. */
-  #updateOne(workspace: Workspace, budget: WorkCounter): boolean {
+  /** Returns undefined if there is nothing to derive. Most requests write one document, and need no list of changes. */
+  #stepsOf(workspace: Workspace, budget: WorkCounter): Steps<void> | undefined {
     const { writes, indexedEnd } = workspace
-    if (writes.length - indexedEnd > fewWrites) return false
+    if (writes.length - indexedEnd > fewWrites) return this.#updateAll(workspace, budget)
     let only: Extract<Write, { key: Key }> | undefined
     for (let at = indexedEnd; at < writes.length; at++) {
       const write = writes[at] as Write
       if (!changesDocuments(write)) continue
-      if (only !== undefined || (write.type !== 'put' && write.type !== 'del')) return false
+      if (only !== undefined || (write.type !== 'put' && write.type !== 'del'))
+        return this.#updateAll(workspace, budget)
       only = write
     }
-    if (only === undefined) return true
+    if (only === undefined) return undefined
     const indexes = this.#maintainedIn(workspace, only.space)
-    if (indexes.length > 0) budget.spend(derivationOn(workspace, only.space, indexes).key(only.key))
-    return true
+    return indexes.length > 0 ? derivationOn(workspace, only.space, indexes).keyInSteps(only.key, budget) : undefined
   }
 
   *#updateAll(workspace: Workspace, budget: WorkCounter): Steps<void> {
-    const savepoint = workspace.savepoint()
-    try {
-      for (const changed of yield* changedIn(workspace, budget)) {
-        const indexes = yield* retried(() => this.#maintainedIn(workspace, changed.database))
-        if (indexes.length > 0) yield* deriveAll(workspace, changed, indexes, budget)
-      }
-    } catch (error) {
-      // A command may turn the error into its reply, and the transaction then goes on.
-      workspace.rollback(savepoint)
-      throw error
+    for (const changed of yield* changedIn(workspace, budget)) {
+      const indexes = yield* retried(() => this.#maintainedIn(workspace, changed.database))
+      if (indexes.length > 0) yield* deriveAll(workspace, changed, indexes, budget)
     }
-    workspace.markIndexed()
   }
 
   /** Returns the indexes that a write has to maintain, and marks those that nothing maintains. */
@@ -274,6 +270,18 @@ function partOf(whole: WorkCounter): WorkCounter {
       whole.spend(units)
     }
   }
+}
+
+function* allOrNothing(workspace: Workspace, update: Steps<void>): Steps<void> {
+  const savepoint = workspace.savepoint()
+  try {
+    yield* update
+  } catch (error) {
+    // A command may turn the error into its reply, and the transaction then goes on.
+    workspace.rollback(savepoint)
+    throw error
+  }
+  workspace.markIndexed()
 }
 
 /** Throws the first CacheMiss that needs a fetch. */

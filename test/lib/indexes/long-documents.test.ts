@@ -1,0 +1,92 @@
+// Work that pauses within a document has the results of work that does not.
+import { expect, onTestFinished, test } from 'vitest'
+import { renewingCounter, unsliced } from '../../../lib/base/slices.ts'
+import { atOnce } from '../../../lib/base/source.ts'
+import { open } from '../../../lib/index.ts'
+import { ValueDocument } from '../../../lib/indexes/model/document.ts'
+import { parseLongJson } from '../../../lib/indexes/model/long-json.ts'
+import { CompiledField } from '../../../lib/indexes/schema/attributes.ts'
+import { piecesOf } from '../../../lib/indexes/schema/pieces.ts'
+import type { SchemaField } from '../../../lib/indexes/schema/schema.ts'
+import { tagsIn } from '../../../lib/indexes/schema/values.ts'
+import { wordsIn } from '../../../lib/indexes/schema/words.ts'
+import { drawsOf, randomOf } from '../../server/support/random.ts'
+import { seedOf } from '../../support/campaign.ts'
+import { scratch } from '../../support/directory.ts'
+
+const { below } = drawsOf(randomOf(seedOf('long documents')))
+const oneOf = (items: readonly string[]): string => items[below(items.length)] as string
+const many = (countMax: number, one: () => string): string[] => Array.from({ length: below(countMax + 1) }, one)
+
+function jsonText(depth: number): string {
+  const kind = below(depth === 0 ? 1 : 3)
+  if (kind === 0) return oneOf(['1', '-0.5e3', 'null', '"a,]"', '"\\"},"', '"é\\\\"', ' true '])
+  if (kind === 1) return `[${many(4, () => jsonText(depth - 1))}]`
+  return ` {${many(4, () => `${oneOf(['"a"', '"b" ', '"7"', '""', '"__proto__"', '"\\u0061"'])}:${jsonText(depth - 1)}`)}}`
+}
+
+test('JSON in parts is what JSON.parse makes of it, or is refused like it', () => {
+  const outcomeOf = (parse: () => unknown): string => {
+    try {
+      return JSON.stringify(parse())
+    } catch (error) {
+      return (error as Error).name
+    }
+  }
+  for (let round = 0; round < 4_000; round++) {
+    const valid = jsonText(4)
+    const at = below(valid.length + 1)
+    const text = round % 2 === 0 ? valid : valid.slice(0, at) + oneOf(['', ...',[]{}"1 :']) + valid.slice(at + below(2))
+    const inParts = outcomeOf(() => atOnce(parseLongJson(Buffer.from(text), unsliced, below(20))))
+    expect(inParts, text).toBe(outcomeOf(() => JSON.parse(text)))
+  }
+})
+
+const common = { identifier: '$.f', name: 'f', flags: ['INDEXEMPTY'] } as const
+const textField: SchemaField = { ...common, type: 'TEXT', weight: 1 }
+const tagField: SchemaField = { ...common, type: 'TAG', separator: ',' }
+
+test('the pieces of values have their words and tags', () => {
+  const characters = [...'aAΣ ,,\\"<=`;。é😀\n_', '\u0338', '\u0301']
+  for (let round = 0; round < 2_000; round++) {
+    const values = many(3, () => many(30, () => oneOf(characters)).join(''))
+    const partsOf = (field: SchemaField) => [...piecesOf(field, values, 1 + below(8))].flatMap((piece) => piece.values)
+    expect((partsOf(textField) as string[]).flatMap(wordsIn), values.join('|')).toEqual(values.flatMap(wordsIn))
+    expect(tagsIn(tagField, partsOf(tagField)), values.join('|')).toEqual(tagsIn(tagField, values))
+  }
+})
+
+test.each<[string, SchemaField, unknown]>([
+  ['a long text', textField, 'again and again '.repeat(10_000)],
+  ['many tags', tagField, Array.from({ length: 8_000 }, (_, i) => `t${i}`)],
+  ['many numbers', { ...common, type: 'NUMERIC' }, Array.from({ length: 8_000 }, (_, i) => i)],
+  ['a recursive path', { ...tagField, identifier: '$..*..a' }, JSON.parse(`${'{"a":'.repeat(100)}1${'}'.repeat(100)}`)]
+])('the terms of %s are computed in slices', (_, field, f) => {
+  const { attribute } = new CompiledField(field, 0, 'json', new Set())
+  const document = new ValueDocument('k', Buffer.from(JSON.stringify({ f })))
+  const steps = attribute.sliced?.termsOf(document, renewingCounter())
+  let [step, pauses] = [steps?.next(), 0]
+  for (; step?.done === false; pauses++) step = steps?.next()
+  expect(pauses).toBeGreaterThan(2)
+  expect(Array.from(step?.value as Set<string>)).toEqual([...attribute.termsOf(document)])
+})
+
+test.each([0, 1, 1_000])('a build that pauses within a document is right if it is written %i times', async (writes) => {
+  const db = await open<string, unknown>(scratch(), { valueEncoding: 'json' })
+  onTestFinished(() => db.close())
+  const documentOf = (first: number) => ({ tags: Array.from({ length: 3_000 }, (_, i) => first + i) })
+  await db.put('a', documentOf(0))
+  const index = db.index('tags', 'tags')
+  let isBuilt = false
+  const built = index.ready.then(() => {
+    isBuilt = true
+  })
+  const { live } = index
+  while (!isBuilt && live.store.pageNow({ space: live.record.id, span: { start: '', end: undefined } }, 1).length === 0)
+    await new Promise(setImmediate)
+  let written = 0
+  for (; written < writes && !isBuilt; await new Promise(setImmediate)) await db.put('a', documentOf(-7 * ++written))
+  await built
+  expect(written).toBeLessThan(1_000)
+  expect(await index.verify()).toEqual({ ok: true, entries: 1, missing: 0, extra: 0 })
+})
