@@ -16,6 +16,8 @@ export const heapCosts = {
   /** A Buffer, such as an argument, a key or an item of a reply. */
   buffer: 128,
   term: 512,
+  /** An entry in the table of a Map, which doubles in one allocation. */
+  mapEntry: 64,
   splitCharacter: 16,
   element: 16,
   member: 48,
@@ -64,9 +66,12 @@ export function fillsHeap(heldBytes: number): boolean {
   return usedBytes - (spaces.find((space) => space.space_name === 'new_space')?.space_used_size ?? 0) >= fullBytes
 }
 
-/** Throws if `fillsHeap`. The caller has to undo its work. `what` is a noun, such as 'batch'. */
-export function checkHeap(what: string, heldBytes: number): void {
-  if (!fillsHeap(heldBytes)) return
+/**
+ * Throws if `fillsHeap`, or if a part that grows at once does not fit. The caller has to undo its work. `what` is a noun,
+ * such as 'batch'.
+ */
+export function checkHeap(what: string, heldBytes: number, partBytes = 0): void {
+  if (!fillsHeap(heldBytes) && fitsHeap(partBytes)) return
   const advice = 'Nothing was written; divide it, or raise --max-old-space-size in NODE_OPTIONS.'
   throw new VarveError('VARVE_TOO_LARGE', `The ${what} fills the heap of Node.js. ${advice}`)
 }

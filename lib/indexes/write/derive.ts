@@ -260,7 +260,7 @@ export class Derivation {
     if (!isUnique) return
     this.#claims = (this.#claims ?? new Map()).set(claimOf(index, term), key)
     this.#claimedBytes += heapCosts.write + term.length
-    if (this.#claims.size % 64 === 0) checkHeap('write', this.#claimedBytes)
+    if (this.#claims.size % 64 === 0) checkHeap('write', this.#claimedBytes, this.#claims.size * heapCosts.mapEntry)
   }
 
   // Whether the index entry of an old term is still that of this key. A build may have given it to a duplicate.

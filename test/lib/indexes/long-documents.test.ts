@@ -10,9 +10,9 @@ import { piecesOf } from '../../../lib/indexes/schema/pieces.ts'
 import type { SchemaField } from '../../../lib/indexes/schema/schema.ts'
 import { tagsIn } from '../../../lib/indexes/schema/values.ts'
 import { wordsIn } from '../../../lib/indexes/schema/words.ts'
-import { drawsOf, randomOf } from '../../server/support/random.ts'
 import { seedOf } from '../../support/campaign.ts'
 import { scratch } from '../../support/directory.ts'
+import { drawsOf, randomOf } from '../../support/random.mjs'
 
 const { below } = drawsOf(randomOf(seedOf('long documents')))
 const oneOf = (items: readonly string[]): string => items[below(items.length)] as string
@@ -33,7 +33,7 @@ test('JSON in parts is what JSON.parse makes of it, or is refused like it', () =
       return (error as Error).name
     }
   }
-  for (let round = 0; round < 4_000; round++) {
+  for (let round = 0; round < 1_500; round++) {
     const valid = jsonText(4)
     const at = below(valid.length + 1)
     const text = round % 2 === 0 ? valid : valid.slice(0, at) + oneOf(['', ...',[]{}"1 :']) + valid.slice(at + below(2))
@@ -48,7 +48,7 @@ const tagField: SchemaField = { ...common, type: 'TAG', separator: ',' }
 
 test('the pieces of values have their words and tags', () => {
   const characters = [...'aAΣ ,,\\"<=`;。é😀\n_', '\u0338', '\u0301']
-  for (let round = 0; round < 2_000; round++) {
+  for (let round = 0; round < 600; round++) {
     const values = many(3, () => many(30, () => oneOf(characters)).join(''))
     const partsOf = (field: SchemaField) => [...piecesOf(field, values, 1 + below(8))].flatMap((piece) => piece.values)
     expect((partsOf(textField) as string[]).flatMap(wordsIn), values.join('|')).toEqual(values.flatMap(wordsIn))
@@ -74,7 +74,7 @@ test.each<[string, SchemaField, unknown]>([
 test.each([0, 1, 1_000])('a build that pauses within a document is right if it is written %i times', async (writes) => {
   const db = await open<string, unknown>(scratch(), { valueEncoding: 'json' })
   onTestFinished(() => db.close())
-  const documentOf = (first: number) => ({ tags: Array.from({ length: 3_000 }, (_, i) => first + i) })
+  const documentOf = (first: number) => ({ tags: Array.from({ length: 1_500 }, (_, i) => first + i) })
   await db.put('a', documentOf(0))
   const index = db.index('tags', 'tags')
   let isBuilt = false

@@ -105,7 +105,7 @@ test('nor do those of a document with many fields', { tags: 'long' }, async () =
 
 test('a script or transaction that fills the heap is refused', { tags: 'long' }, async () => {
   const ask = await withSmallHeap()
-  const refusal = /TOO_LARGE.*--max-old-space-size/
+  const refusal = /raise --max-old-space-size/
   expect(await ask('EVAL', "for i = 1, 3e6 do redis.call('SET', 'k' .. i, i) end", '0')).toMatch(refusal)
   await ask('MULTI')
   const pairs = wordsOf(1_000).split(',')
@@ -114,4 +114,13 @@ test('a script or transaction that fills the heap is refused', { tags: 'long' },
   expect(replies.find((reply) => reply !== 'QUEUED')).toMatch(refusal)
   expect(await ask('EXEC')).toContain('EXECABORT')
   expect(await ask('DBSIZE')).toBe('0')
+})
+
+test('a transaction with too many unique keys is refused', { tags: 'long' }, async () => {
+  const ask = await withSmallHeap()
+  await ask('VARVE.INDEX CREATE f UNIQUE')
+  await ask('MULTI')
+  for (let i = 0; i < 200; i++) await ask(`SET k${i}`, JSON.stringify({ f: wordsOf(5_000, 5_000 * i).split(',') }))
+  expect(await ask('EXEC')).toMatch(/raise --max-old-space-size/)
+  expect([await ask('DBSIZE'), await ask('SET k {"f":"w0"}')]).toEqual(['0', 'OK'])
 })

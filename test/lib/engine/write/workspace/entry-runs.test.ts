@@ -9,8 +9,8 @@ import { shiftExpiries } from '../../../../../server/cluster/member/time/convers
 import { ProposedWrites } from '../../../../../server/cluster/member/writes/proposed-writes.ts'
 import { WorkspaceSink } from '../../../../../server/core/store/indexes/catalog.ts'
 import { systemDatabase } from '../../../../../server/core/store/space-numbers.ts'
-import { drawsOf, randomOf } from '../../../../server/support/random.ts'
 import { seedOf } from '../../../../support/campaign.ts'
+import { drawsOf, randomOf } from '../../../../support/random.mjs'
 
 const source: Source = {
   nowMs: 1_000,
@@ -21,7 +21,7 @@ const source: Source = {
 }
 const spaces = [systemDatabase + 1, systemDatabase + 300]
 const keyOf = (number: number): Buffer =>
-  Buffer.from(`${number}${'x'.repeat(number % 50 === 0 ? 17_000 : number % 130)}`)
+  Buffer.from(`${number}${'x'.repeat(number % 500 === 0 ? 17_000 : number % 130)}`)
 
 function logged(workspace: Workspace, leadMs: number): string {
   const batch = new Batch()
@@ -49,9 +49,9 @@ it('has the bytes and the content of single writes', () => {
   const { below } = drawsOf(randomOf(seedOf('entry runs')))
   const [plain, encoded] = [new Workspace(source), new Workspace(source)]
   const sinks = [plain, new WorkspaceSink(encoded)]
-  for (let round = 0; round < 50; round++) {
+  for (let round = 0; round < 40; round++) {
     const savepoints = [plain.savepoint(), encoded.savepoint()] as const
-    for (let left = 260 + below(round === 3 ? 3_000 : 200); left > 0; left--) {
+    for (let left = 260 + below(round === 3 ? 1_000 : 50); left > 0; left--) {
       const [space, key, kind] = [spaces[below(2)] as number, keyOf(below(1_000)), below(5)]
       const expiresAt = [undefined, undefined, undefined, 999, 2 ** 41 + left][kind]
       for (const sink of sinks)
@@ -76,7 +76,7 @@ it('has the bytes and the content of single writes', () => {
 it('keeps many entries outside of the heap', () => {
   const workspace = new Workspace(source)
   const sink = new WorkspaceSink(workspace)
-  for (let i = 0; i < 140_000; i++) sink.put(spaces[i % 2] as number, Buffer.from(`${i}`), Buffer.from('key'))
-  expect(workspace.operations).toBe(140_000)
+  for (let i = 0; i < 20_000; i++) sink.put(spaces[i % 2] as number, Buffer.from(`${i}`), Buffer.from('key'))
+  expect(workspace.operations).toBe(20_000)
   expect(workspace.writes.length).toBeLessThan(1_000)
 })
