@@ -90,8 +90,10 @@ const copiedBytesMax = 8_192
 /** So many keys are sorted, and so many writes are examined for that, in a few milliseconds. */
 const sortedAtOnceMax = { keys: 2_000, writes: 50_000 } as const
 
-/** A run begins after so many consecutive writes of members or index entries. */
+/** A run begins after so many consecutive writes of members. */
 const beforeRun = 256
+/** The same for index entries. Those of an ordinary document are not worth a run. */
+const beforeEntryRun = 1_024
 /** Each lookup searches all runs, so their number is limited. */
 const runsMax = 32
 /** Beyond `runsMax`, so many index entries still begin a run, because they could fill the heap. */
@@ -185,7 +187,7 @@ export class WriteSet {
   /** `addMember` for an index entry. `id` is the number that its space has in the log. */
   addEntry(entry: EntryWrite, id: number, flags: number): void {
     const { space, key, value, expiresAt } = entry
-    const begins = this.#members >= (this.#runs.length < runsMax ? beforeRun : manyEntries)
+    const begins = this.#members >= (this.#runs.length < runsMax ? beforeEntryRun : manyEntries)
     const run = begins ? new EntryRun(space - id) : this.#openRun
     if (run instanceof EntryRun && run.add(entry, value !== undefined && (flags & putFlags.shrinking) === 0)) {
       if (begins) this.add({ type: 'run', space, run })

@@ -49,9 +49,9 @@ it('has the bytes and the content of single writes', () => {
   const { below } = drawsOf(randomOf(seedOf('entry runs')))
   const [plain, encoded] = [new Workspace(source), new Workspace(source)]
   const sinks = [plain, new WorkspaceSink(encoded)]
-  for (let round = 0; round < 40; round++) {
+  for (let round = 0; round < 20; round++) {
     const savepoints = [plain.savepoint(), encoded.savepoint()] as const
-    for (let left = 260 + below(round === 3 ? 1_000 : 50); left > 0; left--) {
+    for (let left = 1_050 + below(round === 3 ? 1_000 : 50); left > 0; left--) {
       const [space, key, kind] = [spaces[below(2)] as number, keyOf(below(1_000)), below(5)]
       const expiresAt = [undefined, undefined, undefined, 999, 2 ** 41 + left][kind]
       for (const sink of sinks)
@@ -78,5 +78,5 @@ it('keeps many entries outside of the heap', () => {
   const sink = new WorkspaceSink(workspace)
   for (let i = 0; i < 20_000; i++) sink.put(spaces[i % 2] as number, Buffer.from(`${i}`), Buffer.from('key'))
   expect(workspace.operations).toBe(20_000)
-  expect(workspace.writes.length).toBeLessThan(1_000)
+  expect(workspace.writes.length).toBeLessThan(2_000)
 })
