@@ -112,7 +112,7 @@ test('a script or transaction that fills the heap is refused', { tags: 'long' },
   const replies: string[] = []
   for (let i = 0; i < 1_000; i++) replies.push(await ask('MSET', ...pairs))
   expect(replies.find((reply) => reply !== 'QUEUED')).toMatch(refusal)
-  expect(await ask('EXEC')).toContain('EXECABORT')
+  expect(await ask('EXEC')).toContain('discarded')
   expect(await ask('DBSIZE')).toBe('0')
 })
 
